@@ -1,4 +1,4 @@
-//! Puts the commit and the project's scenarios into the program.
+//! Puts the commit and the project's scenarios into the program, and has the linker put its hot functions together.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -30,6 +30,36 @@ fn scenarios(folder: &Path, before: &str, found: &mut Vec<(String, PathBuf)>) ->
     Ok(())
 }
 
+/// A script for the linker that puts the functions of `hot-functions.txt` side by side, group by group. A request runs
+/// through a thousand functions, which else lie scattered among 40 MB of code.
+fn linker_script(list: &str) -> String {
+    let mut script = "SECTIONS {\n  .text.frequent : {\n".to_owned();
+    for group in list.split("\n\n") {
+        let names = group.lines().filter(|line| !line.starts_with('#'));
+        // Each function has a section of its own, whose name ends with a hash.
+        let sections: Vec<String> = names.map(|name| format!(".text.{name}*")).collect();
+        if !sections.is_empty() {
+            script += &format!("    *({})\n", sections.join("\n      "));
+        }
+    }
+    script + "  }\n} INSERT BEFORE .text;\n"
+}
+
+/// Whether the linker of this build takes the script. GNU ld and lld do; gold and mold do not.
+#[expect(clippy::disallowed_methods, reason = "cargo gives the compiler and its flags to build scripts as variables")]
+fn is_taken_by_linker(script: &Path, out: &Path) -> Result<bool, Box<dyn std::error::Error>> {
+    let source = out.join("probe.rs");
+    std::fs::write(&source, "fn main() {}")?;
+    let mut rustc = Command::new(std::env::var("RUSTC")?);
+    rustc.arg(source).arg("--out-dir").arg(out).args(["--target", &std::env::var("TARGET")?]);
+    rustc.args(std::env::var("CARGO_ENCODED_RUSTFLAGS")?.split('\x1f').filter(|flag| !flag.is_empty()));
+    if let Ok(linker) = std::env::var("RUSTC_LINKER") {
+        rustc.arg(format!("-Clinker={linker}"));
+    }
+    rustc.arg(format!("-Clink-arg=-T{}", script.display()));
+    Ok(rustc.output()?.status.success())
+}
+
 #[expect(clippy::disallowed_macros, reason = "a build script prints its instructions for cargo")]
 #[expect(clippy::disallowed_methods, reason = "cargo gives folders and the profile to build scripts as variables")]
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -44,6 +74,15 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed=build.rs");
     if let Some(log) = git(&["rev-parse", "--git-path", "logs/HEAD"]) {
         println!("cargo:rerun-if-changed={log}");
+    }
+
+    // The other profiles have other functions, or a profile of their own.
+    if profile == "release" && std::env::var("CARGO_CFG_TARGET_OS")? == "linux" {
+        let script = out.join("hot-functions.ld");
+        std::fs::write(&script, linker_script(include_str!("hot-functions.txt")))?;
+        if is_taken_by_linker(&script, &out)? {
+            println!("cargo:rustc-link-arg-bins=-T{}", script.display());
+        }
     }
 
     let folder = Path::new(&std::env::var("CARGO_MANIFEST_DIR")?).join("../../scenarios").canonicalize()?;

@@ -82,7 +82,7 @@ impl Metadata {
             let Some(name) = &topic.name else { continue };
             let known = next.topics.get(name.as_str());
             let merged = merge(known, topic);
-            next.topics.insert(name.detached(), merged);
+            next.topics.insert(Str::interned(name), merged);
         }
         next
     }

@@ -2,10 +2,33 @@
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Deref;
+use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
+
+/// The most bytes of all interned texts, which are never freed.
+const INTERNED_BYTES_MAX: usize = 1 << 18;
+
+struct Interned {
+    texts: BTreeSet<&'static str>,
+    bytes: usize,
+}
+
+impl Interned {
+    /// `None` if the text is new, and there is no room for it.
+    fn of(&mut self, text: &str) -> Option<&'static str> {
+        if let Some(known) = self.texts.get(text) {
+            return Some(known);
+        }
+        self.bytes = Some(self.bytes + text.len()).filter(|bytes| *bytes <= INTERNED_BYTES_MAX)?;
+        let text = Box::leak(Box::from(text));
+        self.texts.insert(text);
+        Some(text)
+    }
+}
 
 /// Text from the wire. Clones are cheap, and the text shares the frame that it came in. Keep long-lived copies with
 /// [`Str::detached`], because one topic name would otherwise keep a whole frame in memory.
@@ -34,6 +57,15 @@ impl Str {
     #[must_use]
     pub fn detached(&self) -> Self {
         Self { bytes: Bytes::copy_from_slice(&self.bytes) }
+    }
+
+    /// Like [`Self::detached`], for a name that is cloned with every request. All who intern a name get one copy that
+    /// lives as long as the program, so its clones count no references and are equal by their address.
+    #[doc(hidden)]
+    pub fn interned(text: &str) -> Self {
+        static ALL: Mutex<Interned> = Mutex::new(Interned { texts: BTreeSet::new(), bytes: 0 });
+        let interned = ALL.lock().unwrap_or_else(PoisonError::into_inner).of(text);
+        interned.map_or_else(|| text.into(), Self::from_static)
     }
 
     /// The text.
@@ -138,5 +170,18 @@ impl fmt::Display for Str {
 impl fmt::Debug for Str {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self.as_str(), f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn interned_texts_are_shared_and_take_limited_memory() {
+        let mut interned = Interned { texts: BTreeSet::new(), bytes: INTERNED_BYTES_MAX - 6 };
+        let first = interned.of("orders").unwrap();
+        assert_eq!(interned.of("a"), None);
+        assert!(std::ptr::eq(first, interned.of(&String::from("orders")).unwrap()));
     }
 }

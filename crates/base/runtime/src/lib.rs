@@ -55,6 +55,8 @@ pub use packed::Packed;
 pub use protocol::{Chunk, Chunks};
 pub use serials::Serials;
 pub use sync::lock;
+#[doc(hidden)]
+pub use sync::{SpinGuard, SpinLock};
 pub use task::{Task, TaskHandle};
 pub use timer::Sleep;
 pub use turn::Turn;

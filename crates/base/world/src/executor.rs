@@ -13,13 +13,14 @@ use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, Once};
-use std::task::{Context, Poll, Wake, Waker};
+use std::sync::{Arc, Once};
+use std::task::{Context, Poll};
 
+use futures_util::task::{ArcWake, waker_ref};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use runtime::cause::{self, Cause};
-use runtime::{TaskHandle, lock};
+use runtime::{SpinLock, TaskHandle};
 
 use crate::ids::HostId;
 use crate::strays;
@@ -46,7 +47,7 @@ pub(crate) struct Executor(Arc<Ready>);
 /// The tasks that are ready to be polled. They are all on one thread, so the locks are never contended.
 #[derive(Default)]
 struct Ready {
-    turns: Mutex<Vec<Arc<Turn>>>,
+    turns: SpinLock<Vec<Arc<Turn>>>,
     /// The number of tasks that have not ended.
     live: AtomicU64,
     /// The number of polls since time last moved.
@@ -62,7 +63,7 @@ impl Executor {
         KEEPS_BACKTRACES.set(false);
         strays::within(choice.next_u64(), || {
             let mut main = pin!(main);
-            Arc::new(Turn::new(&self.0, None)).wake();
+            Arc::new(Turn::new(&self.0, None)).make_ready();
             let output = loop {
                 let Some(turn) = self.next(&mut choice) else {
                     self.0.polls.store(0, Relaxed);
@@ -84,7 +85,7 @@ impl Executor {
 
     /// Chooses the next one among the tasks that are ready.
     fn next(&self, choice: &mut ChaCha8Rng) -> Option<Arc<Turn>> {
-        let mut turns = lock(&self.0.turns);
+        let mut turns = self.0.turns.lock();
         match turns.len() {
             0 | 1 => turns.pop(),
             several => Some(turns.swap_remove(below(choice, several as u64) as usize)),
@@ -96,7 +97,7 @@ impl Executor {
     }
 
     pub fn has_ready_tasks(&self) -> bool {
-        !lock(&self.0.turns).is_empty()
+        !self.0.turns.lock().is_empty()
     }
 
     pub fn polls(&self) -> u64 {
@@ -120,9 +121,9 @@ struct NodeState {
     killed: AtomicBool,
     paused: AtomicBool,
     /// Tasks that became ready while the node was paused.
-    parked: Mutex<Vec<Arc<Turn>>>,
+    parked: SpinLock<Vec<Arc<Turn>>>,
     /// All tasks that have not ended, by number.
-    tasks: Mutex<BTreeMap<u64, Arc<Turn>>>,
+    tasks: SpinLock<BTreeMap<u64, Arc<Turn>>>,
     spawned: AtomicU64,
 }
 
@@ -130,12 +131,12 @@ impl Node {
     pub fn spawn(&self, name: &'static str, future: BoxFuture<()>, on_panic: Arc<dyn OnPanic>) -> TaskHandle {
         let number = self.state.spawned.fetch_add(1, Relaxed);
         let node = Arc::clone(&self.state);
-        let future = Mutex::new(Some(future));
+        let future = SpinLock::new(Some(future));
         let aborted = AtomicBool::new(false);
         let turn = Arc::new(Turn::new(&self.ready, Some(Task { name, number, future, node, aborted, on_panic })));
         self.ready.live.fetch_add(1, Relaxed);
-        lock(&self.state.tasks).insert(number, Arc::clone(&turn));
-        turn.wake_by_ref();
+        self.state.tasks.lock().insert(number, Arc::clone(&turn));
+        turn.make_ready();
         TaskHandle { abort: Box::new(move || turn.abort()) }
     }
 
@@ -143,8 +144,8 @@ impl Node {
     pub fn kill(&self) {
         self.state.killed.store(true, Relaxed);
         self.resume();
-        for task in lock(&self.state.tasks).values() {
-            task.wake_by_ref();
+        for task in self.state.tasks.lock().values() {
+            task.make_ready();
         }
     }
 
@@ -154,7 +155,7 @@ impl Node {
 
     pub fn resume(&self) {
         self.state.paused.store(false, Relaxed);
-        lock(&self.ready.turns).append(&mut lock(&self.state.parked));
+        self.ready.turns.lock().append(&mut self.state.parked.lock());
     }
 }
 
@@ -173,23 +174,15 @@ struct Task {
     name: &'static str,
     number: u64,
     /// `None` once the task has ended.
-    future: Mutex<Option<BoxFuture<()>>>,
+    future: SpinLock<Option<BoxFuture<()>>>,
     node: Arc<NodeState>,
     aborted: AtomicBool,
     on_panic: Arc<dyn OnPanic>,
 }
 
-impl Wake for Turn {
-    fn wake(self: Arc<Self>) {
-        self.wake_by_ref();
-    }
-
-    fn wake_by_ref(self: &Arc<Self>) {
-        if !self.waits.load(Relaxed) {
-            self.waits.store(true, Relaxed);
-            self.cause.store(cause::current().0, Relaxed);
-            lock(&self.ready.turns).push(Arc::clone(self));
-        }
+impl ArcWake for Turn {
+    fn wake_by_ref(turn: &Arc<Self>) {
+        turn.make_ready();
     }
 }
 
@@ -198,17 +191,25 @@ impl Turn {
         Self { ready: Arc::clone(ready), waits: AtomicBool::new(false), cause: AtomicU64::new(0), task }
     }
 
+    fn make_ready(self: &Arc<Self>) {
+        if !self.waits.load(Relaxed) {
+            self.waits.store(true, Relaxed);
+            self.cause.store(cause::current().0, Relaxed);
+            self.ready.turns.lock().push(Arc::clone(self));
+        }
+    }
+
     fn abort(self: &Arc<Self>) {
         if let Some(task) = &self.task {
             task.aborted.store(true, Relaxed);
         }
-        self.wake_by_ref();
+        self.make_ready();
     }
 
     /// Calls `poll` with a waker for the next turn. The event that woke this turn becomes the current cause.
     fn take<R>(self: &Arc<Self>, poll: impl FnOnce(&mut Context<'_>) -> R) -> R {
         self.waits.store(false, Relaxed);
-        let waker = Waker::from(Arc::clone(self));
+        let waker = waker_ref(self);
         let before = cause::set(Cause(self.cause.load(Relaxed)));
         let result = poll(&mut Context::from_waker(&waker));
         cause::set(before);
@@ -219,7 +220,7 @@ impl Turn {
     fn run(self: &Arc<Self>) {
         let Some(task) = &self.task else { return };
         if task.node.paused.load(Relaxed) {
-            lock(&task.node.parked).push(Arc::clone(self));
+            task.node.parked.lock().push(Arc::clone(self));
             return;
         }
         if task.aborted.load(Relaxed) || task.node.killed.load(Relaxed) {
@@ -233,7 +234,7 @@ impl Turn {
         let result = self.take(|cx| {
             quietly(|| {
                 assert!(!spins, "livelock: {POLLS_MAX} polls within one instant");
-                lock(&task.future).as_mut().map_or(Poll::Pending, |future| future.as_mut().poll(cx))
+                task.future.lock().as_mut().map_or(Poll::Pending, |future| future.as_mut().poll(cx))
             })
         });
         RUNNING.set(None);
@@ -250,8 +251,8 @@ impl Turn {
 
     /// Drops the future. A panic in its destructors ends the process too.
     fn end(&self, task: &Task) {
-        let Some(future) = lock(&task.future).take() else { return };
-        lock(&task.node.tasks).remove(&task.number);
+        let Some(future) = task.future.lock().take() else { return };
+        task.node.tasks.lock().remove(&task.number);
         self.ready.live.fetch_sub(1, Relaxed);
         if let Err(Panic { message }) = quietly(|| drop(future)) {
             task.on_panic.panicked(task.name, message);

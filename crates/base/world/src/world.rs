@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use protocol::run_time::Time;
 use rand_chacha::ChaCha8Rng;
 use runtime::cause::{self, Cause};
-use runtime::{Observation, lock};
+use runtime::{Observation, SpinGuard, SpinLock};
 
 use crate::cause_log;
 use crate::clock::{ClockSetting, EPOCH_MS, HostClock};
@@ -70,17 +70,17 @@ type Subscriber = Box<dyn FnMut(&Event) + Send>;
 type FactSubscriber = Box<dyn FnMut(FactEvent) + Send>;
 
 struct Shared {
-    inner: Mutex<Inner>,
+    inner: SpinLock<Inner>,
     /// A copy of `Inner::now`, which can be read without the lock.
     now: AtomicU64,
     executor: Executor,
-    subscribers: Mutex<Vec<Subscriber>>,
-    fact_subscriber: Mutex<Option<FactSubscriber>>,
+    subscribers: SpinLock<Vec<Subscriber>>,
+    fact_subscriber: SpinLock<Option<FactSubscriber>>,
     /// Events that a subscriber caused while it received another one.
-    later: Mutex<Vec<Event>>,
+    later: SpinLock<Vec<Event>>,
     has_later: AtomicBool,
     stalled: AtomicBool,
-    main: Mutex<Option<Waker>>,
+    main: SpinLock<Option<Waker>>,
 }
 
 thread_local! {
@@ -138,7 +138,7 @@ impl World {
         let main = async move {
             let mut future = pin!(catching(main));
             let output = poll_fn(|cx| {
-                *lock(&self.0.main) = Some(cx.waker().clone());
+                *self.0.main.lock() = Some(cx.waker().clone());
                 if self.0.stalled.load(Relaxed) {
                     return Poll::Ready(Err(Stalled { at: self.now(), tasks: self.0.executor.live() }));
                 }
@@ -161,7 +161,7 @@ impl World {
 
     fn new(streams: Streams, config: Config) -> Self {
         Self(Arc::new(Shared {
-            inner: Mutex::new(Inner {
+            inner: SpinLock::new(Inner {
                 now: 0,
                 epoch_ms: EPOCH_MS,
                 heap: Heap::default(),
@@ -183,12 +183,12 @@ impl World {
             }),
             now: AtomicU64::new(0),
             executor: Executor::default(),
-            subscribers: Mutex::default(),
-            fact_subscriber: Mutex::default(),
-            later: Mutex::default(),
+            subscribers: SpinLock::default(),
+            fact_subscriber: SpinLock::default(),
+            later: SpinLock::default(),
             has_later: AtomicBool::new(false),
             stalled: AtomicBool::new(false),
-            main: Mutex::default(),
+            main: SpinLock::default(),
         }))
     }
 
@@ -352,14 +352,14 @@ impl World {
     /// Calls `subscriber` with every event from now on, in order, while the lock is not held. It must not panic.
     pub fn on_event(&self, subscriber: Box<dyn FnMut(&Event) + Send>) {
         self.with(|inner| inner.observed = true);
-        lock(&self.0.subscribers).push(subscriber);
+        self.0.subscribers.lock().push(subscriber);
     }
 
     /// Calls `subscriber` with every fact from now on, in order with the events. It must neither panic nor call the
     /// world.
     pub fn on_fact(&self, subscriber: Box<dyn FnMut(FactEvent) + Send>) {
         self.with(|inner| inner.reports_facts = true);
-        *lock(&self.0.fact_subscriber) = Some(subscriber);
+        *self.0.fact_subscriber.lock() = Some(subscriber);
     }
 
     /// Reports that something happened to the world, or to `host` from outside.
@@ -377,7 +377,7 @@ impl World {
 
     /// Calls `f` while holding the lock, and then runs what `f` left in [`Out`].
     pub(crate) fn with<R>(&self, f: impl FnOnce(&mut Inner) -> R) -> R {
-        let mut inner = lock(&self.0.inner);
+        let mut inner = self.0.inner.lock();
         let result = f(&mut inner);
         if !inner.out.is_empty() {
             self.release(inner);
@@ -387,7 +387,7 @@ impl World {
 
     /// Releases the lock, and runs what was left in [`Out`]. It is a function of its own so that it is compiled once.
     #[inline(never)]
-    fn release(&self, mut inner: MutexGuard<'_, Inner>) {
+    fn release(&self, mut inner: SpinGuard<'_, Inner>) {
         let mut out = SPARE.try_with(Cell::take).ok().flatten().unwrap_or_default();
         std::mem::swap(&mut inner.out, &mut *out);
         drop(inner);
@@ -407,7 +407,7 @@ impl World {
                     return;
                 }
             }
-            let mut inner = lock(&self.0.inner);
+            let mut inner = self.0.inner.lock();
             let moved = inner.advance();
             self.0.now.store(inner.now, Relaxed);
             std::mem::swap(&mut inner.out, out);
@@ -416,7 +416,7 @@ impl World {
             self.flush(out);
             if !moved {
                 self.0.stalled.store(true, Relaxed);
-                let main = lock(&self.0.main).take();
+                let main = self.0.main.lock().take();
                 if let Some(waker) = main {
                     waker.wake();
                 }
@@ -435,7 +435,7 @@ impl World {
             out.events.clear();
         }
         if !out.facts.is_empty()
-            && let Some(subscriber) = &mut *lock(&self.0.fact_subscriber)
+            && let Some(subscriber) = &mut *self.0.fact_subscriber.lock()
         {
             for fact in out.facts.drain(..) {
                 subscriber(fact);
@@ -461,15 +461,11 @@ impl World {
 
     /// Passes events to the subscribers. Events that a subscriber causes follow after it has returned.
     fn publish(&self, events: &[Event]) {
-        let mut subscribers = match self.0.subscribers.try_lock() {
-            Ok(subscribers) => subscribers,
-            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
-            Err(TryLockError::WouldBlock) => {
-                // A subscriber caused these events. The running call of this function passes them on.
-                lock(&self.0.later).extend_from_slice(events);
-                self.0.has_later.store(true, Relaxed);
-                return;
-            }
+        let Some(mut subscribers) = self.0.subscribers.try_lock() else {
+            // A subscriber caused these events. The running call of this function passes them on.
+            self.0.later.lock().extend_from_slice(events);
+            self.0.has_later.store(true, Relaxed);
+            return;
         };
         for event in events {
             for subscriber in subscribers.iter_mut() {
@@ -478,7 +474,7 @@ impl World {
         }
         while self.0.has_later.load(Relaxed) {
             self.0.has_later.store(false, Relaxed);
-            let later = std::mem::take(&mut *lock(&self.0.later));
+            let later = std::mem::take(&mut *self.0.later.lock());
             for event in later {
                 for subscriber in subscribers.iter_mut() {
                     subscriber(&event);
@@ -510,9 +506,9 @@ impl World {
             (inner.heap.clear(), net, (std::mem::take(&mut inner.out), std::mem::take(&mut inner.hardware), held))
         });
         drop((events, net, out));
-        lock(&self.0.subscribers).clear();
-        *lock(&self.0.fact_subscriber) = None;
-        *lock(&self.0.main) = None;
+        self.0.subscribers.lock().clear();
+        *self.0.fact_subscriber.lock() = None;
+        *self.0.main.lock() = None;
     }
 
     /// How often tasks have been polled so far.

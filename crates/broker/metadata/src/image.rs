@@ -175,7 +175,7 @@ impl Image {
             }
             Record::Topic(record) => {
                 let id = record.topic_id;
-                let name = record.name.detached();
+                let name = Str::interned(&record.name);
                 let topic = TopicImage { id, name: name.clone(), partitions: BTreeMap::new() };
                 let before = Arc::make_mut(&mut self.topics).insert(id, Arc::new(topic));
                 let named = Arc::make_mut(&mut self.names).insert(name.clone(), id);

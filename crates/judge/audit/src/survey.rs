@@ -59,13 +59,25 @@ impl HostSurvey {
 #[derive(Debug)]
 pub struct SurveyedFile {
     pub(crate) path: String,
+    name_at: usize,
     /// Tells it from other files that had this path.
     pub(crate) id: i64,
     pub(crate) size: i64,
 }
 
 impl SurveyedFile {
-    pub const fn new(path: String, id: u64, size: u64) -> Self {
-        Self { path, id: id.cast_signed(), size: size.cast_signed() }
+    pub fn new(path: String, id: u64, size: u64) -> Self {
+        let name_at = path.bytes().position(|byte| byte == b'/').map_or(0, |slash| slash + 1);
+        Self { path, name_at, id: id.cast_signed(), size: size.cast_signed() }
+    }
+
+    /// It is empty for a file at the top.
+    pub(crate) fn directory(&self) -> &str {
+        &self.path[..self.name_at.saturating_sub(1)]
+    }
+
+    /// The path within that directory.
+    pub(crate) fn name(&self) -> &str {
+        &self.path[self.name_at..]
     }
 }

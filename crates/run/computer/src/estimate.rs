@@ -42,8 +42,8 @@ const BATCH: Price = Price { bytes: 1_200.0, cpu_s: 1e-4, extra_s: 2.5e-4 };
 const BATCH_PARTITION: Price = Price { bytes: 0.0, cpu_s: 2e-6, extra_s: 5e-6 };
 /// A message of an echo, which passes no broker.
 const ECHO: Price = Price { bytes: 1_200.0, cpu_s: 0.0, extra_s: 0.0 };
-const RECORD: Price = Price { bytes: 350.0, cpu_s: 2e-6, extra_s: 0.0 };
-const RECORD_READ: Price = Price { bytes: 100.0, cpu_s: 1.3e-6, extra_s: 0.0 };
+const RECORD: Price = Price { bytes: 120.0, cpu_s: 2e-6, extra_s: 0.0 };
+const RECORD_READ: Price = Price { bytes: 40.0, cpu_s: 1.3e-6, extra_s: 0.0 };
 const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9, extra_s: 0.0 };
 /// A byte of a random value, which disks pack once a run has written much.
 const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9, extra_s: 0.0 };
@@ -271,13 +271,15 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
     let of_bursts = shape.bursts.map_or(0.0, |(records, every)| records as f64 / seconds(every));
     let is_packed =
         matches!(shape.content, scenario::Values::Random) && load.options.compression == protocol::batch::Codec::None;
+    // A sticky producer fills one batch at a time.
+    let open_batches = if shape.is_sticky == Some(true) { 1.0 } else { partitions };
     let mut unpacked = if is_packed { PACKED_FROM } else { f64::INFINITY };
     let mut cost = |step: RateStep, nanos: u64| {
         let rate = step.rate as f64 / 1e3 + of_bursts;
         let records = rate * seconds(nanos);
         let size = step.record.unwrap_or(record) as f64;
         let in_a_batch = produce.map_or(1.0, |produce| {
-            let waiting = rate / f64::from(load.clients) / partitions * seconds(produce.linger);
+            let waiting = rate / f64::from(load.clients) / open_batches * seconds(produce.linger);
             (load.options.burst as f64 + waiting).min(produce.batch as f64 / size).max(1.0)
         });
         let batches = records / in_a_batch;
@@ -387,6 +389,17 @@ load.writers = { produce = "orders", rate = "1800/s", record = "100B", linger = 
         let text = |cpu_s| usual.slower(factor(cpu_s) / factor(0.5)).text();
         assert_eq!(text(0.5), usual.text());
         assert_eq!(text(0.25), Estimate { cpu_s: 5.0, extra_s: 10.0, ..usual }.text());
+    }
+
+    #[test]
+    fn a_sticky_producer_sends_fewer_batches() {
+        let cpu_s = |partitioner: &str| {
+            let writers =
+                format!(r#"produce = "orders", rate = "2k/s", linger = "5ms", partitioner = "{partitioner}""#);
+            estimate(&format!("topics.orders = {{ partitions = 12, replicas = 3 }}\nload.writers = {{ {writers} }}"))
+                .cpu_s
+        };
+        assert!(3.0 * cpu_s("sticky") < cpu_s("round-robin"));
     }
 
     #[test]

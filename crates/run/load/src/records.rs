@@ -75,7 +75,7 @@ impl Records {
             client,
             clients: load.clients,
             has_plain_texts: false,
-            topic: Str::from(topic.name.value.as_str()),
+            topic: Str::interned(&topic.name.value),
             options: load.options.clone(),
             partitions: topic.partitions.min(used.unwrap_or(u32::MAX)),
             stamper: Stamper::of(effective, topic),

@@ -55,7 +55,7 @@ pub(super) fn assigned(bytes: &Bytes) -> Option<BTreeSet<TopicPartition>> {
 }
 
 fn listed(topic: &Str, partitions: &[i32]) -> Vec<TopicPartition> {
-    let topic = topic.detached();
+    let topic = Str::interned(topic);
     partitions.iter().map(|index| TopicPartition::new(topic.clone(), *index)).collect()
 }
 

@@ -393,7 +393,7 @@ impl Accumulator {
 impl TopicQueue {
     fn of<'a>(topics: &'a mut BTreeMap<Str, Self>, name: &Str) -> &'a mut Self {
         if !topics.contains_key(name.as_str()) {
-            topics.insert(name.detached(), Self::default());
+            topics.insert(Str::interned(name), Self::default());
         }
         topics.get_mut(name.as_str()).expect("it is there now")
     }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use instrument::Timer;
-use protocol::{ApiKey, Chunks, Message, Monotonic, Request};
+use protocol::{ApiKey, Chunks, Message, Monotonic, Request, Str};
 use runtime::credentials::{Credentials, Peer};
 use runtime::{Address, Env, Post, inbox, lock};
 
@@ -113,7 +113,7 @@ impl Connection {
         let closed = Arc::new(AtomicBool::new(false));
         let driver = Driver {
             env: env.clone(),
-            client_id: options.client_id.clone(),
+            client_id: options.client_id.as_deref().map(Str::interned),
             reader: stream.reader,
             writer: stream.writer,
             orders: inbox,

@@ -18,7 +18,7 @@ mod leftovers;
 mod markers;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use check::age::is_due;
 use check::compaction::{Judge, NO_KEY, NO_TOMBSTONE, View};
@@ -27,7 +27,7 @@ use history::topics::named;
 use history::{Run, SendRef, Setup};
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
-use runtime::{Observation, lock};
+use runtime::{Observation, SpinLock};
 
 use crate::checker::Checker;
 use crate::disk::parsed::{Logs, ParsedDisks};
@@ -51,13 +51,13 @@ const COPIED_LATE: Reason = Reason::by_design("a replica copied the marker when 
 /// The checkers. The first one feeds and judges both, so it must be the first to see events and to finish.
 pub(crate) fn checkers(setup: &Setup, disks: ParsedDisks) -> [Box<dyn Checker>; 2] {
     let memory = Memory { setup: setup.clone(), disks, ..Memory::default() };
-    let memory = Arc::new(Mutex::new(memory));
+    let memory = Arc::new(SpinLock::new(memory));
     [Box::new(KeepsLast(Arc::clone(&memory))), Box::new(Tombstones(memory))]
 }
 
-struct KeepsLast(Arc<Mutex<Memory>>);
+struct KeepsLast(Arc<SpinLock<Memory>>);
 
-struct Tombstones(Arc<Mutex<Memory>>);
+struct Tombstones(Arc<SpinLock<Memory>>);
 
 /// When replicas got offsets.
 type Appends = BTreeMap<TopicPartition, Vec<Append>>;
@@ -260,33 +260,33 @@ impl Checker for KeepsLast {
     }
 
     fn before_start(&mut self, disk: &HostDisk) {
-        let mut memory = lock(&self.0);
+        let mut memory = self.0.lock();
         memory.judge_clean_parts(disk);
         // This is the last check that reads logs before a start.
         memory.disks.clear();
     }
 
     fn observe(&mut self, event: &Stamped) {
-        lock(&self.0).observe(event);
+        self.0.lock().observe(event);
     }
 
     /// Replicas may still copy from such a process.
     fn observe_superseded(&mut self, event: &Stamped) {
         if let Observation::LogCleaned { partition, end } = &event.what {
-            lock(&self.0).note_cleaned(partition, *end);
+            self.0.lock().note_cleaned(partition, *end);
         }
     }
 
     fn breach(&self) -> Option<Violation> {
-        lock(&self.0).keeps_last.first()
+        self.0.lock().keeps_last.first()
     }
 
     fn excused(&self) -> Excused {
-        lock(&self.0).keeps_last.excused.clone()
+        self.0.lock().keeps_last.excused.clone()
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
-        let mut memory = lock(&self.0);
+        let mut memory = self.0.lock();
         memory.judge(run);
         memory.keeps_last.verdict(NO_KEY)
     }
@@ -298,14 +298,14 @@ impl Checker for Tombstones {
     }
 
     fn breach(&self) -> Option<Violation> {
-        lock(&self.0).tombstones.first()
+        self.0.lock().tombstones.first()
     }
 
     fn excused(&self) -> Excused {
-        lock(&self.0).tombstones.excused.clone()
+        self.0.lock().tombstones.excused.clone()
     }
 
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
-        lock(&self.0).tombstones.verdict(NO_TOMBSTONE)
+        self.0.lock().tombstones.verdict(NO_TOMBSTONE)
     }
 }

@@ -23,7 +23,7 @@ pub mod reader;
 pub(crate) mod records;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use check::Reason;
 use check::forgotten::reason;
@@ -36,7 +36,7 @@ use protocol::topics::OFFSETS_TOPIC;
 use protocol::{NodeId, Offset, TopicPartition};
 use reader::ReplicaLog;
 use runtime::observation::ProducerEnd;
-use runtime::{Fact, Observation, lock};
+use runtime::{Fact, Observation, SpinLock};
 
 use crate::checker::Checker;
 use crate::damage::DAMAGED;
@@ -91,7 +91,7 @@ pub struct RecoverySound {
     setup: Setup,
     tally: Tally,
     /// Gets what the disks hold, so that they are read only once.
-    epochs: Arc<Mutex<epochs::Epochs>>,
+    epochs: Arc<SpinLock<epochs::Epochs>>,
     pub(crate) parsed: ParsedDisks,
 }
 
@@ -361,7 +361,7 @@ impl Checker for RecoverySound {
                 }
             }
         }
-        lock(&self.epochs).before_start(disk, &self.parsed.put(disk, logs).sound);
+        self.epochs.lock().before_start(disk, &self.parsed.put(disk, logs).sound);
     }
 
     fn follows_records(&self) -> bool {
@@ -449,7 +449,7 @@ impl Checker for RecoverySound {
                 self.whole(disk, log, run);
                 replicas.entry(&log.partition).or_default().push((&disk.host, log));
             }
-            lock(&self.epochs).at_end(disk, &logs.sound);
+            self.epochs.lock().at_end(disk, &logs.sound);
         }
         for (disk, logs) in &logs {
             for log in &logs.damaged {

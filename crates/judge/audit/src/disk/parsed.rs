@@ -1,11 +1,11 @@
 //! The logs that C-DISK has read, for the checks that come after it. So each disk is parsed once.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use history::{Setup, hosts};
 use protocol::TopicPartition;
-use runtime::{Damage, lock};
+use runtime::{Damage, SpinLock};
 
 use crate::disk::reader::{self, ReplicaLog};
 use crate::run_end::HostDisk;
@@ -28,24 +28,24 @@ impl Logs {
 
 /// By host: the logs of a disk that is being judged, before a start or at the end.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ParsedDisks(Arc<Mutex<BTreeMap<Arc<str>, Arc<Logs>>>>);
+pub(crate) struct ParsedDisks(Arc<SpinLock<BTreeMap<Arc<str>, Arc<Logs>>>>);
 
 impl ParsedDisks {
     pub(super) fn put(&self, disk: &HostDisk, logs: Vec<ReplicaLog>) -> Arc<Logs> {
         let logs = Arc::new(Logs::of(disk, logs));
-        lock(&self.0).insert(Arc::clone(&disk.host), Arc::clone(&logs));
+        self.0.lock().insert(Arc::clone(&disk.host), Arc::clone(&logs));
         logs
     }
 
     /// Parses the disk unless another check has done so.
     pub fn get(&self, disk: &HostDisk, setup: &Setup) -> Arc<Logs> {
-        let known = lock(&self.0).get(&disk.host).cloned();
+        let known = self.0.lock().get(&disk.host).cloned();
         known.unwrap_or_else(|| self.put(disk, reader::logs(&disk.files, setup)))
     }
 
     /// The run goes on, so the disks will change.
     pub fn clear(&self) {
-        lock(&self.0).clear();
+        self.0.lock().clear();
     }
 }
 

@@ -1,7 +1,7 @@
 //! Follows the coordinators for all checks of groups and transactions, and gives them the facts that excuse an item.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use check::Tally;
@@ -11,7 +11,7 @@ use protocol::messages::GroupMetadataValue;
 use protocol::run_time::{Time, nanos};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Now, Offset, Str, TopicPartition};
-use runtime::{CoordinatorStep, Fact, Observation, WireMessage, lock};
+use runtime::{CoordinatorStep, Fact, Observation, SpinGuard, SpinLock, WireMessage};
 
 use crate::disk::parsed::ParsedDisks;
 use crate::event::{Stamped, StampedFact, partition_of};
@@ -26,15 +26,15 @@ use crate::run_end::RunEnd;
 
 /// One witness for several checkers. Clones share it.
 #[derive(Clone)]
-pub struct Shared(Arc<Mutex<Witness>>);
+pub struct Shared(Arc<SpinLock<Witness>>);
 
 impl Shared {
     pub fn new(setup: &Setup, ledger: &ledger::Shared) -> Self {
-        Self(Arc::new(Mutex::new(Witness { setup: setup.clone(), ledger: ledger.clone(), ..Witness::default() })))
+        Self(Arc::new(SpinLock::new(Witness { setup: setup.clone(), ledger: ledger.clone(), ..Witness::default() })))
     }
 
-    pub fn lock(&self) -> MutexGuard<'_, Witness> {
-        lock(&self.0)
+    pub fn lock(&self) -> SpinGuard<'_, Witness> {
+        self.0.lock()
     }
 
     /// What the black-box checks read, with the facts about groups.

@@ -19,12 +19,12 @@ pub(crate) mod tests;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use history::Setup;
 use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
-use runtime::{Fact, Observation, lock};
+use runtime::{Fact, Observation, SpinGuard, SpinLock, WireMessage};
 
 use crate::by_partition::ByPartition;
 use crate::crashes::Crashes;
@@ -38,16 +38,16 @@ pub(crate) use log::{BatchId, CommittedIsr, Contradiction, FirstAppend, Log};
 /// One ledger for all checkers. Clones share it. The first checker of replication feeds it, before the others get the
 /// event. Nothing else is locked while it is.
 #[derive(Clone, Default)]
-pub(crate) struct Shared(Arc<Mutex<Ledger>>);
+pub(crate) struct Shared(Arc<SpinLock<Ledger>>);
 
 impl Shared {
     /// `unclean` are the topics that allow unclean elections.
     pub fn new(setup: &Setup, unclean: BTreeSet<String>) -> Self {
-        Self(Arc::new(Mutex::new(Ledger { setup: setup.clone(), unclean, ..Ledger::default() })))
+        Self(Arc::new(SpinLock::new(Ledger { setup: setup.clone(), unclean, ..Ledger::default() })))
     }
 
-    pub fn lock(&self) -> MutexGuard<'_, Ledger> {
-        lock(&self.0)
+    pub fn lock(&self) -> SpinGuard<'_, Ledger> {
+        self.0.lock()
     }
 }
 
@@ -154,9 +154,13 @@ impl Ledger {
         }
     }
 
+    pub fn follows(message: &WireMessage) -> bool {
+        message.frame.api == ApiKey::ElectLeaders
+    }
+
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
-            Fact::MessageWritten(message) if message.frame.api == ApiKey::ElectLeaders => {
+            Fact::MessageWritten(message) if Self::follows(message) => {
                 if !message.frame.is_answer {
                     if let Some(request) = message.decode() {
                         self.asked_for_elections(request);

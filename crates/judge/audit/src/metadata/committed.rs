@@ -1,11 +1,11 @@
 //! The committed part of the metadata log, read from the disks.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use check::Reason;
 use protocol::{NodeId, Offset};
-use runtime::lock;
+use runtime::{SpinGuard, SpinLock};
 
 use crate::metadata::log::{self, Batch, ReadError, Snapshot};
 use crate::run_end::{HostDisk, RunEnd};
@@ -83,13 +83,13 @@ fn committed(run: &RunEnd, high_watermark: Offset, archive: &Archive) -> Committ
 /// The result of [`committed`]. Both checkers see the same high watermark and share it, so the log is read once.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Committed {
-    pub(super) archive: Arc<Mutex<Archive>>,
+    pub(super) archive: Arc<SpinLock<Archive>>,
     pub(super) log: Arc<OnceLock<CommittedLog>>,
 }
 
 impl Committed {
-    pub(super) fn archive(&self) -> MutexGuard<'_, Archive> {
-        lock(&self.archive)
+    pub(super) fn archive(&self) -> SpinGuard<'_, Archive> {
+        self.archive.lock()
     }
 
     pub(super) fn of(&self, run: &RunEnd, high_watermark: Offset) -> &CommittedLog {

@@ -15,13 +15,13 @@ mod safe;
 mod start;
 mod starts;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::{LogFacts, Setup};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
-use runtime::{Fact, lock};
+use runtime::{Fact, SpinGuard, SpinLock};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
@@ -36,7 +36,7 @@ mod tests;
 
 /// The checkers. They share one memory: the first checker must see every event before the others judge.
 pub fn checkers(setup: &Setup, ledger: &ledger::Shared) -> Vec<Box<dyn Checker>> {
-    let memory = Arc::new(Mutex::new(Memory::new(setup.clone())));
+    let memory = Arc::new(SpinLock::new(Memory::new(setup.clone())));
     let part = |promise| {
         Box::new(PromiseChecker { promise, memory: Arc::clone(&memory), ledger: ledger.clone() }) as Box<dyn Checker>
     };
@@ -83,7 +83,7 @@ const PROMISES: [Promise; 8] = [
 
 struct PromiseChecker {
     promise: Promise,
-    memory: Arc<Mutex<Memory>>,
+    memory: Arc<SpinLock<Memory>>,
     ledger: ledger::Shared,
 }
 
@@ -92,8 +92,8 @@ impl PromiseChecker {
         self.promise == PROMISES[0]
     }
 
-    fn memory(&self) -> std::sync::MutexGuard<'_, Memory> {
-        lock(&self.memory)
+    fn memory(&self) -> SpinGuard<'_, Memory> {
+        self.memory.lock()
     }
 }
 
@@ -145,7 +145,7 @@ impl Checker for PromiseChecker {
     }
 
     fn observe_fact(&mut self, fact: &StampedFact) {
-        if !self.feeds() {
+        if !self.feeds() || fact.what.message().is_some_and(|message| !ledger::Ledger::follows(message)) {
             return;
         }
         self.ledger.lock().observe_fact(fact);

@@ -353,6 +353,14 @@ impl Rules {
         match api {
             ApiKey::Fetch if !raft::is_of_quorum(x.request.decode().or_undecoded()?) => self.fetched(x),
             ApiKey::Produce => produce::judge(x, &mut self.roles),
+            _ => self.answered_seldom(x),
+        }
+    }
+
+    /// The requests that carry no records of topics. Their rules are much code, which is kept apart from the others'.
+    #[inline(never)]
+    fn answered_seldom(&mut self, x: &Exchange<'_>) -> Ruling {
+        match x.request.frame.api {
             ApiKey::ListOffsets => offsets::list_offsets(x, &mut self.roles),
             ApiKey::OffsetForLeaderEpoch => offsets::offset_for_leader_epoch(x, &mut self.roles),
             ApiKey::DeleteRecords => offsets::delete_records(x, &mut self.roles),

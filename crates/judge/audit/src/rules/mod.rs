@@ -30,12 +30,12 @@ mod write;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::Setup;
 use protocol::{NodeId, Str};
-use runtime::lock;
+use runtime::SpinLock;
 
 use crate::checker::{Checker, Hindered};
 use crate::event::{Stamped, StampedFact};
@@ -75,7 +75,7 @@ pub fn checkers(setup: &Setup, limits: BTreeMap<NodeId, Limits>, policy: Policy)
     dispatcher.cluster.limits = limits;
     dispatcher.access.policy = policy;
     dispatcher.cluster.voters = setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
-    let queue = Arc::new(Mutex::new(Queue::new(dispatcher)));
+    let queue = Arc::new(SpinLock::new(Queue::new(dispatcher)));
     let checker = |RuleCheck { promise, id, nothing }| {
         Box::new(RuleChecker { promise, id, nothing, queue: Arc::clone(&queue) }) as Box<dyn Checker>
     };
@@ -86,7 +86,7 @@ struct RuleChecker {
     promise: Promise,
     id: &'static str,
     nothing: &'static str,
-    queue: Arc<Mutex<Queue>>,
+    queue: Arc<SpinLock<Queue>>,
 }
 
 impl RuleChecker {
@@ -95,7 +95,7 @@ impl RuleChecker {
     }
 
     fn tally<T>(&self, read: impl FnOnce(&mut Tally) -> T) -> T {
-        read(&mut lock(&self.queue).dispatcher().tallies.get_mut()[self.promise as usize])
+        read(&mut self.queue.lock().dispatcher().tallies.get_mut()[self.promise as usize])
     }
 }
 
@@ -110,19 +110,19 @@ impl Checker for RuleChecker {
 
     fn observe(&mut self, event: &Stamped) {
         if self.feeds() {
-            lock(&self.queue).observe(event);
+            self.queue.lock().observe(event);
         }
     }
 
     fn observe_superseded(&mut self, event: &Stamped) {
         if self.feeds() {
-            lock(&self.queue).dispatcher().cluster.observe_superseded(event);
+            self.queue.lock().dispatcher().cluster.observe_superseded(event);
         }
     }
 
     fn before_start(&mut self, disk: &HostDisk) {
         if self.feeds() {
-            lock(&self.queue).dispatcher().cluster.before_start(disk);
+            self.queue.lock().dispatcher().cluster.before_start(disk);
         }
     }
 
@@ -132,7 +132,7 @@ impl Checker for RuleChecker {
 
     fn observe_fact(&mut self, fact: &StampedFact) {
         if self.feeds() {
-            lock(&self.queue).observe_fact(fact);
+            self.queue.lock().observe_fact(fact);
         }
     }
 
@@ -145,7 +145,7 @@ impl Checker for RuleChecker {
     }
 
     fn users(&self) -> BTreeMap<Str, Hindered> {
-        if self.feeds() { lock(&self.queue).dispatcher().access.users.clone() } else { BTreeMap::new() }
+        if self.feeds() { self.queue.lock().dispatcher().access.users.clone() } else { BTreeMap::new() }
     }
 
     fn excused(&self) -> Excused {

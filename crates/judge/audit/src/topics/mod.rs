@@ -6,13 +6,13 @@
 //! names), so checkers need not know ids. [`name_of`] gives the name that clients, controllers and directories use.
 //! The runner uses those names, too, and asks [`Topics::present`] which topic has the name at present.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use history::hosts::partition_of_file;
 use history::topics::{AGAIN, name_of};
 use protocol::{Offset, Str, TopicPartition, Uuid};
-use runtime::{Observation, lock};
+use runtime::{Observation, SpinGuard, SpinLock};
 
 use crate::event::{Stamped, StampedFact, partition_of, partition_of_mut};
 
@@ -21,7 +21,7 @@ mod tests;
 
 /// The topics of a run. Clones share one state.
 #[derive(Clone, Default, Debug)]
-pub struct Topics(Arc<Mutex<TopicNames>>);
+pub struct Topics(Arc<SpinLock<TopicNames>>);
 
 #[derive(Default, Debug)]
 struct TopicNames {
@@ -31,8 +31,6 @@ struct TopicNames {
     now: BTreeMap<Str, (Offset, Option<Uuid>)>,
     /// The names of a host's replicas that differ from the name that clients use.
     replicas: BTreeMap<(Arc<str>, TopicPartition), Str>,
-    /// One copy of each name. The maps of the checkers find a clone of their key without reading its text.
-    shared: BTreeSet<Str>,
     /// Whether a name has ever passed to another topic. Until then there is nothing to rename.
     moved: bool,
 }
@@ -103,8 +101,8 @@ impl TopicNames {
 }
 
 impl Topics {
-    fn lock(&self) -> MutexGuard<'_, TopicNames> {
-        lock(&self.0)
+    fn lock(&self) -> SpinGuard<'_, TopicNames> {
+        self.0.lock()
     }
 
     /// Whether a name has ever passed to another topic.
@@ -130,12 +128,6 @@ impl Topics {
     /// now on belongs to another topic, or to none.
     pub fn rename(&self, event: &mut Stamped) -> Option<Str> {
         let mut state = self.lock();
-        if let Some(partition) = partition_of_mut(&mut event.what) {
-            match state.shared.get(&partition.topic) {
-                Some(name) => partition.topic = name.clone(),
-                None => drop(state.shared.insert(partition.topic.clone())),
-            }
-        }
         match &mut event.what {
             Observation::PartitionCommitted { partition, topic_id, offset, .. } => {
                 let name = partition.topic.clone();

@@ -3,11 +3,11 @@
 mod logs;
 mod stuck;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use check::transactions::{Check, Judged};
 use check::{Excused, Judgement};
-use runtime::lock;
+use runtime::SpinLock;
 
 use crate::checker::Checker;
 use crate::groups::checkers::Expiry;
@@ -30,7 +30,7 @@ pub fn checkers(witness: &Shared) -> Vec<Box<dyn Checker>> {
 struct OfTransactions {
     row: (Check, &'static str),
     witness: Shared,
-    judged: Arc<Mutex<Option<Judged>>>,
+    judged: Arc<SpinLock<Option<Judged>>>,
     excused: Excused,
 }
 
@@ -44,7 +44,7 @@ impl Checker for OfTransactions {
     }
 
     fn finish(&mut self, end: &RunEnd) -> Judgement {
-        let mut judged = lock(&self.judged);
+        let mut judged = self.judged.lock();
         let judged = judged.get_or_insert_with(|| {
             let run = self.witness.run(end);
             Judged::new(&run, |facts, tallies| logs::judge(end, &self.witness.lock(), facts, tallies))

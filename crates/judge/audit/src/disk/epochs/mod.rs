@@ -15,13 +15,13 @@
 //! ```
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::topics::named;
 use protocol::{Chunks, LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
-use runtime::{Observation, lock};
+use runtime::{Observation, SpinLock};
 
 use crate::checker::Checker;
 use crate::damage::DAMAGED;
@@ -435,7 +435,7 @@ fn parse(content: &Chunks) -> Result<Entries, EpochFileError> {
 
 /// The checker C-EPOCH. It must judge after [`super::RecoverySound`].
 #[derive(Debug)]
-pub struct EpochSound(pub(super) Arc<Mutex<Epochs>>);
+pub struct EpochSound(pub(super) Arc<SpinLock<Epochs>>);
 
 impl Checker for EpochSound {
     fn id(&self) -> &'static str {
@@ -447,18 +447,18 @@ impl Checker for EpochSound {
     }
 
     fn observe(&mut self, event: &Stamped) {
-        lock(&self.0).observe(event);
+        self.0.lock().observe(event);
     }
 
     fn excused(&self) -> Excused {
-        lock(&self.0).tally.excused.clone()
+        self.0.lock().tally.excused.clone()
     }
 
     fn breach(&self) -> Option<Violation> {
-        lock(&self.0).tally.first()
+        self.0.lock().tally.first()
     }
 
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
-        lock(&self.0).tally.verdict("no log had a leader epoch")
+        self.0.lock().tally.verdict("no log had a leader epoch")
     }
 }

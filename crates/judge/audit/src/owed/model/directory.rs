@@ -31,19 +31,14 @@ impl Directory<'_> {
 
 /// The offset with which the name of a file begins, and the rest of the name.
 pub fn numbered(file: &SurveyedFile) -> Option<(Offset, &str)> {
-    let (_, name) = file.path.rsplit_once('/')?;
-    let (digits, rest) = name.split_at_checked(20)?;
+    let (digits, rest) = file.name().split_at_checked(20)?;
     Some((Offset(digits.parse().ok()?), rest))
-}
-
-fn parent(file: &SurveyedFile) -> &str {
-    file.path.split_once('/').map_or("", |(parent, _)| parent)
 }
 
 /// By name. The files at the top are left out.
 pub fn directories(files: &[SurveyedFile]) -> BTreeMap<&str, Directory<'_>> {
     let mut all = BTreeMap::new();
-    for files in files.chunk_by(|one, next| parent(one) == parent(next)) {
+    for files in files.chunk_by(|one, next| one.directory() == next.directory()) {
         let mut segments: Vec<Segment> = Vec::new();
         for file in files {
             if file.path.ends_with(".log")
@@ -55,7 +50,7 @@ pub fn directories(files: &[SurveyedFile]) -> BTreeMap<&str, Directory<'_>> {
                 segments.push(Segment { base, end: None, id: file.id, size: file.size });
             }
         }
-        let name = parent(&files[0]);
+        let name = files[0].directory();
         all.insert(name, Directory { name, files, segments });
     }
     all.remove("");
