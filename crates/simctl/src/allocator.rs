@@ -7,11 +7,15 @@
 use std::alloc::{GlobalAlloc, Layout};
 
 use libmimalloc_sys::{
-    mi_free, mi_malloc, mi_malloc_aligned, mi_realloc, mi_realloc_aligned, mi_zalloc, mi_zalloc_aligned,
+    mi_collect, mi_free, mi_malloc, mi_malloc_aligned, mi_realloc, mi_realloc_aligned, mi_zalloc, mi_zalloc_aligned,
 };
 
 /// Each block of mimalloc begins at a word.
 const ALIGNED: usize = align_of::<usize>();
+
+/// mimalloc cannot make a block of this size from the memory of small ones, and is slow to give that back. So the
+/// report of a long run would take its memory on top of that which the world has left.
+const HUGE: usize = 64 << 20;
 
 pub(crate) struct MiMalloc;
 
@@ -21,16 +25,23 @@ pub(crate) struct MiMalloc;
 unsafe impl GlobalAlloc for MiMalloc {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        let size = layout.size();
-        unsafe { if layout.align() <= ALIGNED { mi_malloc(size) } else { mi_malloc_aligned(size, layout.align()) } }
-            .cast()
+        if layout.size() >= HUGE {
+            unsafe { mi_collect(true) };
+        }
+        if layout.align() <= ALIGNED {
+            unsafe { mi_malloc(layout.size()) }.cast()
+        } else {
+            unsafe { mi_malloc_aligned(layout.size(), layout.align()) }.cast()
+        }
     }
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        let size = layout.size();
-        unsafe { if layout.align() <= ALIGNED { mi_zalloc(size) } else { mi_zalloc_aligned(size, layout.align()) } }
-            .cast()
+        if layout.align() <= ALIGNED {
+            unsafe { mi_zalloc(layout.size()) }.cast()
+        } else {
+            unsafe { mi_zalloc_aligned(layout.size(), layout.align()) }.cast()
+        }
     }
 
     #[inline]

@@ -15,67 +15,92 @@ const WORD: usize = size_of::<u64>();
 /// The packed form of up to 4 GiB.
 #[derive(Debug)]
 pub struct Packed {
-    /// All bytes outside the gaps.
-    kept: Box<[u8]>,
-    gaps: Box<[Gap]>,
+    /// [`Stretch`]es behind each other. Those of records are much alike, so they are compressed with LZ4.
+    compressed: Box<[u8]>,
 }
 
-/// Bytes that are left out. The last word before them is their seed.
-#[derive(Debug)]
-struct Gap {
-    /// The number of kept bytes since the last gap.
-    after: u32,
-    len: u32,
+/// Bytes that are kept, and those behind them that are left out. The last word of the kept ones is the seed of those.
+struct Stretch<'a> {
+    kept: &'a [u8],
+    left_out: usize,
+}
+
+impl<'a> Stretch<'a> {
+    fn write(&self, to: &mut Vec<u8>) {
+        to.extend((self.kept.len() as u32).to_le_bytes());
+        to.extend((self.left_out as u32).to_le_bytes());
+        to.extend(self.kept);
+    }
+
+    fn read(from: &mut &'a [u8]) -> Option<Self> {
+        let (kept, rest) = from.split_first_chunk()?;
+        let (left_out, rest) = rest.split_first_chunk()?;
+        let (kept, rest) = rest.split_at(u32::from_le_bytes(*kept) as usize);
+        *from = rest;
+        Some(Self { kept, left_out: u32::from_le_bytes(*left_out) as usize })
+    }
+
+    const fn len(&self) -> usize {
+        self.kept.len() + self.left_out
+    }
+
+    /// Appends its original bytes, until `bytes` has at least `end`.
+    fn unpack(&self, bytes: &mut Vec<u8>, end: usize) {
+        bytes.extend_from_slice(&self.kept[..self.kept.len().min(end - bytes.len())]);
+        if self.left_out == 0 {
+            return;
+        }
+        let mut state = u64::from_be_bytes(*self.kept.last_chunk().expect("a seed comes before what is left out"));
+        let at = bytes.len();
+        bytes.resize(at + self.left_out.min((end - at).next_multiple_of(WORD)), 0);
+        for word in bytes[at..].as_chunks_mut().0.iter_mut() {
+            *word = splitmix64(&mut state).to_be_bytes();
+        }
+    }
 }
 
 impl Packed {
-    /// `None` unless it takes less than half of the memory.
+    /// `None` unless half of the bytes are left out.
     pub fn of(bytes: &[u8]) -> Option<Arc<Self>> {
         u32::try_from(bytes.len()).ok()?;
-        let mut kept = Vec::new();
-        let mut gaps = Vec::new();
+        let mut stretches = Vec::new();
         let mut from = 0;
         let mut at = 0;
         while let Some((seed, rest)) = bytes[at..].split_first_chunk::<WORD>() {
             // No id is so large that it needs the first byte.
-            let len = if seed[0] == 0 { generated(u64::from_be_bytes(*seed), rest) } else { 0 };
-            if len == 0 {
+            let left_out = if seed[0] == 0 { generated(u64::from_be_bytes(*seed), rest) } else { 0 };
+            if left_out == 0 {
                 at += 1;
                 continue;
             }
-            kept.extend_from_slice(&bytes[from..at + WORD]);
-            gaps.push(Gap { after: (at + WORD - from) as u32, len: len as u32 });
-            at += WORD + len;
+            Stretch { kept: &bytes[from..at + WORD], left_out }.write(&mut stretches);
+            at += WORD + left_out;
             from = at;
         }
-        kept.extend_from_slice(&bytes[from..]);
-        let is_worth = 2 * (kept.len() + size_of_val(&gaps[..])) < bytes.len();
-        is_worth.then(|| Arc::new(Self { kept: kept[..].into(), gaps: gaps.into() }))
+        Stretch { kept: &bytes[from..], left_out: 0 }.write(&mut stretches);
+        if 2 * stretches.len() >= bytes.len() {
+            return None;
+        }
+        Some(Arc::new(Self { compressed: lz4_flex::compress_prepend_size(&stretches)[..].into() }))
     }
 
     /// The original bytes at these positions.
     pub fn unpack(&self, wanted: Range<usize>) -> Bytes {
-        let mut kept = &self.kept[..];
-        let mut gaps = self.gaps.iter().peekable();
+        let stretches = lz4_flex::decompress_size_prepended(&self.compressed).expect("it was compressed so");
+        let mut rest = &stretches[..];
+        // The position of the first stretch that is wanted.
         let mut start = 0;
-        while let Some(gap) = gaps.next_if(|gap| start + (gap.after + gap.len) as usize <= wanted.start) {
-            kept = &kept[gap.after as usize..];
-            start += (gap.after + gap.len) as usize;
-        }
-        let end = wanted.end - start;
-        let mut bytes = Vec::with_capacity(end + WORD);
-        while let Some(gap) = gaps.next_if(|gap| bytes.len() + (gap.after as usize) < end) {
-            let before = kept.split_off(..gap.after as usize).expect("the gaps lie among the kept bytes");
-            let mut state = u64::from_be_bytes(*before.last_chunk().expect("a seed comes before each gap"));
-            bytes.extend_from_slice(before);
-            let at = bytes.len();
-            bytes.resize(at + (gap.len as usize).min((end - at).next_multiple_of(WORD)), 0);
-            for word in bytes[at..].as_chunks_mut().0.iter_mut() {
-                *word = splitmix64(&mut state).to_be_bytes();
+        let mut bytes = Vec::new();
+        while start + bytes.len() < wanted.end {
+            let stretch = Stretch::read(&mut rest).expect("the positions lie within the bytes");
+            if bytes.is_empty() && start + stretch.len() <= wanted.start {
+                start += stretch.len();
+            } else {
+                bytes.reserve_exact(wanted.end - start + WORD - bytes.len());
+                stretch.unpack(&mut bytes, wanted.end - start);
             }
         }
-        bytes.extend_from_slice(&kept[..end.saturating_sub(bytes.len())]);
-        Bytes::from(bytes).slice(wanted.start - start..end)
+        Bytes::from(bytes).slice(wanted.start - start..wanted.end - start)
     }
 
     /// The same bytes as a part of a rope, which [`Self::in_memory`] unpacks.
@@ -118,7 +143,7 @@ mod tests {
     fn every_range_comes_back() {
         let bytes = values();
         let packed = Packed::of(&bytes).unwrap();
-        assert_eq!(packed.kept.len(), 10 + 5 * WORD + 7);
+        assert!(packed.compressed.len() < bytes.len() / 4);
         for to in 0..=bytes.len() {
             for from in 0..=to {
                 assert_eq!(packed.unpack(from..to), bytes[from..to]);

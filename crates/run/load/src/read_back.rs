@@ -116,9 +116,17 @@ async fn read(
             known.extend(ends(admin, std::slice::from_ref(partition), env.mono() + part).await);
         }
     }
+    let mut sent = 0;
+    recorder.sends(|sends| sent = sends.len());
     for (partition, (start, end)) in known {
         let incomplete = (start < end).then(|| "was not read".to_owned());
-        back.partitions.insert(partition, PartitionRead { incomplete, ..PartitionRead::new(start, end) });
+        let mut read = PartitionRead { incomplete, ..PartitionRead::new(start, end) };
+        // A list that grows takes twice its memory. The offsets alone are no bound, since a broker may give any.
+        let expected = usize::try_from(end.0.saturating_sub(start.0)).unwrap_or(0).min(sent);
+        read.records.reserve_exact(expected);
+        read.times.reserve_exact(expected);
+        sent -= expected;
+        back.partitions.insert(partition, read);
     }
     let wanted: Vec<(TopicPartition, Start)> = back
         .partitions

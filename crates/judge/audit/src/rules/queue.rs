@@ -9,6 +9,9 @@ use crate::rules::dispatch::Dispatcher;
 /// How many inputs wait at most.
 const WAITING: usize = 512;
 
+/// A message that waits keeps its records in memory.
+const WAITING_BYTES: usize = 4 << 20;
+
 enum Input {
     Event(Stamped),
     Fact(StampedFact),
@@ -17,11 +20,13 @@ enum Input {
 pub struct Queue {
     dispatcher: Dispatcher,
     waiting: Vec<Input>,
+    /// The size of the messages among them.
+    bytes: usize,
 }
 
 impl Queue {
     pub fn new(dispatcher: Dispatcher) -> Self {
-        Self { dispatcher, waiting: Vec::with_capacity(WAITING) }
+        Self { dispatcher, waiting: Vec::with_capacity(WAITING), bytes: 0 }
     }
 
     pub fn observe(&mut self, event: &Stamped) {
@@ -31,18 +36,20 @@ impl Queue {
     }
 
     pub fn observe_fact(&mut self, fact: &StampedFact) {
+        self.bytes += fact.what.message().map_or(0, |message| message.frame.bytes);
         self.push(Input::Fact(fact.clone()));
     }
 
     fn push(&mut self, input: Input) {
         self.waiting.push(input);
-        if self.waiting.len() == WAITING {
+        if self.waiting.len() == WAITING || self.bytes > WAITING_BYTES {
             self.dispatcher();
         }
     }
 
     /// The rules, when they have taken all inputs.
     pub fn dispatcher(&mut self) -> &mut Dispatcher {
+        self.bytes = 0;
         for input in self.waiting.drain(..) {
             match input {
                 Input::Event(event) => self.dispatcher.observe(&event),

@@ -190,15 +190,22 @@ struct Progress<'a> {
     reads: &'a Reads,
     /// By send: when it first got the record.
     read_ns: Vec<u64>,
-    /// By partition: each read that had a higher offset than all before it.
+    /// By partition: the reads that had a higher offset than all before them.
     advances: Vec<Vec<Advance>>,
 }
 
+/// Reads that follow each other, and so do their offsets.
 #[derive(Clone)]
 struct Advance {
-    offset: Offset,
-    /// The index of the read.
+    offsets: Range<Offset>,
+    /// The index of the first read.
     read: usize,
+}
+
+impl Advance {
+    const fn read_of(&self, offset: Offset) -> usize {
+        self.read + (offset.0 - self.offsets.start.0) as usize
+    }
 }
 
 impl<'a> Progress<'a> {
@@ -206,8 +213,12 @@ impl<'a> Progress<'a> {
         let mut advances: Vec<Vec<Advance>> = vec![Vec::new(); history.partitions.len()];
         for (index, read) in reads_of(history, loads, end_ns) {
             let advances = &mut advances[read.partition as usize];
-            if advances.last().is_none_or(|last| last.offset < read.offset) {
-                advances.push(Advance { offset: read.offset, read: index });
+            match advances.last_mut() {
+                Some(last) if read.offset < last.offsets.end => {}
+                Some(last) if read.offset == last.offsets.end && last.read_of(read.offset) == index => {
+                    last.offsets.end = read.offset.plus(1);
+                }
+                _ => advances.push(Advance { offsets: read.offset..read.offset.plus(1), read: index }),
             }
         }
         Self { reads: &history.reads, read_ns: first_reads(history, loads, end_ns), advances }
@@ -216,8 +227,8 @@ impl<'a> Progress<'a> {
     /// The first read at or behind an offset.
     fn passing(&self, place: u32, offset: Offset) -> Option<Read> {
         let advances = &self.advances[place as usize];
-        let first = advances.get(advances.partition_point(|advance| advance.offset < offset))?;
-        Some(self.reads.at(first.read))
+        let first = advances.get(advances.partition_point(|advance| advance.offsets.end <= offset))?;
+        Some(self.reads.at(first.read_of(offset.max(first.offsets.start))))
     }
 }
 
@@ -229,6 +240,7 @@ fn waits(
     loads: &[usize],
 ) -> BTreeMap<u32, Vec<Wait>> {
     let progress = Progress::of(input.history, loads, input.end_ns);
+    let sends = logs.sends_by_place();
     let mut waits: BTreeMap<u32, Vec<Wait>> = BTreeMap::new();
     for (id, send) in input.history.sends.iter().enumerate() {
         if matches!(send.outcome, SendOutcome::Ok(_))
@@ -237,7 +249,8 @@ fn waits(
             && let Some(place) = logs.place(id)
         {
             let record = Record { id, send, place, offset: offsets[id] };
-            waits.entry(place).or_default().push(record.wait(logs, &progress, input.end_ns));
+            let waits = waits.entry(place).or_insert_with(|| Vec::with_capacity(sends[place as usize]));
+            waits.push(record.wait(logs, &progress, input.end_ns));
         }
     }
     waits

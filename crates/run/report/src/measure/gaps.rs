@@ -40,17 +40,25 @@ pub type Gaps<'a> = BTreeMap<&'a TopicPartition, Vec<Gap>>;
 /// Every gap of every partition: a time between two consecutive acknowledgements in which at least one intended send
 /// was always pending.
 pub fn gaps(history: &History, end_ns: u64) -> Gaps<'_> {
-    let mut steps: BTreeMap<&TopicPartition, Vec<(u64, Step)>> = BTreeMap::new();
-    for send in history.sends.iter() {
-        let list = steps.entry(send.partition).or_default();
-        list.push((send.intended_ns, Step::Begins));
-        match send.outcome {
-            SendOutcome::Ok(_) => list.push((ended(send, end_ns).0, Step::Succeeds)),
-            SendOutcome::Failed(_) | SendOutcome::Unknown(_) => list.push((ended(send, end_ns).0, Step::Fails)),
-            SendOutcome::Unresolved => {}
-        }
+    let mut sends_of: BTreeMap<&TopicPartition, Vec<usize>> = BTreeMap::new();
+    for (index, send) in history.sends.iter().enumerate() {
+        sends_of.entry(send.partition).or_default().push(index);
     }
-    steps.into_iter().map(|(partition, list)| (partition, gaps_of(list, end_ns))).collect()
+    let mut gaps = Gaps::new();
+    for (partition, sends) in sends_of {
+        let mut steps = Vec::with_capacity(2 * sends.len());
+        for index in sends {
+            let send = history.sends.at(index);
+            steps.push((send.intended_ns, Step::Begins));
+            match send.outcome {
+                SendOutcome::Ok(_) => steps.push((ended(send, end_ns).0, Step::Succeeds)),
+                SendOutcome::Failed(_) | SendOutcome::Unknown(_) => steps.push((ended(send, end_ns).0, Step::Fails)),
+                SendOutcome::Unresolved => {}
+            }
+        }
+        gaps.insert(partition, gaps_of(steps, end_ns));
+    }
+    gaps
 }
 
 /// The parts of a reader's stalls in which it was not paused. Both lists are in order.
@@ -78,7 +86,7 @@ pub(super) enum Step {
 
 /// The times in which something waited and nothing succeeded.
 pub(super) fn gaps_of(mut steps: Vec<(u64, Step)>, end_ns: u64) -> Vec<Gap> {
-    steps.sort();
+    steps.sort_unstable();
     let mut gaps = Vec::new();
     let mut add = |from_ns: u64, to_ns: u64| gaps.extend((to_ns > from_ns).then_some(Gap { from_ns, to_ns }));
     let mut pending = 0u64;

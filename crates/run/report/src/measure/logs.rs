@@ -7,6 +7,8 @@ use history::topics::is_first_of_its_name;
 use history::{History, PartitionRead, ReadBack, SendOutcome, SendRef};
 use protocol::Offset;
 
+const NO_PLACE: u32 = u32::MAX;
+
 /// An offset over time, as far as it rose.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rising(Vec<(u64, Offset)>);
@@ -72,8 +74,8 @@ pub(crate) struct Removed {
 /// The logs of a history. Topics that had one name after each other are kept apart.
 #[derive(Clone, Debug)]
 pub struct Logs {
-    /// By send: the index of its partition in [`History::partitions`].
-    places: Vec<Option<u32>>,
+    /// By send: the index of its partition in [`History::partitions`], or [`NO_PLACE`].
+    places: Vec<u32>,
     /// By send: its offset in the final read-back, or [`Offset::NONE`].
     kept: Vec<Offset>,
     /// By partition: the first offset of the final read-back.
@@ -101,7 +103,7 @@ impl Logs {
             .iter()
             .map(|partition| Removed { is_successor: !is_first_of_its_name(&partition.topic), ..Removed::default() });
         Self {
-            places: history.sends.iter().map(|send| indexes.get(send.partition).copied()).collect(),
+            places: history.sends.iter().map(|send| indexes.get(send.partition).copied().unwrap_or(NO_PLACE)).collect(),
             kept,
             kept_from: finals.iter().map(|read| read.map_or(Offset(0), |read| read.start)).collect(),
             removed: removed.collect(),
@@ -135,7 +137,16 @@ impl Logs {
 
     /// The index of a send's partition.
     pub(crate) fn place(&self, send: usize) -> Option<u32> {
-        *self.places.get(send)?
+        self.places.get(send).copied().filter(|place| *place != NO_PLACE)
+    }
+
+    /// By partition: the number of its sends.
+    pub(crate) fn sends_by_place(&self) -> Vec<usize> {
+        let mut sends = vec![0; self.removed.len()];
+        for place in self.places.iter().filter(|place| **place != NO_PLACE) {
+            sends[*place as usize] += 1;
+        }
+        sends
     }
 
     /// The offset at which the final read-back found a record.

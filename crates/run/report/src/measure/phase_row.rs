@@ -17,7 +17,7 @@ pub(super) struct PhaseContext<'a> {
     input: &'a Input<'a>,
     /// By send: when its record had arrived at every reader.
     arrived: &'a [u64],
-    /// By send: when its record expired unread.
+    /// By send: when its record expired unread. Empty if none did.
     expired_ns: Vec<u64>,
     bins: &'a [Bin],
     aborted: &'a AbortedSends,
@@ -32,9 +32,10 @@ impl<'a> PhaseContext<'a> {
         bins: &'a [Bin],
         aborted: &'a AbortedSends,
     ) -> Self {
-        let mut expired_ns = vec![u64::MAX; input.history.sends.len()];
+        let mut expired_ns = Vec::new();
         let waits = readers.iter().flat_map(|reader| reader.waits.values().flatten());
         for wait in waits.filter(|wait| wait.outcome == RecordOutcome::Expired) {
+            expired_ns.resize(input.history.sends.len(), u64::MAX);
             expired_ns[wait.send()] = wait.until_ns.min(input.end_ns - 1);
         }
         Self { input, arrived, expired_ns, bins, aborted }
@@ -67,7 +68,7 @@ impl<'a> PhaseContext<'a> {
         let mut more = PhaseDelivery::default();
         let mut spill = input.faults.iter().find(|fault| fault.start_ns >= window.end_ns).map(Spilling::new);
         for (id, send) in input.history.sends.iter().enumerate().filter(|(_, send)| usize::from(send.load) == load) {
-            more.expired += u64::from(within(self.expired_ns[id]));
+            more.expired += u64::from(self.expired_ns.get(id).copied().is_some_and(within));
             if matches!(send.outcome, SendOutcome::Ok(_)) && within(send.done_ns) {
                 row.acked_within += 1;
                 row.bytes_within += u64::from(send.size);
