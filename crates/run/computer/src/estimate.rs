@@ -42,8 +42,8 @@ const BATCH: Price = Price { bytes: 1_200.0, cpu_s: 1e-4, extra_s: 2.5e-4 };
 const BATCH_PARTITION: Price = Price { bytes: 0.0, cpu_s: 2e-6, extra_s: 5e-6 };
 /// A message of an echo, which passes no broker.
 const ECHO: Price = Price { bytes: 1_200.0, cpu_s: 0.0, extra_s: 0.0 };
-const RECORD: Price = Price { bytes: 120.0, cpu_s: 2e-6, extra_s: 0.0 };
-const RECORD_READ: Price = Price { bytes: 40.0, cpu_s: 1.3e-6, extra_s: 0.0 };
+const RECORD: Price = Price { bytes: 120.0, cpu_s: 2e-6, extra_s: 7e-6 };
+const RECORD_READ: Price = Price { bytes: 40.0, cpu_s: 1.3e-6, extra_s: 4e-6 };
 const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9, extra_s: 0.0 };
 /// A byte of a random value, which disks pack once a run has written much.
 const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9, extra_s: 0.0 };
@@ -271,8 +271,10 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
     let of_bursts = shape.bursts.map_or(0.0, |(records, every)| records as f64 / seconds(every));
     let is_packed =
         matches!(shape.content, scenario::Values::Random) && load.options.compression == protocol::batch::Codec::None;
-    // A sticky producer fills one batch at a time.
-    let open_batches = if shape.is_sticky == Some(true) { 1.0 } else { partitions };
+    // A sticky producer fills one batch at a time, unless keys choose the partitions.
+    let is_sticky = shape.is_sticky.unwrap_or(plan.cluster.conduct().is_kafka());
+    let has_keys = produce.is_some_and(|produce| produce.keys != scenario::Keys::None);
+    let open_batches = if is_sticky && !has_keys { 1.0 } else { partitions };
     let mut unpacked = if is_packed { PACKED_FROM } else { f64::INFINITY };
     let mut cost = |step: RateStep, nanos: u64| {
         let rate = step.rate as f64 / 1e3 + of_bursts;
@@ -392,14 +394,15 @@ load.writers = { produce = "orders", rate = "1800/s", record = "100B", linger = 
     }
 
     #[test]
-    fn a_sticky_producer_sends_fewer_batches() {
-        let cpu_s = |partitioner: &str| {
-            let writers =
-                format!(r#"produce = "orders", rate = "2k/s", linger = "5ms", partitioner = "{partitioner}""#);
+    fn a_sticky_producer_sends_fewer_batches_unless_it_has_keys() {
+        let cpu_s = |keys: &str| {
+            let writers = format!(r#"produce = "orders", rate = "2k/s", linger = "5ms", {keys}"#);
             estimate(&format!("topics.orders = {{ partitions = 12, replicas = 3 }}\nload.writers = {{ {writers} }}"))
                 .cpu_s
         };
-        assert!(3.0 * cpu_s("sticky") < cpu_s("round-robin"));
+        let in_turn = cpu_s(r#"partitioner = "round-robin""#);
+        assert!(3.0 * cpu_s(r#"partitioner = "sticky""#) < in_turn);
+        assert_eq!(cpu_s(r#"partitioner = "sticky", keys = "seq""#), in_turn);
     }
 
     #[test]
