@@ -104,7 +104,9 @@ impl Checker for Expiry {
     }
 
     fn finish(&mut self, _: &RunEnd) -> Judgement {
-        self.tally(&mut self.witness.lock()).verdict("the run ended before a coordinator looked for what has expired")
+        let mut witness = self.witness.lock();
+        witness.run_ended();
+        self.tally(&mut witness).verdict("the run ended before a coordinator looked for what has expired")
     }
 
     fn excused(&self) -> Excused {

@@ -3,7 +3,7 @@
 //! The check folds what the coordinator has read and written. Each tombstone for an offset, a group or a transactional
 //! id needs a reason: it was due, its topic was deleted, or a request asked for it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use protocol::run_time::Time;
 use protocol::{Monotonic, Now, Offset, Str, TopicPartition, Uuid};
 
 use crate::event::StampedFact;
-use crate::groups::deletions::Deletions;
+use crate::groups::deletions::{Deletions, Ending, RequestId};
 use crate::groups::due::{Due, Group, due};
 use crate::groups::log::{LogRecord, batch_records};
 use crate::groups::requests::Requests;
@@ -61,8 +61,8 @@ pub struct Coordinator {
     revocations: Revocations,
     /// The offsets of topics that it knows to be deleted.
     deleted: BTreeSet<Key>,
-    /// By group: how many deletions have timed out here before their tombstones were written.
-    timed_out: BTreeMap<Str, u32>,
+    /// By group: the deletions that have timed out here before their tombstones were written, the oldest first.
+    timed_out: BTreeMap<Str, VecDeque<RequestId>>,
     /// Its wall clock when it last woke. It decides then what to remove.
     pub woke_ms: i64,
     /// The earliest time that its wall clock has shown in the present interval.
@@ -111,9 +111,13 @@ impl Coordinator {
         self.timed_out.clear();
     }
 
-    /// Such a deletion explains one later batch of tombstones.
-    pub fn deletion_timed_out(&mut self, group: Str) {
-        *self.timed_out.entry(group).or_default() += 1;
+    /// An unwritten deletion explains one later batch of tombstones, until it is withdrawn.
+    pub fn deletion_ended(&mut self, group: Str, request: RequestId, ending: Ending) {
+        let deletions = self.timed_out.entry(group).or_default();
+        match ending {
+            Ending::Unwritten => deletions.push_back(request),
+            Ending::Withdrawn => deletions.retain(|it| *it != request),
+        }
     }
 
     pub fn classic_record(&self, group: &Str) -> Option<GroupMetadataValue> {
@@ -170,7 +174,7 @@ impl Coordinator {
                     if step.deletions.is_open(&step.fact.host, &key.name) {
                         early = Some(None);
                         changes.push(Change::DeletedOnRequest(key.name.clone()));
-                    } else if self.timed_out.get(&key.name) > Some(&0) {
+                    } else if self.timed_out.get(&key.name).is_some_and(|deletions| !deletions.is_empty()) {
                         early = Some(None);
                         deleted_late.insert(key.name.clone());
                     }
@@ -193,7 +197,7 @@ impl Coordinator {
             self.table.take(&self.partition.topic, &record);
         }
         for group in deleted_late {
-            self.timed_out.entry(group).and_modify(|deletions| *deletions -= 1);
+            self.timed_out.entry(group).or_default().pop_front();
             tally.excuse(1, TIMED_OUT);
         }
         for (key, early) in removed_groups {

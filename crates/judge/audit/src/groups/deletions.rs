@@ -3,18 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use check::{Reason, Tally};
 use protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDeleteRequest, OffsetDeleteResponse};
 use protocol::{ApiKey, ErrorCode, Str};
 use runtime::WireMessage;
 
-#[derive(PartialEq, Eq)]
-struct RequestId {
+const UNANSWERED: Reason = Reason::unjudged("the deletion that asked for the tombstones got no response");
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct RequestId {
     connection: u64,
     correlation_id: i32,
 }
 
 impl RequestId {
-    fn of(request: &WireMessage) -> Self {
+    pub fn of(request: &WireMessage) -> Self {
         Self { connection: request.route.connection, correlation_id: request.correlation_id }
     }
 }
@@ -25,6 +28,14 @@ struct Open {
     requests: Vec<RequestId>,
     /// The batches of tombstones that they have explained.
     batches: usize,
+}
+
+/// What the end of a request means for one of its groups.
+pub enum Ending {
+    /// It has timed out, or was given up, before its tombstones were written.
+    Unwritten,
+    /// It was given up, and now has a response after which no tombstones follow.
+    Withdrawn,
 }
 
 /// By broker and group.
@@ -39,26 +50,37 @@ impl Deletions {
         }
     }
 
-    /// A request is answered, or its client has given it up. Returns the groups for which it has timed out before its
-    /// tombstones were written.
-    pub fn ended(&mut self, request: &WireMessage, response: Option<&WireMessage>) -> Vec<Str> {
-        let mut unwritten = Vec::new();
+    /// A request is answered, or its client has given it up. One that was given up may still get a response.
+    pub fn ended(
+        &mut self,
+        request: &WireMessage,
+        response: Option<&WireMessage>,
+        tally: &mut Tally,
+    ) -> Vec<(Str, Ending)> {
+        let mut endings = Vec::new();
         for group in groups_of(request) {
             let key = (Arc::clone(&request.route.to), group.detached());
-            let Some(open) = self.0.get_mut(&key) else { continue };
-            // A request that was given up may still get a response.
-            let Some(place) = open.requests.iter().position(|id| *id == RequestId::of(request)) else { continue };
-            open.requests.remove(place);
-            if open.batches > 0 {
-                open.batches -= 1;
-            } else if response.is_none_or(|response| has_timed_out(response, group)) {
-                unwritten.push(group.detached());
-            }
-            if open.requests.is_empty() {
-                self.0.remove(&key);
+            let is_decided = response.is_some_and(|response| !has_timed_out(response, group));
+            if let Some(open) = self.0.get_mut(&key)
+                && let Some(place) = open.requests.iter().position(|id| *id == RequestId::of(request))
+            {
+                open.requests.remove(place);
+                if open.batches > 0 {
+                    open.batches -= 1;
+                    if response.is_none() {
+                        tally.excuse(1, UNANSWERED);
+                    }
+                } else if !is_decided {
+                    endings.push((group.detached(), Ending::Unwritten));
+                }
+                if open.requests.is_empty() {
+                    self.0.remove(&key);
+                }
+            } else if is_decided {
+                endings.push((group.detached(), Ending::Withdrawn));
             }
         }
-        unwritten
+        endings
     }
 
     /// Whether a request has not had its one batch of tombstones yet.
@@ -73,8 +95,19 @@ impl Deletions {
         }
     }
 
-    pub fn process_ended(&mut self, host: &str) {
+    pub fn process_ended(&mut self, host: &str, tally: &mut Tally) {
+        for ((broker, _), open) in &self.0 {
+            if **broker == *host {
+                tally.excuse(open.batches, UNANSWERED);
+            }
+        }
         self.0.retain(|(broker, _), _| **broker != *host);
+    }
+
+    pub fn run_ended(&mut self, tally: &mut Tally) {
+        for open in std::mem::take(&mut self.0).into_values() {
+            tally.excuse(open.batches, UNANSWERED);
+        }
     }
 }
 

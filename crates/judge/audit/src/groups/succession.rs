@@ -13,7 +13,7 @@ use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
 use crate::damage::has_damaged_log;
-use crate::event::{Stamped, StampedFact};
+use crate::event::Stamped;
 use crate::groups::coordinator::{Coordinator, records};
 use crate::groups::table::{Item, Key};
 use crate::run_end::RunEnd;
@@ -30,6 +30,7 @@ struct PartitionState {
 pub struct CoordinatorInstance {
     pub coordinator: Coordinator,
     pub epoch: LeaderEpoch,
+    pub began_at: Time,
     /// The time of its last step, and what its monotonic clock showed then.
     pub clock: (Time, Monotonic),
 }
@@ -49,7 +50,8 @@ pub struct Succession {
     starts: BTreeMap<LeaderEpoch, EpochStart>,
     /// What holds for all groups of the partition.
     facts: GroupFacts,
-    /// By group and by the epoch of a leader that lacked a record of it: from that epoch until the record was loaded.
+    /// By group and by the epoch of a leader that lacked a record of it: from that epoch until a coordinator began
+    /// that has the record.
     doubts: BTreeMap<Str, BTreeMap<LeaderEpoch, Range<Time>>>,
     /// The last state that the controller committed.
     state: Option<PartitionState>,
@@ -67,8 +69,7 @@ fn set(times: &mut Vec<Range<u64>>, lasts: bool, Time(at_ns): Time) {
 
 impl Succession {
     pub fn begin(&mut self, host: &Arc<str>, instance: CoordinatorInstance) {
-        let (began_at, _) = instance.clock;
-        self.facts.new_coordinators.push(began_at.0);
+        self.facts.new_coordinators.push(instance.began_at.0);
         self.newest = self.newest.max(Some(instance.epoch));
         self.instances.insert(Arc::clone(host), instance);
     }
@@ -83,8 +84,8 @@ impl Succession {
 
     /// A coordinator has read these batches. If a leader in between lacked the record of a group, that leader has
     /// answered its members from a state that does not last: the writer of the record may have removed them.
-    pub fn loaded(&mut self, fact: &StampedFact, partition: &TopicPartition, batches: &[AnyBatch]) {
-        let Some(own) = self.instances.get(&fact.host).map(|instance| instance.epoch) else { return };
+    pub fn loaded(&mut self, host: &str, partition: &TopicPartition, batches: &[AnyBatch]) {
+        let Some(&CoordinatorInstance { epoch: own, began_at, .. }) = self.instances.get(host) else { return };
         for batch in batches {
             let AnyBatch::Now(batch @ Batch { header, .. }) = batch else { continue };
             if header.leader_epoch >= own {
@@ -98,7 +99,11 @@ impl Succession {
                 if let Some(key) = Key::read(&partition.topic, record)
                     && !matches!(key.item, Item::Offset(_))
                 {
-                    self.doubts.entry(key.name.detached()).or_default().entry(epoch).or_insert(start.at..fact.at());
+                    self.doubts
+                        .entry(key.name.detached())
+                        .or_default()
+                        .entry(epoch)
+                        .or_insert(start.at..began_at.max(start.at));
                 }
             }
         }

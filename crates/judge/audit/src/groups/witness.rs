@@ -17,7 +17,7 @@ use crate::disk::parsed::ParsedDisks;
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::groups::coordinator::{Change, Coordinator, Step};
 use crate::groups::crossings::{Crossings, Written};
-use crate::groups::deletions::Deletions;
+use crate::groups::deletions::{Deletions, RequestId};
 use crate::groups::requests::{Begun, Requests};
 use crate::groups::succession::{CoordinatorInstance, Succession};
 use crate::known;
@@ -93,7 +93,7 @@ impl Witness {
                 }
             }
             None if matches!(event.what, Observation::ProcessEnded { .. }) => {
-                self.deletions.process_ended(&event.host);
+                self.deletions.process_ended(&event.host, &mut self.offsets_expire);
                 for succession in self.successions.values_mut() {
                     succession.instances.remove(&event.host);
                     succession.changed(event.at());
@@ -124,12 +124,16 @@ impl Witness {
         }
     }
 
+    pub fn run_ended(&mut self) {
+        self.deletions.run_ended(&mut self.offsets_expire);
+    }
+
     fn request_ended(&mut self, host: &str, request: &WireMessage, response: Option<&WireMessage>) {
-        for group in self.deletions.ended(request, response) {
+        for (group, ending) in self.deletions.ended(request, response, &mut self.offsets_expire) {
             if let Some((home, _)) = self.groups.get(&group)
                 && let Some(instance) = known::of(&mut self.successions, home).instances.get_mut(host)
             {
-                instance.coordinator.deletion_timed_out(group);
+                instance.coordinator.deletion_ended(group, RequestId::of(request), ending);
             }
         }
     }
@@ -140,12 +144,13 @@ impl Witness {
             let configured = self.setup.kept.get(&*partition.topic).and_then(|kept| kept.ms).unwrap_or(0);
             let lifetime = Duration::from_millis(configured).max(*lifetime);
             let coordinator = Coordinator::new(partition.clone(), lifetime, *interval, now.mono);
-            let instance = CoordinatorInstance { coordinator, epoch: *epoch, clock: (fact.at(), now.mono) };
+            let instance =
+                CoordinatorInstance { coordinator, epoch: *epoch, began_at: fact.at(), clock: (fact.at(), now.mono) };
             succession.begin(&fact.host, instance);
         }
         succession.read_clock(&fact.host, fact.at(), now.mono);
         if let CoordinatorStep::Read(batches) = step {
-            succession.loaded(fact, partition, batches);
+            succession.loaded(&fact.host, partition, batches);
         }
         let Some(instance) = succession.instances.get_mut(&fact.host) else { return };
         let coordinator = &mut instance.coordinator;

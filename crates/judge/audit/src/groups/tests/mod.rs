@@ -22,7 +22,7 @@ use protocol::{
     Bytes, Encoder, ErrorCode, LeaderEpoch, Message, Monotonic, NodeId, Now, Offset, Request, Timestamp,
     TopicPartition, Uuid, versioned,
 };
-use runtime::observation::ReplicaRole;
+use runtime::observation::{ProcessEnd, ReplicaRole};
 use runtime::{CoordinatorStep, Damage, Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
 use crate::checker::Checker;
@@ -148,6 +148,11 @@ impl Scene {
         self.fact(read_ms, Fact::MessageRead(Arc::new(request)));
     }
 
+    fn abandons<R: Request + Message>(&mut self, request: &R, at_ms: u64) {
+        let request = self.wire(Frame { api: R::KEY, is_answer: false, bytes: 0 }, request, 0, at_ms);
+        self.fact(at_ms, Fact::RequestAbandoned(Arc::new(request)));
+    }
+
     fn answers<R: Request + Message>(&mut self, request: &R, response: &R::Response, at_ms: u64) {
         let frame = |is_answer| Frame { api: R::KEY, is_answer, bytes: 0 };
         let mut response = self.wire(frame(true), response, 0, at_ms);
@@ -232,8 +237,7 @@ fn a_deletion_without_a_response_explains_one_batch() {
         let request = OffsetDeleteRequest { group_id: "billing".into(), ..Default::default() };
         scene.arrives(&request, 0, 20, 20);
         if is_abandoned {
-            let frame = Frame { api: OffsetDeleteRequest::KEY, is_answer: false, bytes: 0 };
-            scene.fact(25, Fact::RequestAbandoned(Arc::new(scene.wire(frame, &request, 0, 20))));
+            scene.abandons(&request, 25);
         }
         for _ in 0..batches {
             scene.commit(30);
@@ -241,8 +245,42 @@ fn a_deletion_without_a_response_explains_one_batch() {
         }
         scene.judge("C-GRP-EXP").excused()
     };
-    assert_eq!([judge(false, 1), judge(false, 2)], [Some(0), None]);
+    assert_eq!([judge(false, 1), judge(false, 2)], [Some(1), None]);
     assert_eq!([judge(true, 1), judge(true, 2)], [Some(1), None]);
+}
+
+#[test]
+fn a_deletion_that_was_given_up_explains_nothing_after_its_response() {
+    let judge = |error: ErrorCode| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.commit(10);
+        let request = OffsetDeleteRequest { group_id: "billing".into(), ..Default::default() };
+        scene.arrives(&request, 0, 20, 20);
+        scene.abandons(&request, 25);
+        scene.answers(&request, &OffsetDeleteResponse { error_code: error.code(), ..Default::default() }, 26);
+        scene.write(30, OFFSET, None);
+        scene.judge("C-GRP-EXP").excused()
+    };
+    assert_eq!(judge(ErrorCode::CoordinatorNotAvailable), Some(1));
+    assert_eq!(judge(ErrorCode::NonEmptyGroup), None);
+    assert_eq!(judge(ErrorCode::None), None);
+}
+
+#[test]
+fn the_tombstones_of_a_deletion_are_unjudged_unless_it_is_answered() {
+    let request = OffsetDeleteRequest { group_id: "billing".into(), ..Default::default() };
+    let judge = |afterwards: &dyn Fn(&mut Scene)| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.commit(10);
+        scene.arrives(&request, 0, 20, 20);
+        scene.write(30, OFFSET, None);
+        afterwards(&mut scene);
+        scene.judge("C-GRP-EXP").excused()
+    };
+    let killed = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
+    assert_eq!(judge(&|scene| scene.answers(&request, &OffsetDeleteResponse::default(), 40)), Some(0));
+    assert_eq!(judge(&|scene| scene.abandons(&request, 40)), Some(1));
+    assert_eq!(judge(&|scene| scene.event(40, 1, killed.clone())), Some(1));
 }
 
 #[test]
@@ -265,7 +303,8 @@ fn a_coordinator_is_in_doubt_if_a_later_one_has_records_that_it_lacked() {
         batch.append(Timestamp(0), Some(Bytes::from_static(key)), None, &[]);
         let mut batch = batch.build().unwrap();
         batch.header.leader_epoch = LeaderEpoch(0);
-        scene.step(20, CoordinatorStep::Read(vec![AnyBatch::Now(batch)]));
+        // The time that the loading takes does not lengthen the doubt.
+        scene.step(30, CoordinatorStep::Read(vec![AnyBatch::Now(batch)]));
         scene.history().group_facts["billing"].two_coordinators.first().cloned()
     };
     assert_eq!([doubtful(0, GROUP), doubtful(1, GROUP)], [Some(10 * MILLISECOND..20 * MILLISECOND), None]);
@@ -284,7 +323,7 @@ fn a_request_whose_response_is_forced_deletes_nothing() {
         scene.write(30, OFFSET, None);
         scene.judge("C-GRP-EXP").excused()
     };
-    assert_eq!([true, false].map(judge), [None, Some(0)]);
+    assert_eq!([true, false].map(judge), [None, Some(1)]);
 }
 
 #[test]

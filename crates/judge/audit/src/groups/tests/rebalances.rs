@@ -97,6 +97,16 @@ fn a_group_waits_by_the_timeouts_of_its_present_members() {
 }
 
 #[test]
+fn the_timeouts_of_a_program_count_however_short_those_of_the_loads_are() {
+    lasts(345_000, |scene| {
+        let member = MemberMetadata { session_timeout: 45_000, rebalance_timeout: 300_000, ..Default::default() };
+        let value = GroupMetadataValue { members: vec![member], ..Default::default() };
+        scene.write(50, GROUP, versioned::write(&value, 3).ok());
+        prepare(scene);
+    });
+}
+
+#[test]
 fn a_join_phase_lasts_twice_only_while_a_static_member_is_away() {
     for (returns_ms, most_ms) in [(1_149, 350), (1_150, 500)] {
         lasts(most_ms, |scene| {
