@@ -20,7 +20,13 @@ impl Takeovers {
         if event.what != Observation::ProcessStarted {
             return false;
         }
-        let before = self.0.insert(event.node, Arc::clone(&event.host));
-        before.is_some_and(|before| before != event.host || original_of(&before).is_some())
+        let takes_over = self.would_take_over(event);
+        self.0.insert(event.node, Arc::clone(&event.host));
+        takes_over
+    }
+
+    /// Whether a start on the host of this event would be such a takeover.
+    pub(crate) fn would_take_over(&self, event: &Stamped) -> bool {
+        self.0.get(&event.node).is_some_and(|before| *before != event.host || original_of(before).is_some())
     }
 }

@@ -19,8 +19,6 @@ pub struct Markers {
     open: BTreeSet<i64>,
     /// The markers that have a delete horizon although records of their transactions are left.
     pub expiring: Vec<Offset>,
-    /// The number of the other markers.
-    pub sound: u64,
 }
 
 impl Markers {
@@ -33,8 +31,6 @@ impl Markers {
         if attributes & CONTROL != 0 {
             if self.open.remove(&producer) && attributes & DELETE_HORIZON != 0 {
                 self.expiring.push(base);
-            } else {
-                self.sound += 1;
             }
         } else if attributes & TRANSACTIONAL != 0 && has_records {
             self.open.insert(producer);

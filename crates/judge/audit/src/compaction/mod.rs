@@ -14,6 +14,7 @@
 //! Kafka breaks the last promise for a replica that fetches the offset of a tombstone only after its time: it may keep
 //! the old value. Such a fetch excuses that key.
 
+mod cleanings;
 mod leftovers;
 mod markers;
 
@@ -37,6 +38,8 @@ use crate::event::{self, Stamped};
 use crate::groups::log::batch_records;
 use crate::known::{self, Offset0};
 use crate::run_end::{HostDisk, RunEnd};
+use crate::takeovers::Takeovers;
+use cleanings::Cleanings;
 use leftovers::{Leftover, leftovers};
 use markers::Markers;
 
@@ -68,7 +71,7 @@ struct Append {
     to: Offset,
     at: Time,
     node: NodeId,
-    /// How far any replica had compacted its log by then.
+    /// How far compaction had passed the logs that it may have copied. Zero once its disk is replaced.
     cleaned: Offset,
 }
 
@@ -87,8 +90,8 @@ struct Memory {
     committed: BTreeMap<TopicPartition, Offset0>,
     /// The highest log start of any replica. No cleaning need read the keys below it.
     starts: BTreeMap<TopicPartition, Offset0>,
-    /// How far any replica has compacted its log.
-    cleaned: BTreeMap<TopicPartition, Offset0>,
+    cleanings: Cleanings,
+    takeovers: Takeovers,
     ends: BTreeMap<(NodeId, TopicPartition), Offset>,
     got: Appends,
     /// Nodes whose process does not run. Their disks may hold anything that a start would repair.
@@ -101,9 +104,12 @@ impl Memory {
     fn observe(&mut self, event: &Stamped) {
         let node = event.node;
         match &event.what {
-            Observation::ProcessStarted => drop(self.down.remove(&node)),
+            Observation::ProcessStarted => {
+                self.down.remove(&node);
+                self.takeovers.observe(event);
+            }
             Observation::ProcessEnded { .. } => drop(self.down.insert(node)),
-            Observation::DiskReplaced => self.ends.retain(|(of, _), _| *of != node),
+            Observation::DiskReplaced => self.disk_replaced(event),
             _ => {}
         }
         if self.setup.compacted.is_empty() {
@@ -113,6 +119,7 @@ impl Memory {
         if self.setup.compacted(partition).is_none() {
             return;
         }
+        self.cleanings.observe(event, partition);
         match &event.what {
             Observation::HighWatermark { to, .. } => self.commit(partition, *to),
             Observation::ReplicaRole { high_watermark, .. } => self.commit(partition, *high_watermark),
@@ -120,24 +127,12 @@ impl Memory {
                 let start = known::of(&mut self.starts, partition);
                 *start = (*start).max(Offset0(*to));
             }
-            Observation::LogCleaned { end, .. } => {
-                self.note_cleaned(partition, *end);
-                self.keeps_last.judged += 1;
-                let committed = known::of(&mut self.committed, partition).0;
-                if *end > committed {
-                    self.keeps_last.breach(|| {
-                        Violation::new("a log was compacted above the high watermark")
-                            .with("log", format!("{partition} on {}, below {}", event.host, end.0))
-                            .with("committed", format!("below {}", committed.0))
-                            .at(event)
-                    });
-                }
-            }
+            Observation::LogCleaned { end, .. } => self.judge_cleaning(event, partition, *end, Offset::ZERO),
             Observation::Appended { last, .. } => {
                 let end = last.plus(1);
                 let before = self.ends.insert((node, partition.clone()), end).unwrap_or(Offset::ZERO);
                 let from = before.min(*last);
-                let cleaned = known::of(&mut self.cleaned, partition).0;
+                let cleaned = self.cleanings.passed(partition);
                 known::of(&mut self.got, partition).push(Append { from, to: end, at: event.at(), node, cleaned });
             }
             Observation::LogOpened { end, .. } | Observation::Truncated { to: end, .. } => {
@@ -148,9 +143,42 @@ impl Memory {
         }
     }
 
-    fn note_cleaned(&mut self, partition: &TopicPartition, end: Offset) {
-        let cleaned = known::of(&mut self.cleaned, partition);
-        *cleaned = (*cleaned).max(Offset0(end));
+    fn observe_superseded(&mut self, event: &Stamped) {
+        let Some(partition) = event::partition_of(&event.what) else { return };
+        if self.setup.compacted(partition).is_none() {
+            return;
+        }
+        self.cleanings.observe(event, partition);
+        if let Observation::LogCleaned { end, .. } = event.what {
+            self.judge_cleaning(event, partition, end, self.cleanings.high_watermark(&event.host, partition));
+        }
+    }
+
+    /// `own` is the high watermark of a superseded process, which counts for no other one.
+    fn judge_cleaning(&mut self, event: &Stamped, partition: &TopicPartition, end: Offset, own: Offset) {
+        self.keeps_last.judged += 1;
+        let committed = known::of(&mut self.committed, partition).0.max(own);
+        if end > committed {
+            self.keeps_last.breach(|| {
+                Violation::new("a log was compacted above the high watermark")
+                    .with("log", format!("{partition} on {}, below {}", event.host, end.0))
+                    .with("committed", format!("below {}", committed.0))
+                    .at(event)
+            });
+        }
+    }
+
+    /// A new disk has none of the node's late copies. That of a twin or its original may have them.
+    fn disk_replaced(&mut self, event: &Stamped) {
+        self.ends.retain(|(of, _), _| *of != event.node);
+        if self.takeovers.would_take_over(event) {
+            return;
+        }
+        for append in self.got.values_mut().flatten() {
+            if append.node == event.node {
+                append.cleaned = Offset::ZERO;
+            }
+        }
     }
 
     fn commit(&mut self, partition: &TopicPartition, end: Offset) {
@@ -207,7 +235,6 @@ impl Memory {
                     markers.take(batch.base, &bytes);
                 }
             }
-            self.tombstones.judged += markers.sound;
             for offset in markers.expiring {
                 let is_copied = self.is_late_copy(disk, &log.partition, offset);
                 self.tombstones.count_breach(is_copied.then_some(COPIED_LATE), || Violation {
@@ -270,11 +297,8 @@ impl Checker for KeepsLast {
         self.0.lock().observe(event);
     }
 
-    /// Replicas may still copy from such a process.
     fn observe_superseded(&mut self, event: &Stamped) {
-        if let Observation::LogCleaned { partition, end } = &event.what {
-            self.0.lock().note_cleaned(partition, *end);
-        }
+        self.0.lock().observe_superseded(event);
     }
 
     fn breach(&self) -> Option<Violation> {

@@ -1,8 +1,10 @@
 //! Both checkers find each breach, and accept what Kafka allows.
 
 use history::{PartitionRead, SendOutcome, Value};
-use protocol::LeaderEpoch;
+use protocol::batch::ControlRecord;
+use protocol::messages::EndTxnMarker;
 use protocol::run_time::SECOND;
+use protocol::{LeaderEpoch, Timestamp};
 use runtime::observation::ReplicaRole;
 
 use super::*;
@@ -96,24 +98,113 @@ fn only_committed_records_are_compacted() {
     assert_eq!(story(6).as_deref(), Some("a log was compacted above the high watermark"));
 }
 
+fn memory() -> Memory {
+    Memory { setup: StreamFixture::compacted(10_000).run.setup, ..Memory::default() }
+}
+
+fn of_node(node: i32, what: Observation) -> Stamped {
+    Stamped { id: 1, at_ns: 1, host: format!("b{node}").into(), node: NodeId(node), cause: 0, what }
+}
+
+fn of_superseded(what: Observation) -> Stamped {
+    Stamped { node: NodeId::NONE, ..of_node(1, what) }
+}
+
+fn cleaned(end: i64) -> Observation {
+    Observation::LogCleaned { partition: orders(), end: Offset(end) }
+}
+
+/// A role with the high watermark 6.
+fn role(role: ReplicaRole) -> Observation {
+    let end = Offset(6);
+    Observation::ReplicaRole {
+        partition: orders(),
+        role,
+        leader_epoch: LeaderEpoch(1),
+        log_end_offset: end,
+        high_watermark: end,
+        epoch_start: end,
+    }
+}
+
+const MARKER: Offset = Offset(5);
+
+/// Node 2 copies the marker.
+fn copy(memory: &mut Memory) {
+    let leader_epoch = LeaderEpoch(1);
+    let appended =
+        Observation::Appended { partition: orders(), base: MARKER, last: MARKER, leader_epoch, crc: 7, producer: None };
+    memory.observe(&of_node(2, appended));
+}
+
+fn empty_disk(node: i32) -> HostDisk {
+    HostDisk { host: format!("b{node}").into(), node: NodeId(node), files: BTreeMap::new(), damage: Vec::new() }
+}
+
 #[test]
 fn a_marker_is_a_late_copy_only_on_the_replica_that_got_it_behind_a_cleaning() {
-    let is_late = |cleaned: i64, judged_node: i32| {
-        let mut memory = Memory { setup: StreamFixture::compacted(10_000).run.setup, ..Memory::default() };
-        let mut emit = |node: i32, what: Observation| {
-            memory.observe(&Stamped { id: 1, at_ns: 1, host: "b".into(), node: NodeId(node), cause: 0, what });
-        };
-        emit(1, Observation::LogCleaned { partition: orders(), end: Offset(cleaned) });
-        let at = Offset(5);
-        let leader_epoch = LeaderEpoch(1);
-        emit(
-            2,
-            Observation::Appended { partition: orders(), base: at, last: at, leader_epoch, crc: 7, producer: None },
-        );
-        let disk = HostDisk { host: "b".into(), node: NodeId(judged_node), files: BTreeMap::new(), damage: Vec::new() };
-        memory.is_late_copy(&disk, &orders(), at)
+    let is_late = |end: i64, judged_node: i32| {
+        let mut memory = memory();
+        memory.observe(&of_node(1, cleaned(end)));
+        copy(&mut memory);
+        memory.is_late_copy(&empty_disk(judged_node), &orders(), MARKER)
     };
     assert!(is_late(6, 2));
     assert!(!is_late(5, 2), "no cleaning had passed it");
     assert!(!is_late(6, 3), "another replica has copied it");
+}
+
+#[test]
+fn a_late_copy_ends_with_its_disk() {
+    let is_late = |node: i32, host: &str| {
+        let mut memory = memory();
+        memory.observe(&of_node(2, Observation::ProcessStarted));
+        memory.observe(&of_node(1, cleaned(6)));
+        copy(&mut memory);
+        memory.observe(&Stamped { host: host.into(), ..of_node(node, Observation::DiskReplaced) });
+        memory.is_late_copy(&empty_disk(2), &orders(), MARKER)
+    };
+    assert!(!is_late(2, "b2"));
+    assert!(is_late(3, "b3"));
+    assert!(is_late(2, "b2-twin"), "a twin has a copy of the disk");
+}
+
+#[test]
+fn the_cleaning_of_a_superseded_process_explains_a_copy_only_once_it_leads() {
+    let is_late = |before: ReplicaRole, after: ReplicaRole| {
+        let mut memory = memory();
+        memory.observe(&of_node(1, role(before)));
+        memory.observe_superseded(&of_superseded(cleaned(6)));
+        memory.observe_superseded(&of_superseded(role(after)));
+        copy(&mut memory);
+        memory.is_late_copy(&empty_disk(2), &orders(), MARKER)
+    };
+    assert!(is_late(ReplicaRole::Leader, ReplicaRole::Follower));
+    assert!(is_late(ReplicaRole::Follower, ReplicaRole::Leader));
+    assert!(!is_late(ReplicaRole::Follower, ReplicaRole::Follower));
+}
+
+#[test]
+fn a_superseded_process_compacts_only_what_it_has_committed() {
+    let holds = |clean: &dyn Fn(&mut Memory)| {
+        let mut memory = memory();
+        memory.observe_superseded(&of_superseded(role(ReplicaRole::Leader)));
+        clean(&mut memory);
+        memory.keeps_last.first().is_none()
+    };
+    assert!(holds(&|memory| memory.observe_superseded(&of_superseded(cleaned(6)))));
+    assert!(!holds(&|memory| memory.observe_superseded(&of_superseded(cleaned(7)))));
+    assert!(!holds(&|memory| memory.observe(&of_node(2, cleaned(6)))), "no node has that high watermark");
+}
+
+#[test]
+fn a_sound_marker_is_no_judged_tombstone() {
+    let marker = ControlRecord::Commit(EndTxnMarker::default()).marker_batch(7, 0, Timestamp(0)).unwrap();
+    let mut disk = empty_disk(1);
+    disk.files.insert("orders-0/00000000000000000000.log".to_owned(), marker.bytes);
+    disk.files.insert(CLEANED.to_owned(), b"0\n1\norders 0 1\n".to_vec().into());
+    let mut memory = memory();
+    memory.judge_clean_parts(&disk);
+    assert_eq!(memory.keeps_last.judged, 1, "the log was read");
+    assert_eq!(memory.tombstones.judged, 0);
 }

@@ -284,13 +284,19 @@ impl RecoverySound {
         }
     }
 
-    /// Compares the batches of a damaged log that lie before the damage with those of a sound replica.
-    fn before_damage(&mut self, disk: &HostDisk, log: &ReplicaLog, sound: (&str, &ReplicaLog)) {
+    /// Compares the batches of a damaged log that lie before the damage with those of each sound replica. If none
+    /// shares one, the log counts only as damaged.
+    fn before_damage(&mut self, disk: &HostDisk, log: &ReplicaLog, sound: &[(&str, &ReplicaLog)]) {
         let end = end_before_damage(disk, log);
         let mut prefix = log.clone();
         prefix.batches.retain(|batch| batch.last < end);
-        self.tally.judged += u64::from(!prefix.batches.is_empty());
-        self.equal((&disk.host, &prefix), sound);
+        let cleaned = self.cleaned.get(&log.partition).copied().unwrap_or(Offset::ZERO);
+        if sound.iter().any(|(_, other)| share_batch(&prefix, other, cleaned)) {
+            self.tally.judged += 1;
+        }
+        for other in sound {
+            self.equal((&disk.host, &prefix), *other);
+        }
     }
 
     fn equal(&mut self, a: (&str, &ReplicaLog), b: (&str, &ReplicaLog)) {
@@ -302,6 +308,12 @@ impl RecoverySound {
                 .with("differ", difference)
         });
     }
+}
+
+/// Whether two logs hold a batch with the same offset and epoch, at `from` or behind it.
+fn share_batch(a: &ReplicaLog, b: &ReplicaLog, from: Offset) -> bool {
+    let held: BTreeSet<_> = b.batches.iter().map(|batch| (batch.base, batch.epoch)).collect();
+    a.batches.iter().any(|batch| batch.base >= from && held.contains(&(batch.base, batch.epoch)))
 }
 
 /// The end of the batches that lie before all damage of a log's segments.
@@ -453,8 +465,8 @@ impl Checker for RecoverySound {
         }
         for (disk, logs) in &logs {
             for log in &logs.damaged {
-                if let Some(sound) = replicas.get(&log.partition).and_then(|sound| sound.first()) {
-                    self.before_damage(disk, log, *sound);
+                if let Some(sound) = replicas.get(&log.partition) {
+                    self.before_damage(disk, log, sound);
                 }
             }
         }

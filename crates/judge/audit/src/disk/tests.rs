@@ -230,6 +230,26 @@ fn a_damaged_log_equals_a_sound_one_before_the_damage() {
 }
 
 #[test]
+fn a_damaged_log_is_judged_only_if_a_sound_one_shares_a_batch() {
+    // The first sound replica is empty, and the second one has `sound`.
+    let judge = |sound: Vec<u8>, cleaned: i64| {
+        let mut damaged = disk(3, &[(SEGMENT, batch(0, 3, 1, 7))]);
+        let path = "t-0/00000000000000000000.index".to_owned();
+        damaged.damage.push(Damage { path, from: 0, to: 1, word: "bit_rot" });
+        let disks = vec![disk(1, &[(SEGMENT, Vec::new())]), disk(2, &[(SEGMENT, sound)]), damaged];
+        let mut checker = RecoverySound::default();
+        checker.cleaned.insert(t(), Offset(cleaned));
+        let judgement = checker.finish(&RunEnd { disks, ..RunEnd::default() });
+        assert_eq!(checker.excused()[&DAMAGED], 1);
+        if claim(judgement).is_some() { None } else { Some(checker.tally.judged) }
+    };
+    assert_eq!(judge(batch(0, 3, 1, 7), 0), Some(3));
+    assert_eq!(judge(batch(0, 3, 2, 7), 0), Some(2), "the batch has another epoch");
+    assert_eq!(judge(batch(0, 3, 1, 7), 3), Some(2), "what is compacted is not compared");
+    assert_eq!(judge(batch(0, 3, 1, 70), 0), None);
+}
+
+#[test]
 fn an_index_entry_that_names_no_batch_is_found() {
     let first = [batch(0, 3, 1, 7), batch(3, 2, 1, 8)].concat();
     let with = |entry: [u8; 8]| {
