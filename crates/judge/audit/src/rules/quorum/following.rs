@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use check::Reason;
 use history::Seconds;
 use protocol::messages::{
     EndQuorumEpochRequest, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse,
@@ -14,7 +15,9 @@ use runtime::observation::QuorumRole;
 use crate::event::MessageTimes;
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::quorum::raft::is_of_quorum;
-use crate::rules::ruling::{OrSkip, Ruling, Skip};
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
+
+const GIVEN_UP: Reason = Reason::unjudged("the voter may have given up the request before it read the response");
 
 /// A node that follows in one epoch.
 struct Follower {
@@ -71,10 +74,17 @@ impl Followers {
         let follower = self.0.get_mut(&judge.node.id).or_no_item()?;
         let request = response.request.as_ref().or_undecoded()?;
         let epoch = served_epoch(request, response)?;
-        // An older request is one that the node has given up, so its response tells the node nothing.
-        let since = follower.since.max(judge.now - judge.limits(Promise::Valid)?.quorum_fetch);
-        if request.written_at() >= since && epoch == follower.epoch.0 {
+        if epoch != follower.epoch.0 {
+            return Err(Skip::NoItem);
+        }
+        let timeout = judge.limits(Promise::Valid)?.quorum_fetch;
+        let written_at = request.written_at();
+        let has_timed_out =
+            written_at + timeout < judge.now && judge.shown(written_at) + timeout < judge.shown(judge.now);
+        if written_at >= follower.since && !has_timed_out {
             follower.read_at = Some(judge.now);
+        } else if judge.cluster.voters.contains(&judge.node.id) {
+            judge.excuse(Promise::Valid, GIVEN_UP);
         }
         Ok(())
     }
@@ -85,8 +95,21 @@ fn served_epoch(request: &WireMessage, response: &WireMessage) -> Ruling<i32> {
     if request.frame.api == ApiKey::FetchSnapshot {
         let request: &FetchSnapshotRequest = request.decode().or_undecoded()?;
         let response: &FetchSnapshotResponse = response.decode().or_undecoded()?;
-        let asked = request.topics.iter().flat_map(|topic| &topic.partitions).next().or_no_item()?;
-        let result = response.topics.iter().flat_map(|topic| &topic.partitions).next().or_no_item()?;
+        if response.error_code != 0 {
+            return Err(Skip::NoItem);
+        }
+        let asked = request
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .next()
+            .or_unjudged(Promise::Valid, Unknown::Topic)?;
+        let result = response
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .next()
+            .or_unjudged(Promise::Valid, Unknown::Topic)?;
         return if result.error_code == 0 { Ok(asked.current_leader_epoch) } else { Err(Skip::NoItem) };
     }
     let request: &FetchRequest = request.decode().or_undecoded()?;
@@ -94,7 +117,16 @@ fn served_epoch(request: &WireMessage, response: &WireMessage) -> Ruling<i32> {
         return Err(Skip::NoItem);
     }
     let response: &FetchResponse = response.decode().or_undecoded()?;
-    let asked = request.topics.iter().flat_map(|topic| &topic.partitions).next().or_no_item()?;
-    let result = response.responses.iter().flat_map(|topic| &topic.partitions).next().or_no_item()?;
+    if response.error_code != 0 {
+        return Err(Skip::NoItem);
+    }
+    let asked =
+        request.topics.iter().flat_map(|topic| &topic.partitions).next().or_unjudged(Promise::Valid, Unknown::Topic)?;
+    let result = response
+        .responses
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .next()
+        .or_unjudged(Promise::Valid, Unknown::Topic)?;
     if result.error_code == 0 { Ok(asked.current_leader_epoch) } else { Err(Skip::NoItem) }
 }

@@ -261,8 +261,19 @@ impl Lab {
 
     /// The node reads the response to a request of its own.
     pub fn receive<R: Request>(&mut self, (request, response): (R, R::Response)) {
-        let request = self.message::<R>(&request, None);
-        self.fact(Fact::MessageRead(self.message::<R>(&response, Some(&request))));
+        self.receive_after(&request, |_| {}, &response);
+    }
+
+    /// The same, if something happens between the two.
+    pub fn receive_after<R: Request>(
+        &mut self,
+        request: &R,
+        meanwhile: impl FnOnce(&mut Self),
+        response: &R::Response,
+    ) {
+        let request = self.message::<R>(request, None);
+        meanwhile(self);
+        self.fact(Fact::MessageRead(self.message::<R>(response, Some(&request))));
     }
 
     /// The end, the high watermark and the leader epoch of a replica.

@@ -197,6 +197,29 @@ fn a_voter_stays_with_a_leader_that_answers() {
 }
 
 #[test]
+fn a_response_that_may_tell_a_voter_nothing_is_counted() {
+    let claim = "a voter gave up its leader before its fetch timeout";
+    let give_up = |lab: &mut Lab, fetch: Fetch, takes_ms: u64| {
+        enter(lab, QuorumRole::Follower, -1);
+        lab.event(Observation::QuorumFlushed { end: Offset(2) });
+        lab.receive_after(&fetch.request, |lab| lab.wait(takes_ms), &fetch.response);
+        lab.send(&fetch.request);
+        enter(lab, QuorumRole::Prospective, -1);
+    };
+    let given_up = "the voter may have given up the request";
+    excused(claim, given_up, |lab, wrong| give_up(lab, fetch(3), pick(wrong, TIMEOUT - 1, TIMEOUT)));
+    excused(claim, "it is not known which topic", |lab, wrong| {
+        let mut fetch = fetch(3);
+        fetch.response.responses.truncate(pick(wrong, 1, 0));
+        give_up(lab, fetch, 0);
+    });
+    excused(claim, given_up, |lab, wrong| {
+        lab.drift(-500_000);
+        give_up(lab, fetch(3), pick(wrong, 2 * TIMEOUT - 10, 2 * TIMEOUT));
+    });
+}
+
+#[test]
 fn the_controller_refuses_old_epochs() {
     rule("a node that does not lead the quorum acted as the controller", |lab, wrong| {
         control(lab);
