@@ -124,6 +124,9 @@ impl Evidence {
             &Fact::ClockSet { after_ns: ahead_ns, drift_ppm, .. } => {
                 self.clocks.set(&fact.host, Setting { at: fact.at(), ahead_ns, drift_ppm })
             }
+            Fact::Coordinator { partition, step: CoordinatorStep::Serves, .. } => {
+                self.of(partition).loaded(fact.node, fact.at())
+            }
             Fact::Coordinator { step: CoordinatorStep::Refused(_), .. } => {
                 _ = self.disk_errors.insert(fact.node, fact.at())
             }
@@ -243,7 +246,14 @@ impl Evidence {
             Excuse::SlowTimer { from_ns, due_ns, seen_ns } => {
                 let due_at = Time(due_ns);
                 let seen_at = Time(seen_ns);
-                timers(Time(from_ns), seen_at).any(|(it, (from, to))| seen_at <= due_at + it.lost(from, to))
+                let set_at = Time(from_ns);
+                terms().any(|term| {
+                    let begins =
+                        if subject.transactional_id.is_none() { term.group_timer_begins(set_at) } else { set_at };
+                    let (from, to) = term.within(begins, seen_at);
+                    let lost = self.stopwatches.of(&host_of(term.node)).timers.lost(from, to);
+                    seen_at <= due_at + (begins - set_at) + lost
+                })
             }
             Excuse::ClockMoved { from_ns, seen_ns, by_ns } => leaders().any(|leaders| {
                 let from = Time(from_ns);

@@ -13,12 +13,23 @@ pub struct Term {
     pub from: Time,
     /// When its high watermark reached `first_end`.
     pub caught_up_at: Time,
+    /// When its coordinator had first loaded the log.
+    loaded_at: Option<Time>,
     /// When another replica began to lead a later epoch.
     pub replaced_at: Time,
     pub until: Time,
 }
 
 impl Term {
+    /// When a timer of a group begins that a response at this time seemed to set. A coordinator that is loading accepts
+    /// every Heartbeat, and begins all sessions when it has loaded, as in Kafka.
+    pub fn group_timer_begins(&self, at: Time) -> Time {
+        match self.loaded_at {
+            Some(loaded_at) if (self.from..loaded_at).contains(&at) => loaded_at,
+            _ => at,
+        }
+    }
+
     /// Its part of a time. That ends before it begins if there is none.
     pub fn within(&self, from: Time, to: Time) -> (Time, Time) {
         (self.from.max(from), self.until.min(to))
@@ -50,13 +61,28 @@ impl Leaders {
         self.ends(node, at);
         let replaced_at = if is_late { at } else { Time::NEVER };
         let caught_up_at = Time::NEVER;
-        let term = Term { node, epoch, first_end: end, from: at, caught_up_at, replaced_at, until: Time::NEVER };
+        let term = Term {
+            node,
+            epoch,
+            first_end: end,
+            from: at,
+            caught_up_at,
+            loaded_at: None,
+            replaced_at,
+            until: Time::NEVER,
+        };
         self.present.push(term);
     }
 
     pub fn ends(&mut self, node: NodeId, at: Time) {
         let ended = self.present.extract_if(.., |term| term.node == node);
         self.past.extend(ended.map(|term| Term { until: at, ..term }));
+    }
+
+    pub fn loaded(&mut self, node: NodeId, at: Time) {
+        for term in self.present.iter_mut().filter(|term| term.node == node) {
+            term.loaded_at.get_or_insert(at);
+        }
     }
 
     /// Takes the high watermark of a leader.

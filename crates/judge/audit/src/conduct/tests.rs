@@ -69,13 +69,17 @@ impl Scene {
 
     /// Whether a response of this node at 2 s is excused, whose expectation rests on the time since 1 s.
     fn excuses(self, excuse: Excuse, node: i32) -> bool {
+        self.excuses_with(excuse, node, Some("t"))
+    }
+
+    fn excuses_with(self, excuse: Excuse, node: i32, transactional_id: Option<&str>) -> bool {
         let mut breach = Breach::new("it is wrong", String::new());
         breach.excuses = vec![excuse];
         breach.since_ns = 1_000 * MILLISECOND;
         let mut subject = Subject::default();
         subject.partitions = vec![partition()];
         subject.producer_id = Some(7);
-        subject.transactional_id = Some("t".into());
+        subject.transactional_id = transactional_id.map(Into::into);
         subject.group = Some("g".into());
         let exchange = Exchange::new(NodeId(node), 1_990 * MILLISECOND, 2_000 * MILLISECOND, true);
         let surprise = Surprise::new(breach, subject, vec![exchange], Default::default());
@@ -225,6 +229,26 @@ fn a_wall_clock_excuses_by_what_that_of_the_leader_has_moved_meanwhile() {
     assert!(!excuses(moved(), ("b2", 900, 70, 0), -70));
     assert!(excuses(moved(), ("b1", 1_499, 70, 0), 70));
     assert!(!excuses(moved(), ("b1", 1_501, 70, 0), 70));
+}
+
+#[test]
+fn a_session_begins_when_its_coordinator_has_loaded() {
+    let is_in_time = |node: i32, loaded_ms: u64, transactional_id: Option<&str>| {
+        let mut scene = Scene::new();
+        let now = protocol::Now { mono: protocol::Monotonic(0), wall: protocol::Timestamp(0) };
+        let serves = Fact::Coordinator { partition: partition(), now, step: runtime::CoordinatorStep::Serves };
+        scene.0.observe_fact(&StampedFact::new(1, loaded_ms * MILLISECOND, "b".into(), NodeId(node), serves));
+        let late = Excuse::SlowTimer {
+            from_ns: 1_000 * MILLISECOND,
+            due_ns: 1_700 * MILLISECOND,
+            seen_ns: 2_000 * MILLISECOND,
+        };
+        scene.excuses_with(late, 1, transactional_id)
+    };
+    assert!(is_in_time(1, 1_300, None));
+    assert!(!is_in_time(1, 1_299, None));
+    assert!(!is_in_time(2, 1_300, None), "that node does not lead");
+    assert!(!is_in_time(1, 1_300, Some("t")), "the timeout of a transaction counts from its beginning");
 }
 
 #[test]
