@@ -61,6 +61,10 @@ impl Quorum {
     /// Chooses the first state, which is never Leader: the last records of a former leader may be lost, and the same
     /// epoch must not get other records at their offsets.
     fn start(&mut self, now: Now, out: &mut Effects) {
+        // The file has no checksum. A leader that is no voter would contradict the true one at every start.
+        if !self.config.voters.is_empty() {
+            self.election.leader.take_if(|leader| self.config.voter(*leader).is_none());
+        }
         let Election { epoch, leader, voted } = self.election;
         let me = self.config.node;
         if epoch < self.log.latest_epoch() {

@@ -91,6 +91,18 @@ fn no_node_restarts_as_leader() {
 }
 
 #[test]
+fn a_stored_leader_that_is_no_voter_is_forgotten() {
+    let mut observer = Node::start_as(9, 1..=3, Some(election(3, 7, 0)), log(&[(3, 0)], 20));
+    assert_eq!(observer.role(), RoleName::Unattached);
+    observer.respond_to_fetch(fetched(3, 2, Some(20), None, batches(&[])));
+    assert_eq!(observer.quorum.view().leader, Some(NodeId(2)));
+
+    let voter = Node::start(1..=3, Some(election(3, 7, 2)), log(&[(3, 0)], 20)).quorum.view();
+    assert_eq!(voter.leader, None);
+    assert_eq!((voter.epoch, voter.voted), (epoch(3), Some(NodeId(2))), "the vote stands");
+}
+
+#[test]
 fn a_restarted_leader_moves_to_the_next_epoch() {
     let mut node = Node::start(1..=3, Some(election(3, 1, 0)), log(&[(3, 0)], 20));
     let ends = node.sent().iter().filter(|(_, _, request)| matches!(request, Request::End(_))).count();
