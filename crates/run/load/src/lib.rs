@@ -17,6 +17,7 @@ pub mod epochs;
 pub mod generator;
 pub mod groups;
 mod member;
+mod open_transactions;
 mod poisson;
 pub mod producer;
 pub mod read_back;

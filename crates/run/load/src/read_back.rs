@@ -12,6 +12,7 @@ use scenario::{Load, Scenario, Topic, timers};
 
 use crate::config::config;
 use crate::consumer::written;
+use crate::open_transactions::{self, TICK};
 use crate::record::Recorder;
 
 /// Up to this number partitions are asked for one by one, so that a partition without a leader affects no other.
@@ -40,8 +41,6 @@ pub async fn ends(
 
 /// After this time without a record, the position of the consumer tells whether it has read everything.
 const QUIET: Duration = Duration::from_millis(100);
-/// The time between two looks at open transactions.
-const TICK: Duration = Duration::from_millis(500);
 
 /// Reads every partition from its start to its end with a new consumer, for at most `timeout`. Before that, open
 /// transactions get the time to end, and their topics are read with `read_committed`.
@@ -64,6 +63,9 @@ pub async fn read_back(
     if !transacted.is_empty() {
         let stable = Admin::new(env, ClientConfig { isolation_level: IsolationLevel::ReadCommitted, ..config });
         let due = env.mono() + timers::transaction_bound(scenario);
+        if !scenario.programs.is_empty() {
+            open_transactions::await_ends(scenario, &admin).await;
+        }
         let mut called = env.mono();
         let expiry = timers::transaction_expiry(scenario);
         while env.mono() < due {

@@ -21,3 +21,4 @@ mod programs;
 mod secure;
 mod seeds;
 mod support;
+mod timeouts;
