@@ -44,26 +44,43 @@ struct Block<const COLUMNS: usize> {
     first: [u64; COLUMNS],
     /// By column: the bytes of a distance.
     widths: [u8; COLUMNS],
+    /// The columns that have a width.
+    varying: Vec<Varying>,
     /// The sum of the widths.
     row_bytes: usize,
     /// The distances, row by row. A word of zeros follows, so that each can be read as a word.
     bytes: Box<[u8]>,
 }
 
+/// Where a row has the distance of a column.
+#[derive(Clone, Copy, Debug)]
+struct Varying {
+    column: usize,
+    /// The bytes of the row before it.
+    at: usize,
+    /// The high bits of the word there, which belong to what follows.
+    unused_bits: u32,
+}
+
 impl<const COLUMNS: usize> Block<COLUMNS> {
     fn new(first: [u64; COLUMNS], widths: [u8; COLUMNS]) -> Self {
-        let row_bytes = widths.iter().copied().map(usize::from).sum();
-        Self { first, widths, row_bytes, bytes: vec![0; BLOCK_ROWS * row_bytes + WORD].into() }
+        let mut varying = Vec::new();
+        let mut row_bytes = 0;
+        for (column, width) in widths.into_iter().enumerate() {
+            if width > 0 {
+                varying.push(Varying { column, at: row_bytes, unused_bits: u64::BITS - 8 * u32::from(width) });
+                row_bytes += usize::from(width);
+            }
+        }
+        Self { first, widths, varying, row_bytes, bytes: vec![0; BLOCK_ROWS * row_bytes + WORD].into() }
     }
 
     fn row(&self, index: usize) -> [u64; COLUMNS] {
         let mut row = self.first;
-        let mut at = index * self.row_bytes;
-        for (number, width) in row.iter_mut().zip(self.widths) {
-            if width > 0 {
-                *number = number.wrapping_add_signed(low_bytes(self.word(at), width));
-                at += usize::from(width);
-            }
+        let bytes = &self.bytes[index * self.row_bytes..];
+        for &Varying { column, at, unused_bits } in &self.varying {
+            let distance = (word_at(bytes, at) << unused_bits).cast_signed() >> unused_bits;
+            row[column] = row[column].wrapping_add_signed(distance);
         }
         row
     }
@@ -78,6 +95,7 @@ impl<const COLUMNS: usize> Block<COLUMNS> {
         self.write(index, &distances);
     }
 
+    #[cold]
     fn widen(&mut self, widths: [u8; COLUMNS]) {
         let mut wider = Self::new(self.first, widths);
         // Rows behind the last one that differs from the first need no copy.
@@ -89,35 +107,24 @@ impl<const COLUMNS: usize> Block<COLUMNS> {
     }
 
     fn write(&mut self, index: usize, distances: &[i64; COLUMNS]) {
-        let mut at = index * self.row_bytes;
-        for (distance, width) in distances.iter().zip(self.widths) {
-            if width > 0 {
-                let own = u64::MAX >> unused_bits(width);
-                let word = self.word(at) & !own | distance.cast_unsigned() & own;
-                self.bytes[at..at + WORD].copy_from_slice(&word.to_le_bytes());
-                at += usize::from(width);
-            }
+        let bytes = &mut self.bytes[index * self.row_bytes..];
+        for &Varying { column, at, unused_bits } in &self.varying {
+            let own = u64::MAX >> unused_bits;
+            let word = word_at(bytes, at) & !own | distances[column].cast_unsigned() & own;
+            bytes[at..at + WORD].copy_from_slice(&word.to_le_bytes());
         }
     }
+}
 
-    fn word(&self, at: usize) -> u64 {
-        u64::from_le_bytes(*self.bytes[at..].first_chunk().expect("a word follows the rows"))
-    }
+#[inline]
+fn word_at(bytes: &[u8], at: usize) -> u64 {
+    u64::from_le_bytes(*bytes[at..].first_chunk().expect("a word follows the rows"))
 }
 
 /// The bytes that a number needs with its sign. Zero needs none.
 const fn width_of(number: i64) -> u8 {
     let magnitude = if number < 0 { !number } else { number };
     if number == 0 { 0 } else { (i64::BITS - magnitude.leading_zeros() + 1).div_ceil(8) as u8 }
-}
-
-/// The signed number in the lowest bytes of a word.
-const fn low_bytes(word: u64, width: u8) -> i64 {
-    (word << unused_bits(width)).cast_signed() >> unused_bits(width)
-}
-
-const fn unused_bits(width: u8) -> u32 {
-    u64::BITS - 8 * width as u32
 }
 
 #[cfg(test)]
