@@ -2,6 +2,9 @@
 
 use protocol::{Str, TopicPartition};
 
+/// Among so few topics a test for equality is the quickest search: most names differ in their length.
+const FEW_TOPICS: usize = 8;
+
 type Entry<V> = Option<Box<(TopicPartition, V)>>;
 
 /// It iterates in the order of the keys. Only partitions that exist may be added, since their numbers are indexes.
@@ -19,6 +22,11 @@ impl<V> Default for ByPartition<V> {
 
 impl<V> ByPartition<V> {
     fn topic(&self, key: &TopicPartition) -> Result<usize, usize> {
+        if self.topics.len() <= FEW_TOPICS
+            && let Some(place) = self.topics.iter().position(|(name, _)| *name == key.topic)
+        {
+            return Ok(place);
+        }
         self.topics.binary_search_by(|(name, _)| name.cmp(&key.topic))
     }
 
