@@ -110,8 +110,17 @@ impl<'a> Judge<'a> {
         claim: &str,
         detail: Arguments<'_>,
     ) {
+        if holds {
+            self.tallies.borrow_mut()[promise as usize].judged += 1;
+        } else {
+            self.breach_unless(promise, excuse, claim, detail);
+        }
+    }
+
+    #[cold]
+    #[track_caller]
+    fn breach_unless(&self, promise: Promise, excuse: Option<Reason>, claim: &str, detail: Arguments<'_>) {
         match excuse {
-            _ if holds => self.tallies.borrow_mut()[promise as usize].judged += 1,
             Some(why) => self.excuse(promise, why),
             None => self.breach(promise, self.violation(claim, detail)),
         }
@@ -164,6 +173,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Describes a breach. Only a later step may prove it: see [`Self::breach`].
+    #[cold]
     #[track_caller]
     pub fn violation(&self, claim: &str, detail: Arguments<'_>) -> Violation {
         let mut violation = Violation::new(claim);
@@ -185,6 +195,7 @@ impl<'a> Judge<'a> {
         violation.with("when", format!("{} on {}", Seconds(self.now.0), self.node.host))
     }
 
+    #[cold]
     pub fn breach(&self, promise: Promise, violation: Violation) {
         let tally = &mut self.tallies.borrow_mut()[promise as usize];
         tally.judged += 1;
