@@ -24,6 +24,11 @@ impl<'a> Effective<'a> {
         Self { scenario, defaults: hosts.map(|host| TopicDefaults::of(&node::properties(scenario, &host))).collect() }
     }
 
+    /// For a caller that has the defaults of all [`node::distinct_hosts`] at hand.
+    pub(crate) fn with_defaults(scenario: &'a Scenario, defaults: BTreeSet<TopicDefaults>) -> Self {
+        Self { scenario, defaults }
+    }
+
     /// The values of a key on all nodes when the run begins. A topic that is not given has no values of its own.
     pub fn at_first(&self, topic: Option<&Topic>, key: &str) -> BTreeSet<String> {
         let own = topic.and_then(|topic| topic.config.get(key));

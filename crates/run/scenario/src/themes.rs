@@ -78,9 +78,13 @@ pub(super) fn check(
     source: &Source,
     problems: &mut Problems,
 ) {
+    if themes.is_empty() {
+        return;
+    }
+    let resolved = scenario.resolved();
     let has_sets = changes.iter().any(|change| change.path[0] != THEMES);
     for Theme { line, values } in themes {
-        let Err(errors) = apply(scenario, &[values], &source.text, None) else { continue };
+        let Err(errors) = apply(&resolved, &[values], &source.text, None) else { continue };
         let name = line.owner();
         if has_sets {
             let title = format!("the theme `{name}` does not go with `--set`, and seeds may leave it out");
@@ -114,11 +118,15 @@ impl Scenario {
                 text.push_str(lines);
             }
         }
+        if drawn.is_empty() {
+            return (plain, Vec::new());
+        }
+        let resolved = plain.resolved();
         let mut names = Vec::new();
         let mut taken = Vec::new();
         let mut themed = None;
         for (name, values) in &drawn {
-            if let Ok(scenario) = apply(&plain, &[&taken[..], &[values]].concat(), &text, Some(seed)) {
+            if let Ok(scenario) = apply(&resolved, &[&taken[..], &[values]].concat(), &text, Some(seed)) {
                 names.push(*name);
                 taken.push(values);
                 themed = Some((scenario, vec![(THEMES.to_owned(), names.join(", "))]));
@@ -128,12 +136,11 @@ impl Scenario {
     }
 }
 
-/// A scenario without themes with the values of these themes, whose places are in `text`. `Err` has its errors for
-/// one seed, or for any.
-fn apply(plain: &Scenario, themes: &[&Vec<Entry>], text: &str, seed: Option<u64>) -> Result<Scenario, Vec<Problem>> {
+/// The `resolved` text of a scenario without themes, read with the values of these themes, whose places are in `text`.
+/// `Err` has its errors for one seed, or for any.
+fn apply(resolved: &str, themes: &[&Vec<Entry>], text: &str, seed: Option<u64>) -> Result<Scenario, Vec<Problem>> {
     let mut problems = Problems::default();
-    let resolved = plain.resolved();
-    let mut root = document::parse_piece(&resolved, text.len(), &mut problems);
+    let mut root = document::parse_piece(resolved, text.len(), &mut problems);
     let text = format!("{text}{resolved}");
     let source = Source { path: String::new(), sets_from: text.len(), text };
     let mut changes = Vec::new();

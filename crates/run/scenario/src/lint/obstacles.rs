@@ -4,7 +4,7 @@
 //! Where the need of a cluster varies from run to run, the bound has a margin. `scripts/check/sweep-properties` tries
 //! them all.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client::{ClientConfig, GroupProtocol};
 use config::{Config, inheritance};
@@ -41,8 +41,10 @@ pub(super) struct Obstacle {
 /// The obstacles of a scenario that draws no values.
 pub(super) fn find(scenario: &Scenario) -> Vec<Obstacle> {
     let mut found = Vec::new();
+    let mut defaults = BTreeSet::new();
     for host in node::distinct_hosts(scenario) {
         let properties = node::properties(scenario, &host);
+        defaults.insert(inheritance::TopicDefaults::of(&properties));
         let mut node = Node { scenario, host, properties, found: &mut found };
         node.starts();
         node.keeps_time();
@@ -53,7 +55,7 @@ pub(super) fn find(scenario: &Scenario) -> Vec<Obstacle> {
             node.serves(load);
         }
     }
-    topics(scenario, &mut found);
+    topics(scenario, &Effective::with_defaults(scenario, defaults), &mut found);
     found
 }
 
@@ -280,8 +282,7 @@ fn smallest_batch(load: &Load, produce: &Produce) -> u64 {
     least + AROUND_A_RECORD
 }
 
-fn topics(scenario: &Scenario, found: &mut Vec<Obstacle>) {
-    let effective = Effective::of(scenario);
+fn topics(scenario: &Scenario, effective: &Effective<'_>, found: &mut Vec<Obstacle>) {
     for topic in &scenario.topics {
         let mut report = |severity, keys: &[&'static str], value: u64, label: String| {
             let key = keys[0];
