@@ -150,7 +150,7 @@ mod tests {
         for value in 1..=40 {
             track.set(Time(value / 2), value);
         }
-        for from in 0..23 {
+        for from in 0..23_u64 {
             let first = (2 * from.max(1) - 1).min(40);
             assert_eq!(track.at(Time(from)), Some(&first));
             assert!(track.during(Time(from)).copied().eq((first..=40).rev()));
