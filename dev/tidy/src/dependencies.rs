@@ -53,6 +53,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("load", &["protocol", "instrument", "security", "runtime", "transport", "client", "history", "check", "scenario"]),
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("program_checks", &["protocol", "runtime", "history", "check", "scenario", "report", "program_host"]),
+    ("program_cases", &["protocol", "scenario", "report"]),
     ("player", &["protocol", "history", "scenario", "load", "report"]),
     (
         "sim",
@@ -77,6 +78,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "transcript",
             "program_host",
             "program_checks",
+            "program_cases",
         ],
     ),
     (
@@ -180,6 +182,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "instrument",
             "pages",
             "probe",
+            "program_cases",
             "protocol",
             "real_cluster",
             "report",
@@ -213,6 +216,7 @@ const PURE: &[&str] = &[
     "history",
     "check",
     "program_checks",
+    "program_cases",
 ];
 /// Libraries that do IO.
 const IO: &[&str] = &["tokio", "tempfile", "futures-util"];

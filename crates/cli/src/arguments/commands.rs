@@ -12,6 +12,9 @@ pub struct CommandArguments {
     /// The command of another program, as a line for `sh`
     #[arg(long = "program", value_name = "NAME=COMMAND")]
     pub programs: Vec<String>,
+    /// A line for `sh` that must succeed before the programs of each run start
+    #[arg(long, value_name = "COMMAND")]
+    pub prepare: Option<String>,
     /// A line for `sh` that must succeed when the programs have ended
     #[arg(long, value_name = "COMMAND")]
     pub verify: Option<String>,
@@ -32,7 +35,9 @@ impl CommandArguments {
     pub fn words(&self) -> Vec<OsString> {
         let programs = self.programs.iter().map(|program| format!("--program={program}"));
         let verify = self.verify.iter().map(|verify| format!("--verify={verify}"));
-        let options = programs.chain(verify).chain([format!("--memory={}B", self.memory), "--".to_owned()]);
+        let prepare = self.prepare.iter().map(|prepare| format!("--prepare={prepare}"));
+        let options =
+            programs.chain(prepare).chain(verify).chain([format!("--memory={}B", self.memory), "--".to_owned()]);
         options.map(OsString::from).chain(self.command.iter().cloned()).collect()
     }
 }

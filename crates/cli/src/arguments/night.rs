@@ -15,7 +15,7 @@ use server::paths::typed;
 use super::values::day;
 use crate::shared::terminal::Terminal;
 
-#[derive(Args, Debug, Default)]
+#[derive(Args, Clone, Debug, Default)]
 pub struct NightOptions {
     /// Fail only for alarms that this file does not cover
     #[arg(long, value_name = "FILE", value_parser = typed())]

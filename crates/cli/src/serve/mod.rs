@@ -8,7 +8,7 @@ use computer::exit::{INTERRUPTED, USAGE};
 use computer::folder;
 use gateway::control::port::Port;
 use report::Style;
-use scenario::{Life, Reading, Rejection, Scenario};
+use scenario::{Reading, Rejection, Scenario};
 use serde_json::{Value, json};
 use server::paths::typed;
 use sim::control::{Request, add_open_phase};
@@ -96,7 +96,7 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
 fn read(file: &Path, sets: &[String], terminal: &mut Terminal) -> Option<Scenario> {
     let mut scenario = read_all_with(load, &[file.to_owned()], sets, terminal)?.pop()?.scenario;
     // Nobody starts these programs, so nothing waits for them.
-    scenario.programs.retain(|program| program.life != Life::AtEnd);
+    scenario.programs.retain(|program| program.life.meets_faults());
     for program in &mut scenario.programs {
         program.startup = 0;
     }

@@ -81,7 +81,7 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     };
     let max_fail = arguments.max_fail.0;
     let known = night.map(|night| &night.known);
-    let engine = Engine { corpora: &corpora, child: &child, at_once, max_fail, known, budget, no_cost };
+    let engine = Engine { corpora: &corpora, child: &child, room: at_once.into(), max_fail, known, budget, no_cost };
     let ending = engine.run(&mut parts, &mut appenders, &mut Printer::new(terminal, verbose).with_commands(true))?;
     drop(appenders);
     Ok(Conclusion { out, shrink, jobs, verbose, night }.draw(&parts, &ending, terminal))
@@ -130,7 +130,7 @@ pub fn several(
     let mut parts = parts(&order, readings, terminal);
     let engine = Engine {
         child: &|file, seed| arguments.child(&arguments.files[file], seed),
-        at_once: pool::jobs(None),
+        room: pool::jobs(None).into(),
         max_fail: None,
         known: None,
         corpora: &[],

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use computer::room::Room;
 use report::command_places;
 use scenario::Scenario;
 use search::child::ChildRun;
@@ -21,7 +22,7 @@ pub fn of_programs(
     scenario: &Scenario,
     child: &ChildRun,
     (seeds, repeat): (&Seeds, Option<u32>),
-    at_once: usize,
+    room: Room,
     verbose: bool,
     night: Option<&NightFiles>,
     terminal: &mut Terminal,
@@ -32,11 +33,15 @@ pub fn of_programs(
     let mut parts = [Part::new(scenario, 0, &order)];
     let mut appenders = [Appender::begin(out, &parts[0])?];
     let planned = parts[0].planned();
-    terminal.print_result(&format!("test {}  {planned} runs, {} at a time", scenario.name, at_once.min(planned)));
+    terminal.print_result(&format!(
+        "test {}  {planned} runs, up to {} at a time",
+        scenario.name,
+        room.most.min(planned)
+    ));
     let engine = Engine {
         corpora: &[],
         child: &|_, seed| ChildRun { seed, ..child.clone() },
-        at_once,
+        room,
         max_fail: None,
         known: None,
         budget: None,

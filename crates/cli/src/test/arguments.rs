@@ -1,6 +1,7 @@
 //! The arguments of `simctl test`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use search::seeds::Seeds;
@@ -9,12 +10,13 @@ use server::paths::typed;
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::commands::CommandArguments;
 use crate::arguments::night::NightOptions;
-use crate::arguments::values::{at_least_one, set};
+use crate::arguments::values::{at_least_one, set, time};
 
 /// `simctl test`.
-#[derive(Args, Debug, Default)]
+#[derive(Args, Clone, Debug, Default)]
 #[command(after_help = "Examples:
-  simctl test -- python3 app.py                         watch it, then try the faults that fit
+  simctl test -- python3 app.py                         watch it, then try the cases that fit
+  simctl test app.toml -- python3 app.py                the same, as this file describes it
   simctl test programs/writer -- java -jar app.jar      under the faults of one scenario
   simctl test mine.toml --repeat 20 -- ./app            how often does it fail?
   simctl test programs/random --seeds 100 -- ./app      random faults, many runs at a time
@@ -23,7 +25,7 @@ use crate::arguments::values::{at_least_one, set};
 The program gets the brokers in $KAFKA_BOOTSTRAP_SERVERS. The report, the program's output and the
 journal for `simctl replay` are in results/runs/SCENARIO/SEED/. See docs/testing.md.")]
 pub struct TestArguments {
-    /// A scenario, or a name that `simctl list` shows; by default some are made to fit
+    /// The description of a program, a scenario, or a name that `simctl list` shows
     #[arg(value_name = "FILE", value_parser = typed())]
     pub file: Option<PathBuf>,
     /// The seed of the faults and of the cluster
@@ -35,7 +37,13 @@ pub struct TestArguments {
     /// Run each seed so often, and count the failures
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000), requires = "file")]
     pub repeat: Option<u32>,
-    /// How many runs are active at a time; by default eight for each core
+    /// The time for the cases that fit a program; by default 5m
+    #[arg(long, value_name = "TIME", value_parser = time, conflicts_with_all = ["seeds", "repeat"])]
+    pub budget: Option<Duration>,
+    /// Only the cases whose names begin like this: lost-leader, Produce
+    #[arg(long = "case", value_name = "NAME", value_delimiter = ',', conflicts_with_all = ["seeds", "repeat"])]
+    pub cases: Vec<String>,
+    /// How many runs are active at a time; by default eight for each core, or fewer
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
     #[command(flatten)]
@@ -54,7 +62,7 @@ pub struct TestArguments {
     pub keep: bool,
     #[command(flatten)]
     pub night: NightOptions,
-    /// Also show each check, or each run that passes
+    /// Also show each check, or each run or case that passes
     #[arg(short, long)]
     pub verbose: bool,
     #[command(flatten)]

@@ -1,7 +1,8 @@
 //! `simctl test`: programs of the user run beside a simulated cluster.
 
 pub mod arguments;
-mod default_cases;
+mod cases;
+mod files;
 mod one;
 mod prepare;
 
@@ -37,19 +38,28 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
         Ok(night) => night,
         Err(code) => return Ok(code),
     };
-    let Some(file) = &arguments.file else { return default_cases::run(arguments, terminal) };
+    let Some(file) = &arguments.file else { return cases::of_command(arguments, terminal) };
     if is_one_run {
         interrupt::listen();
     } else {
         interrupt::listen_for_sweep();
     }
     let Some(test) = prepare(arguments, file, terminal) else { return Ok(USAGE) };
+    if is_one_run && !arguments.one_of_many && cases::are_all_asked(&test.scenario) {
+        return cases::of_file(&test, terminal);
+    }
+    if arguments.budget.is_some() || !arguments.cases.is_empty() {
+        return Ok(terminal.refuse("--budget and --case choose among the cases of a program; this file has a timeline"));
+    }
     if is_one_run {
         return Ok(test.run(terminal)?.print(arguments, terminal));
     }
     let seeds = arguments.seeds.clone().unwrap_or(Seeds::one(seed));
-    let at_once = pool::sleeping_jobs(jobs);
-    of_programs(&test.scenario, &child(&test), (&seeds, repeat), at_once, verbose, night.as_ref(), terminal)
+    let mut child = child(&test);
+    if cases::are_all_asked(&test.scenario) {
+        child.sets.push(cases::RANDOM.to_owned());
+    }
+    of_programs(&test.scenario, &child, (&seeds, repeat), pool::sleeping_room(jobs), verbose, night.as_ref(), terminal)
 }
 
 /// Ends this process, and with it its programs, when the `simctl` that has started it is gone.

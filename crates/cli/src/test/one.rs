@@ -27,6 +27,7 @@ use search::token::{build_name, digest};
 use sim::{Detail, Extras, Options};
 
 use super::arguments::TestArguments;
+use super::files::{self, RunFiles};
 use crate::shared::commands::Commands;
 use crate::shared::run_report;
 use crate::shared::terminal::Terminal;
@@ -72,7 +73,10 @@ impl Test<'_> {
         }
         let meter = Meter::start();
         let mut errors = Vec::new();
-        let gateway = self.gateway(unfinished.as_deref(), port, link, terminal)?;
+        let has_own_folder = self.scenario.programs.iter().any(|program| program.has_own_folder);
+        let working = has_own_folder.then(std::env::current_dir).transpose()?;
+        let files = RunFiles::new(unfinished.as_deref(), working.as_deref())?;
+        let gateway = self.gateway(unfinished.as_deref(), &files, port, link, terminal)?;
         let mut played = self.play(gateway, unfinished.as_deref(), &mut errors, terminal)?;
         let cost = meter.cost();
         let has_folder = !no_report && (keep || !one_of_many || played.result.verdict != Verdict::Pass);
@@ -82,6 +86,7 @@ impl Test<'_> {
         let record = Record::of(line, SweepVerdict::of_code(result.verdict.exit_code()), turn, cost.wall_s);
         let mut folder = None;
         if has_folder {
+            errors.extend(files.keep().err());
             let mut files = run_report::contents(&played, diagnosis.as_ref(), &cost);
             files.push(("junit.xml", junit(&result.scenario, [(title(record.key()), &record)], &[], "")));
             match folder::write(out, result, turn, &files) {
@@ -106,10 +111,12 @@ impl Test<'_> {
         let plan = self.scenario.derive(seed);
         let length = duration(plan.phase_starts().last().copied().unwrap_or(0));
         if !one_of_many && !self.commands.is_empty() {
-            terminal.error(&format!(
-                "test {}  seed {seed}  the phases take {length}, from the first request on",
-                plan.name
-            ));
+            let takes = if plan.phases.iter().any(|phase| phase.pacing.follows_program()) {
+                "it waits for the program's first request to $KAFKA_BOOTSTRAP_SERVERS, and until it works".to_owned()
+            } else {
+                format!("the phases take {length}, from the first request on")
+            };
+            terminal.error(&format!("test {}  seed {seed}  {takes}", plan.name));
         }
         let mut shown = 0;
         let mut progress = |at_ns: u64| {
@@ -143,7 +150,14 @@ impl Test<'_> {
         played.map_err(io::Error::other)
     }
 
-    fn gateway(&self, folder: Option<&Path>, port: &Port, link: Link, terminal: &mut Terminal) -> io::Result<Gateway> {
+    fn gateway(
+        &self,
+        folder: Option<&Path>,
+        files: &RunFiles,
+        port: &Port,
+        link: Link,
+        terminal: &mut Terminal,
+    ) -> io::Result<Gateway> {
         let plan = self.scenario.derive(self.arguments.seed);
         let secure = plan.security.as_ref().map(|security| Secure::new(&plan, security)).transpose()?;
         if let Some(secure) = &secure
@@ -152,9 +166,16 @@ impl Test<'_> {
             terminal.error(&format!("the settings of clients are in {}", secure.folder().display()));
         }
         let mut launches = BTreeMap::new();
-        for program @ Program { name, env, says, .. } in &self.scenario.programs {
+        for program @ Program { name, env, says, has_own_folder, life, .. } in &self.scenario.programs {
             let Some(command) = self.commands.get(&name.value) else { continue };
             let mut env = env.clone();
+            let empty = files.empty.display().to_string();
+            for value in env.values_mut() {
+                *value = value.replace("{dir}", &empty);
+            }
+            env.insert(files::VARIABLE.to_owned(), empty);
+            // The steps before and after a program look at its files.
+            let working = if *has_own_folder || !life.meets_faults() { files.working.clone() } else { None };
             env.insert(VARIABLE.to_owned(), port.url());
             for secure in secure.iter() {
                 secure.extend(&name.value, &mut env);
@@ -164,7 +185,10 @@ impl Test<'_> {
                 let log = Rc::new(RefCell::new(Log::new(&host, file.as_deref(), self.arguments.show_output)?));
                 let command = command.clone();
                 let secret = port.token().to_owned();
-                launches.insert(host, Launch { command, env: env.clone(), says: says.clone(), secret, log });
+                launches.insert(
+                    host,
+                    Launch { command, env: env.clone(), folder: working.clone(), says: says.clone(), secret, log },
+                );
             }
         }
         let mut gateway = Gateway::new(launches, secure);

@@ -9,7 +9,7 @@ use crate::reads::{Read, Reads};
 use crate::sends::{SendOutcome, SendRef, Sends, Value};
 use crate::topics::named;
 
-/// The header that has the number of a record's send, if its value cannot begin with that.
+/// The header that has the number of a record's send in decimal digits, if its value cannot begin with that.
 pub const SEND_HEADER: &[u8] = b"wavetank-send";
 
 /// What checkers and reports need to know of a load.

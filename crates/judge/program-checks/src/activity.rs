@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use report::{Activity, GroupUsed, TopicRead, TopicWritten};
+use protocol::ApiKey;
+use report::{Activity, ApiUsed, GroupUsed, TopicRead, TopicUsed, TopicWritten};
 
 use crate::model::log::BatchOutcome;
+use crate::pace;
 use crate::view::ProgramView;
 
 pub(crate) fn of(view: ProgramView<'_>) -> Activity {
@@ -15,16 +17,53 @@ pub(crate) fn of(view: ProgramView<'_>) -> Activity {
     activity.writes = writes(view);
     activity.reads = reads(view);
     activity.groups = groups(view);
-    for (index, id) in &view.sends.transactional_ids {
-        if *index == view.index {
-            activity.transactional_ids.push(id.to_string());
-        }
-    }
+    let mut ids: Vec<_> = view.sends.transactional_ids.iter().filter(|((index, _), _)| *index == view.index).collect();
+    ids.sort_by_key(|(_, used_at)| **used_at);
+    activity.transactional_ids = ids.into_iter().map(|((_, id), _)| id.to_string()).collect();
     activity.created = program.created.iter().cloned().collect();
     activity.missing =
         program.unknown_topics.iter().filter(|it| !view.logs.has_topic(it)).map(ToString::to_string).collect();
     activity.exits.clone_from(&program.exits);
+    activity.apis = apis(view);
+    activity.topics = topics(view, &activity);
+    activity.has_fetch_session = view.fetches.of(view.index).any(|(_, fetched)| fetched.has_session);
+    activity.commit_interval_ms = pace::commit_interval(view).map(|time| time.as_millis() as u64);
+    for (_, group) in view.groups.of(view.index) {
+        activity.last_commit_ns = activity.last_commit_ns.max(group.advances.last().map(|at| at.0));
+        *activity.committed.get_or_insert(0) += group.shares.values().map(|it| it.highest.unsigned_abs()).sum::<u64>();
+    }
     activity
+}
+
+fn apis(view: ProgramView<'_>) -> Vec<ApiUsed> {
+    let mut rows: BTreeMap<ApiKey, ApiUsed> = BTreeMap::new();
+    for (_, requests) in view.instances.requests.iter().filter(|(process, _)| process.program == view.index) {
+        for (api, used) in &requests.by_api {
+            let row = rows.entry(*api).or_default();
+            row.api = api.to_string();
+            row.version = row.version.max(used.version);
+            row.is_repeated |= used.seconds_in_use >= 3;
+        }
+    }
+    rows.into_values().collect()
+}
+
+fn topics(view: ProgramView<'_>, activity: &Activity) -> Vec<TopicUsed> {
+    let mut names: BTreeSet<&String> = activity.created.iter().collect();
+    names.extend(activity.writes.iter().map(|it| &it.topic));
+    names.extend(activity.reads.iter().map(|it| &it.topic));
+    let mut rows = Vec::new();
+    for name in names {
+        let mut row = TopicUsed::default();
+        row.topic.clone_from(name);
+        row.is_compacted = view.logs.compacted.contains(name);
+        for log in view.logs.of_topic(name).filter(|log| !view.logs[*log].is_deleted) {
+            row.partitions += 1;
+            row.replicas = view.logs[log].replicas as u32;
+        }
+        rows.push(row);
+    }
+    rows
 }
 
 fn add(partitions: &mut Vec<i32>, partition: i32) {

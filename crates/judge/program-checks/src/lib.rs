@@ -10,7 +10,11 @@
 mod activity;
 mod checks;
 mod findings;
+mod last_requests;
+mod links;
+mod live;
 mod model;
+mod pace;
 mod progress;
 mod recovery;
 mod subject;
@@ -19,6 +23,7 @@ mod view;
 mod warnings;
 mod words;
 
+pub use live::Live;
 pub use model::traffic::Traffic;
 pub use progress::Standing;
 pub use progress::watched::Wait;

@@ -13,6 +13,7 @@ pub struct Subject {
     pub(crate) is_guest: bool,
     /// The group in which it reads its inputs, if it has several.
     pub(crate) group: Option<String>,
+    pub(crate) keeps_offsets_elsewhere: bool,
     pub(crate) pipeline: Option<Pipeline>,
     pub(crate) says: Says,
     /// How long it may take to catch up after the faults, beyond a session.
@@ -25,6 +26,7 @@ pub(crate) struct Pipeline {
     pub from: String,
     pub to: String,
     pub by: Identity,
+    pub output_by: Identity,
     pub promises: Vec<Promise>,
     /// Whether an input may have no output.
     pub filters: bool,
@@ -38,6 +40,7 @@ impl Subject {
             life: if patience.is_some() { Life::Service } else { Life::Once },
             is_guest: true,
             group: None,
+            keeps_offsets_elsewhere: false,
             pipeline: None,
             says: Says::default(),
             patience: Duration::from_nanos(patience.unwrap_or(0)),
@@ -61,6 +64,7 @@ impl From<&Program> for Subject {
             from: copies.from.value.clone(),
             to: copies.to.value.clone(),
             by: copies.by.clone(),
+            output_by: copies.output_by.clone(),
             promises: program.promises.clone(),
             filters: program.filters,
         });
@@ -69,6 +73,7 @@ impl From<&Program> for Subject {
             life: program.life,
             is_guest: false,
             group: program.group.clone(),
+            keeps_offsets_elsewhere: program.keeps_offsets_elsewhere,
             pipeline,
             says: program.says.clone(),
             patience: Duration::from_nanos(program.patience),

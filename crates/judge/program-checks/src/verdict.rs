@@ -5,14 +5,14 @@ use report::ProgramRow;
 use scenario::{Life, PROGRAM_CHECKS, ProgramCheck, Promise};
 
 use crate::checks::copies::Copies;
-use crate::checks::{acked, commits, exits, inputs, outputs, reading, retries, said};
+use crate::checks::{acked, commits, crashes, exits, inputs, outputs, positions, reading, retries, said};
 use crate::findings::Findings;
 use crate::model::log::Log;
 use crate::model::traffic::Traffic;
 use crate::progress::Standing;
 use crate::subject::Subject;
 use crate::view::{Ending, ProgramView};
-use crate::{activity, warnings};
+use crate::{activity, links, warnings};
 
 /// Where a program of `simctl test` finds the brokers.
 const BOOTSTRAP: &str = "$KAFKA_BOOTSTRAP_SERVERS";
@@ -91,6 +91,8 @@ fn judge_program(view: ProgramView<'_>, standing: Option<&Standing>, is_judged: 
     findings.row.name = view.name().to_owned();
     findings.row.hosts = view.instances.of(view.index).map(|instance| instance.host.to_string()).collect();
     findings.row.activity = activity::of(view);
+    findings.row.activity.copies = links::find(view);
+    findings.row.cases.clone_from(&view.program().cases);
     if is_judged {
         acked::judge(view, &mut findings);
     }
@@ -117,9 +119,14 @@ fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Stan
     if view.ending.is_cut_short {
         return findings.unjudged("stalled", "the run ended early, so what was left undone is not judged");
     }
-    if let Some(copies) = &copies {
-        inputs::judge(copies, findings, &readings);
+    match &copies {
+        Some(copies) if view.keeps_offsets_elsewhere() => {
+            positions::judge(copies, findings, standing.is_some_and(|standing| standing.has_caught_up(view)));
+        }
+        Some(copies) => inputs::judge(copies, findings, &readings),
+        None => {}
     }
+    crashes::judge(view, findings);
     said::accepted(view, findings);
     said::done(view, findings, &readings);
     exits::judge(view, findings);

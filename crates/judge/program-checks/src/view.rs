@@ -105,6 +105,17 @@ impl<'a> ProgramView<'a> {
         self.fetches.of(self.index).next().is_some()
     }
 
+    /// Whether others have written records to a partition.
+    pub fn is_input(self, log: LogId) -> bool {
+        self.logs[log].writes.iter().any(|write| !write.records.is_empty() && self.own_send(write).is_none())
+    }
+
+    /// Whether committed offsets do not say how far it has come.
+    pub fn keeps_offsets_elsewhere(self) -> bool {
+        let subject = self.subject();
+        subject.keeps_offsets_elsewhere || subject.pipeline.is_some() && self.groups.of(self.index).next().is_none()
+    }
+
     /// What the program has fetched of a partition.
     pub fn fetched(self, log: LogId) -> Option<&'a Fetched> {
         self.traffic.fetches.all.get(&(self.index, log))

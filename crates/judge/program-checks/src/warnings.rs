@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use history::{Seconds, counted};
 use protocol::run_time::Time;
-use report::TopicWritten;
+use report::{CaseEnd, TopicWritten};
 use scenario::{Life, Promise};
 
 use crate::findings::Findings;
@@ -38,7 +38,12 @@ fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
     }
     let program = view.program();
     let crashes = || program.exits.iter().filter(|exit| !exit.is_success && program.subject.life == Life::Service);
-    if let Some(first) = crashes().next() {
+    for case in program.cases.iter().filter(|case| case.end == CaseEnd::Restarted) {
+        findings.warn(format!("after {} it neither worked nor ended, so it was restarted", case.name));
+    }
+    if let Some(first) = crashes().next()
+        && !findings.is_broken("crashed")
+    {
         let host = &first.host;
         let at = Seconds(first.at_ns);
         let lines = last_words(&first.last_lines);
@@ -114,7 +119,7 @@ fn settings(view: ProgramView<'_>, findings: &mut Findings, written: &TopicWritt
     if *acks != -1 && !findings.is_broken("acked-lost") {
         findings.warn(format!(
             "it writes {topic} with acks={acks}, so a leader that fails takes records along. To prove it: \
-             {{ cut = \"{leader} | except({leader})\", for = \"2s\" }}, and {{ kill = \"{leader}\" }} a second later"
+             simctl test --case lost-leader -- COMMAND"
         ));
     }
     if is_output && !may_repeat && !written.is_transactional && !findings.is_broken("output-twice") {

@@ -106,7 +106,7 @@ fn stretches(scenario: &Scenario, course: Course) -> Vec<Stretch<'_>> {
             Some(PhaseRate::OfCapacity(hundredths)) => (capacity as f64 * hundredths as f64 / 1e4) as u64,
             _ => ramp.map_or(rate, |ramp| ramp.from),
         };
-        let may_end_early = phase.until_no_lag || phase.pacing.stops_when_saturated;
+        let may_end_early = phase.until_no_lag || phase.pacing.follows_program() || phase.pacing.stops_when_saturated;
         let end = at.saturating_add(if may_end_early && course == Course::Shortest { 0 } else { phase.length });
         // The rest of a ramp with very many steps counts with the rate that it has by then.
         for _ in 0..10_000 {

@@ -12,5 +12,6 @@ pub mod machine;
 mod pace;
 pub mod pool;
 pub mod program;
+pub mod room;
 pub mod shipped;
 pub mod times;

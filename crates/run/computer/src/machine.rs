@@ -33,6 +33,7 @@ impl Meter {
 }
 
 /// Measures wall time.
+#[derive(Clone)]
 pub struct Stopwatch {
     #[expect(clippy::disallowed_types, reason = "wall time is what this measures")]
     started: std::time::Instant,

@@ -8,6 +8,7 @@ use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::rc::Rc;
 
@@ -30,6 +31,8 @@ pub struct Launch {
     pub command: Vec<OsString>,
     /// Added to the environment of `simctl`. Values may have `{bootstrap}` and `{instance}`.
     pub env: BTreeMap<String, String>,
+    /// Its working folder, unless it is that of `simctl`.
+    pub folder: Option<PathBuf>,
     pub says: Says,
     /// A text in the environment that must not get from the output into a report.
     pub secret: String,
@@ -62,7 +65,11 @@ impl Process {
     pub fn start(launch: &Launch, host: &str, start: u32, bootstrap: &str) -> io::Result<Self> {
         let fill = |value: &String| program_host::fill(value, host, bootstrap);
         let (socket, theirs) = UnixStream::pair()?;
-        let mut supervisor = Command::new(std::env::current_exe()?)
+        let mut command = Command::new(std::env::current_exe()?);
+        if let Some(folder) = &launch.folder {
+            command.current_dir(folder).env("PWD", folder);
+        }
+        let mut supervisor = command
             .arg0(supervisor::NAME)
             .arg(supervisor::ARGUMENT)
             .args(&launch.command)

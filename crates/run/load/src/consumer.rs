@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::{ClientConfig, Consumer, ConsumerEvent, Start};
-use history::SEND_HEADER;
 use protocol::TopicPartition;
-use protocol::batch::Record;
 use protocol::run_time::Time;
 use runtime::Env;
 use scenario::{Conduct, LoadOptions};
@@ -19,18 +17,6 @@ use crate::worker::Worker;
 
 /// How often a paused consumer looks whether it may go on.
 const PAUSED_LOOK: Duration = Duration::from_millis(10);
-
-/// What tells the send of a record: its value, the header of a tombstone, or both if the value is a plain text.
-pub(crate) fn written(record: &Record) -> Bytes {
-    let header = record.headers.first();
-    let number = header.and_then(|header| header.value.as_ref());
-    match (&record.value, number) {
-        (Some(text), Some(number)) if header.is_some_and(|it| it.key == SEND_HEADER) => {
-            [&number[..], text].concat().into()
-        }
-        (value, number) => value.as_ref().or(number).cloned().unwrap_or_default(),
-    }
-}
 
 /// Charges the CPU time of the records that a consumer has returned.
 pub(crate) fn charge_for(env: &Env, event: &ConsumerEvent) {
@@ -120,7 +106,7 @@ impl Consuming {
                             self.worker.report(planned, env.mono().since(now));
                             now = env.mono();
                         }
-                        recorder.read(self.load, client, index, record.offset, &written(&record), Time(now.0));
+                        recorder.read_record(self.load, client, index, &record, Time(now.0));
                     }
                 }
                 ConsumerEvent::OutOfRange { partition, .. } | ConsumerEvent::Truncated { partition, .. } => {

@@ -7,12 +7,14 @@ use bytes::Bytes;
 use protocol::batch::RecordHeader;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use scenario::{Shape, Template, TemplateFields, Values};
+use scenario::{Avro, Shape, Template, TemplateFields, Values};
 
 use crate::value;
 
 /// The size of the number of a send.
 pub const ID: usize = size_of::<u64>();
+
+const DRAWS_MAX: usize = 16;
 
 /// Repeated, it costs every codec almost nothing. With zeros a simple codec would refer to the short runs in numbers.
 const FILLER: &[u8] = b"wavetank";
@@ -21,6 +23,7 @@ const FILLER: &[u8] = b"wavetank";
 #[derive(Clone)]
 pub struct Contents {
     content: Values,
+    avro: Option<Avro>,
     headers: Vec<(Bytes, Template)>,
     /// For [`Values::Compressible`]: the share of a value that is random. The rest is [`FILLER`].
     pub random_share: f64,
@@ -43,6 +46,7 @@ impl Contents {
         let lines = if let Values::Lines(lines) = &shape.content { lines.len() } else { 0 };
         Self {
             content: shape.content.clone(),
+            avro: shape.avro.clone(),
             headers: shape.headers.iter().map(|(name, it)| (Bytes::from(name.clone()), it.clone())).collect(),
             random_share: 1.0,
             first_line: lines * usize::from(client) / clients as usize,
@@ -51,6 +55,19 @@ impl Contents {
 
     /// `size` counts unless the value is a text.
     pub fn draft(&self, size: usize, fields: TemplateFields, rng: &mut ChaCha8Rng) -> Draft {
+        let Some(avro) = &self.avro else { return self.plain_draft(size, fields, rng) };
+        // The reader of the scenario has tried many values, so a draw that does not fit is rare.
+        for _ in 0..DRAWS_MAX {
+            if let Draft::Text(text) = self.plain_draft(size, fields, rng)
+                && let Ok(encoded) = avro.encode(&text[ID..], vec![0; ID])
+            {
+                return Draft::Text(encoded);
+            }
+        }
+        panic!("record {} of a load does not fit its schema of Avro", fields.seq)
+    }
+
+    fn plain_draft(&self, size: usize, fields: TemplateFields, rng: &mut ChaCha8Rng) -> Draft {
         match &self.content {
             // Rounded at random, so that the mean is right.
             Values::Compressible(_) => {

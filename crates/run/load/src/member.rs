@@ -15,7 +15,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::Env;
 use scenario::{CommitAt, Conduct, Group, GroupAssignor, Scenario, timers};
 
-use crate::consumer::{charge_for, written};
+use crate::consumer::charge_for;
 use crate::record::Recorder;
 use crate::schedule::PAUSED;
 use crate::transactor::{InputEnd, Transactor};
@@ -386,9 +386,9 @@ impl Member {
         let index = recorder.index_of(*first, topic_id);
         let copied_below = if index == *first { self.reset_at.get(partition).copied() } else { None };
         for record in records {
-            recorder.read(self.load, *client, index, record.offset, &written(record), Time(now.0));
+            recorder.read_record(self.load, *client, index, record, Time(now.0));
             if self.is_pipeline && copied_below <= Some(record.offset) {
-                let value = recorder.value_of(&written(record));
+                let value = recorder.value_of_record(record);
                 let input = Input { partition: index, offset: record.offset, value };
                 self.uncopied.push(Uncopied { partition: partition.clone(), input, read_at: Time(now.0) });
             }

@@ -11,7 +11,6 @@ use runtime::{Address, Env};
 use scenario::{Load, Scenario, Topic, timers};
 
 use crate::config::config;
-use crate::consumer::written;
 use crate::open_transactions::{self, TICK};
 use crate::record::Recorder;
 
@@ -154,7 +153,7 @@ async fn read(
         match event {
             ConsumerEvent::Records { records, next, .. } => {
                 for record in records {
-                    let value = recorder.value_of(&written(&record));
+                    let value = recorder.value_of_record(&record);
                     if record.offset < read.end {
                         read.records.push((record.offset, value));
                         read.times.push(record.timestamp);

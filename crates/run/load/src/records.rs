@@ -51,6 +51,8 @@ pub struct Records {
     clients: u32,
     /// Whether a value that is a text has nothing before it.
     has_plain_texts: bool,
+    /// Where ids and keys begin.
+    first_id: u64,
 }
 
 impl Records {
@@ -75,6 +77,7 @@ impl Records {
             client,
             clients: load.clients,
             has_plain_texts: false,
+            first_id: 0,
             topic: Str::interned(&topic.name.value),
             options: load.options.clone(),
             partitions: topic.partitions.min(used.unwrap_or(u32::MAX)),
@@ -196,7 +199,11 @@ impl Records {
     fn key(&mut self) -> Option<u64> {
         match self.keys {
             Keys::None => None,
-            Keys::Seq => Some(self.count * 1_000 + u64::from(self.client)),
+            Keys::Seq => {
+                let own = (self.first_id + self.count) * 1_000 + u64::from(self.client);
+                // Without the header, the key must also tell the load.
+                Some(if self.options.shape.omits_send_header { own << 16 | u64::from(self.load) } else { own })
+            }
             Keys::Uniform(n) => Some(match &self.zipf {
                 Some(zipf) => zipf.sample(&mut self.rng) as u64 - 1,
                 None => self.rng.random_range(0..n),
@@ -208,7 +215,7 @@ impl Records {
     fn fields(&mut self, key: Option<u64>, timestamp: Timestamp) -> TemplateFields {
         self.count += 1;
         let seq = self.count - 1;
-        let id = seq * u64::from(self.clients) + u64::from(self.client);
+        let id = self.first_id + seq * u64::from(self.clients) + u64::from(self.client);
         TemplateFields { id, seq, key: key.unwrap_or(0), time_ms: timestamp.0 }
     }
 
@@ -227,10 +234,14 @@ impl Records {
         intended: Time,
         sticky: impl FnOnce(&Str, usize, i32) -> i32,
     ) -> (ProducerRecord, u64) {
+        let now = env.now();
+        if self.count == 0 && self.options.shape.has_ids_per_run {
+            let date_ms = now.wall.0.cast_unsigned().wrapping_sub(now.mono.0 / 1_000_000);
+            self.first_id = (1 + date_ms % ID_RANGES) * IDS_OF_A_RUN;
+        }
         let key = self.key();
         // Clients begin at different partitions, so that they do not use the same one at a time.
         let turn = u64::from(self.client) + self.count / self.options.burst;
-        let now = env.now();
         let timestamp = match self.options.time_spread / 1_000_000 {
             0 => now.wall,
             most => Timestamp(now.wall.0 + self.rng.random_range(0..=most).cast_signed()),
@@ -281,8 +292,15 @@ impl Records {
             record.headers = vec![RecordHeader { key: Bytes::from_static(b"id"), value: record.value.take() }];
         }
         if is_plain {
-            let number = record.value.as_mut().map(|value| value.split_to(ID));
-            record.headers = vec![RecordHeader { key: Bytes::from_static(SEND_HEADER), value: number }];
+            record.value = record.value.map(|value| value.slice(ID..));
+            if let Some(key) = &record.key
+                && self.options.shape.omits_send_header
+            {
+                recorder.known_by_key(id, key.clone());
+            } else {
+                let value = Some(id.to_string().into());
+                record.headers = vec![RecordHeader { key: Bytes::from_static(SEND_HEADER), value }];
+            }
         }
         record.headers.extend(self.contents.headers(fields, &mut self.rng));
         (record, id)
@@ -304,6 +322,10 @@ const SAMPLE_TIME: i64 = 1 << 40;
 
 /// The largest size that is drawn. A record of this size fits into a request of Kafka's default size.
 const SIZE_DRAWN_MAX: usize = 1_000_000;
+
+/// With `ids = "per-run"` a run takes one of so many ranges of so many ids. All fit into a signed number of 32 bits.
+const ID_RANGES: u64 = 19_997;
+const IDS_OF_A_RUN: u64 = 100_000;
 
 /// The size of the records that a pipeline writes.
 const SIZE_OF_COPIES: u64 = 64;

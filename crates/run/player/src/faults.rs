@@ -8,7 +8,7 @@ use protocol::run_time::Time;
 use report::SkippedRow;
 use report::measure::FaultSpan;
 use report::played::MissedFault;
-use scenario::{Action, FaultLine, Heal, Sides};
+use scenario::{Action, FaultLine, Heal, Sides, Spanned};
 
 use crate::resolve::{Resolved, Resolver};
 use crate::target::{Begun, Fault, Roles, SkipReason, Target};
@@ -192,6 +192,13 @@ pub fn start_again<'a>(target: &mut impl Target<'a>, hosts: &[String]) {
         if !target.timeline().faults.iter().any(|fault| !fault.ended && fault.down.contains(host)) {
             target.start(host);
         }
+    }
+}
+
+/// Does what a `heal` of each of these labels does.
+pub fn heal_labels<'a>(target: &mut impl Target<'a>, labels: &[String]) {
+    for label in labels {
+        heal(target, &Heal::Label(Spanned::new(label.clone(), 0..0)), None);
     }
 }
 

@@ -62,14 +62,22 @@ async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: Time) -> Re
         if phase.until_no_lag {
             target.update_lag();
         }
+        let follows_program = phase.pacing.follows_program();
+        if follows_program && target.follow_program(phase, end).await {
+            return Ok(());
+        }
+        // A case that has begun is not cut short.
+        let end = if follows_program { Time::NEVER } else { end };
         // At least once a second, so that the progress is visible.
-        let longest = if phase.until_no_lag || target.is_busy() { TICK } else { Duration::from_secs(1) };
+        let longest =
+            if phase.until_no_lag || follows_program || target.is_busy() { TICK } else { Duration::from_secs(1) };
         let timeline = target.timeline();
         if now >= end || timeline.pacer.is_over(phase) {
             return Ok(());
         }
         let planned = timeline.todo.first_key_value().map_or(end, |((at, _), _)| *at);
-        let next = end.min(timeline.pacer.deadline()).min(planned).min(now + longest);
+        let paced = if follows_program { Time::NEVER } else { timeline.pacer.deadline() };
+        let next = end.min(paced).min(planned).min(now + longest);
         target.wait(next).await?;
     }
 }

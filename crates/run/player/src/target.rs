@@ -5,7 +5,7 @@ use protocol::{NodeId, TopicPartition};
 use rand_chacha::ChaCha8Rng;
 use report::ResourceRow;
 use report::measure::Window;
-use scenario::{FaultLine, Sides};
+use scenario::{FaultLine, Phase, Sides};
 
 use crate::timeline::Timeline;
 
@@ -76,6 +76,11 @@ pub trait Target<'a> {
 
     /// Adds a line to the trace.
     fn note(&mut self, _what: String) {}
+
+    /// Goes on with a phase that waits for a program or tries cases on it. Returns whether the phase is over.
+    async fn follow_program(&mut self, _phase: &Phase, _end: Time) -> bool {
+        true
+    }
 
     fn phase_begins(&mut self) {}
 

@@ -12,9 +12,10 @@ pub fn command_options(sets: &[String], plant: Option<&str>) -> String {
 /// command, since those may hold secrets. `None` if there are no programs.
 pub fn command_places(scenario: &Scenario) -> Option<String> {
     let programs = &scenario.programs;
-    let main = programs.iter().find(|program| program.life != Life::AtEnd);
+    let main = programs.iter().find(|program| program.life.meets_faults());
     let others = programs.iter().filter(|program| Some(*program) != main).map(|program| match &*program.name.value {
         "verify" if program.life == Life::AtEnd => " --verify COMMAND".to_owned(),
+        "prepare" if program.life == Life::AtStart => " --prepare COMMAND".to_owned(),
         name => format!(" --program {name}=COMMAND"),
     });
     (!programs.is_empty()).then(|| others.chain(main.map(|_| " -- COMMAND".to_owned())).collect())

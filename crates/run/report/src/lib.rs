@@ -64,7 +64,10 @@ pub use headline::{Headline, KeyFigure};
 pub use idle::{IdleExcuse, IdleRow};
 pub use lower_bounds::{LowerBounds, PhasesEnd};
 pub use not_judged::NotJudged;
-pub use programs::{Activity, Commits, GroupProtocol, GroupUsed, ProcessExit, ProgramRow, TopicRead, TopicWritten};
+pub use programs::{
+    Activity, ApiUsed, CaseEnd, CaseRow, Commits, CopiesSeen, GroupProtocol, GroupUsed, ProcessExit, ProgramRow,
+    TopicRead, TopicUsed, TopicWritten,
+};
 pub use real_target::RealTarget;
 pub use responses::{BrokerRow, ErrorRow, Responses, ThrottleRow};
 pub use result::{

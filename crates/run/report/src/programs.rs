@@ -19,6 +19,40 @@ pub struct ProgramRow {
     pub warnings: Vec<String>,
     /// What could not be judged, and what would change that.
     pub unjudged: Vec<String>,
+    /// The cases that were begun on it, in their order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cases: Vec<CaseRow>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CaseRow {
+    pub name: String,
+    pub start_ns: u64,
+    pub end: CaseEnd,
+}
+
+/// How a case has ended. Whether it did harm is for the checks to say.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum CaseEnd {
+    /// The run was ended before the case.
+    #[default]
+    CutShort,
+    /// It does not fit the program, or the request that it waited for did not come.
+    NoEffect,
+    Recovered,
+    /// The program did not work after an error that cannot be retried, and did after a restart.
+    Restarted,
+    /// The program did not work again soon, so no further case was begun.
+    NotRecovered,
+}
+
+impl CaseEnd {
+    pub const fn had_effect(self) -> bool {
+        !matches!(self, Self::CutShort | Self::NoEffect)
+    }
 }
 
 /// What a program has asked of the cluster.
@@ -31,6 +65,7 @@ pub struct Activity {
     pub writes: Vec<TopicWritten>,
     pub reads: Vec<TopicRead>,
     pub groups: Vec<GroupUsed>,
+    /// The one that it has used last comes last.
     pub transactional_ids: Vec<String>,
     /// The topics that it has created with CreateTopics.
     pub created: Vec<String>,
@@ -38,6 +73,63 @@ pub struct Activity {
     pub missing: Vec<String>,
     /// Its processes that ended without being asked to.
     pub exits: Vec<ProcessExit>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub apis: Vec<ApiUsed>,
+    /// The topics that it has written, read or created.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub topics: Vec<TopicUsed>,
+    /// Whether it has used a fetch session (KIP-227).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_fetch_session: bool,
+    /// The usual time between two commits that move an offset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit_interval_ms: Option<u64>,
+    /// When a commit last moved an offset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_commit_ns: Option<u64>,
+    /// The sum of its highest committed offsets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub committed: Option<u64>,
+    /// What ties its outputs to its inputs, if the scenario does not say that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<CopiesSeen>,
+}
+
+impl Activity {
+    /// Whether the program ends by itself with the code 0.
+    pub fn is_job(&self) -> bool {
+        !self.exits.is_empty() && self.exits.iter().all(|exit| exit.is_success)
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ApiUsed {
+    pub api: String,
+    /// The highest one.
+    pub version: i16,
+    /// Whether a process has sent it again and again after it had begun to work.
+    pub is_repeated: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TopicUsed {
+    pub topic: String,
+    pub partitions: u32,
+    pub replicas: u32,
+    pub is_compacted: bool,
+}
+
+/// The values for `copies` and `filters`.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CopiesSeen {
+    pub from: String,
+    pub to: String,
+    pub in_input: String,
+    pub in_output: String,
+    pub filters: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

@@ -54,11 +54,14 @@ pub use effective::Effective;
 pub use fault::{
     Action, At, Awaited, BrokerConfig, ClientAction, ClockAction, Content, Details, DiskAction, ELR_FEATURE, FaultLine,
     ForcedError, Heal, MessageTerm, NetworkAction, ProcessAction, SecurityFault, Slower, Target, TopicAction,
-    TopicOrder, Trigger, TriggerEvent, Until, Upgrade, forced_errors, is_here as fault_is_here, words as fault_words,
+    TopicOrder, Trigger, TriggerEvent, Until, Upgrade, can_retry, forced_errors, is_here as fault_is_here,
+    words as fault_words,
 };
 pub use formula::{show_distribution, show_price};
 pub use hardware::prices;
 pub use include::{Files, Setting};
+pub use model::avro::{Avro, AvroError};
+pub use model::case::{Case, Cases, Incident, ProgramState, RequestFault};
 pub use model::chaos::{Chaos, ChaosWord};
 pub use model::content::{Template, TemplateFields, Values};
 pub use model::costs::Costs;
@@ -172,6 +175,7 @@ fn read_checking(
         workload::document(&source, &mut problems)
     } else {
         let mut root = document::parse(&source, &mut problems);
+        include::complete_description(&mut root);
         let changes = set::apply(&mut root, &source, &mut problems);
         (root, changes)
     };

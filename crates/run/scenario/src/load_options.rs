@@ -3,6 +3,7 @@
 use protocol::batch::Codec;
 
 use crate::formula::show_distribution;
+use crate::model::avro::Avro;
 use crate::model::content::Values;
 use crate::model::handling::{Handling, SlowRecord};
 use crate::model::load_options::{LoadOption, LoadOptions};
@@ -133,6 +134,9 @@ pub(super) fn lines(load: &Load) -> String {
             Values::Lines(lines) => ("lines", Some(list(lines.iter().map(|line| format!("\n  {}", quoted(line)))))),
         },
         ("headers", (!headers.is_empty()).then(|| table(&headers))),
+        ("avro", shape.avro.as_ref().map(Avro::table)),
+        ("ids", shape.has_ids_per_run.then(|| quoted("per-run"))),
+        ("send_header", shape.omits_send_header.then(|| false.to_string())),
         ("config", (!shape.config.is_empty()).then(|| properties(&shape.config))),
         ("backoff", shape.backoff.map(|time| quoted(&show_duration(time)))),
         ("api_version", shape.api_version.map(|version| version.to_string())),

@@ -7,6 +7,7 @@ use config::Conduct;
 use crate::fault::{Action, At, FaultLine, Heal, Target, Trigger};
 use crate::formula::{show_distribution, show_factor, show_phase_rate, show_price, show_steps};
 use crate::load_options;
+use crate::model::case::Cases;
 use crate::model::chaos::Chaos;
 use crate::model::costs::{Figure, IDEAL, NamedFigure};
 use crate::model::program::{Copies, Life, Program};
@@ -198,14 +199,28 @@ fn write_program(out: &mut String, program: &Program) -> std::fmt::Result {
     match program.life {
         Life::Service => {}
         Life::Once => writeln!(out, "once = true")?,
+        Life::AtStart => writeln!(out, "at_start = true")?,
         Life::AtEnd => writeln!(out, "at_end = true")?,
     }
     let env: Vec<_> = program.env.iter().map(|(name, value)| format!("{} = {}", key(name), quoted(value))).collect();
     writeln!(out, "env = {}", table(&env))?;
     out.extend(program.group.as_ref().map(|group| format!("group = {}\n", quoted(group))));
-    if let Some(Copies { from, to, by }) = &program.copies {
+    if program.has_own_folder {
+        writeln!(out, "folder = \"own\"")?;
+    }
+    if program.keeps_offsets_elsewhere {
+        writeln!(out, "offsets = \"elsewhere\"")?;
+    }
+    if let Some(Copies { from, to, by, output_by, avro }) = &program.copies {
+        let mut more = String::new();
+        if let Some(avro) = avro {
+            more += &format!(", avro = {}", avro.table());
+        }
+        if output_by != by {
+            more += &format!(", as = {}", quoted(&output_by.to_string()));
+        }
         let [from, to, by] = [&from.value, &to.value, &by.to_string()].map(|text| quoted(text));
-        writeln!(out, "copies = {{ from = {from}, to = {to}, match = {by} }}")?;
+        writeln!(out, "copies = {{ from = {from}, to = {to}, match = {by}{more} }}")?;
         writeln!(out, "promise = {}", list(program.promises.iter().map(|promise| quoted(promise.word()))))?;
         writeln!(out, "filters = {}", program.filters)?;
     }
@@ -336,6 +351,17 @@ fn phase_line(phase: &Phase) -> String {
     if phase.until_no_lag {
         let most = phase.pacing.lag_max;
         fields.push(format!("until = \"lag {} {most}\"", if most == 0 { "==" } else { "<=" }));
+    }
+    if phase.pacing.until_working {
+        fields.push("until = \"working\"".to_owned());
+    }
+    if let Some(cases) = &phase.pacing.cases {
+        let value = match cases {
+            Cases::All => quoted("all"),
+            Cases::Random => quoted("random"),
+            Cases::Named(cases) => list(cases.iter().map(|case| quoted(&case.to_string()))),
+        };
+        fields.push(format!("cases = {value}"));
     }
     fields.extend(phase.pacing.rate.as_ref().map(|rate| format!("rate = \"{}\"", show_phase_rate(rate.value))));
     fields.extend(phase.pacing.stops_when_saturated.then(|| "stop_when = \"saturated\"".to_owned()));

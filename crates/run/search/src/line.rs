@@ -9,7 +9,7 @@ use explain::diagnosis::Diagnosis;
 use protocol::run_time::Time;
 use report::measure::{FaultSpan, Totals};
 use report::symptom::{CRASH, Symptom, fingerprint, symptoms};
-use report::{CheckOutcome, Cost, Fingerprint, RunResult, SloRow, SloVerdict, Verdict, rules};
+use report::{CaseRow, CheckOutcome, Cost, Fingerprint, RunResult, SloRow, SloVerdict, Verdict, rules};
 use serde::{Deserialize, Deserializer, Serialize};
 use sim::{Recorded, Trace};
 
@@ -150,6 +150,9 @@ pub struct Line {
     /// Whether it would have passed if all its loads had worked and all its faults had an effect.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_only_work: bool,
+    /// The cases that were begun on its program.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cases: Vec<CaseRow>,
     /// CPU seconds of the run itself.
     #[serde(deserialize_with = "read_seconds")]
     pub cpu_s: f64,
@@ -225,6 +228,7 @@ impl Line {
             objectives: result.slo.iter().map(Objective::of).collect(),
             unserved: measured.unserved.clone(),
             lacks_only_work: result.lacks_only_work,
+            cases: result.programs.iter().flat_map(|program| program.cases.clone()).collect(),
             cpu_s: cost.cpu_s,
             peak_bytes: cost.peak_bytes,
             checkpoints: Vec::new(),

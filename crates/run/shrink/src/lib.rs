@@ -11,6 +11,7 @@ mod case;
 mod cluster;
 mod failure;
 mod faults;
+mod program_cases;
 mod runner;
 mod search;
 mod text;

@@ -122,7 +122,10 @@ impl<R: Runner> Search<'_, R> {
     fn with_programs(&mut self) -> Result<(), R::Error> {
         self.seeds = TRIES;
         self.fewer_faults()?;
-        if !self.best.failure.is_of_objective() {
+        self.apply(&crate::program_cases::fewer)?;
+        // The times of a run are not those of its plan if a phase has waited for the program.
+        let has_fixed_times = !self.best.plan.phases.iter().any(|phase| phase.pacing.follows_program());
+        if has_fixed_times && !self.best.failure.is_of_objective() {
             self.apply(&time::earlier_end)?;
             self.apply(&|case| time::closer(case).into_iter().take(2).collect())?;
         }

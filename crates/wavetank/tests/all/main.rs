@@ -2,6 +2,7 @@
 
 #![allow(unexpected_cfgs, reason = "the users of madsim set `madsim`")]
 
+mod cases;
 mod cost;
 #[cfg(madsim)]
 mod everything;

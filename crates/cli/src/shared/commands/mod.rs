@@ -10,9 +10,23 @@ use scenario::{Life, Program, Scenario};
 use crate::arguments::commands::CommandArguments;
 use executable::StartError;
 
-/// The name of the program that is added for `-- COMMAND`, and that of the one for `--verify`.
+/// The name of the program that is added for `-- COMMAND`.
 pub const APP: &str = "app";
-const VERIFY: &str = "verify";
+
+/// An option that gives the command of a program which runs before or after the others.
+struct Step<'a> {
+    /// Also the name of the program that is added for it.
+    option: &'static str,
+    key: &'static str,
+    life: Life,
+    line: &'a str,
+}
+
+fn steps(arguments: &CommandArguments) -> impl Iterator<Item = Step<'_>> {
+    let prepare = |line| Step { option: "prepare", key: "at_start", life: Life::AtStart, line };
+    let verify = |line| Step { option: "verify", key: "at_end", life: Life::AtEnd, line };
+    arguments.prepare.as_deref().map(prepare).into_iter().chain(arguments.verify.as_deref().map(verify))
+}
 
 /// The commands by the names of their programs.
 pub type Commands = BTreeMap<String, Vec<OsString>>;
@@ -31,8 +45,8 @@ pub enum AssignError {
     UnknownProgram { name: String },
     #[error("no program is left for the command after `--`")]
     NoProgramForCommand,
-    #[error("no program with `at_end = true` is left for --verify")]
-    NoProgramForVerify,
+    #[error("no program with `{key} = true` is left for --{option}")]
+    NoProgramForStep { option: &'static str, key: &'static str },
     #[error("the program `{name}` has no command: add `-- COMMAND` or --program {name}=COMMAND")]
     NoCommand { name: String },
     #[error("the program `{name}`: {error}")]
@@ -56,9 +70,9 @@ fn named(arguments: &CommandArguments) -> Result<Lines<'_>, AssignError> {
     Ok(lines)
 }
 
-/// The first program without a `--program` that is, or is not, a check at the end.
-fn first_free<'a>(programs: &'a [Program], named: &Lines<'_>, at_end: bool) -> Option<&'a Program> {
-    programs.iter().find(|it| (it.life == Life::AtEnd) == at_end && !named.contains_key(&*it.name.value))
+/// The first program without a `--program` whose life fits.
+fn first_free<'a>(programs: &'a [Program], named: &Lines<'_>, fits: impl Fn(Life) -> bool) -> Option<&'a Program> {
+    programs.iter().find(|it| fits(it.life) && !named.contains_key(&*it.name.value))
 }
 
 /// The `--set` that add a program for each command that has none among these.
@@ -66,12 +80,14 @@ pub fn additions(arguments: &CommandArguments, programs: &[Program]) -> Result<V
     let named = named(arguments)?;
     let has = |name: &str| programs.iter().any(|program| program.name.value == name);
     let mut sets = Vec::new();
-    if !arguments.command.is_empty() && first_free(programs, &named, false).is_none() && !has(APP) {
+    if !arguments.command.is_empty() && first_free(programs, &named, Life::meets_faults).is_none() && !has(APP) {
         sets.push(format!("program.{APP}.instances=1"));
     }
     sets.extend(named.keys().filter(|name| !has(name)).map(|name| format!("program.{name}.instances=1")));
-    if arguments.verify.is_some() && first_free(programs, &named, true).is_none() && !has(VERIFY) {
-        sets.push(format!("program.{VERIFY}.at_end=true"));
+    for Step { option, key, life, .. } in steps(arguments) {
+        if first_free(programs, &named, |it| it == life).is_none() && !has(option) {
+            sets.push(format!("program.{option}.{key}=true"));
+        }
     }
     Ok(sets)
 }
@@ -83,11 +99,12 @@ pub fn assign(arguments: &CommandArguments, scenario: &Scenario) -> Result<Comma
     let main = if arguments.command.is_empty() {
         None
     } else {
-        Some(first_free(programs, &lines, false).ok_or(AssignError::NoProgramForCommand)?)
+        Some(first_free(programs, &lines, Life::meets_faults).ok_or(AssignError::NoProgramForCommand)?)
     };
-    if let Some(line) = &arguments.verify {
-        let check = first_free(programs, &lines, true).ok_or(AssignError::NoProgramForVerify)?;
-        lines.insert(&check.name.value, line);
+    for Step { option, key, life, line } in steps(arguments) {
+        let program =
+            first_free(programs, &lines, |it| it == life).ok_or(AssignError::NoProgramForStep { option, key })?;
+        lines.insert(&program.name.value, line);
     }
     let mut commands = Commands::new();
     for program in programs {

@@ -61,10 +61,17 @@ fn record(fields: &mut Fields<'_>) -> Option<(i64, u64)> {
     let value = fields.bytes()?;
     // A tombstone and a plain text have the number of their send in a header.
     let mut written = value;
+    let mut digits = None;
     for _ in 0..fields.varint()? {
         let name = fields.bytes()?;
         let header = fields.bytes()?;
-        written = if name == Some(SEND_HEADER) { header } else { written.or(header) };
+        if name == Some(SEND_HEADER) {
+            digits = header;
+        }
+        written = written.or(header);
+    }
+    if let Some(digits) = digits {
+        return Some((delta, str::from_utf8(digits).ok()?.parse().ok()?));
     }
     let send = written?.first_chunk::<8>()?;
     Some((delta, u64::from_be_bytes(*send)))

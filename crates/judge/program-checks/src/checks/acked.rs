@@ -1,6 +1,6 @@
 //! `acked-lost`: an acknowledged record is not in the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use check::StoryLine;
 use history::{Keep, counted};
@@ -8,6 +8,7 @@ use protocol::run_time::Time;
 
 use crate::findings::Findings;
 use crate::model::log::{BatchOutcome, Write};
+use crate::model::logs::LogId;
 use crate::model::sends::Send;
 use crate::view::ProgramView;
 use crate::words::{Evidence, line, offsets, share};
@@ -52,6 +53,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
         findings.blames_cluster = true;
         return findings.report(SLUG, evidence(view, claim, lost, *first, "").cure(cure));
     }
+    taken_for_retries(view, findings);
     let lost = not_written_again(view, &alone);
     findings
         .count("lost and written again", alone.iter().map(|(send, _)| send.records.len()).sum::<usize>() - lost.len());
@@ -63,6 +65,33 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
             evidence.cure("Use acks=all: the leader then answers only when its followers have the records."),
         );
     }
+}
+
+/// A leader acknowledges a known sequence number without a look at the records.
+fn taken_for_retries(view: ProgramView<'_>, findings: &mut Findings) {
+    // A retry may have other headers.
+    let content = |id: usize| (view.records[id].key, view.records[id].value);
+    let mut written: BTreeMap<LogId, BTreeSet<_>> = BTreeMap::new();
+    let mut lost = Vec::new();
+    for send in view.own_sends().filter(|it| it.is_idempotent && it.transaction.is_none() && it.write.is_none()) {
+        let Some(at) = send.acked_at() else { continue };
+        let written =
+            written.entry(send.log).or_insert_with(|| view.written(send.log).map(|it| content(it.id)).collect());
+        lost.extend(send.records.clone().filter(|id| !written.contains(&content(*id))).map(|id| (send, id, at)));
+    }
+    let Some(&(send, id, at)) = lost.first() else { return };
+    let claim = format!(
+        "{} had {} acknowledged that no leader stored, the first is for {}{}",
+        view.name(),
+        counted(lost.len(), "record"),
+        view.logs[send.log].name(),
+        view.records[id].key_words()
+    );
+    let story =
+        view.with_incidents(vec![view.by(send.at, send.by, "sends it with a sequence number that it has used")]);
+    let cure = "The broker took it for the retry of an earlier batch with its sequence number. A producer that gives a \
+                send up needs a new epoch.";
+    findings.report(SLUG, Evidence { claim, count: lost.len(), at, story }.cure(cure));
 }
 
 /// The send of each record that the program has not made up for. Content that the topic has several times is no

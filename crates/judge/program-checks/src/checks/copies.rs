@@ -1,6 +1,7 @@
 //! The inputs and outputs of a program with `copies`, by what they have in common.
 
 use history::counted;
+use scenario::Identity;
 
 use crate::findings::Findings;
 use crate::model::records::RecordId;
@@ -15,11 +16,11 @@ pub(crate) type Known<'a> = (u64, Stored<'a>);
 pub(crate) struct Side<'a>(Vec<Known<'a>>);
 
 impl<'a> Side<'a> {
-    fn of(view: ProgramView<'a>, pipeline: &Pipeline, topic: &str) -> Self {
+    fn of(view: ProgramView<'a>, topic: &str, by: &Identity) -> Self {
         let mut all = Vec::new();
         for log in view.traffic.logs.of_topic(topic) {
             for record in view.written(log) {
-                if let Some(identity) = view.records.identity(topic, &pipeline.by, record.id) {
+                if let Some(identity) = view.records.identity(topic, by, record.id) {
                     all.push((identity, record));
                 }
             }
@@ -62,7 +63,7 @@ impl<'a> Copies<'a> {
             }
             return None;
         };
-        let Pipeline { from, to, by, .. } = pipeline;
+        let Pipeline { from, to, by, output_by, .. } = pipeline;
         if let Some(lossy_partition) = view.lossy_partition(&[from, to]) {
             findings.unjudged(
                 "input-lost",
@@ -77,8 +78,7 @@ impl<'a> Copies<'a> {
             );
             return None;
         }
-        let copies =
-            Self { view, pipeline, inputs: Side::of(view, pipeline, from), outputs: Side::of(view, pipeline, to) };
+        let copies = Self { view, pipeline, inputs: Side::of(view, from, by), outputs: Side::of(view, to, output_by) };
         let mut sent: Vec<RecordId> = Vec::new();
         for send in view.own_sends() {
             if view.logs[send.log].topic() == to {
@@ -102,7 +102,7 @@ impl<'a> Copies<'a> {
     }
 
     pub fn of_output(&self, id: RecordId) -> Option<u64> {
-        self.view.records.identity(&self.pipeline.to, &self.pipeline.by, id)
+        self.view.records.identity(&self.pipeline.to, &self.pipeline.output_by, id)
     }
 
     /// The visible outputs that the program has written, with their sends.

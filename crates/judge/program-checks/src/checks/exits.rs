@@ -14,7 +14,7 @@ const SLUG: &str = "exit-code";
 const LINES: usize = 8;
 
 pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
-    if view.subject().life == Life::Service {
+    if matches!(view.subject().life, Life::Service | Life::AtStart) {
         return;
     }
     for instance in view.instances.of(view.index) {

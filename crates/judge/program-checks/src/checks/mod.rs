@@ -3,9 +3,11 @@
 pub(crate) mod acked;
 pub(crate) mod commits;
 pub(crate) mod copies;
+pub(crate) mod crashes;
 pub(crate) mod exits;
 pub(crate) mod inputs;
 pub(crate) mod outputs;
+pub(crate) mod positions;
 pub(crate) mod reading;
 pub(crate) mod retries;
 pub(crate) mod said;

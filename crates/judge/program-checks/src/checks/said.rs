@@ -13,7 +13,8 @@ use crate::findings::Findings;
 use crate::model::instances::Said;
 use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
-use crate::model::records::{RecordId, digest};
+use crate::model::parts::digest;
+use crate::model::records::RecordId;
 use crate::model::sends::Send;
 use crate::view::{ProgramView, Stored};
 use crate::words::{Evidence, share, shown};
@@ -81,7 +82,10 @@ fn claims<'a>(view: ProgramView<'a>, pattern: &Pattern) -> Vec<(Name<'a>, &'a Sa
 fn names(view: ProgramView<'_>, log: LogId, id: RecordId, offset: Option<i64>) -> impl Iterator<Item = Name<'_>> {
     let log = &view.traffic.logs[log];
     let record = &view.traffic.records[id];
-    let matched = view.subject().pipeline.as_ref().and_then(|it| view.records.identity(log.topic(), &it.by, id));
+    let matched = view.subject().pipeline.as_ref().and_then(|it| {
+        let by = if it.to == log.topic() { &it.output_by } else { &it.by };
+        view.records.identity(log.topic(), by, id)
+    });
     let partition = Some(log.partition.partition);
     let topic = Some(log.topic());
     let places = [(partition, topic), (partition, None), (None, topic), (None, None)].into_iter();

@@ -32,6 +32,9 @@ pub(crate) struct Fetched {
     pub positions: BTreeMap<Process, i64>,
     /// When it last got an offset that was higher than all before, and the offset behind that.
     pub farthest: (Time, i64),
+    /// How often `farthest` has moved.
+    pub advances: u64,
+    pub has_session: bool,
     pub records: u64,
     pub reads_uncommitted: bool,
 }
@@ -64,6 +67,7 @@ impl Fetches {
             let fetched = self.all.entry((by.program, log)).or_default();
             fetched.positions.insert(by, offset);
             fetched.reads_uncommitted |= request.isolation_level == 0;
+            fetched.has_session |= request.session_id != 0;
         }
         Some(())
     }
@@ -102,6 +106,7 @@ impl Fetched {
         self.positions.insert(new.by, new.offsets.end);
         if new.offsets.end > self.farthest.1 {
             self.farthest = (new.at, new.offsets.end);
+            self.advances += 1;
         }
         let mut last = self.stretches.iter_mut().rev().take(SIDE_BY_SIDE);
         match last.find(|old| old.by == new.by && old.offsets.end == new.offsets.start) {

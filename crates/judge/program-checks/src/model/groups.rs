@@ -19,7 +19,7 @@ use runtime::WireMessage;
 
 use crate::model::instances::Process;
 use crate::model::logs::{LogId, Logs};
-use crate::model::records::digest;
+use crate::model::parts::digest;
 
 /// The member that was given a partition last.
 #[derive(Clone)]
@@ -65,6 +65,8 @@ pub(crate) struct Share {
     pub owner: Option<Owner>,
     pub was_assigned: bool,
     pub commits: Vec<Commit>,
+    /// The highest offset of `commits`.
+    pub highest: i64,
     /// When a program was told that there is no committed offset.
     pub unset_at: Vec<Time>,
     arrived: Vec<Committer>,
@@ -81,6 +83,10 @@ pub(crate) struct Group {
     pub joiner: Option<Process>,
     /// 0 unless a JoinGroup has named it.
     pub session: Duration,
+    /// How long a member may work on what it has polled. 0 unless a request has named it.
+    pub rebalance_timeout: Duration,
+    /// When a commit named a higher offset than all before.
+    pub advances: Vec<Time>,
     /// `None` if it is a pattern that the coordinator resolves, or if there are no members.
     pub subscription: Option<BTreeSet<Str>>,
     pub commits: Commits,
@@ -134,6 +140,7 @@ impl Groups {
                 group.is_static |= request.group_instance_id.is_some();
                 group.session =
                     group.session.max(Duration::from_millis(u64::try_from(request.session_timeout_ms).ok()?));
+                group.allow_rebalance(request.rebalance_timeout_ms);
                 if !is_consumer {
                     return None;
                 }
@@ -148,6 +155,7 @@ impl Groups {
                 group.protocol = GroupProtocol::Consumer;
                 group.joiner = exchange.client;
                 group.is_static |= request.instance_id.is_some();
+                group.allow_rebalance(request.rebalance_timeout_ms);
                 if let Some(topics) = request.subscribed_topic_names.as_ref().filter(|topics| !topics.is_empty()) {
                     group.subscription = Some(topics.iter().map(Str::detached).collect());
                 }
@@ -262,15 +270,16 @@ impl Groups {
     }
 
     /// A coordinator has written a batch to `__consumer_offsets`.
-    pub fn written(&mut self, batch: &Batch, write: (LogId, usize), logs: &Logs) {
+    pub fn written(&mut self, at: Time, batch: &Batch, write: (LogId, usize), logs: &Logs) {
         for record in batch.records().into_iter().flatten().map_while(Result::ok) {
-            self.written_offset(record.key.map(Decoder::from), record.value.map(Decoder::from), write, logs);
+            self.written_offset(at, record.key.map(Decoder::from), record.value.map(Decoder::from), write, logs);
         }
     }
 
     /// The key of an offset is the type 0 or 1, group, topic and partition. Its value begins with version and offset.
     fn written_offset(
         &mut self,
+        at: Time,
         key: Option<Decoder>,
         value: Option<Decoder>,
         write: (LogId, usize),
@@ -291,12 +300,23 @@ impl Groups {
         };
         let share = group.shares.entry(log).or_default();
         let committer = share.arrived.iter().rposition(|it| it.offset == offset).map(|at| share.arrived.remove(at));
+        if offset > share.highest {
+            share.highest = offset;
+            if group.advances.last() != Some(&at) {
+                group.advances.push(at);
+            }
+        }
         share.commits.push(Commit { offset, write, committer });
         Some(())
     }
 }
 
 impl Group {
+    fn allow_rebalance(&mut self, timeout_ms: i32) {
+        let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
+        self.rebalance_timeout = self.rebalance_timeout.max(timeout);
+    }
+
     fn assign(&mut self, exchange: &Exchange<'_>, member: &Str, generation: Option<i32>, given: &BTreeSet<LogId>) {
         let member = digest(member);
         for (log, share) in &mut self.shares {

@@ -9,8 +9,9 @@ use history::exchanges::LoadExchanges;
 use program_host::{Exit, Happening};
 use protocol::run_time::Time;
 use protocol::{ApiKey, Str};
-use report::ProcessExit;
+use report::{CaseRow, ProcessExit};
 
+use crate::model::requests::Requests;
 use crate::subject::Subject;
 use crate::words::{line, shown};
 
@@ -35,6 +36,8 @@ pub(crate) struct Said {
 pub(crate) struct Instance {
     pub host: Arc<str>,
     pub process: Process,
+    /// When its last process started.
+    pub started_at: Time,
     /// `None` while a process runs.
     pub exit: Option<LastExit>,
 }
@@ -48,6 +51,14 @@ pub(crate) struct LastExit {
     pub last_lines: String,
 }
 
+/// A time in which the cluster served without one of its brokers, and the program did not work.
+pub(crate) struct Standstill {
+    pub since: Time,
+    pub until: Time,
+    /// Its last requests in that time.
+    pub story: Vec<StoryLine>,
+}
+
 /// What is known of a program beside its records and its groups.
 pub(crate) struct Program {
     pub subject: Subject,
@@ -56,6 +67,12 @@ pub(crate) struct Program {
     pub exchanges: LoadExchanges,
     pub said: Vec<Said>,
     pub exits: Vec<ProcessExit>,
+    /// The process of each of `exits`.
+    pub exited: Vec<Process>,
+    pub cases: Vec<CaseRow>,
+    pub standstills: Vec<Standstill>,
+    /// When it first asked for a topic that did not exist, or fetched.
+    pub asked_at: Option<Time>,
     /// Why bytes that it has sent were no request.
     pub no_requests: BTreeSet<String>,
     /// How often a connection ended at once behind a request of this API and version; `None` once one was answered.
@@ -69,6 +86,7 @@ pub(crate) struct Program {
 pub(crate) struct Instances {
     pub programs: Vec<Program>,
     pub all: Vec<Instance>,
+    pub requests: BTreeMap<Process, Requests>,
     by_host: BTreeMap<Arc<str>, usize>,
     /// Faults and the ends of processes, in order of time.
     pub incidents: Vec<StoryLine>,
@@ -95,6 +113,10 @@ impl Instances {
                 exchanges: LoadExchanges::default(),
                 said: Vec::new(),
                 exits: Vec::new(),
+                exited: Vec::new(),
+                cases: Vec::new(),
+                standstills: Vec::new(),
+                asked_at: None,
                 no_requests: BTreeSet::new(),
                 abandoned: BTreeMap::new(),
                 created: BTreeSet::new(),
@@ -104,7 +126,12 @@ impl Instances {
         });
         let instance = self.all.len();
         self.by_host.insert(host.into(), instance);
-        self.all.push(Instance { host: host.into(), process: Process { program, instance, start: 0 }, exit: None });
+        self.all.push(Instance {
+            host: host.into(),
+            process: Process { program, instance, start: 0 },
+            started_at: Time::ZERO,
+            exit: None,
+        });
     }
 
     /// The present process of a host; `None` if it is no program's.
@@ -122,6 +149,11 @@ impl Instances {
 
     pub fn of(&self, program: usize) -> impl Iterator<Item = &Instance> {
         self.all.iter().filter(move |instance| instance.process.program == program)
+    }
+
+    /// The present processes of a program that have sent a request.
+    pub fn connected(&self, program: usize) -> impl Iterator<Item = (Process, &Requests)> {
+        self.of(program).filter_map(|instance| Some((instance.process, self.requests.get(&instance.process)?)))
     }
 
     /// The process of this host ends by the last incident about it.
@@ -159,6 +191,7 @@ impl Instances {
         match what {
             Happening::Started => {
                 self.all[by.instance].exit = None;
+                self.all[by.instance].started_at = at;
                 self.advance_process(host);
             }
             Happening::Said(text) => program.said.push(Said { at, by, text: text.clone() }),
@@ -172,6 +205,7 @@ impl Instances {
                     row.is_success = *exit == Exit::Code(0);
                     row.last_lines = last_lines.clone();
                     program.exits.push(row);
+                    program.exited.push(by);
                     self.incidents.push(line(at, host, shown(&exit.to_string())));
                     self.note_cause_of_end(host);
                 }

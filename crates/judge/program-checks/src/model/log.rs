@@ -113,6 +113,11 @@ impl Log {
         history::topics::named(&self.partition).to_string()
     }
 
+    /// Whether a load writes records to it.
+    pub fn is_fed(&self) -> bool {
+        self.writes.iter().any(|write| write.send.is_none() && !write.records.is_empty())
+    }
+
     /// Does nothing if the epoch is known.
     pub fn elected(&mut self, epoch: LeaderEpoch, (host, node): (&Arc<str>, NodeId), start: i64, at: Time) {
         let own = self.last_epochs.get(&node).copied().filter(|last| *last < epoch);

@@ -5,6 +5,8 @@ pub(crate) mod groups;
 pub(crate) mod instances;
 pub(crate) mod log;
 pub(crate) mod logs;
+pub(crate) mod parts;
 pub(crate) mod records;
+pub(crate) mod requests;
 pub(crate) mod sends;
 pub(crate) mod traffic;

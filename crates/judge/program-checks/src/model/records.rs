@@ -1,12 +1,12 @@
 //! The digests of records. They are all that is kept of a record, so memory does not grow with its size.
 
-use std::hash::{Hash, Hasher};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
-use protocol::batch::{Batch, Record};
-use scenario::Identity;
-use siphasher::sip::SipHasher13;
+use protocol::batch::Batch;
+use scenario::{Avro, Identity};
 
+use crate::model::parts::{Parts, digest};
 use crate::words::shown;
 
 /// The index of a record in [`Records`]. A record that was sent later has a higher one.
@@ -41,12 +41,6 @@ impl Digest {
     }
 }
 
-pub(crate) fn digest(value: &(impl Hash + ?Sized)) -> u64 {
-    let mut hasher = SipHasher13::new();
-    value.hash(&mut hasher);
-    hasher.finish()
-}
-
 /// A header or a JSON field of the records of a topic.
 struct Field {
     topic: String,
@@ -55,8 +49,19 @@ struct Field {
     digests: Vec<(RecordId, u64)>,
 }
 
+/// All parts of so many records of a topic are kept, of so many topics.
+const SAMPLES_MAX: usize = 2_000;
+const SAMPLED_TOPICS_MAX: usize = 32;
+
+/// The digests of all parts of a record.
+pub(crate) type Sample = BTreeMap<Identity, u64>;
+
 #[derive(Default)]
 pub(crate) struct Records {
+    /// The first records of each topic. `None` unless it is to be found out what a program copies.
+    pub samples: Option<BTreeMap<String, BTreeMap<RecordId, Sample>>>,
+    /// By topic.
+    pub schemas: BTreeMap<String, Avro>,
     all: Vec<Digest>,
     fields: Vec<Field>,
 }
@@ -80,9 +85,20 @@ impl Records {
     /// Adds the records of a batch, up to the first that cannot be read.
     pub fn add(&mut self, topic: &str, batch: &Batch) -> Range<RecordId> {
         let first = self.all.len();
+        let avro = self.schemas.get(topic);
         for record in batch.records().into_iter().flatten().map_while(Result::ok) {
             for field in self.fields.iter_mut().filter(|field| field.topic == topic) {
-                field.digests.extend(field_of(&record, &field.by).map(|digest| (self.all.len(), digest)));
+                field.digests.extend(Parts::of(&record, avro).digest(&field.by).map(|digest| (self.all.len(), digest)));
+            }
+            if let Some(samples) = &mut self.samples
+                && samples.get(topic).map_or(samples.len() < SAMPLED_TOPICS_MAX, |it| it.len() < SAMPLES_MAX)
+            {
+                let parts = Parts::of(&record, avro);
+                let mut sample = Sample::new();
+                for name in parts.names() {
+                    sample.extend(parts.digest(&name).map(|digest| (name, digest)));
+                }
+                samples.entry(topic.to_owned()).or_default().insert(self.all.len(), sample);
             }
             let key_bytes = record.key.as_deref().unwrap_or_default();
             let key = (!key_bytes.is_empty()).then(|| digest(key_bytes));
@@ -107,6 +123,9 @@ impl Records {
     pub fn truncate(&mut self, first: RecordId) {
         assert!(first <= self.all.len(), "only records that were added are taken back");
         self.all.truncate(first);
+        for of_topic in self.samples.iter_mut().flat_map(BTreeMap::values_mut) {
+            of_topic.split_off(&first);
+        }
         for field in &mut self.fields {
             field.digests.truncate(field.digests.partition_point(|(id, _)| *id < first));
         }
@@ -127,24 +146,5 @@ impl Records {
                 Some(digests[digests.binary_search_by_key(&id, |(id, _)| *id).ok()?].1)
             }
         }
-    }
-}
-
-fn field_of(record: &Record, by: &Identity) -> Option<u64> {
-    match by {
-        Identity::Header(name) => {
-            record.headers.iter().rfind(|header| header.key == name.as_bytes())?.value.as_deref().map(digest)
-        }
-        Identity::Json(pointer) => {
-            let value: serde_json::Value = serde_json::from_slice(record.value.as_deref()?).ok()?;
-            // A program may turn the number 7 into "7" or 7.0.
-            match value.pointer(pointer)? {
-                serde_json::Value::Null => None,
-                serde_json::Value::String(text) => Some(digest(text.as_bytes())),
-                serde_json::Value::Number(number) => Some(digest(number.to_string().trim_end_matches(".0").as_bytes())),
-                other => Some(digest(other.to_string().as_bytes())),
-            }
-        }
-        _ => None,
     }
 }

@@ -64,7 +64,8 @@ pub(crate) struct Sends {
     /// The sends that a broker has read and has neither written nor answered.
     arrived: BTreeMap<(Arc<str>, LogId), Vec<usize>>,
     producers: BTreeMap<i64, Producer>,
-    pub transactional_ids: BTreeSet<(usize, Str)>,
+    /// By program, each with the time of its last use.
+    pub transactional_ids: BTreeMap<(usize, Str), Time>,
     /// The programs of which a late request has acted on the next transaction. Version 1 of transactions allows that.
     pub crossed: BTreeSet<usize>,
 }
@@ -94,7 +95,7 @@ impl Sends {
     pub fn sent(&mut self, by: Process, message: &WireMessage, logs: &Logs, records: &mut Records) -> Option<()> {
         let request: &ProduceRequest = message.decode()?;
         if let Some(id) = request.transactional_id.as_ref().filter(|id| !id.is_empty()) {
-            self.transactional_ids.insert((by.program, id.detached()));
+            self.transactional_ids.insert((by.program, id.detached()), Time(message.written_ns));
         }
         let first = self.all.len();
         for topic in &request.topic_data {

@@ -1,5 +1,6 @@
 //! Takes the events, facts and notes of a run, and passes each to the part of the model that it is about.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,8 +10,9 @@ use protocol::batch::{Batch, ControlRecord, ControlType};
 use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, MetadataResponse, ProduceRequest};
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, remarks_of};
+use protocol::{ApiKey, Decoder, ErrorCode, LeaderEpoch, NodeId, Str, TopicPartition, remarks_of};
 use runtime::{Fact, Observation, WireMessage};
+use scenario::{Avro, Life};
 
 use crate::model::fetches::Fetches;
 use crate::model::groups::{Exchange, Groups};
@@ -34,6 +36,8 @@ pub struct Traffic {
     pub(crate) sends: Sends,
     pub(crate) fetches: Fetches,
     pub(crate) groups: Groups,
+    /// The partition of `__transaction_state` that has the records of each transactional id.
+    pub transactions: BTreeMap<Str, TopicPartition>,
 }
 
 impl Traffic {
@@ -42,7 +46,10 @@ impl Traffic {
         let is_new = self.instances.programs.iter().all(|known| known.subject.name != subject.name);
         if is_new && let Some(pipeline) = &subject.pipeline {
             self.records.keep(&pipeline.from, &pipeline.by);
-            self.records.keep(&pipeline.to, &pipeline.by);
+            self.records.keep(&pipeline.to, &pipeline.output_by);
+        }
+        if subject.pipeline.is_none() && subject.life == Life::Service && !subject.is_guest {
+            self.records.samples.get_or_insert_default();
         }
         self.instances.add(subject, host);
     }
@@ -50,6 +57,11 @@ impl Traffic {
     /// A topic that no program creates is compacted.
     pub fn compacts(&mut self, topic: &str) {
         self.logs.compacted.insert(topic.to_owned());
+    }
+
+    /// The values of a topic are Avro.
+    pub fn decodes(&mut self, topic: &str, avro: &Avro) {
+        self.records.schemas.insert(topic.to_owned(), avro.clone());
     }
 
     /// The name of each program, and how its requests have ended.
@@ -105,6 +117,10 @@ impl Traffic {
         if is_awaited && let Some(timed) = program.exchanges.timed(&request.route.to, request.frame.api) {
             timed.unanswered += 1;
         }
+        if request.frame.api == ApiKey::Fetch {
+            program.asked_at.get_or_insert(Time(request.written_ns));
+        }
+        self.instances.requests.entry(by).or_default().sent(request, is_awaited);
         match request.frame.api {
             ApiKey::Produce => self.sends.sent(by, request, &self.logs, &mut self.records),
             ApiKey::Fetch => self.fetches.asked(by, request, &self.logs),
@@ -156,6 +172,7 @@ impl Traffic {
                         && let Some(name) = &topic.name
                     {
                         program.unknown_topics.insert(name.detached());
+                        program.asked_at.get_or_insert(at);
                     }
                 }
             }
@@ -173,6 +190,9 @@ impl Traffic {
             exchanges.responded(&request.route.to, api, at, at - Time(request.written_ns), &remarks);
             if let Some(timed) = exchanges.timed(&request.route.to, api) {
                 timed.unanswered = timed.unanswered.saturating_sub(1);
+            }
+            if let Some(requests) = self.instances.requests.get_mut(&by) {
+                requests.answered(at, request, &remarks.errors);
             }
         }
         match response.frame.api {
@@ -216,8 +236,10 @@ impl Traffic {
         let mut write = Write { offsets, records: 0..0, epoch, at, kind, send: None };
         match log.topic() {
             _ if header.is_control() => {}
-            TRANSACTIONS_TOPIC => {}
-            OFFSETS_TOPIC => self.groups.written(batch, (id, log.writes.len()), &self.logs),
+            TRANSACTIONS_TOPIC => {
+                self.transactions.extend(transactional_id(batch).map(|id| (id, log.partition.clone())))
+            }
+            OFFSETS_TOPIC => self.groups.written(at, batch, (id, log.writes.len()), &self.logs),
             topic => {
                 write.records = self.records.add(topic, batch);
                 write.send = self.sends.written((leader.0, id), log.writes.len(), |send| {
@@ -234,4 +256,11 @@ impl Traffic {
         self.logs.all[id].write(leader, write);
         Some(())
     }
+}
+
+/// The key of a record of `__transaction_state` is its type and the id.
+fn transactional_id(batch: &Batch) -> Option<Str> {
+    let mut key = Decoder::from(batch.records().ok()?.next()?.ok()?.key?);
+    key.i16().ok()?;
+    Some(key.string(false).ok()?.detached())
 }

@@ -12,12 +12,15 @@ use crate::model::groups::Group;
 use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
 use crate::model::sends::Send;
+use crate::pace;
 use crate::progress::watched::{State, Wait, Watched};
 use crate::view::ProgramView;
 use crate::words::{duration, line, shown};
 
 /// So many commits show how a group commits.
 const COMMITS_MIN: usize = 3;
+/// So many responses with records show that a member polls.
+const POLLS_MIN: u64 = 3;
 /// A little more than the interval of automatic commits.
 const FIRST_COMMIT: Duration = Duration::from_secs(6);
 /// A group that reads a record so often during the wait goes in a circle.
@@ -202,11 +205,19 @@ fn is_in_another_group(view: ProgramView<'_>, group: &Group) -> bool {
     false
 }
 
-/// Whether a present process has asked to join the group, and no present one owns a partition of the backlog.
-fn awaits_assignment(view: ProgramView<'_>, group: &Group, backlog: &Backlog) -> bool {
-    let (_, has_left) = group.last_request;
+/// Whether a present process waits in a rebalance, or has lately asked to join while none owns a part of the backlog.
+fn awaits_assignment(Watched { view, wait, .. }: Watched<'_>, group: &Group, backlog: &Backlog) -> bool {
+    let (request_at, has_left) = group.last_request;
     let Some(joiner) = group.joiner else { return false };
     if has_left || !view.instances.is_present(joiner) {
+        return false;
+    }
+    // A coordinator responds within the rebalance timeout. A member that has its response must ask again.
+    let joining_since = view.instances.requests.get(&joiner).and_then(|requests| requests.joining_since());
+    if joining_since.is_some_and(|at| wait.now - at < group.rebalance_timeout) {
+        return true;
+    }
+    if wait.now - request_at > wait.length() / 2 {
         return false;
     }
     for log in backlog.firsts.keys() {
@@ -219,6 +230,18 @@ fn awaits_assignment(view: ProgramView<'_>, group: &Group, backlog: &Backlog) ->
         }
     }
     true
+}
+
+/// How long the group may need, at its own pace, for the records that it has fetched and not committed.
+fn time_for_fetched(view: ProgramView<'_>, group: &Group, backlog: &Backlog) -> Duration {
+    let fetched = u32::try_from(backlog.uncommitted - backlog.unfetched).unwrap_or(0);
+    let polls = backlog.firsts.keys().filter_map(|log| view.fetched(*log)).map(|it| it.advances).max().unwrap_or(0);
+    match pace::record_time(view, group) {
+        Some(each) => each.saturating_mul(fetched),
+        // It may still work on its first poll.
+        None if (1..POLLS_MIN).contains(&polls) => group.rebalance_timeout,
+        None => Duration::ZERO,
+    }
 }
 
 /// `None` if the group has nothing to read, or is not the program's alone.
@@ -256,7 +279,7 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
         let enough = match times.len() {
             // Without a commit its promise cannot be judged.
             0 if has_promised => Duration::MAX,
-            ..COMMITS_MIN => FIRST_COMMIT,
+            ..COMMITS_MIN => FIRST_COMMIT.max(2 * pace::commit_interval(view).unwrap_or_default()),
             _ => Duration::from_secs(1).max(2 * interval),
         };
         let undone = format!("the group {name} had not committed its last {left} when it was stopped");
@@ -279,7 +302,10 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     let sent_at = view.own_sends().next_back().and_then(Send::done_at);
     let works = sent_at.max(view.program().said.last().map(|said| said.at)) > Some(wait.now - half);
     // A member that was killed in a rebalance can hold its group up for two sessions.
-    let has_excuse = (works || awaits_assignment(view, group, &backlog)) && crash.is_none() && circle.is_none();
+    let is_occupied = works
+        || awaits_assignment(watched, group, &backlog)
+        || !has_left && quiet < time_for_fetched(view, group, &backlog);
+    let has_excuse = is_occupied && crash.is_none() && circle.is_none();
     if quiet < half.max(2 * interval) || has_excuse {
         return Some(State::Unclear(format!("the group {name} was still {left} behind, and at work; see `patience`")));
     }

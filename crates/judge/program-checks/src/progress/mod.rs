@@ -3,18 +3,21 @@
 //! Silence alone proves nothing, since a program may have finished. A violation needs work that is left undone.
 
 mod group;
+mod reader;
 pub(crate) mod watched;
 mod writer;
 
 use protocol::run_time::Time;
 use protocol::topics::OFFSETS_TOPIC;
+use report::CaseEnd;
 use scenario::Life;
 
 use crate::findings::Findings;
+use crate::model::instances::Standstill;
 use crate::model::traffic::Traffic;
 use crate::progress::watched::{State, Wait, Watched};
 use crate::view::{Ending, ProgramView};
-use crate::words::duration;
+use crate::words::{Evidence, duration, line};
 
 const SLUG: &str = "stalled";
 
@@ -35,8 +38,12 @@ impl Standing {
             let watched = Watched { view, wait, is_due };
             let mut states = Vec::new();
             if view.subject().life == Life::Service {
-                for (name, group) in traffic.groups.of(index) {
-                    states.extend(group::state(watched, name, group));
+                if view.keeps_offsets_elsewhere() {
+                    states.extend(reader::state(watched));
+                } else {
+                    for (name, group) in traffic.groups.of(index) {
+                        states.extend(group::state(watched, name, group));
+                    }
                 }
                 states.extend(writer::state(watched));
             }
@@ -50,9 +57,20 @@ impl Standing {
         !self.0.iter().flat_map(|(_, states)| states).any(|state| matches!(state, State::Waiting))
     }
 
+    pub(crate) fn has_caught_up(&self, view: ProgramView<'_>) -> bool {
+        self.0.get(view.index).is_some_and(|(_, states)| states.iter().all(|it| matches!(it, State::CaughtUp(_))))
+    }
+
     pub(crate) fn judge(&self, view: ProgramView<'_>, findings: &mut Findings) {
         let Some((wait, states)) = self.0.get(view.index) else { return };
         let time_behind = view.instances.time_behind(wait.since, wait.now);
+        // A program that has not caught up either did not wait for the broker.
+        if self.has_caught_up(view) {
+            for standstill in &view.program().standstills {
+                judge_standstill(view, findings, standstill);
+            }
+        }
+        let is_awaited = view.program().cases.last().is_some_and(|case| case.end == CaseEnd::NotRecovered);
         for state in states {
             match state {
                 State::Waiting => {}
@@ -62,6 +80,7 @@ impl Standing {
                         findings.warn(text.clone());
                     }
                 }
+                State::Unclear(why) if is_awaited => findings.inconclusive(SLUG, why.clone()),
                 State::Unclear(why) => findings.unjudged(SLUG, why),
                 State::Unproved(why) => findings.inconclusive(SLUG, why.clone()),
                 State::Stalled(violation) if !has_kept_pace(view, *wait, Time(violation.at_ns.unwrap_or(0))) => {
@@ -75,6 +94,20 @@ impl Standing {
             }
         }
     }
+}
+
+fn judge_standstill(view: ProgramView<'_>, findings: &mut Findings, Standstill { since, until, story }: &Standstill) {
+    let length = duration(*until - *since);
+    let claim = format!("{} did not work for {length} while one broker was down and the others served", view.name());
+    if !has_kept_pace(view, Wait { since: *since, now: *until }, *since) {
+        return findings.inconclusive(SLUG, format!("{claim}, but the machine was busy"));
+    }
+    let mut lines = view.with_incidents(vec![line(*since, "", "the other brokers lead and coordinate")]);
+    lines.extend_from_slice(story);
+    lines.push(line(*until, "", "the broker starts again, and later the program catches up"));
+    lines.sort_by_key(|line| line.at_ns);
+    let cure = "It waits for a broker that is down. After a lost connection, ask again who leads and who coordinates.";
+    findings.report(SLUG, Evidence { claim, count: 1, at: *since, story: lines }.cure(cure));
 }
 
 /// Whether the world kept pace with the wall clock for a third of the wait at a stretch, after a stall had begun.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use check::{StoryLine, Violation};
 use protocol::run_time::Time;
 
+use crate::last_requests;
 use crate::view::ProgramView;
 use crate::words::{Evidence, last_words, line, shown};
 
@@ -65,6 +66,8 @@ impl Watched<'_> {
         let mut story = self.view.with_incidents(story);
         story.extend(next.cloned());
         story.push(line(self.wait.since, "", "all faults have ended, and the cluster is whole"));
+        story.extend(last_requests::of_program(self.view));
+        story.sort_by_key(|line| line.at_ns);
         Evidence { claim, count: 1, at, story }
     }
 }

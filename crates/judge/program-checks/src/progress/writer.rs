@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use protocol::ErrorCode;
 use protocol::run_time::{Time, nanos};
+use protocol::{ApiKey, ErrorCode};
 
 use crate::checks::retries::why_failed;
 use crate::model::sends::Send;
@@ -48,7 +48,8 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
         }
     }
     let failed = if had_fault { stopped_by(view, last) } else { None };
-    if crash.is_none() && failed.is_none() && fault.is_none() {
+    let is_midway = had_fault && is_within_transaction(view, last);
+    if crash.is_none() && failed.is_none() && fault.is_none() && !is_midway {
         return Some(State::CaughtUp(None));
     }
     if !is_due {
@@ -59,9 +60,11 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
     let mut story = vec![line(last_at, view.name(), "gets its last acknowledgement")];
     let violation = match (crash, failed) {
         (Some(crash), _) => watched.crashing(claim, story, crash),
-        (None, Some(send)) if wait.now - last_at > 10 * pace => {
-            let text = format!("sends to {}, but {}", view.logs[send.log].name(), why_failed(send));
-            story.push(view.by(send.at, send.by, text));
+        (None, failed) if (failed.is_some() || is_midway) && wait.now - last_at > 10 * pace => {
+            if let Some(send) = failed {
+                let text = format!("sends to {}, but {}", view.logs[send.log].name(), why_failed(send));
+                story.push(view.by(send.at, send.by, text));
+            }
             watched.evidence(claim, story).cure(
                 "Go on after a failed send; after a fatal error, make a new producer or exit. If its work has an end, \
                  let it exit and say `once = true`.",
@@ -75,6 +78,20 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
         }
     };
     Some(State::Stalled(Box::new(violation)))
+}
+
+/// Whether a present process has begun a transaction, or a producer, and has not come to the end of that.
+fn is_within_transaction(view: ProgramView<'_>, last: &Send) -> bool {
+    for (process, requests) in view.instances.connected(view.index) {
+        let ended_at = requests.by_api.get(&ApiKey::EndTxn).and_then(|it| it.succeeded_at);
+        let mut steps =
+            [ApiKey::InitProducerId, ApiKey::AddPartitionsToTxn].iter().filter_map(|api| requests.by_api.get(api));
+        let has_failed_step = steps.any(|it| it.outcome != Some(ErrorCode::None) && Some(it.last.at) > ended_at);
+        if has_failed_step || last.by == process && last.transaction.is_some() && Some(last.at) > ended_at {
+            return true;
+        }
+    }
+    false
 }
 
 /// A writer that goes on may still be refused by one partition.

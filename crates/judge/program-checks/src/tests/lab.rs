@@ -34,7 +34,11 @@ pub(super) enum Then {
     AckedAlone,
     /// It is written, and its response is never read. The client takes a new connection.
     Unanswered,
+    /// It is acknowledged as a retry, and not written.
+    Known,
     Refused,
+    /// With an error that cannot be retried.
+    Denied,
 }
 
 pub(super) struct Lab {
@@ -246,6 +250,8 @@ impl Lab {
         let mut result = PartitionProduceResponse::default();
         match then {
             Then::Refused => result.error_code = ErrorCode::NotLeaderOrFollower.code(),
+            Then::Known => {}
+            Then::Denied => result.error_code = ErrorCode::TopicAuthorizationFailed.code(),
             _ => self.append(topic, batch, then != Then::AckedAlone),
         }
         let responses =
@@ -359,6 +365,11 @@ impl Lab {
         let start_ns = self.now;
         let end_ns = self.now + 2 * SECOND;
         self.faults.push(FaultSpan { label, kind, what, start_ns, end_ns, hosts: Vec::new(), partitions: 0, hits: 1 });
+    }
+
+    /// A fault strikes a message.
+    pub fn strike(&mut self) {
+        self.event("orders", &Observation::FaultStruck { label: "f".to_owned(), what: "a message".to_owned() });
     }
 
     pub fn ending(&self) -> Ending<'_> {

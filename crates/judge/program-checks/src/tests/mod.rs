@@ -1,7 +1,9 @@
 //! Each check fails once, and holds just outside each thing that is never a violation.
 
 mod copies;
+mod crashes;
 mod groups;
 mod lab;
+mod links;
 mod progress;
 mod writers;

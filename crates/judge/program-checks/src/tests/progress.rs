@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use program_host::Happening;
 use protocol::messages::LeaveGroupRequest;
-use protocol::run_time::SECOND;
+use protocol::run_time::{SECOND, Time};
 
 use crate::model::log::Log;
 use crate::recovery::{RecoveryError, after};
@@ -230,4 +230,58 @@ fn a_group_that_has_jumped_past_its_committed_offset_does_not_pass() {
     };
     assert_eq!(obstacles(5), "");
     assert!(obstacles(6).contains("has committed orders/0 offset 5, and goes on at 7"), "{}", obstacles(6));
+}
+
+#[test]
+fn a_group_gets_the_time_that_its_records_take_at_its_own_pace() {
+    let with_backlog = |records: i64| {
+        let mut lab = Lab::new("");
+        lab.assign("app-1");
+        for offset in 0..4 {
+            lab.load("a");
+            lab.fetch(offset..offset + 1, true);
+            lab.pass(2_000);
+            lab.commit(offset + 1);
+        }
+        lab.load(&vec!["a"; records as usize].join(" "));
+        lab.fetch(4..4 + records, true);
+        lab.wait(|_| {});
+        lab
+    };
+    with_backlog(35).assert_clean("and at work");
+    with_backlog(31).assert_broken("stalled", "31 records behind", "nothing is committed");
+}
+
+#[test]
+fn a_member_that_has_stopped_asking_for_its_assignment_has_stalled() {
+    let mut lab = reader();
+    lab.load("a");
+    lab.note(&Happening::Started);
+    lab.join();
+    lab.wait(|_| {});
+    let story = lab.assert_broken("stalled", "1 record behind", "fetches no more").story;
+    assert!(story.iter().any(|line| &*line.host == "app-1" && line.text.contains("its last JoinGroup")), "{story:?}");
+}
+
+#[test]
+fn a_writer_that_falls_silent_within_a_transaction_has_stalled() {
+    let mut lab = writer();
+    lab.producer = Some((7, true));
+    lab.send("orders", "a", Acked);
+    lab.wait(|_| {});
+    lab.assert_broken("stalled", "written nothing", "new producer");
+}
+
+#[test]
+fn a_standstill_without_one_broker_counts_if_the_program_works_again_with_it() {
+    let standstill = |meanwhile: fn(&mut Lab)| {
+        let mut lab = writer();
+        let since = Time(lab.now);
+        lab.pass(60_000);
+        lab.traffic.note_standstill("app", since, Time(lab.now));
+        lab.wait(meanwhile);
+        lab
+    };
+    standstill(|lab| lab.write_steadily(1)).assert_broken("stalled", "one broker was down", "ask again who leads");
+    standstill(|_| {}).assert_clean("it may have finished");
 }

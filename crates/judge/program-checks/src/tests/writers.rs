@@ -5,7 +5,7 @@ use program_host::Happening;
 
 use crate::judge;
 use crate::tests::lab::Lab;
-use crate::tests::lab::Then::{Acked, AckedAlone, Refused, Unanswered};
+use crate::tests::lab::Then::{Acked, AckedAlone, Known, Refused, Unanswered};
 
 const ACCEPTED: &str = r"says.accepted = 'accepted (\S+)'";
 
@@ -241,4 +241,17 @@ fn reading_alone_is_not_judged() {
     lab.load("a b");
     lab.fetch(0..2, true);
     lab.assert_clean("reading alone is not judged");
+}
+
+#[test]
+fn a_new_record_that_is_acknowledged_as_a_retry_is_lost() {
+    let after = |second| {
+        let mut lab = Lab::new("");
+        lab.producer = Some((7, false));
+        lab.send("orders", "a", Unanswered);
+        lab.send("orders", second, Known);
+        lab
+    };
+    after("a").assert_clean("(retry-duplicate, 1)");
+    after("b").assert_broken("acked-lost", "1 record acknowledged that no leader stored", "new epoch");
 }

@@ -1,8 +1,10 @@
 //! Sends and reads.
 
-use history::{Read, Send, SendOutcome, Sends, Value};
+use bytes::Bytes;
+use history::{Read, SEND_HEADER, Send, SendOutcome, Sends, Value};
+use protocol::batch::Record;
 use protocol::run_time::Time;
-use protocol::{NodeId, Offset, Timestamp};
+use protocol::{NodeId, Timestamp};
 use scenario::timers::Written;
 
 use crate::record::state::{Recorder, RecorderState};
@@ -66,19 +68,24 @@ impl Recorder {
         });
     }
 
+    /// The record of a send has this key, which no other has, and no header with its number.
+    pub(crate) fn known_by_key(&self, id: u64, key: Bytes) {
+        self.with(|state| state.by_key.insert(key, id));
+    }
+
     /// A consumer returned a record.
-    pub fn read(&self, load: u16, client: u16, partition: u32, offset: Offset, bytes: &[u8], at: Time) {
+    pub(crate) fn read_record(&self, load: u16, client: u16, partition: u32, record: &Record, at: Time) {
         self.with(|state| {
-            let value = state.value_of(bytes);
-            state.history.reads.push(Read { load, client, partition, offset, value, at_ns: at.0 });
+            let value = state.value_of_record(record);
+            state.history.reads.push(Read { load, client, partition, offset: record.offset, value, at_ns: at.0 });
             let position = &mut state.positions[state.reads_as[usize::from(load)]][partition as usize];
-            *position = (*position).max(offset.0 + 1);
+            *position = (*position).max(record.offset.0 + 1);
         });
     }
 
-    /// The send that wrote these bytes.
-    pub fn value_of(&self, bytes: &[u8]) -> Value {
-        self.with(|state| state.value_of(bytes))
+    /// The send that wrote this record.
+    pub(crate) fn value_of_record(&self, record: &Record) -> Value {
+        self.with(|state| state.value_of_record(record))
     }
 
     /// What the loads may have written so far.
@@ -111,6 +118,22 @@ impl Recorder {
 }
 
 impl RecorderState {
+    /// A tombstone has its value in a header. A plain text has the number of its send there, or is known by its key.
+    fn value_of_record(&self, record: &Record) -> Value {
+        let header = record.headers.first();
+        let of_header = header.and_then(|header| header.value.as_deref()).unwrap_or_default();
+        let Some(value) = &record.value else { return self.value_of(of_header) };
+        let id: Option<u64> = if header.is_some_and(|header| header.key == SEND_HEADER) {
+            str::from_utf8(of_header).ok().and_then(|digits| digits.parse().ok())
+        } else {
+            record.key.as_ref().and_then(|key| self.by_key.get(key)).copied()
+        };
+        match id {
+            Some(id) => self.value_of(&[&id.to_be_bytes(), &value[..]].concat()),
+            None => self.value_of(value),
+        }
+    }
+
     /// The send that wrote these bytes.
     fn value_of(&self, bytes: &[u8]) -> Value {
         let send = |id: u64| self.history.sends.get(usize::try_from(id).ok()?);

@@ -22,6 +22,8 @@ pub(super) struct RecorderState {
     pub gone: Vec<Option<Time>>,
     /// By send: the checksum of a value that does not follow from its number.
     pub checksums: Vec<Option<u32>>,
+    /// The sends of the records that have no header with their number.
+    pub by_key: BTreeMap<protocol::Bytes, u64>,
     /// Sends without an outcome.
     pub pending: u64,
     /// The bytes of the values of all sends.

@@ -61,6 +61,12 @@ fn row(out: &mut String, program: &ProgramRow, style: Style) {
     let mut what = vec![counted(program.hosts.len(), "instance"), counted(program.activity.requests, "request")];
     what.extend(activity(&program.activity));
     say(out, &format!("  {:<8} ", program.name.escape_debug().to_string()), &what.join("; "));
+    let tried: Vec<String> = program.cases.iter().filter(|it| it.end.had_effect()).map(|it| it.name.clone()).collect();
+    if !tried.is_empty() {
+        for line in wrap("  cases    ", &tried, " · ", WIDTH) {
+            push(out, &line);
+        }
+    }
     for (head, numbers) in [("  held     ", &program.held), ("  counted  ", &program.counts)] {
         let words: Vec<String> = numbers.iter().map(|(what, number)| format!("{what} {}", count(*number))).collect();
         if !words.is_empty() {

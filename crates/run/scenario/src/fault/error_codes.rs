@@ -165,3 +165,16 @@ pub fn forced_errors(api: ApiKey) -> Vec<ErrorCode> {
     };
     [lists.concat(), vec![UnknownServerError]].concat()
 }
+
+/// Whether the cause of an error passes by itself, so that a client is to send its request again.
+pub const fn can_retry(api: ApiKey, code: ErrorCode) -> bool {
+    match code {
+        // Kafka calls these retriable, but they also tell of damaged bytes, or of a topic that is gone for good.
+        CorruptMessage | InconsistentTopicId => false,
+        UnknownTopicOrPartition | UnknownTopicId => {
+            matches!(api, ApiKey::Produce | ApiKey::Fetch | ApiKey::ListOffsets)
+        }
+        ConcurrentTransactions => true,
+        _ => code.is_retriable(),
+    }
+}

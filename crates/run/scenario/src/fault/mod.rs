@@ -37,7 +37,7 @@ pub(crate) use content::WITH_PARTITIONS;
 pub use details::Details;
 pub use disk::{DiskAction, Slower};
 pub(crate) use error_codes::Senders;
-pub use error_codes::forced_errors;
+pub use error_codes::{can_retry, forced_errors};
 pub use forced::ForcedError;
 pub use message::MessageTerm;
 pub use network::NetworkAction;

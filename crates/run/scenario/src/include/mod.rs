@@ -33,6 +33,27 @@ struct Includer<'a> {
     problems: &'a mut Problems,
 }
 
+/// What a file that only describes a program need not say.
+const OF_DESCRIPTION: &str = r#"
+schema = 2
+name = "program"
+about = "Does the program keep its promises in all cases that fit it?"
+cluster.brokers = 3
+cluster.timers = "fast"
+cluster.config = { "min.insync.replicas" = 2, "num.partitions" = 3, "default.replication.factor" = 3 }
+timeline.phases = [{ name = "warmup", for = "3m", until = "working" }, { name = "cases", for = "1h", cases = "all" }]
+expect.safety = "all"
+"#;
+
+/// Makes a scenario of a file that has a program and no timeline.
+pub(super) fn complete_description(root: &mut Vec<Entry>) {
+    if node(root, "timeline").is_none()
+        && let Some(span) = root.iter().find(|entry| entry.key == "program").map(|entry| entry.key_span.clone())
+    {
+        put_below(root, document::parse_piece(OF_DESCRIPTION, 0, &mut Problems::default()), &span);
+    }
+}
+
 pub(super) fn include(
     root: &mut Vec<Entry>,
     changes: &[Change],
@@ -60,7 +81,15 @@ pub(super) fn include(
             *rate = formula::show_steps(&steps);
         }
         includer.lines(keys)?;
+        includer.avro(keys)?;
         includer.clients(&load.key, keys, changes)?;
+    }
+    for program in table(root, "program").into_iter().flatten() {
+        if let TomlValue::Table(keys) = &mut program.node.value
+            && let Some(copies) = table(keys, "copies")
+        {
+            includer.avro(copies)?;
+        }
     }
     Ok(())
 }
@@ -128,6 +157,16 @@ impl Includer<'_> {
         hardware.retain(|entry| entry.key != "profile");
         put_below(hardware, entries.unwrap_or_default(), &span);
         put_below(hardware, defaults.into(), &span);
+        Ok(())
+    }
+
+    fn avro(&mut self, keys: &mut [Entry]) -> Result<(), Refused> {
+        if let Some((schema, span)) = table(keys, "avro").and_then(|avro| text(avro, "schema"))
+            && let Some(name) = schema.strip_prefix(FILE)
+            && let Some(text) = self.read(name, &span, |_, source, _| source.text.clone())?
+        {
+            *schema = text;
+        }
         Ok(())
     }
 

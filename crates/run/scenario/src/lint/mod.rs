@@ -10,6 +10,7 @@ mod identity;
 mod objectives;
 mod obstacles;
 mod pacing;
+mod programs;
 mod properties;
 mod quorum;
 mod security;
@@ -199,25 +200,6 @@ impl Lint<'_> {
                 self.problems
                     .error(code::NOT_TOGETHER, load.name.span.clone(), "an echo load needs no cluster, this one does")
                     .label("put them into two scenarios");
-            }
-        }
-    }
-
-    fn programs(&mut self) {
-        for program in &self.scenario.programs {
-            let Spanned { value: name, span } = &program.name;
-            if self.scenario.loads.iter().any(|load| load.name.value == *name) {
-                self.problems
-                    .error(code::NAMED_TWICE, span.clone(), format!("there is a load `{name}` already"))
-                    .label("their hosts would have the same names");
-            }
-            if !self.scenario.needs_cluster() {
-                self.problems
-                    .error(code::NOT_TOGETHER, span.clone(), "an echo load needs no cluster, a program does")
-                    .label("put them into two scenarios");
-            }
-            for topic in program.copies.iter().flat_map(|copies| [&copies.from, &copies.to]) {
-                self.topic_of_load(topic);
             }
         }
     }

@@ -3,6 +3,8 @@
 //! Times are in ns, rates in thousandths of an operation per second, sizes in bytes. Values that a problem may refer
 //! to keep their place ([`Spanned`]).
 
+pub mod avro;
+pub mod case;
 pub mod chaos;
 pub mod content;
 pub mod costs;

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use regex_lite::Regex;
 
 use crate::diagnostic::Spanned;
+use crate::model::avro::Avro;
 
 /// `[program.NAME]`. Times are in ns.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -17,10 +18,14 @@ pub struct Program {
     /// `instances`: the hosts NAME-1 to NAME-n.
     pub instances: u32,
     pub life: Life,
-    /// `env`. In a value, `{bootstrap}` and `{instance}` stand for those of the instance.
+    /// `env`. In a value, `{bootstrap}`, `{instance}` and `{dir}` stand for those of the instance.
     pub env: BTreeMap<String, String>,
     /// `group`: its consumer group, so that drawn faults can aim at the coordinator.
     pub group: Option<String>,
+    /// `folder = "own"`: files that it creates in its working folder belong to the run.
+    pub has_own_folder: bool,
+    /// `offsets = "elsewhere"`: committed offsets do not say what it has done.
+    pub keeps_offsets_elsewhere: bool,
     pub copies: Option<Copies>,
     /// `promise`: what holds for the copies.
     pub promises: Vec<Promise>,
@@ -50,6 +55,15 @@ pub enum Life {
     Once,
     /// `at_end = true`: a check that runs when the others have ended. Its exit code counts.
     AtEnd,
+    /// `at_start = true`: a step that prepares the run. The others start when it has succeeded.
+    AtStart,
+}
+
+impl Life {
+    /// Whether it runs during the phases.
+    pub const fn meets_faults(self) -> bool {
+        matches!(self, Self::Service | Self::Once)
+    }
 }
 
 /// `copies`: the program writes a record to one topic for each record of another.
@@ -60,10 +74,14 @@ pub struct Copies {
     pub to: Spanned<String>,
     /// `match`.
     pub by: Identity,
+    /// `as`: where an output has what `match` names in its input.
+    pub output_by: Identity,
+    /// `avro`: the schema of the outputs.
+    pub avro: Option<Avro>,
 }
 
 /// What an output has in common with its input.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub enum Identity {
     Key,
@@ -72,6 +90,8 @@ pub enum Identity {
     Header(String),
     /// `json:/id`: a JSON pointer into the value.
     Json(String),
+    /// `number:2`: the second run of digits in the value.
+    Number(usize),
 }
 
 impl std::fmt::Display for Identity {
@@ -81,6 +101,7 @@ impl std::fmt::Display for Identity {
             Self::Value => f.write_str("value"),
             Self::Header(name) => write!(f, "header:{name}"),
             Self::Json(pointer) => write!(f, "json:{pointer}"),
+            Self::Number(place) => write!(f, "number:{place}"),
         }
     }
 }

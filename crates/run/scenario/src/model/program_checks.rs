@@ -27,6 +27,7 @@ pub const PROGRAM_CHECKS: &[ProgramCheck] = &[
     check("P-TWICE", "output-twice", "inputs with an output"),
     check("P-OUTPUT", "output-unfounded", "outputs"),
     check("P-SAID", "said-lost", "claims and committed records"),
+    check("P-CRASH", "crashed", "processes that met errors"),
     check("P-STALL", "stalled", "writers and groups"),
     check("P-EXIT", "exit-code", "instances"),
 ];

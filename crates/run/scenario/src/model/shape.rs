@@ -8,6 +8,8 @@ use client::{ClientConfig, ConfigError};
 use world::Quantiles;
 
 use crate::diagnostic::Spanned;
+use crate::model::avro::Avro;
+use crate::model::case::Cases;
 use crate::model::content::{Template, Values};
 use crate::model::handling::Handling;
 
@@ -40,6 +42,12 @@ pub struct Shape {
     pub content: Values,
     /// `headers`, each with its name.
     pub headers: Vec<(String, Template)>,
+    /// `avro`: values are JSON, and are sent in this form.
+    pub avro: Option<Avro>,
+    /// `ids = "per-run"`: ids and keys begin at a number that follows from the date.
+    pub has_ids_per_run: bool,
+    /// `send_header = false`: the checks know a record by its key.
+    pub omits_send_header: bool,
     /// `config`: the properties of Kafka's clients that no key of a load stands for.
     pub config: BTreeMap<String, String>,
 }
@@ -119,9 +127,18 @@ pub struct Pacing {
     pub stops_when_saturated: bool,
     /// The lag with which `until` is satisfied.
     pub lag_max: u64,
+    /// `until = "working"`.
+    pub until_working: bool,
+    /// `cases`. The phase ends after the last one.
+    pub cases: Option<Cases>,
 }
 
 impl Pacing {
+    /// Whether a program decides how long the phase takes.
+    pub const fn follows_program(&self) -> bool {
+        self.until_working || self.cases.is_some()
+    }
+
     pub fn ramp(&self) -> Option<Ramp> {
         match self.rate.as_ref()?.value {
             PhaseRate::Ramp(ramp) => Some(ramp),

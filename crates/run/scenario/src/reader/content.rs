@@ -6,10 +6,12 @@ use crate::formula;
 use crate::model::content::{Piece, Template, Values};
 use crate::model::shape::RateSource;
 use crate::model::{Load, Work};
+use crate::reader::avro;
 use crate::reader::context::Context;
 use crate::units::{self, ParseError};
 
-pub(super) const KEYS: [&str; 6] = ["compressible", "template", "value", "lines", "headers", "record"];
+pub(super) const KEYS: [&str; 9] =
+    ["compressible", "template", "value", "lines", "headers", "record", "avro", "ids", "send_header"];
 
 /// The size of the longest value, as for `record`.
 const TEXT_MAX: usize = 1 << 20;
@@ -21,6 +23,10 @@ pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_
     if load.options.copies_to.is_some() {
         let sizes = |text: &str| formula::distribution(text, formula::record_size);
         shape.sizes = fields.read("record", cx.problems, cx.source, sizes).map(|found| found.value);
+    } else {
+        let ids = fields.word("ids", &[("from-zero", false), ("per-run", true)], &[], cx.problems);
+        shape.has_ids_per_run = ids.is_some_and(|found| found.value);
+        shape.omits_send_header = fields.boolean("send_header", cx.problems).is_some_and(|found| !found.value);
     }
     let given = [
         fields.read("compressible", cx.problems, cx.source, |text| ratio(text).map(Values::Compressible)),
@@ -48,6 +54,10 @@ pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_
             }
         }
         shape.content = content;
+    }
+    if let Some(Spanned { value: schema, span }) = avro::read(fields, cx) {
+        avro::check(&schema, &shape.content, span, cx);
+        shape.avro = Some(schema);
     }
     for header in fields.table("headers", cx.problems).map_or(&[][..], |(_, entries)| entries) {
         let value = document::text(&header.node, &header.key, cx.problems)

@@ -1,6 +1,7 @@
 //! Turns a document into a [`Scenario`], table by table.
 
 pub(crate) mod added;
+mod avro;
 pub(super) mod chaos;
 mod content;
 mod context;

@@ -7,6 +7,7 @@ use regex_lite::Regex;
 use crate::diagnostic::{Spanned, Suggest, code};
 use crate::document::{Entry, Fields, duration, read_at, table};
 use crate::model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
+use crate::reader::avro;
 use crate::reader::context::{Context, file_name};
 use crate::units::ParseError;
 
@@ -28,6 +29,8 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
     let life = life(&mut fields, cx);
     let env = env(&mut fields, cx);
     let group = fields.text("group", cx.problems);
+    let folder = fields.word("folder", &[("shared", false), ("own", true)], &[], cx.problems);
+    let offsets = fields.word("offsets", &[("kafka", false), ("elsewhere", true)], &[], cx.problems);
     let copies = copies(&mut fields, cx);
     let promises = promises(&mut fields, cx);
     let filters = fields.boolean("filters", cx.problems);
@@ -54,6 +57,8 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
         life,
         env,
         group: group.map(|found| found.value.to_owned()),
+        has_own_folder: folder.is_some_and(|found| found.value),
+        keeps_offsets_elsewhere: offsets.is_some_and(|found| found.value),
         copies,
         promises,
         filters: filters.is_some_and(|found| found.value),
@@ -64,16 +69,18 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
 }
 
 fn life(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Life {
-    let [once, at_end] = ["once", "at_end"].map(|key| fields.boolean(key, cx.problems).filter(|found| found.value));
-    match (once, at_end) {
-        (None, None) => Life::Service,
-        (Some(_), None) => Life::Once,
-        (None, Some(_)) => Life::AtEnd,
-        (Some(once), Some(_)) => {
-            cx.problems.error(code::NOT_TOGETHER, once.span, "`at_end` runs once anyway").label("take `once` out");
-            Life::AtEnd
+    let mut given = Vec::new();
+    for (key, life) in [("once", Life::Once), ("at_start", Life::AtStart), ("at_end", Life::AtEnd)] {
+        if let Some(Spanned { value: true, span }) = fields.boolean(key, cx.problems) {
+            given.push((Spanned::new(key, span), life));
         }
     }
+    if let [(first, _), .., (last, _)] = &given[..] {
+        cx.problems
+            .error(code::NOT_TOGETHER, first.span.clone(), format!("`{}` runs once anyway", last.value))
+            .label(format!("take `{}` out", first.value));
+    }
+    given.last().map_or(Life::Service, |(_, life)| *life)
 }
 
 fn env(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> BTreeMap<String, String> {
@@ -107,18 +114,25 @@ fn copies(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Copies> {
     });
     let by = fields.read("match", cx.problems, cx.source, identity);
     let by = fields.require("match", by, cx.problems);
+    let output_by = fields.read("as", cx.problems, cx.source, identity).or(by.clone());
+    let avro = avro::read(&mut fields, cx).map(|found| found.value);
     fields.finish(cx.problems);
-    Some(Copies { from: from?, to: to?, by: by?.value })
+    Some(Copies { from: from?, to: to?, by: by?.value, output_by: output_by?.value, avro })
 }
 
 fn identity(text: &str) -> Result<Identity, ParseError> {
+    if let Some(place) = text.strip_prefix("number:")
+        && let Ok(place @ 1..) = place.parse()
+    {
+        return Ok(Identity::Number(place));
+    }
     match (text, text.split_once(':')) {
         ("key", _) => Ok(Identity::Key),
         ("value", _) => Ok(Identity::Value),
         (_, Some(("header", name))) if !name.is_empty() => Ok(Identity::Header(name.to_owned())),
         (_, Some(("json", pointer))) if pointer.starts_with('/') => Ok(Identity::Json(pointer.to_owned())),
         _ => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no part of a record"))
-            .label("`key`, `value`, `header:NAME`, or a JSON pointer like `json:/id`")),
+            .label("`key`, `value`, `header:NAME`, `number:1`, or a JSON pointer like `json:/id`")),
     }
 }
 

@@ -7,6 +7,7 @@ use history::Keep;
 
 use crate::diagnostic::{Spanned, Suggest, closest, code};
 use crate::document::{Entry, Fields, TomlNode, TomlValue, read_at, table, text};
+use crate::model::case::{Case, Cases};
 use crate::model::program_checks::PROGRAM_CHECKS;
 use crate::model::shape::Pacing;
 use crate::model::{Allow, Expect, Phase, Reach};
@@ -71,6 +72,37 @@ fn number_labels(faults: &mut [fault::FaultLine]) {
     }
 }
 
+/// `until` of a phase.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PhaseEnd {
+    Lag(u64),
+    Working,
+}
+
+fn cases(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Cases> {
+    let node = &fields.get("cases")?.node;
+    let names = match &node.value {
+        TomlValue::Text(word) if word == "all" => return Some(Cases::All),
+        TomlValue::Text(word) if word == "random" => return Some(Cases::Random),
+        TomlValue::List(names) if !names.is_empty() => names,
+        _ => {
+            cx.problems
+                .error(code::OUT_OF_RANGE, node.span.clone(), "these are no cases")
+                .label(r#"`"all"`, `"random"`, or names like `["lost-leader", "Produce-late"]`"#);
+            return None;
+        }
+    };
+    let mut cases = Vec::new();
+    for name in names {
+        if let Some(name) = text(name, "cases", cx.problems)
+            && let Some(case) = read_at(name.value, name.span, cx.problems, cx.source, Case::read)
+        {
+            cases.push(case.value);
+        }
+    }
+    Some(Cases::Named(cases))
+}
+
 fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
     let entries = table(node, "phases", cx.problems)?;
     let mut fields = Fields::new("a phase", node.span.clone(), entries);
@@ -86,19 +118,25 @@ fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
     let pause = fields.texts("pause", cx.problems);
     let resume = fields.texts("resume", cx.problems);
     let until = fields.read("until", cx.problems, cx.source, |text| {
+        if text.trim() == "working" {
+            return Ok(PhaseEnd::Working);
+        }
         let plain = text.replace([' ', '_'], "");
         let limit = |head: &str| plain.strip_prefix(head)?.parse::<u64>().ok();
         let most =
             limit("lag==").filter(|lag| *lag == 0).or_else(|| limit("lag<=")).or_else(|| limit("lag<")?.checked_sub(1));
-        most.ok_or_else(|| {
+        most.map(PhaseEnd::Lag).ok_or_else(|| {
             ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such end of a phase: `{text}`"))
-                .label("`lag == 0` or `lag < 1000`")
+                .label("`lag == 0`, `lag < 1000`, or for a program `working`")
         })
     });
+    let until = until.map(|found| found.value);
     let pacing = Pacing {
         rate: fields.read("rate", cx.problems, cx.source, formula::phase_rate),
         stops_when_saturated: fields.word("stop_when", &[("saturated", ())], &[], cx.problems).is_some(),
-        lag_max: until.as_ref().map_or(0, |found| found.value),
+        lag_max: if let Some(PhaseEnd::Lag(most)) = until { most } else { 0 },
+        until_working: until == Some(PhaseEnd::Working),
+        cases: cases(&mut fields, cx),
     };
     fields.finish(cx.problems);
     Some(Phase {
@@ -107,7 +145,7 @@ fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
         measure: measure.is_none_or(|measure| measure.value),
         pause,
         resume,
-        until_no_lag: until.is_some(),
+        until_no_lag: matches!(until, Some(PhaseEnd::Lag(_))),
         pacing,
     })
 }

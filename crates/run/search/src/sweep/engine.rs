@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use computer::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
 use computer::machine::{Stopwatch, children_cpu};
+use computer::room::Room;
 use computer::{interrupt, pool};
 
 use super::corpus::Corpus;
@@ -72,7 +73,7 @@ pub struct Engine<'a> {
     pub corpora: &'a [Corpus<'a>],
     /// The run of a part's scenario with a seed.
     pub child: &'a (dyn Fn(usize, u64) -> ChildRun + Sync),
-    pub at_once: usize,
+    pub room: Room,
     /// The number of runs that did not pass after which no more are started.
     pub max_fail: Option<usize>,
     /// Its alarms do not count for `max_fail` while they are within their ceilings.
@@ -107,7 +108,7 @@ impl Engine<'_> {
                 None => record::run(&child, twice),
             }
         };
-        pool::run(total, self.at_once, &work, &mut |result| {
+        pool::run(total, self.room.clone(), &work, &mut |result| {
             if let Some((index, Some(mut done))) = result {
                 let part = jobs[index].part;
                 ended += 1;

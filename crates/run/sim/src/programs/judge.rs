@@ -10,7 +10,7 @@ use report::measure::FaultSpan;
 use report::objective::ProgramRecovery;
 use runtime::lock;
 use scenario::timers::{self, SECOND};
-use scenario::{Load, LoadOptions, Owed, Scenario, Work, client_host, setup};
+use scenario::{Copies, Load, LoadOptions, Owed, Scenario, Work, client_host, setup};
 use world::World;
 
 use crate::control::is_open;
@@ -41,7 +41,15 @@ pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: 
     for topic in setup::setup(scenario).compacted.keys() {
         traffic.compacts(topic);
     }
+    for load in &scenario.loads {
+        if let (Some(topic), Some(avro)) = (load.written(), &load.options.shape.avro) {
+            traffic.decodes(&topic.value, avro);
+        }
+    }
     for program in &scenario.programs {
+        if let Some(Copies { to, avro: Some(avro), .. }) = &program.copies {
+            traffic.decodes(&to.value, avro);
+        }
         for host in program.hosts() {
             traffic.follow(program.into(), &host);
         }

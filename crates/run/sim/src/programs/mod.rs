@@ -46,9 +46,17 @@ impl<'a> Programs<'a> {
         self.instances.iter().filter(|(program, _)| lives.contains(&program.life))
     }
 
-    /// Starts the programs, and waits for the first request of each instance.
+    /// Prepares the run, starts the programs, and waits for the first request of each instance.
     pub async fn start(&self, cluster: &mut SimulatedCluster) {
         self.bridge.begin();
+        for (_, instance) in self.of(&[Life::AtStart]) {
+            cluster.run_instance(instance);
+        }
+        self.await_ends(&[Life::AtStart]).await;
+        self.stop(&[Life::AtStart]).await;
+        if self.obstacle().is_some() {
+            return;
+        }
         let began = self.world.now();
         let starting = || self.of(&[Life::Service, Life::Once]);
         for (_, instance) in starting() {
@@ -74,6 +82,9 @@ impl<'a> Programs<'a> {
                 let has_waited = program.startup > 0 && !status.has_sent_request;
                 match status.ended {
                     Some(exit @ Exit::NotStarted(_)) => Some(format!("{host} {exit}")),
+                    Some(exit) if program.life == Life::AtStart && (exit != Exit::Code(0) || status.exits == 0) => {
+                        Some(format!("{host} did not prepare the run: it {exit}; see {host}.log and `patience`"))
+                    }
                     _ if has_waited && status.exits >= FALSE_STARTS => {
                         Some(format!("{host} ended {FALSE_STARTS} times before it had sent a request"))
                     }

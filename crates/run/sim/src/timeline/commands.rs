@@ -119,7 +119,7 @@ impl Driver<'_> {
         self.world.now() - self.timeline.windows.first().map_or(Time::ZERO, |setup| Time(setup.end_ns))
     }
 
-    async fn add_fault(&mut self, keys: &str) -> Result<Fault, Error> {
+    pub(super) async fn add_fault(&mut self, keys: &str) -> Result<Fault, Error> {
         self.learn_topics();
         // The times of faults in an exported scenario are whole milliseconds.
         let at_ns = nanos(self.played()) / MILLISECOND * MILLISECOND;

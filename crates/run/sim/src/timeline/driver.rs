@@ -42,6 +42,9 @@ pub struct Driver<'a> {
     pub(super) step_began: Option<Meters>,
     /// How busy the hardware was when the first fault began.
     pub busy_before: Option<Busy>,
+    pub(super) cases: Option<state::CasePhase>,
+    /// The labels of the faults that cases have begun. The row of a case says whether it had an effect.
+    pub(super) faults_of_cases: BTreeSet<String>,
     /// Where commands come in, while the run takes any.
     pub(crate) queue: Option<CommandQueue>,
 }
@@ -73,6 +76,8 @@ impl<'a> Driver<'a> {
             phase_began: None,
             step_began: None,
             busy_before: None,
+            cases: None,
+            faults_of_cases: BTreeSet::new(),
             queue: None,
         }
     }
@@ -132,6 +137,8 @@ impl<'a> Driver<'a> {
         for (fault, applied) in self.timeline.faults.iter_mut().zip(&self.applied) {
             fault.span.hits += applied.ids.iter().map(|id| reports[id.0 as usize].hits).sum::<u64>();
         }
-        self.timeline.finish()
+        let mut played = self.timeline.finish();
+        played.fault_lines.retain(|line| !self.faults_of_cases.contains(&line.label));
+        played
     }
 }

@@ -4,6 +4,7 @@
 
 mod admit;
 mod apply;
+mod cases;
 mod commands;
 mod driver;
 mod end;

@@ -157,3 +157,9 @@ pub(super) enum JobRefusal {
     #[error(transparent)]
     ByCluster(client::AdminError),
 }
+
+/// A phase that tries cases on a program.
+pub(super) struct CasePhase {
+    pub waiting: VecDeque<scenario::Case>,
+    pub trial: Option<program_cases::Trial>,
+}

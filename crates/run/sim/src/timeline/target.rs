@@ -10,7 +10,7 @@ use report::ResourceRow;
 use report::measure::Window;
 use report::meters::Meters;
 use runtime::{Observation, lock};
-use scenario::Action;
+use scenario::{Action, Phase};
 
 use crate::budget::Impact;
 use crate::overload::Busy;
@@ -45,7 +45,11 @@ impl<'a> Target<'a> for Driver<'a> {
     }
 
     async fn with_roles<R>(&mut self, look: impl FnOnce(&dyn Roles) -> R) -> R {
-        look(&lock(&self.watch).cluster)
+        let watch = &mut *lock(&self.watch);
+        if let Some(traffic) = &watch.programs.traffic {
+            watch.cluster.transactions.clone_from(&lock(traffic).transactions);
+        }
+        look(&watch.cluster)
     }
 
     fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason> {
@@ -167,6 +171,10 @@ impl<'a> Target<'a> for Driver<'a> {
 
     fn note(&mut self, what: String) {
         self.world.observe(None, Observation::Note { what });
+    }
+
+    async fn follow_program(&mut self, phase: &Phase, end: Time) -> bool {
+        self.follow_programs(phase, end).await
     }
 
     fn phase_begins(&mut self) {

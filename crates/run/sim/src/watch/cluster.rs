@@ -19,6 +19,8 @@ pub struct ClusterState {
     pub partitions: BTreeMap<TopicPartition, PartitionState>,
     /// The partition of `__consumer_offsets` that has the records of each group.
     pub groups: BTreeMap<Str, TopicPartition>,
+    /// The same in `__transaction_state` for each transactional id, in a run with programs.
+    pub transactions: BTreeMap<Str, TopicPartition>,
     /// The quorum's leader with the highest epoch seen.
     pub controller: Option<(LeaderEpoch, NodeId)>,
     /// Whether each broker is unfenced, as committed last.
@@ -157,7 +159,7 @@ impl Roles for ClusterState {
     }
 
     fn coordinator(&self, group: &str) -> Option<NodeId> {
-        self.leader(self.groups.get(group)?)
+        self.leader(self.groups.get(group).or(self.transactions.get(group))?)
     }
 
     fn controller(&self) -> Option<NodeId> {

@@ -92,13 +92,29 @@ fn shrinking_keeps_the_fault_that_matters() {
 }
 
 #[test]
-fn without_a_scenario_the_fault_cases_fit_and_can_be_run_again() {
+fn without_a_scenario_the_cases_fit_and_can_be_run_again() {
     let workdir = workdir("", "");
-    let printed = workdir.run("test -- python3 client.py write", 1, "app writes orders");
-    let line = printed.lines().find(|line| line.contains(" lost-response ")).expect("a line");
-    assert!(line.contains("FAIL") && line.contains("retry-duplicate") && !printed.contains("coordinator"), "{printed}");
-    assert!(workdir.read("results/runs/junit.xml").contains(r#"name="rolling-restart""#));
-    workdir.run("check results/runs/scenarios/lost-response.toml", 0, "2 faults");
+    workdir.run("test --case lost-responze -- python3 client.py write", 2, "did you mean `lost-response`?");
+    let line = "test --jobs 2 --case lost-response,Produce-late,killed-coordinator -- python3 client.py write";
+    let printed = workdir.run(line, 1, "2 cases in 2 runs: 1 passed, 1 failed");
+    assert!(printed.contains("app writes orders") && !printed.contains("coordinator"), "{printed}");
+    assert_eq!(workdir.json("results/runs/cases.json")["cases"][0]["check"], "retry-duplicate");
+    assert!(workdir.read("results/runs/junit.xml").contains(r#"name="Produce-late""#));
+    workdir.run("replay results/runs/lost-response/1", 1, "retry-duplicate");
+    workdir.run("test results/runs/scenarios/lost-response.toml -- python3 client.py write", 1, "retry-duplicate");
+    workdir.run("test results/runs/app.toml --case restarted -- python3 client.py write", 0, "1 passed");
+}
+
+#[test]
+fn each_run_is_prepared_in_a_folder_of_its_own() {
+    let workdir = workdir(r#"folder = "own""#, "");
+    workdir.write("prepare.sh", r#"mkdir table "$WAVETANK_RUN_DIR/state""#);
+    let line = "test s.toml --repeat 2 --keep --prepare sh<prepare.sh -- python3 client.py write";
+    workdir.run(line, 0, "failed 0 of 2");
+    let exists = ["results/runs/s/1.2/work/table", "results/runs/s/1.2/files/state", "table"]
+        .map(|it| workdir.path(it).exists());
+    assert_eq!(exists, [true, true, false]);
+    workdir.run("test s.toml --prepare false -- python3 client.py write", 4, "did not prepare the run");
 }
 
 #[test]

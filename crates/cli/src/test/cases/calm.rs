@@ -1,0 +1,159 @@
+//! The runs without faults, which show what a program needs and does.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use computer::{folder, interrupt};
+use protocol::run_time::SECOND;
+use report::{Activity, Verdict};
+use scenario::{Life, Program, Scenario, toml_key};
+use search::sweep::record::Record;
+
+use super::description::{self, Description};
+use crate::shared::terminal::Terminal;
+use crate::test::arguments::TestArguments;
+use crate::test::one::{Test, Tested};
+use crate::test::prepare::prepare;
+
+/// A calm run may show what the program lacks, and the next one that it lacks something else.
+const RUNS_MAX: usize = 4;
+/// How long a program is watched once it works.
+const WATCH: u64 = 4 * SECOND;
+/// The values of `--set` that need what the calm runs find out.
+const LATER_SETS: [&str; 4] = ["program.app.promise", "program.app.filters", "program.app.copies", "load.input"];
+
+/// A program that works on a calm cluster.
+pub struct Calm {
+    /// What describes it.
+    pub file: PathBuf,
+    /// Of that file, with the values of the command line.
+    pub scenario: Scenario,
+    pub activity: Activity,
+    /// From its start until it worked.
+    pub warmup: Duration,
+    pub record: Record,
+}
+
+impl Calm {
+    pub fn program(&self) -> &Program {
+        tested_program(&self.scenario)
+    }
+}
+
+fn tested_program(scenario: &Scenario) -> &Program {
+    scenario.programs.iter().find(|program| program.life == Life::Service).expect("cases need such a program")
+}
+
+/// How the calm runs have ended.
+pub enum Watched {
+    Works(Box<Calm>),
+    /// No case can be tried. The command ends with this code.
+    Fails {
+        code: u8,
+    },
+    /// A problem of the input was reported.
+    Refused,
+}
+
+/// Writes the scenario of one run, with all that the command line has set.
+pub fn save(out: &Path, scenario: &Scenario) -> io::Result<PathBuf> {
+    let file = out.join(format!("scenarios/{}.toml", scenario.name));
+    let head = "# Made by `simctl test`, which replaces this file. Copy it before you change it.";
+    folder::save(&file, format!("{head}\n{}", scenario.resolved()).as_bytes()).map(|()| file)
+}
+
+/// Makes one calm run of a program that a file describes. If the file has no `copies`, the run may show them.
+pub fn watch(test: &Test<'_>, terminal: &mut Terminal) -> io::Result<Watched> {
+    let tested = run(test, terminal)?;
+    let found = description::copies(&activity(test, &tested));
+    let name = &tested_program(&test.scenario).name.value;
+    let mut arguments = test.arguments.clone();
+    if let Some(copies) = activity(test, &tested).copies {
+        terminal.print_result(&format!("found, and used as if [program.{name}] had it:\n  {}", found.join("\n  ")));
+        arguments.sets.extend(found.iter().map(|line| format!("program.{name}.{line}")));
+        if test.scenario.topic(&copies.to).is_none() {
+            arguments.sets.push(format!("topics.{}={{}}", toml_key(&copies.to)));
+        }
+    }
+    Ok(prepare(&arguments, test.file, terminal).map_or(Watched::Refused, |test| judge(&test, tested, terminal)))
+}
+
+/// Makes calm runs until the program has what it needs, and writes its description.
+pub fn describe(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<Watched> {
+    let draft = arguments.out.join("scenarios/app.toml");
+    let file = arguments.out.join("app.toml");
+    // The draft is a copy of what was written last. What its user has changed stays.
+    let is_changed = file.exists() && folder::read(&file).ok() != folder::read(&draft).ok();
+    let mut at_first = arguments.clone();
+    at_first.sets.retain(|set| !LATER_SETS.iter().any(|key| set.starts_with(key)));
+    let write = |description: &Description| {
+        folder::save(&draft, description.text().as_bytes())?;
+        if is_changed { Ok(()) } else { folder::save(&file, description.text().as_bytes()) }
+    };
+    if is_changed {
+        terminal
+            .error(&format!("{0} was changed and is not used; to use it: simctl test {0} -- COMMAND", file.display()));
+    }
+    let used = if is_changed { &draft } else { &file };
+    let mut description = Description::default();
+    write(&description)?;
+    for number in 1.. {
+        let Some(test) = prepare(&at_first, used, terminal) else { break };
+        let tested = run(&test, terminal)?;
+        let needs_more = description.learn(&activity(&test, &tested), &tested.played.result.windows);
+        write(&description)?;
+        if !needs_more || number == RUNS_MAX || interrupt::is_requested() {
+            let has_passed = tested.played.result.verdict == Verdict::Pass;
+            let Some(test) = prepare(if has_passed { arguments } else { &at_first }, used, terminal) else { break };
+            return Ok(judge(&test, tested, terminal));
+        }
+    }
+    Ok(Watched::Refused)
+}
+
+fn run(test: &Test<'_>, terminal: &mut Terminal) -> io::Result<Tested> {
+    let mut scenario = test.scenario.clone();
+    "calm".clone_into(&mut scenario.name);
+    "Nothing goes wrong".clone_into(&mut scenario.about);
+    scenario.faults.clear();
+    scenario.chaos = None;
+    for phase in &mut scenario.phases {
+        if phase.pacing.cases.take().is_some() {
+            phase.length = WATCH;
+        }
+    }
+    let file = &save(&test.arguments.out, &scenario)?;
+    let arguments = &TestArguments { sets: Vec::new(), ..test.arguments.clone() };
+    Test { arguments, file, scenario, commands: test.commands.clone() }.run(terminal)
+}
+
+fn activity(test: &Test<'_>, tested: &Tested) -> Activity {
+    let name = &tested_program(&test.scenario).name.value;
+    let row = tested.played.result.programs.iter().find(|row| row.name == *name);
+    row.map(|row| row.activity.clone()).unwrap_or_default()
+}
+
+fn judge(test: &Test<'_>, tested: Tested, terminal: &mut Terminal) -> Watched {
+    let activity = activity(test, &tested);
+    let result = &tested.played.result;
+    let why = if activity.exits.iter().any(|exit| !exit.is_success) {
+        "it ends with an error"
+    } else if activity.writes.is_empty() && activity.reads.iter().all(|read| read.records == 0) {
+        "it neither writes nor reads"
+    } else if result.verdict != Verdict::Pass || interrupt::is_requested() {
+        "it does not pass"
+    } else {
+        let warmup = Duration::from_nanos(result.windows.get(1).map_or(0, |window| window.end_ns));
+        let scenario = test.scenario.clone();
+        let file = test.file.to_owned();
+        return Watched::Works(Box::new(Calm { file, scenario, activity, warmup, record: tested.record }));
+    };
+    let code = tested.print(test.arguments, terminal);
+    terminal.print_result(&format!(
+        "\nno fault was tried: {why} on a calm cluster.\nIf it needs other topics, records or variables, put them \
+         into {0} and run: simctl test {0} -- COMMAND",
+        test.file.display()
+    ));
+    Watched::Fails { code: if code == 0 { Verdict::Inconclusive.exit_code() } else { code } }
+}

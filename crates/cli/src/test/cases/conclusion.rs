@@ -1,0 +1,246 @@
+//! Tells which cases were tried and what they found: on the terminal, in `cases.json` and in `junit.xml`.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use computer::exit::INTERRUPTED;
+use computer::{folder, interrupt};
+use history::counted;
+use report::{Verdict, command_options, shell_word};
+use scenario::{Case, Life, RequestFault};
+use search::sweep::export::junit;
+use search::sweep::record::Record;
+use search::sweep::totals::verdict_line;
+use search::sweep::verdict::SweepVerdict;
+use serde_json::json;
+
+use super::calm::Calm;
+use super::queue::{Entry, Outcome, Queue, Run};
+use crate::shared::terminal::Terminal;
+use crate::test::arguments::TestArguments;
+
+/// The first run that has broken a rule.
+struct Find<'a> {
+    run: &'a Run,
+    /// The cases that have broken it alone, and those that were not tried alone.
+    alone: Vec<String>,
+    with_others: Vec<String>,
+}
+
+impl Find<'_> {
+    /// Lost records and crashes are facts. A stall that no case repeats may have come from the machine.
+    fn is_certain(&self) -> bool {
+        !self.alone.is_empty() || !self.with_others.is_empty() || self.run.record.signature() != "stalled"
+    }
+}
+
+const fn word(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::Failed => "FAIL",
+        Outcome::Unconfirmed => "fail?",
+        Outcome::NoVerdict => "no verdict",
+        Outcome::Passed => "pass",
+        Outcome::NoEffect => "no effect",
+        Outcome::NotTried => "-",
+    }
+}
+
+/// The run of a case that has not passed.
+fn bad_run<'a>(queue: &'a Queue, entry: &Entry) -> Option<&'a Run> {
+    match entry.outcome {
+        Outcome::Failed | Outcome::Unconfirmed | Outcome::NoVerdict => queue.run_of(entry),
+        Outcome::Passed | Outcome::NoEffect | Outcome::NotTried => None,
+    }
+}
+
+pub fn line(queue: &Queue, entry: &Entry) -> String {
+    let why = bad_run(queue, entry).map_or("", |run| &run.record.why);
+    format!("  {:<10} {:<24} {why}", word(entry.outcome), entry.case.to_string()).trim_end().to_owned()
+}
+
+/// Returns the exit code.
+pub fn conclude(arguments: &TestArguments, calm: &Calm, queue: &Queue, terminal: &mut Terminal) -> io::Result<u8> {
+    let TestArguments { out, seed, .. } = arguments;
+    let finds = finds(queue);
+    let count = |outcome| queue.entries.iter().filter(|entry| entry.outcome == outcome).count();
+    let verdict = if finds.iter().any(Find::is_certain) {
+        Verdict::Safety
+    } else if finds.is_empty() && count(Outcome::NoVerdict) == 0 && count(Outcome::Passed) > 0 {
+        Verdict::Pass
+    } else {
+        Verdict::Inconclusive
+    };
+    let code = if interrupt::is_requested() { INTERRUPTED } else { verdict.exit_code() };
+    write_files(arguments, calm, queue, &finds, code)?;
+
+    let mut lines = table(queue);
+    for entry in queue.entries.iter().filter(|entry| entry.outcome == Outcome::NoVerdict) {
+        lines.push(line(queue, entry));
+        lines.extend(queue.run_of(entry).map(|run| format!("repro  {}\n", run.record.command)));
+    }
+    for find @ Find { run, alone, with_others } in &finds {
+        match run.record.line.as_ref().and_then(|line| line.diagnosis.as_ref()) {
+            Some(diagnosis) if find.is_certain() => {
+                lines.push(diagnosis.text(terminal.style(false)).trim_end().to_owned())
+            }
+            _ => lines.push(format!("once   {}", run.record.why)),
+        }
+        lines.push(match (&alone[..], &with_others[..]) {
+            ([], []) => "cases  it happened among several cases, and not with the likeliest one alone".to_owned(),
+            ([], others) => format!("cases  not tried alone: {}", others.join(", ")),
+            (alone, []) => format!("cases  {}", alone.join(", ")),
+            (alone, others) => format!("cases  {}; and {} not tried alone", alone.join(", "), others.len()),
+        });
+        let page = out.join(&run.name).join(seed.to_string()).join("report.html");
+        lines.push(format!("page   {}\nrepro  {}\n", page.display(), run.record.command));
+    }
+    let restarted: Vec<String> =
+        queue.entries.iter().filter(|it| it.was_restarted).map(|it| it.case.to_string()).collect();
+    if !restarted.is_empty() {
+        lines
+            .push(format!("note   it neither worked nor ended until it was restarted, after {}", restarted.join(", ")));
+    }
+    let file = shell_word(&calm.file.display().to_string());
+    lines.extend(not_judged(calm).map(|what| format!("note   not judged: {what}")));
+    lines.push(format!("files  {file} describes the program; {} has each case", out.join("cases.json").display()));
+    let mut sums = Vec::new();
+    for (number, what) in [
+        (count(Outcome::Passed), "passed"),
+        (count(Outcome::Failed) + count(Outcome::Unconfirmed), "failed"),
+        (count(Outcome::NoVerdict), "without a verdict"),
+        (count(Outcome::NoEffect), "without an effect"),
+        (count(Outcome::NotTried), "not tried (--budget)"),
+    ] {
+        if number > 0 || sums.is_empty() {
+            sums.push(format!("{number} {what}"));
+        }
+    }
+    lines.push(format!(
+        "{} in {}: {}",
+        counted(queue.entries.len(), "case"),
+        counted(queue.runs.len(), "run"),
+        sums.join(", ")
+    ));
+    lines.push(verdict_line(code));
+    terminal.print_result(&lines.join("\n"));
+    Ok(code)
+}
+
+/// One for each rule that was broken, told by a run of one case if there is such a run.
+fn finds(queue: &Queue) -> Vec<Find<'_>> {
+    let confirmed = queue.entries.iter().filter(|it| it.outcome == Outcome::Failed).filter_map(|it| queue.run_of(it));
+    let mut rules = BTreeSet::new();
+    let mut finds = Vec::new();
+    for run in confirmed.chain(&queue.runs) {
+        if let Some(rule) = run.broken_rule()
+            && rules.insert(rule.clone())
+        {
+            let names = |outcome| queue.that_broke(&rule, outcome).map(|entry| entry.case.to_string()).collect();
+            finds.push(Find { run, alone: names(Outcome::Failed), with_others: names(Outcome::Unconfirmed) });
+        }
+    }
+    finds
+}
+
+fn not_judged(calm: &Calm) -> Option<&'static str> {
+    let program = calm.program();
+    let has_check = calm.scenario.programs.iter().any(|it| it.life == Life::AtEnd);
+    if has_check || program.says.done.is_some() || program.says.accepted.is_some() {
+        None
+    } else if program.copies.is_some() {
+        program.filters.then_some("whether inputs are lost, since it has `filters = true`")
+    } else if calm.activity.reads.is_empty() {
+        Some("whether it stores all that it accepts; that needs `says`")
+    } else {
+        Some("whether it handles all that it reads; that needs `copies`, `says` or --verify")
+    }
+}
+
+/// The request of a case, with its state.
+fn request(case: Case) -> Option<String> {
+    let Case::Request { api, state, .. } = case else { return None };
+    Some(format!("{api}{}", state.suffix().replace('-', " ")))
+}
+
+/// A line for each incident, and a table of requests and faults.
+fn table(queue: &Queue) -> Vec<String> {
+    let mut lines = vec![String::new()];
+    for entry in &queue.entries {
+        if let Case::Incident(incident) = entry.case {
+            lines.push(format!(
+                "  {:<10} {:<30} {}",
+                word(entry.outcome),
+                entry.case.to_string(),
+                program_cases::about(incident)
+            ));
+        }
+    }
+    let requests: BTreeSet<String> = queue.entries.iter().filter_map(|entry| request(entry.case)).collect();
+    let width = requests.iter().map(String::len).max().unwrap_or(0);
+    let row = |request: &str, cells: [&str; 5], errors: &str| {
+        format!("  {request:<width$}  {}{errors}", cells.map(|cell| format!("{cell:<12}")).concat())
+            .trim_end()
+            .to_owned()
+    };
+    if !requests.is_empty() {
+        lines.extend([String::new(), row("", RequestFault::WITHOUT_ERROR.map(RequestFault::word), "errors tried")]);
+    }
+    for name in &requests {
+        let mut cells = [""; 5];
+        let mut errors = Vec::new();
+        for entry in queue.entries.iter().filter(|entry| request(entry.case).as_ref() == Some(name)) {
+            let Case::Request { fault, .. } = entry.case else { continue };
+            match RequestFault::WITHOUT_ERROR.iter().position(|it| *it == fault) {
+                Some(column) => cells[column] = word(entry.outcome),
+                None => errors.push(entry.outcome),
+            }
+        }
+        let tried = errors.iter().filter(|it| !matches!(it, Outcome::NotTried | Outcome::NoEffect)).count();
+        let errors = match errors.iter().filter(|it| matches!(it, Outcome::Failed | Outcome::Unconfirmed)).count() {
+            _ if errors.is_empty() => String::new(),
+            0 => format!("{tried} of {}", errors.len()),
+            failed => format!("{tried} of {}, {failed} FAIL", errors.len()),
+        };
+        lines.push(row(name, cells, &errors));
+    }
+    lines.push(String::new());
+    lines
+}
+
+fn write_files(arguments: &TestArguments, calm: &Calm, queue: &Queue, finds: &[Find<'_>], code: u8) -> io::Result<()> {
+    let passed = Record { wall_ms: None, line: None, ..calm.record.clone() };
+    let mut tests = vec![("calm".to_owned(), &calm.record)];
+    let mut cases = Vec::new();
+    for entry in &queue.entries {
+        let bad = bad_run(queue, entry);
+        if bad.is_some() || entry.outcome == Outcome::Passed {
+            tests.push((entry.case.to_string(), bad.map_or(&passed, |run| &run.record)));
+        }
+        cases.push(json!({
+            "name": entry.case.to_string(),
+            "request": request(entry.case),
+            "fault": if let Case::Request { fault, .. } = entry.case { Some(fault.word()) } else { None },
+            "outcome": entry.outcome,
+            "check": bad.filter(|run| run.broken_rule().is_some()).map(|run| run.record.signature()),
+            "why": bad.map_or("", |run| &run.record.why),
+            "run": queue.run_of(entry).map(|run| &run.name),
+        }));
+    }
+    for find in finds.iter().filter(|find| find.alone.is_empty() && find.with_others.is_empty()) {
+        tests.push((find.run.name.clone(), &find.run.record));
+    }
+    let gaps = match code {
+        INTERRUPTED => vec!["interrupted".to_owned()],
+        _ if tests.len() == 1 => vec!["no case was tried".to_owned()],
+        _ => Vec::new(),
+    };
+    let again = format!(
+        "simctl test {}{} -- COMMAND",
+        shell_word(&calm.file.display().to_string()),
+        command_options(&arguments.sets, None)
+    );
+    folder::save(&arguments.out.join("junit.xml"), &junit(&calm.program().name.value, tests, &gaps, &again))?;
+    let verdict = if code == INTERRUPTED { SweepVerdict::Inconclusive } else { SweepVerdict::of_code(code) };
+    let all = json!({ "verdict": verdict, "cases": cases });
+    folder::save(&arguments.out.join("cases.json"), format!("{all:#}\n").as_bytes())
+}

@@ -1,0 +1,220 @@
+//! What calm runs have shown of a program, as the file that describes it and in sentences.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use protocol::run_time::{MILLISECOND, SECOND};
+use report::measure::Window;
+use report::{Activity, Commits, CopiesSeen, TopicUsed, duration};
+use scenario::{Program, Promise, quoted, toml_key};
+
+/// Of more topics only so many get a load.
+const LOADS_MAX: usize = 16;
+/// Records a second for a program that keeps up.
+const RATE: f64 = 25.0;
+
+#[derive(Default)]
+pub struct Description {
+    /// The topics that exist from the beginning, each as the program has created it if it has.
+    topics: BTreeMap<String, Option<TopicUsed>>,
+    needs: Needs,
+    /// Records a second, for a program that has fallen behind.
+    rate: Option<f64>,
+    copies: Vec<String>,
+    never_commits: bool,
+    /// A topic that it writes and does not read.
+    output: Option<String>,
+}
+
+/// What changes the course of a calm run.
+#[derive(Clone, Default, PartialEq, Eq)]
+struct Needs {
+    /// The topics that a load writes to.
+    inputs: BTreeSet<String>,
+    is_job: bool,
+    /// Whether it reads without a group. Nothing is judged of that unless the file says so.
+    has_no_group: bool,
+}
+
+impl Description {
+    /// Adds what a calm run has shown. Returns whether the program would do more in another one.
+    pub fn learn(&mut self, activity: &Activity, phases: &[Window]) -> bool {
+        let before = self.needs.clone();
+        let inputs = inputs(activity);
+        // A program that has not got to its work still needs what it has asked for.
+        if !activity.reads.is_empty() || !activity.writes.is_empty() {
+            self.needs.inputs.clear();
+        }
+        self.needs.inputs.extend(inputs);
+        self.needs.is_job = activity.is_job();
+        self.needs.has_no_group =
+            !self.needs.inputs.is_empty() && !activity.reads.is_empty() && activity.groups.is_empty();
+        let commits = activity.groups.iter().map(|group| group.commits).max();
+        self.never_commits = commits == Some(Commits::Never)
+            && self.needs.inputs == before.inputs
+            && activity.exits.is_empty()
+            && activity.reads.iter().any(|read| read.records > 0);
+        self.copies = copies(activity);
+        self.rate = slow_rate(activity, phases).map(|rate| rate / self.needs.inputs.len().max(1) as f64).or(self.rate);
+        let written = activity.writes.iter().map(|it| &it.topic).filter(|topic| !activity.created.contains(topic));
+        self.output = written.clone().find(|topic| is_declarable(topic)).cloned();
+        let copied = activity.copies.iter().map(|copies| &copies.to);
+        for topic in written.chain(copied).chain(&self.needs.inputs).chain(&activity.missing) {
+            let created = activity.topics.iter().find(|it| it.topic == *topic && activity.created.contains(topic));
+            if is_declarable(topic) {
+                self.topics.entry(topic.clone()).or_insert(created.cloned());
+            }
+        }
+        self.needs != before
+    }
+
+    pub fn text(&self) -> String {
+        let mut text =
+            "# Describes a program for all its cases. Change it, and run: simctl test FILE -- COMMAND\n\n".to_owned();
+        text += &self.program();
+        for (topic, created) in &self.topics {
+            text += &format!("\n[topics.{}]\n", toml_key(topic));
+            if let Some(TopicUsed { partitions, is_compacted, .. }) = created {
+                text += &format!("partitions = {partitions}\n");
+                if *is_compacted {
+                    text += "config     = { \"cleanup.policy\" = \"compact\" }\n";
+                }
+            }
+        }
+        let rate =
+            self.rate.map_or(format!("\"{RATE}/s\""), |rate| format!("\"{rate:.2}/s\"  # half of what it has managed"));
+        for (number, topic) in (1..).zip(&self.needs.inputs).take(LOADS_MAX) {
+            text += &format!(
+                r#"
+[load.input{number}]
+produce = "{topic}"
+rate    = {rate}
+keys    = "seq"
+ids     = "per-run"
+value   = '{{"id": {{id}}}}'  # any text, or "file:records.jsonl" with a value in each line
+# avro  = {{ schema = "file:order.avsc", id = 1 }}  # sends that JSON as Avro, with the framing of a schema registry
+"#
+            );
+        }
+        if self.needs.is_job {
+            text + "\n[expect]\nallow = [{ what = \"stalled\", why = \"a job may have nothing left to do\" }]\n"
+        } else {
+            text + "\n[expect]\n# allow = [{ what = \"crashed\", why = \"it exits at an error, to be started again\" }]\n"
+        }
+    }
+
+    fn program(&self) -> String {
+        let mut lines = vec![
+            "[program.app]".to_owned(),
+            r#"folder  = "own"  # files that it creates belong to the run; or "shared""#.to_owned(),
+            r#"startup = "2m""#.to_owned(),
+            r#"# env   = { BROKERS = "{bootstrap}", STATE = "{dir}/{instance}" }"#.to_owned(),
+        ];
+        if self.needs.has_no_group || self.never_commits {
+            lines.push(r#"offsets = "elsewhere""#.to_owned());
+        }
+        match (self.needs.inputs.first(), &self.output) {
+            _ if !self.copies.is_empty() => lines.extend_from_slice(&self.copies),
+            (Some(from), Some(to)) => {
+                lines.push(format!(r#"# copies = {{ from = "{from}", to = "{to}", match = "key" }}"#));
+            }
+            (Some(_), None) => {
+                lines.push(
+                    r"# says  = { done = 'done (\S+)' }  # if it prints the key of each handled record".to_owned(),
+                );
+            }
+            (None, _) => {
+                lines.push(
+                    r"# says  = { accepted = 'stored (\S+)' }  # if it prints the key of each stored record".to_owned(),
+                );
+            }
+        }
+        lines.join("\n") + "\n"
+    }
+}
+
+/// The lines of `[program.app]` about what it was seen to copy. Offsets in transactions promise exactly-once.
+pub fn copies(activity: &Activity) -> Vec<String> {
+    let Some(CopiesSeen { from, to, in_input, in_output, filters, .. }) = &activity.copies else { return Vec::new() };
+    let moved = if in_input == in_output { String::new() } else { format!(", as = {}", quoted(in_output)) };
+    let is_exact = activity.groups.iter().any(|group| group.commits == Commits::InTransactions);
+    let promise = if is_exact { Promise::ExactlyOnce } else { Promise::AtLeastOnce };
+    vec![
+        format!(r#"copies  = {{ from = "{from}", to = "{to}", match = {}{moved} }}"#, quoted(in_input)),
+        format!(r#"promise = ["{}"]"#, promise.word()),
+        format!("filters = {filters}"),
+    ]
+}
+
+fn is_declarable(topic: &str) -> bool {
+    let is_name =
+        (1..250).contains(&topic.len()) && topic.chars().all(|it| it.is_ascii_alphanumeric() || "._-".contains(it));
+    is_name && !topic.starts_with("__")
+}
+
+/// The topics that it reads or waits for, and does not write.
+fn inputs(activity: &Activity) -> BTreeSet<String> {
+    let mut read: BTreeSet<&String> = activity.reads.iter().map(|it| &it.topic).collect();
+    read.extend(activity.groups.iter().flat_map(|group| &group.topics));
+    read.extend(&activity.missing);
+    read.retain(|topic| is_declarable(topic) && !activity.writes.iter().any(|it| it.topic == **topic));
+    // A framework keeps its state in topics that it creates, and could not read our records there.
+    let is_compacted = |topic: &str| activity.topics.iter().any(|it| it.topic == topic && it.is_compacted);
+    let has_state =
+        |topic: &str| is_compacted(topic) || ["changelog", "repartition", "__"].iter().any(|it| topic.contains(it));
+    read.retain(|topic| !(activity.created.contains(topic) && has_state(topic)));
+    read.into_iter().cloned().collect()
+}
+
+/// Half of the records a second that a program has committed, if it was still at work long after the loads had ended.
+fn slow_rate(activity: &Activity, phases: &[Window]) -> Option<f64> {
+    let last_commit_ns = activity.last_commit_ns?;
+    let in_time_ns = phases.last()?.end_ns + 2 * SECOND + activity.commit_interval_ms? * MILLISECOND;
+    let seconds = last_commit_ns.checked_sub(phases.first()?.end_ns)? as f64 / SECOND as f64;
+    (last_commit_ns > in_time_ns).then_some((activity.committed? as f64 / seconds / 2.0).clamp(0.2, RATE))
+}
+
+/// What a program does, each thing in a line.
+pub fn sentences(program: &Program, activity: &Activity) -> String {
+    let mut lines = Vec::new();
+    for it in &activity.writes {
+        let acks = if it.acks < 0 { "all".to_owned() } else { it.acks.to_string() };
+        let how = match (it.is_transactional, it.is_idempotent) {
+            (true, _) => "in transactions",
+            (_, true) => "idempotent",
+            _ => "not idempotent",
+        };
+        lines.push(format!("writes {}: {} records, acks={acks}, {how}", it.topic, it.records));
+    }
+    for it in &activity.reads {
+        lines.push(format!("reads {}: {} records", it.topic, it.records));
+    }
+    for it in &activity.groups {
+        let commits = match it.commits {
+            Commits::Never => "never commits",
+            Commits::InTransactions => "commits in transactions",
+            _ => "commits offsets",
+        };
+        let session = if it.session_ms > 0 {
+            format!(", session {}", duration(it.session_ms * MILLISECOND))
+        } else {
+            String::new()
+        };
+        lines.push(format!("is in the group {}: {commits}{session}", it.name.escape_debug()));
+    }
+    if let Some(copies) = &program.copies {
+        let promises: Vec<&str> = program.promises.iter().map(|promise| promise.word()).collect();
+        let some = if program.filters { "some of " } else { "" };
+        let by = copies.by.to_string();
+        lines.push(format!(
+            "copies {some}{} to {} by {}: {}",
+            copies.from.value,
+            copies.to.value,
+            by.escape_debug(),
+            promises.join(", ")
+        ));
+    }
+    if activity.is_job() {
+        lines.push("is a job: it ends with code 0, and is started again to meet the faults".to_owned());
+    }
+    lines.iter().map(|line| format!("{} {line}\n", program.name.value)).collect()
+}

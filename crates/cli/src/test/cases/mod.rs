@@ -1,0 +1,84 @@
+//! `simctl test` without a timeline: watches a program on a calm cluster, then tries the cases that fit in many runs.
+
+mod calm;
+mod conclusion;
+mod description;
+mod queue;
+mod runs;
+#[cfg(test)]
+mod tests;
+
+use std::io;
+use std::time::Duration;
+
+use computer::exit::USAGE;
+use computer::machine::Stopwatch;
+use computer::{folder, interrupt};
+use program_cases::{Profile, fitting};
+use scenario::{Case, Cases, Scenario};
+
+use super::arguments::TestArguments;
+use super::one::Test;
+use crate::shared::terminal::Terminal;
+use calm::{Calm, Watched};
+
+const BUDGET: Duration = Duration::from_secs(300);
+
+/// The `--set` with which each seed draws some of the cases.
+pub const RANDOM: &str =
+    r#"timeline.phases=[{name="warmup",for="3m",until="working"},{name="cases",for="40s",cases="random"}]"#;
+
+pub fn are_all_asked(scenario: &Scenario) -> bool {
+    scenario.phases.iter().any(|phase| phase.pacing.cases == Some(Cases::All))
+}
+
+/// Runs the command for a program of which nothing is known.
+pub fn of_command(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    if arguments.commands.command.is_empty() {
+        return Ok(terminal.refuse("without a scenario, the program to watch follows `--`"));
+    }
+    interrupt::listen();
+    run(arguments, terminal, |terminal| calm::describe(arguments, terminal))
+}
+
+/// Runs the command for a program that a file describes.
+pub fn of_file(test: &Test<'_>, terminal: &mut Terminal) -> io::Result<u8> {
+    run(test.arguments, terminal, |terminal| calm::watch(test, terminal))
+}
+
+fn run(
+    arguments: &TestArguments,
+    terminal: &mut Terminal,
+    watch: impl FnOnce(&mut Terminal) -> io::Result<Watched>,
+) -> io::Result<u8> {
+    let clock = Stopwatch::start();
+    for name in &arguments.cases {
+        if let Err(error) = Case::read(name)
+            && !Case::all().into_iter().any(|case| is_meant(case, name))
+        {
+            return Ok(terminal.refuse(&format!("--case: {}: {}", error.title, error.label.unwrap_or_default())));
+        }
+    }
+    if let Err(error) = folder::prepare(&arguments.out, "scenarios", None) {
+        return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", arguments.out.display())));
+    }
+    let calm: Box<Calm> = match watch(terminal)? {
+        Watched::Works(calm) => calm,
+        Watched::Fails { code } => return Ok(code),
+        Watched::Refused => return Ok(USAGE),
+    };
+    terminal.print_result(&description::sentences(calm.program(), &calm.activity));
+    let mut cases = fitting(&Profile::new(&calm.scenario, calm.program(), calm.activity.clone()));
+    if !arguments.cases.is_empty() {
+        cases.retain(|case| arguments.cases.iter().any(|name| is_meant(*case, name)));
+    }
+    let time = arguments.budget.unwrap_or(BUDGET).saturating_sub(clock.elapsed());
+    let queue = runs::try_all(arguments, &calm, cases, time, terminal)?;
+    conclusion::conclude(arguments, &calm, &queue, terminal)
+}
+
+/// A whole name means one case, and any other text those that begin with it.
+fn is_meant(case: Case, name: &str) -> bool {
+    case.to_string().to_lowercase().starts_with(&name.to_lowercase())
+        && Case::read(name).ok().is_none_or(|it| it == case)
+}

@@ -1,0 +1,157 @@
+//! Makes the runs of the cases, as many at a time as the machine and the budget allow.
+
+use std::io;
+use std::time::Duration;
+
+use computer::interrupt;
+use computer::machine::Stopwatch;
+use computer::pool::{self, Jobs};
+use computer::room::Room;
+use history::counted;
+use program_cases::{Needs, needs};
+use protocol::run_time::nanos;
+use scenario::{Allow, Case, Cases, Promise, Scenario, Work};
+use search::child::{ChildRun, Report, limit_with_programs};
+use search::sweep::record;
+
+use super::calm::{self, Calm};
+use super::conclusion;
+use super::queue::{Outcome, Pack, Queue, Run};
+use crate::shared::terminal::Terminal;
+use crate::test::arguments::TestArguments;
+
+/// New cases begin in this share of the time. The rest is for their ends, and for the repetition of finds.
+const SHARE_OF_NEW: f64 = 0.7;
+/// A run begins cases for so long, or for three times its warm-up. A find makes its later cases run again.
+const PACK_TIME: Duration = Duration::from_secs(30);
+
+struct Runs<'a> {
+    arguments: &'a TestArguments,
+    calm: &'a Calm,
+    queue: Queue,
+    room: Room,
+    clock: Stopwatch,
+    time: Duration,
+    started: usize,
+    terminal: &'a mut Terminal,
+}
+
+struct Job {
+    pack: Pack,
+    name: String,
+    child: ChildRun,
+}
+
+/// Tries cases for about this time, and prints a line for each that does not pass.
+pub fn try_all(
+    arguments: &TestArguments,
+    calm: &Calm,
+    cases: Vec<Case>,
+    time: Duration,
+    terminal: &mut Terminal,
+) -> io::Result<Queue> {
+    // A step before or after the program is about something that all runs may share.
+    let has_steps = calm.scenario.programs.iter().any(|program| !program.life.meets_faults());
+    let room = pool::sleeping_room(arguments.jobs.or(has_steps.then_some(1)));
+    let at_once = if room.most == 1 {
+        "one run at a time (--jobs)".to_owned()
+    } else {
+        format!("up to {} runs at a time", room.most)
+    };
+    terminal.print_result(&format!("\n{}, {at_once}", counted(cases.len(), "case")));
+    let queue = Queue::new(cases, room.most);
+    let mut runs = Runs { arguments, calm, queue, room, clock: Stopwatch::start(), time, started: 0, terminal };
+    pool::work_off(&mut runs, &|Job { pack, name, child }| {
+        Ok(record::run(&child, false)?.map(|done| (pack, Run { name, record: done.record })))
+    })?;
+    Ok(runs.queue)
+}
+
+impl Jobs for Runs<'_> {
+    type Job = Job;
+    /// `None` if the user has ended the run.
+    type Done = Option<(Pack, Run)>;
+
+    fn next(&mut self, active: usize) -> io::Result<Option<Job>> {
+        let begins_after = self.clock.elapsed() + self.calm.warmup;
+        // However short the budget is, each place for a run gets a case.
+        let is_first = self.queue.runs.is_empty() && self.clock.elapsed() < PACK_TIME;
+        let left = self.time.mul_f64(SHARE_OF_NEW).saturating_sub(begins_after);
+        if interrupt::is_requested() || begins_after >= self.time && !is_first || !self.room.admits(active) {
+            return Ok(None);
+        }
+        let Some(pack) = self.queue.next(active, is_first || !left.is_zero()) else { return Ok(None) };
+        self.started += 1;
+        let scenario = self.scenario(pack.entries.iter().map(|index| self.queue.entries[*index].case).collect(), left);
+        let TestArguments { out, seed, commands, .. } = self.arguments;
+        let child = ChildRun {
+            out: out.clone(),
+            // A run that passes replaces the folder of an earlier one that has failed.
+            report: Report::Always,
+            commands: Some(commands.words()),
+            ..ChildRun::new(&calm::save(out, &scenario)?, *seed, limit_with_programs(&scenario))
+        };
+        Ok(Some(Job { pack, name: scenario.name, child }))
+    }
+
+    fn step(&mut self, done: Option<Self::Done>) {
+        if let Some(Some((pack, run))) = done {
+            let before = self.queue.at_once;
+            let why = run.record.why.clone();
+            self.queue.add(&pack, run);
+            if self.queue.at_once < before {
+                self.terminal.print_result(&format!("  from now on {} at a time: {why}", self.queue.at_once));
+            }
+            for entry in pack.entries.iter().map(|index| &self.queue.entries[*index]) {
+                if entry.outcome == Outcome::Failed || self.arguments.verbose && entry.outcome != Outcome::NotTried {
+                    self.terminal.print_result(&conclusion::line(&self.queue, entry));
+                }
+            }
+        }
+        let done = self.queue.entries.iter().filter(|entry| entry.outcome != Outcome::NotTried).count();
+        self.terminal.progress(&format!(
+            "  {done} of {}, {}s",
+            self.queue.entries.len(),
+            self.clock.elapsed().as_secs()
+        ));
+    }
+}
+
+impl Runs<'_> {
+    /// `left`: for how long cases may begin.
+    fn scenario(&self, cases: Vec<Case>, left: Duration) -> Scenario {
+        let mut scenario = self.calm.scenario.clone();
+        let program = self.calm.program();
+        scenario.name = match cases[..] {
+            [only] => only.to_string().to_lowercase(),
+            _ => format!("cases-{}", self.started),
+        };
+        "Does the program keep its promises in these cases?".clone_into(&mut scenario.about);
+        let mut length = left.min(PACK_TIME.max(3 * self.calm.warmup));
+        match needs(cases[0]) {
+            Needs::Nothing => {}
+            Needs::Time => length = (self.time / 2).max(PACK_TIME),
+            Needs::SecondInstance => {
+                for own in scenario.programs.iter_mut().filter(|it| it.name == program.name) {
+                    own.instances = own.instances.max(2);
+                }
+            }
+            Needs::AbortedInputs => {
+                for load in scenario.loads.iter_mut().filter(|load| matches!(load.work, Work::Produce(_))) {
+                    load.options.transaction = 3;
+                    load.options.aborts = 300_000;
+                }
+                let reads_all = self.calm.activity.reads.iter().any(|read| !read.is_read_committed);
+                if reads_all && !program.promises.contains(&Promise::ExactlyOnce) {
+                    let why = "it reads uncommitted records, and its real inputs may have no transactions".to_owned();
+                    scenario.expect.allow.push(Allow { what: "output-unfounded".to_owned(), why });
+                }
+            }
+        }
+        for phase in scenario.phases.iter_mut().filter(|phase| phase.pacing.cases.is_some()) {
+            phase.pacing.cases = Some(Cases::Named(cases.clone()));
+            phase.length = nanos(Duration::from_secs(length.as_secs().max(1)));
+        }
+        scenario
+    }
+}

@@ -1,0 +1,76 @@
+//! How cases are packed and repeated, and what the description of a program says.
+
+use report::symptom::Symptom;
+use report::{Activity, Fingerprint};
+use scenario::Case;
+use search::line::Line;
+use search::sweep::record::Record;
+use search::sweep::verdict::SweepVerdict;
+use serde_json::json;
+
+use super::description::Description;
+use super::queue::{Outcome, Queue, Run};
+
+/// Works off five cases. A run begins three at most, and `result` gives the check that a case breaks, or why its run
+/// has no verdict. Returns the outcomes, and the cases of each run.
+fn worked_off(at_once: usize, result: impl Fn(usize, &Queue) -> &'static str) -> (Vec<Outcome>, Vec<Vec<usize>>) {
+    let names = ["killed", "restarted", "lost-leader", "Fetch-late", "Produce-lost"];
+    let mut queue = Queue::new(names.map(|name| Case::read(name).unwrap()).into(), at_once);
+    let mut runs = Vec::new();
+    while let Some(pack) = queue.next(0, true) {
+        let begun: Vec<usize> = pack.entries.iter().copied().take(3).collect();
+        let mut line = Line::default();
+        let mut verdict = SweepVerdict::Pass;
+        for (start_ns, index) in (0..).step_by(10).zip(&begun) {
+            line.cases
+                .push(serde_json::from_value(json!({ "name": "", "start_ns": start_ns, "end": "recovered" })).unwrap());
+            let text = result(*index, &queue).to_owned();
+            if !text.is_empty() {
+                verdict = if text.contains(' ') { SweepVerdict::Inconclusive } else { SweepVerdict::Fail };
+                line.fingerprint = Some(Fingerprint::of_rule(&text));
+                line.symptoms.push(Symptom { check: text.clone(), at_ns: Some(start_ns + 5), ..Symptom::default() });
+                line.signature.clone_from(&text);
+                line.why = text;
+            }
+        }
+        queue.add(&pack, Run { name: String::new(), record: Record::of(line, verdict, None, 0.0) });
+        runs.push(begun);
+    }
+    (queue.entries.iter().map(|entry| entry.outcome).collect(), runs)
+}
+
+#[test]
+fn a_find_is_repeated_alone_and_the_cases_beside_it_run_again() {
+    use Outcome::{Failed, NoVerdict, Passed};
+    let with = |check| worked_off(1, move |index, _| if index == 2 { check } else { "" });
+    let outcomes = vec![Passed, Passed, Failed, Passed, Passed];
+    assert_eq!(with("skipped"), (outcomes.clone(), vec![vec![0, 1, 2], vec![2], vec![1, 3, 4]]));
+    assert_eq!(with("exit-code"), (outcomes, vec![vec![0, 1, 2], vec![0], vec![1], vec![2], vec![3, 4]]));
+    assert_eq!(with("rebalance-ends").0, [Passed, Passed, NoVerdict, Passed, Passed], "a check of the cluster");
+}
+
+#[test]
+fn runs_that_disturb_each_other_are_made_one_at_a_time() {
+    for why in [gateway::ADDRESS_IN_USE, "but the machine was busy"] {
+        assert_eq!(worked_off(8, |_, queue| if queue.at_once > 1 { why } else { "" }).0, [Outcome::Passed; 5]);
+    }
+}
+
+#[test]
+fn a_topic_that_a_program_creates_and_reads_is_fed_unless_it_holds_state() {
+    let names = ["readings", "app-counts-changelog"];
+    let mut activity = json!(Activity::default());
+    activity["created"] = json!(names);
+    activity["missing"] = json!(["\"no topic"]);
+    activity["reads"] =
+        json!(names.map(|it| json!({ "topic": it, "partitions": [0], "is_read_committed": true, "records": 0 })));
+    activity["topics"] =
+        json!(names.map(|it| json!({ "topic": it, "partitions": 8, "replicas": 1, "is_compacted": false })));
+    let activity = serde_json::from_value(activity).unwrap();
+    let mut description = Description::default();
+    assert_eq!([(); 2].map(|()| description.learn(&activity, &[])), [true, false]);
+    let scenario = scenario::good(&description.text());
+    assert_eq!(Vec::from_iter(scenario.loads.iter().map(|load| &load.written().unwrap().value)), ["readings"]);
+    assert_eq!(scenario.topic("readings").unwrap().partitions, 8);
+    assert_eq!(scenario::good(&scenario.resolved()).resolved(), scenario.resolved());
+}

@@ -1,0 +1,98 @@
+//! The folders in which the programs of one run keep their files.
+
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::{Component, Path, PathBuf};
+
+use tempfile::TempDir;
+
+/// The variable with the path of [`RunFiles::empty`].
+pub const VARIABLE: &str = "WAVETANK_RUN_DIR";
+/// Of a folder above the working folder so many entries are linked.
+const LINKS_MAX: usize = 2_000;
+
+/// What is not kept is removed with it.
+pub struct RunFiles {
+    root: TempDir,
+    /// A folder that is empty at first.
+    pub empty: PathBuf,
+    /// A folder with a link to each entry of the working folder. So has each folder above it.
+    pub working: Option<PathBuf>,
+}
+
+impl RunFiles {
+    /// Makes them within the folder of a run, or else among the temporary files.
+    pub fn new(within: Option<&Path>, working: Option<&Path>) -> io::Result<Self> {
+        let root = TempDir::with_prefix_in("wavetank-", within.map_or_else(std::env::temp_dir, Path::to_owned))?;
+        let empty = root.path().join("files");
+        std::fs::create_dir(&empty)?;
+        let working = working.map(|working| link_all(working, root.path().join("root"))).transpose()?;
+        Ok(Self { root, empty, working })
+    }
+
+    /// Moves what the programs have created to `files` and `work` in the folder that [`Self::new`] was given.
+    pub fn keep(self) -> io::Result<()> {
+        for (name, folder) in [("files", Some(&self.empty)), ("work", self.working.as_ref())] {
+            let Some(folder) = folder.filter(|folder| folder.exists()) else { continue };
+            let kept = self.root.path().with_file_name(name);
+            for entry in std::fs::read_dir(folder)? {
+                let entry = entry?;
+                if !entry.file_type()?.is_symlink() {
+                    std::fs::create_dir_all(&kept)?;
+                    std::fs::rename(entry.path(), kept.join(entry.file_name()))?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Makes the absolute path `working` again below `copy`, so that `../lib` leads to the same place from both.
+fn link_all(working: &Path, mut copy: PathBuf) -> io::Result<PathBuf> {
+    let mut original = PathBuf::from("/");
+    for component in working.components() {
+        let Component::Normal(next) = component else { continue };
+        std::fs::create_dir_all(copy.join(next))?;
+        // A user may lack the right to list a folder above the own one.
+        for entry in std::fs::read_dir(&original).into_iter().flatten().flatten().take(LINKS_MAX) {
+            if entry.file_name() != next {
+                symlink(entry.path(), copy.join(entry.file_name()))?;
+            }
+        }
+        original.push(next);
+        copy.push(next);
+    }
+    std::fs::create_dir_all(&copy)?;
+    for entry in std::fs::read_dir(working)? {
+        let entry = entry?;
+        symlink(entry.path(), copy.join(entry.file_name()))?;
+    }
+    Ok(copy)
+}
+
+#[cfg(test)]
+mod tests {
+    use computer::folder::{read, save};
+
+    use super::*;
+
+    #[test]
+    fn a_program_finds_the_files_of_its_user_and_its_new_ones_stay_with_the_run() {
+        let home = TempDir::new().unwrap();
+        for folder in ["app/run", "lib"] {
+            std::fs::create_dir_all(home.path().join(folder)).unwrap();
+        }
+        save(&home.path().join("app/main.py"), b"main").unwrap();
+        save(&home.path().join("lib/util.py"), b"util").unwrap();
+        let files = RunFiles::new(Some(&home.path().join("app/run")), Some(&home.path().join("app"))).unwrap();
+        let working = files.working.clone().unwrap();
+        assert_eq!(read(&working.join("main.py")).unwrap(), "main");
+        assert_eq!(read(&working.join("../lib/util.py")).unwrap(), "util");
+        save(&working.join("orders.db"), b"rows").unwrap();
+        files.keep().unwrap();
+        assert_eq!(read(&home.path().join("app/run/work/orders.db")).unwrap(), "rows");
+        assert_eq!(read(&home.path().join("lib/util.py")).unwrap(), "util");
+        let count = |folder| std::fs::read_dir(home.path().join(folder)).unwrap().count();
+        assert_eq!(["app", "app/run", "app/run/work"].map(count), [2, 1, 1]);
+    }
+}

@@ -1,0 +1,147 @@
+//! Whether a program works, while the run goes on. The answers decide when faults begin; they accuse nobody.
+
+use std::time::Duration;
+
+use protocol::run_time::Time;
+use protocol::{ApiKey, TopicPartition};
+use report::{Activity, CaseRow, Commits, GroupProtocol};
+
+use crate::model::fetches::Fetched;
+use crate::model::instances::Standstill;
+use crate::model::log::Log;
+use crate::model::logs::LogId;
+use crate::model::traffic::Traffic;
+use crate::view::{Ending, ProgramView};
+use crate::{activity, last_requests};
+
+/// A member that has not committed by then keeps its offsets elsewhere. Kafka Connect commits once a minute.
+const FIRST_COMMIT_MAX: Duration = Duration::from_secs(70);
+/// A commit so soon after the first record may be a part of the start, and says nothing about the interval.
+const EARLY_COMMIT: Duration = Duration::from_secs(2);
+/// A program that has waited so long for topics without records gets none.
+const UNFED: Duration = Duration::from_secs(4);
+
+/// A program at one moment of its run.
+#[derive(Clone, Copy)]
+pub struct Live<'a> {
+    /// Without the outcomes of batches.
+    view: ProgramView<'a>,
+    now: Time,
+}
+
+impl Traffic {
+    fn index_of(&self, name: &str) -> usize {
+        self.instances.programs.iter().position(|it| it.subject.name == name).expect("the program is followed")
+    }
+
+    pub fn live(&self, name: &str, now: Time) -> Live<'_> {
+        Live {
+            view: ProgramView { traffic: self, ending: Ending::default(), outcomes: &[], index: self.index_of(name) },
+            now,
+        }
+    }
+
+    /// The cases that were begun on a program.
+    pub fn cases(&mut self, name: &str) -> &mut Vec<CaseRow> {
+        let index = self.index_of(name);
+        &mut self.instances.programs[index].cases
+    }
+
+    /// The cluster has served without one of its brokers in this time, and the program has not worked.
+    pub fn note_standstill(&mut self, name: &str, since: Time, until: Time) {
+        let view = self.live(name, until).view;
+        let index = view.index;
+        let story = last_requests::of_program(view);
+        self.instances.programs[index].standstills.push(Standstill { since, until, story });
+    }
+}
+
+impl<'a> Live<'a> {
+    /// `min.insync.replicas` of a partition; 0 if it has had no record.
+    pub fn min_isr(self, partition: &TopicPartition) -> usize {
+        self.view.logs.all.iter().find(|log| log.partition == *partition).map_or(0, |log| log.min_isr as usize)
+    }
+
+    /// `consumer_session`: that of groups of KIP-848.
+    pub fn activity(self, consumer_session: Duration) -> Activity {
+        let ending = Ending { consumer_session, ..Ending::default() };
+        let outcomes: Vec<_> = self.view.logs.all.iter().map(Log::outcomes).collect();
+        activity::of(ProgramView { outcomes: &outcomes, ending, ..self.view })
+    }
+
+    /// Whether each instance has connected, and the program has read, written and committed, as far as it does that.
+    pub fn has_begun(self) -> bool {
+        let view = self.view;
+        let is_job = view.program().exits.iter().any(|exit| exit.is_success);
+        if !is_job && self.is_starting() || !self.has_worked_since(Time::ZERO, false) {
+            return false;
+        }
+        let read_at = self.inputs().filter_map(|(_, fetched)| Some(fetched.stretches.first()?.at)).min();
+        for (_, group) in view.groups.of(view.index).filter(|(_, group)| group.protocol != GroupProtocol::Other) {
+            let Some(read_at) = read_at else { return false };
+            let is_committed = |(log, _): (LogId, &Fetched)| group.shares.get(&log).is_none_or(|it| it.highest > 0);
+            let shows_interval = group.advances.len() > 1 || group.advances.first() > Some(&(read_at + EARLY_COMMIT));
+            let never_commits = view.subject().keeps_offsets_elsewhere || self.now - read_at > FIRST_COMMIT_MAX;
+            if !(never_commits || shows_interval && self.inputs().all(is_committed)) {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Whether more time would not let it begin: its topics get no records, or it ends again and again.
+    pub fn cannot_begin(self) -> bool {
+        let program = self.view.program();
+        let is_fed = self.view.logs.all.iter().any(Log::is_fed);
+        let waits_in_vain = self.inputs().next().is_none()
+            && (!is_fed || self.view.is_reader() && self.view.subject().pipeline.is_none())
+            && program.asked_at.is_some_and(|at| self.now - at > UNFED);
+        waits_in_vain || program.exits.iter().filter(|exit| !exit.is_success).count() >= 3 || program.exits.len() >= 10
+    }
+
+    /// Whether an instance has not connected yet, or waits for the end of a rebalance.
+    pub fn is_starting(self) -> bool {
+        let instances = &self.view.instances;
+        let mut requests = instances.of(self.view.index).map(|instance| instances.requests.get(&instance.process));
+        requests.any(|requests| requests.is_none_or(|it| it.joining_since().is_some()))
+    }
+
+    pub fn has_started_since(self, since: Time) -> bool {
+        self.view.instances.of(self.view.index).any(|instance| instance.started_at > since)
+    }
+
+    /// Whether it has read on in each of its partitions, has written, and `with_commit` has moved an offset, as far as
+    /// it does these things.
+    pub fn has_worked_since(self, since: Time, with_commit: bool) -> bool {
+        let view = self.view;
+        let mut has_read = false;
+        for (log, fetched) in self.inputs() {
+            let (moved_at, offset) = fetched.farthest;
+            has_read |= moved_at > since;
+            if moved_at <= since && view.logs[log].tail(offset).iter().any(|(_, outcome)| outcome.is_visible()) {
+                return false;
+            }
+        }
+        let must_read = self.inputs().next().is_some() || view.subject().pipeline.is_some();
+        let must_write = !must_read || view.subject().pipeline.is_some();
+        let mut committing = view.groups.of(view.index).filter(|(_, group)| group.commits != Commits::Never).peekable();
+        let must_commit = with_commit && must_read && committing.peek().is_some();
+        (has_read || !must_read)
+            && (!must_write || self.has_written_since(since, with_commit))
+            && (!must_commit || committing.any(|(_, group)| group.advances.last() > Some(&since)))
+    }
+
+    fn has_written_since(self, since: Time, with_commit: bool) -> bool {
+        let later = self.view.own_sends().rev().take_while(|send| send.at > since);
+        later.filter(|send| send.done_at().is_some()).any(|send| {
+            let ends = self.view.instances.requests[&send.by].by_api.get(&ApiKey::EndTxn);
+            !with_commit || send.transaction.is_none() || ends.is_some_and(|ends| ends.succeeded_at > Some(send.at))
+        })
+    }
+
+    /// The partitions that it fetches, and that others write.
+    fn inputs(self) -> impl Iterator<Item = (LogId, &'a Fetched)> {
+        let traffic = self.view.traffic;
+        traffic.fetches.of(self.view.index).filter(move |(log, _)| self.view.is_input(*log))
+    }
+}

@@ -1,0 +1,84 @@
+//! The parts of a record by which an output can be tied to its input.
+
+use std::hash::{Hash, Hasher};
+
+use history::SEND_HEADER;
+use protocol::batch::Record;
+use scenario::{Avro, Identity};
+use serde_json::Value;
+use siphasher::sip::SipHasher13;
+
+/// So many fields and numbers of a value are tried.
+const FIELDS_MAX: usize = 32;
+const NUMBERS_MAX: usize = 8;
+
+pub(crate) fn digest(value: &(impl Hash + ?Sized)) -> u64 {
+    let mut hasher = SipHasher13::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// A record, with its value as JSON if it is that or Avro.
+pub(crate) struct Parts<'a> {
+    record: &'a Record,
+    json: Option<Value>,
+}
+
+impl<'a> Parts<'a> {
+    pub fn of(record: &'a Record, avro: Option<&Avro>) -> Self {
+        let value = record.value.as_deref().unwrap_or_default();
+        Self { record, json: avro.map_or_else(|| serde_json::from_slice(value).ok(), |avro| avro.decode(value)) }
+    }
+
+    /// Equal texts have equal digests in whichever part they stand.
+    pub fn digest(&self, by: &Identity) -> Option<u64> {
+        let Record { key, value, headers, .. } = self.record;
+        match by {
+            Identity::Key => key.as_deref().filter(|key| !key.is_empty()).map(digest),
+            Identity::Value => value.as_deref().map(digest),
+            Identity::Header(name) => {
+                headers.iter().rfind(|it| it.key == name.as_bytes())?.value.as_deref().map(digest)
+            }
+            Identity::Number(place) => {
+                let runs = value.as_deref()?.split(|byte| !byte.is_ascii_digit());
+                runs.filter(|run| !run.is_empty()).nth(place - 1).map(digest)
+            }
+            // A program may turn the number 7 into "7" or 7.0.
+            Identity::Json(pointer) => match self.json.as_ref()?.pointer(pointer)? {
+                Value::Null => None,
+                Value::String(text) => Some(digest(text.as_bytes())),
+                Value::Number(number) => Some(digest(number.to_string().trim_end_matches(".0").as_bytes())),
+                other => Some(digest(other.to_string().as_bytes())),
+            },
+            _ => None,
+        }
+    }
+
+    /// The parts that it may have. The header that a load adds is none, since it can be left out.
+    pub fn names(&self) -> Vec<Identity> {
+        let mut names = Vec::new();
+        if let Some(json @ Value::Object(_)) = &self.json {
+            add_fields(json, "", &mut names);
+        }
+        names.extend([Identity::Key, Identity::Value]);
+        for header in self.record.headers.iter().take(FIELDS_MAX).filter(|header| header.key != SEND_HEADER) {
+            names.push(Identity::Header(String::from_utf8_lossy(&header.key).into_owned()));
+        }
+        names.extend((1..=NUMBERS_MAX).map(Identity::Number));
+        names
+    }
+}
+
+fn add_fields(value: &Value, pointer: &str, names: &mut Vec<Identity>) {
+    match value {
+        _ if names.len() >= FIELDS_MAX => {}
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                add_fields(field, &format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1")), names);
+            }
+        }
+        // The items of a list may be those of several inputs.
+        Value::Array(_) | Value::Null | Value::Bool(_) => {}
+        Value::Number(_) | Value::String(_) => names.push(Identity::Json(pointer.to_owned())),
+    }
+}

@@ -1,0 +1,39 @@
+//! Processes that end after an error.
+
+use crate::tests::lab::Lab;
+use crate::tests::lab::Then::{self, Acked, Denied, Refused, Unanswered};
+
+/// A writer that has had so many acknowledgements, meets a fault with these sends, and fails so many ms later.
+fn crash(acked: usize, sends: &[Then], after_ms: u64) -> Lab {
+    let mut lab = Lab::new("");
+    lab.write_steadily(acked);
+    for then in sends {
+        lab.strike();
+        lab.send("orders", "a", *then);
+        lab.strike();
+    }
+    lab.pass(after_ms);
+    lab.exit(1, false);
+    lab
+}
+
+#[test]
+fn a_crash_after_an_error_that_can_be_retried_is_told_with_its_requests() {
+    let violation = crash(3, &[Refused; 3], 9_000).assert_broken("crashed", "NOT_LEADER_OR_FOLLOWER", "Try again");
+    let story = format!("{:?}", violation.story);
+    assert!(story.contains("its last Produce to b1") && story.contains("3 times") && story.contains("boom"), "{story}");
+    crash(3, &[Unanswered], 10).assert_broken("crashed", "its Produce without a response", "Try again");
+}
+
+#[test]
+fn other_crashes_are_only_warnings() {
+    for lab in [
+        crash(3, &[], 10),
+        crash(0, &[Refused], 10),
+        crash(3, &[Refused], 11_000),
+        crash(3, &[Refused, Acked], 10),
+        crash(3, &[Refused, Denied], 10),
+    ] {
+        lab.assert_clean("app-1 exited with code 1");
+    }
+}

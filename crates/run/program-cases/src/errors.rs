@@ -1,0 +1,61 @@
+//! Which errors Kafka can give to a program, and what the program owes after each.
+
+use protocol::ErrorCode::*;
+use protocol::{ApiKey, ErrorCode};
+use report::GroupProtocol;
+use scenario::can_retry;
+
+use crate::profile::Profile;
+
+/// From this version on, Produce and Fetch name topics by their ids.
+const WITH_TOPIC_IDS: i16 = 13;
+
+/// Whether a program must work again by itself. After the other errors an operator would restart it.
+pub(crate) const fn must_get_over(api: ApiKey, code: ErrorCode) -> bool {
+    let asks_to_rejoin = matches!(code, RebalanceInProgress | IllegalGeneration | UnknownMemberId | FencedMemberEpoch);
+    can_retry(api, code) || asks_to_rejoin
+}
+
+/// Whether a broker can give this error to this program without a change of its own state.
+pub(crate) fn is_possible(profile: &Profile, api: ApiKey, code: ErrorCode) -> bool {
+    let activity = &profile.activity;
+    let group = profile.group();
+    let has_new_protocol = group.is_some_and(|group| group.protocol == GroupProtocol::Consumer);
+    let version = profile.used(api).map_or(0, |used| used.version);
+    match code {
+        // A client acts on these as on facts: it resets its position, or waits for the next epoch or the topic.
+        OffsetOutOfRange | FencedLeaderEpoch | TopicAlreadyExists => false,
+        // These follow from the request alone, which has succeeded.
+        InvalidRequiredAcks | InvalidGroupId | InvalidTopicException | InvalidRequest | InvalidRegularExpression => {
+            false
+        }
+        UnsupportedCompressionType | UnsupportedVersion | OffsetMetadataTooLarge => false,
+        MismatchedEndpointType | UnsupportedEndpointType => false,
+        UnknownTopicId | InconsistentTopicId => version >= WITH_TOPIC_IDS,
+        FetchSessionTopicIdError => version >= WITH_TOPIC_IDS && activity.has_fetch_session,
+        FetchSessionIdNotFound | InvalidFetchSessionEpoch => activity.has_fetch_session,
+        // Only versions that have the field get an error about it.
+        UnknownLeaderEpoch if api == ApiKey::Fetch => version >= 9,
+        UnknownLeaderEpoch if api == ApiKey::ListOffsets => version >= 4,
+        UnstableOffsetCommit => version >= 7 && profile.transacts(),
+        NotEnoughReplicas | NotEnoughReplicasAfterAppend => activity.writes.iter().any(|it| it.acks < 0),
+        RequestTimedOut if api == ApiKey::Produce => activity.writes.iter().any(|it| it.acks < 0),
+        OutOfOrderSequenceNumber | UnknownProducerId => activity.writes.iter().any(|it| it.is_idempotent),
+        TransactionalIdAuthorizationFailed
+        | InvalidProducerEpoch
+        | ProducerFenced
+        | ConcurrentTransactions
+        | InvalidTxnState
+        | InvalidProducerIdMapping
+        | TransactionAbortable
+        | InvalidTransactionTimeout => profile.transacts(),
+        NotCoordinator | CoordinatorNotAvailable if api == ApiKey::InitProducerId => profile.transacts(),
+        GroupAuthorizationFailed => !activity.groups.is_empty(),
+        FencedInstanceId | UnreleasedInstanceId => group.is_some_and(|group| group.is_static),
+        StaleMemberEpoch | GroupIdNotFound => has_new_protocol,
+        UnknownMemberId if api == ApiKey::OffsetFetch => has_new_protocol,
+        IllegalGeneration | RebalanceInProgress if api == ApiKey::OffsetCommit => group.is_some() && !has_new_protocol,
+        UnknownMemberId | IllegalGeneration => group.is_some(),
+        _ => true,
+    }
+}

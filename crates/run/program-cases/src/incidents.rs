@@ -1,0 +1,239 @@
+//! The steps of the cases of which real incidents are made.
+
+use std::time::Duration;
+
+use protocol::ApiKey;
+use scenario::{Case, Incident, quoted};
+
+use crate::profile::Profile;
+use crate::script::{AWAIT_RESTART, Step, fault, keys, restarting, seconds, sleep};
+
+/// Longer than the five minutes for which librdkafka tries to deliver a record.
+const LONGEST_OUTAGE: Duration = seconds(310);
+
+/// Lets a fault strike all its messages until it is healed.
+const ALL: &str = r#"for = "10m""#;
+
+/// What a case needs of its scenario.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Needs {
+    Nothing,
+    SecondInstance,
+    /// A load that aborts transactions.
+    AbortedInputs,
+    /// A long phase for itself.
+    Time,
+}
+
+pub const fn needs(case: Case) -> Needs {
+    match case {
+        Case::Incident(
+            Incident::SecondInstance | Incident::Rebalances | Incident::RebalanceAtFailover | Incident::Zombie,
+        ) => Needs::SecondInstance,
+        Case::Incident(Incident::AbortedInputs) => Needs::AbortedInputs,
+        Case::Incident(Incident::LongOutage) => Needs::Time,
+        _ => Needs::Nothing,
+    }
+}
+
+pub const fn about(incident: Incident) -> &'static str {
+    match incident {
+        Incident::LostResponse => "Records are stored, and the response is lost",
+        Incident::KilledAfterCommit => "It is killed just after a commit",
+        Incident::LostLeader => "A leader gets a backlog while it is cut off, and is killed",
+        Incident::WritesFailThenKilled => "Only its writes fail, and then it is killed",
+        Incident::Killed => "It is killed, and starts again",
+        Incident::Restarted => "It gets SIGTERM, and starts again",
+        Incident::LostCommit => "A transaction ends, and the response is lost",
+        Incident::KilledSource => "A broker that it reads from is killed, and stays down",
+        Incident::KilledDestination => "A broker that it writes to is killed, and stays down",
+        Incident::KilledCoordinator => "The coordinator of its group is killed, and stays down",
+        Incident::KilledTransactionCoordinator => "The coordinator of its transactions is killed, and stays down",
+        Incident::RollingRestart => "The brokers restart one after the other",
+        Incident::NetworkOutage => "Its links are cut, and its connections reset",
+        Incident::LeadersChangeTwice => "Leaders change twice while it hears nothing",
+        Incident::LeadersReturn => "A leader restarts, and takes its partitions back",
+        Incident::HalfOpen => "Its requests arrive, but no responses; then its connections are reset",
+        Incident::RetryRefused => "Several writes are on their way and are lost, and their retry is refused",
+        Incident::ResponsesLost => "For 8 s all responses to its writes are lost",
+        Incident::CoordinatorMoves => "Its coordinators restart, and the next ones load for 4 s",
+        Incident::LeadersFlap => "A leader changes again while it still asks about the first change",
+        Incident::RestartAtFailover => "Leaders change while it is down, and again when it reads its backlog",
+        Incident::SlowNetwork => "Its links are slow, and single requests among those on their way fail",
+        Incident::RebalanceAtFailover => "The coordinator is killed while a second instance joins",
+        Incident::ClusterRestart => "All brokers are killed, and start again",
+        Incident::AbortedInputs => "Its inputs come in transactions, of which some are aborted",
+        Incident::SecondInstance => "A second instance is killed, and comes back",
+        Incident::Rebalances => "A second instance leaves and joins, three times",
+        Incident::LongPause => "It stands still for longer than its session",
+        Incident::Zombie => "It stands still while a second instance takes its partitions",
+        Incident::SilentBroker => "A broker is cut off from everyone, and its connections stay open",
+        Incident::WritesFail => "Its writes fail for 40 s",
+        Incident::LongOutage => "It reaches no broker for longer than clients retry",
+    }
+}
+
+/// `None` if it does not fit the program.
+pub(crate) fn script(profile: &Profile, incident: Incident) -> Option<Vec<Step>> {
+    let link = format!("{} | {}", profile.instance(1), profile.all_brokers());
+    let brokers: Vec<String> = profile.brokers.iter().map(|host| quoted(host)).collect();
+    let brokers = brokers.join(", ");
+    let main = profile.input().or(profile.output())?;
+    let change = [Step::Fault(restarting("stop", &main.leader())), sleep(1), Step::AwaitWhole];
+    let responses = format!("{} -> {}", profile.all_brokers(), profile.instance(1));
+    let lose = |api| [fault("lost_message", &profile.responses(api)), Step::AwaitEffect, sleep(1)];
+    Some(match incident {
+        Incident::LostResponse if awaits_acks(profile) => [lose(ApiKey::Produce), lose(ApiKey::Produce)].concat(),
+        Incident::LostCommit if profile.transacts() => lose(ApiKey::EndTxn).into(),
+        Incident::LostLeader => lost_leader(profile)?,
+        Incident::KilledSource => stays_down(profile, &profile.input()?.leader()),
+        Incident::KilledDestination => stays_down(profile, &profile.output()?.leader()),
+        Incident::KilledCoordinator => stays_down(profile, &profile.group_coordinator()?),
+        Incident::KilledTransactionCoordinator => stays_down(profile, &profile.transaction_coordinator()?),
+        Incident::RollingRestart => vec![Step::Fault(format!(r#"roll = [{brokers}], pause = "1s""#)), Step::AwaitWhole],
+        Incident::NetworkOutage => vec![fault("cut", &link), sleep(3), fault("reset_connections", &link), sleep(1)],
+        Incident::LeadersChangeTwice => [&[fault("cut", &link)][..], &change, &change].concat(),
+        Incident::LeadersReturn => {
+            let mut steps = change.to_vec();
+            steps.extend(profile.input().iter().chain(&profile.output()).map(|it| fault("elect_leaders", it.topic)));
+            steps.push(sleep(1));
+            steps
+        }
+        Incident::HalfOpen => vec![fault("cut", &responses), sleep(2), fault("reset_connections", &link)],
+        Incident::RetryRefused => {
+            let reset = fault("reset_connections", &link);
+            vec![
+                fault("cut", &link),
+                sleep(2),
+                reset,
+                Step::Heal,
+                refuse_writes(profile, "times = 3")?,
+                Step::AwaitEffect,
+                sleep(2),
+            ]
+        }
+        Incident::ResponsesLost if awaits_acks(profile) => {
+            vec![
+                Step::Fault(keys("lost_message", &profile.responses(ApiKey::Produce), ALL)),
+                Step::AwaitEffect,
+                sleep(8),
+            ]
+        }
+        Incident::CoordinatorMoves => coordinator_moves(profile)?,
+        Incident::LeadersFlap if profile.input().is_some() => {
+            let not_yet = format!(r#"code = "UNKNOWN_LEADER_EPOCH", {ALL}"#);
+            let asks = keys("force_error", &profile.requests("{OffsetForLeaderEpoch, ListOffsets}"), &not_yet);
+            [&[Step::Fault(asks)][..], &change, &change].concat()
+        }
+        Incident::SlowNetwork => {
+            let mut steps = vec![Step::Fault(keys("slow_link", &link, r#"latency = "200ms""#)), sleep(2)];
+            for _ in 0..3 {
+                steps.extend(refuse_writes(profile, "times = 1").into_iter().chain([sleep(2)]));
+            }
+            steps.extend([fault("reset_connections", &link), sleep(3)]);
+            steps
+        }
+        Incident::ClusterRestart => vec![Step::Fault(format!("kill = [{brokers}]")), sleep(4)],
+        Incident::SilentBroker => vec![fault("isolate", &main.leader()), sleep(40)],
+        Incident::AbortedInputs if profile.input().is_some() => vec![sleep(5)],
+        Incident::WritesFail => vec![refuse_writes(profile, ALL)?, Step::AwaitEffect, Step::AwaitStart(seconds(40))],
+        // A job ends by itself.
+        _ if profile.activity.is_job() => return None,
+        Incident::LongOutage => vec![fault("cut", &link), Step::AwaitStartWithinPhase(LONGEST_OUTAGE)],
+        Incident::RestartAtFailover if profile.input().is_some() => {
+            let down = [fault("stop", &profile.instance(1)), sleep(2)];
+            [&down[..], &change, &[Step::Heal, AWAIT_RESTART, sleep(1)], &change].concat()
+        }
+        _ => of_instances(profile, incident)?,
+    })
+}
+
+fn of_instances(profile: &Profile, incident: Incident) -> Option<Vec<Step>> {
+    let first = profile.instance(1);
+    let second = profile.instance(2);
+    let kill = restarting("kill", &first);
+    let beyond_session = Step::Sleep(profile.session() + seconds(3));
+    // Two instances with one fixed id, or one store of offsets, would only get in each other's way.
+    let is_single = profile.transacts() || profile.program.keeps_offsets_elsewhere;
+    let can_share = profile.group().is_some_and(|it| profile.program.instances > 1 || !it.is_static && !is_single);
+    Some(match incident {
+        Incident::Killed => vec![Step::Fault(kill), AWAIT_RESTART],
+        Incident::Restarted => vec![Step::Fault(restarting("stop", &first)), AWAIT_RESTART],
+        Incident::KilledAfterCommit if profile.activity.commit_interval_ms.is_some() => {
+            let commit = keys("late_message", &profile.responses("{OffsetCommit, TxnOffsetCommit}"), r#"by = "1ms""#);
+            vec![Step::Fault(commit), Step::OnStrike(Duration::from_millis(50), kill), Step::AwaitEffect, AWAIT_RESTART]
+        }
+        Incident::WritesFailThenKilled => {
+            let beyond_commit = Step::Sleep(profile.commit_interval() + seconds(2));
+            vec![refuse_writes(profile, ALL)?, Step::AwaitEffect, beyond_commit, Step::Fault(kill)]
+        }
+        Incident::LongPause if profile.group().is_some() => vec![fault("pause", &first), beyond_session],
+        Incident::Zombie if can_share => vec![fault("pause", &first), beyond_session, Step::AwaitWork],
+        Incident::SecondInstance if can_share => vec![fault("kill", &second), beyond_session, sleep(3)],
+        Incident::RebalanceAtFailover if can_share => {
+            let joins = keys("late_message", &profile.requests("{JoinGroup, ConsumerGroupHeartbeat}"), r#"by = "1ms""#);
+            let kill = Step::OnStrike(Duration::from_millis(3), restarting("kill", &profile.group_coordinator()?));
+            vec![
+                fault("stop", &second),
+                sleep(4),
+                Step::AwaitWork,
+                Step::Heal,
+                Step::Fault(joins),
+                kill,
+                Step::AwaitEffect,
+                sleep(2),
+            ]
+        }
+        Incident::Rebalances if can_share => {
+            let round = [fault("stop", &second), sleep(4), Step::Heal, sleep(4), Step::AwaitWork];
+            [&round[..], &round, &round].concat()
+        }
+        _ => return None,
+    })
+}
+
+fn awaits_acks(profile: &Profile) -> bool {
+    profile.activity.writes.iter().any(|it| it.acks != 0)
+}
+
+fn refuse_writes(profile: &Profile, which: &str) -> Option<Step> {
+    let waits_for_all = profile.activity.writes.iter().any(|it| it.acks < 0);
+    let code = if waits_for_all { "NOT_ENOUGH_REPLICAS" } else { "NOT_LEADER_OR_FOLLOWER" };
+    let more = format!(r#"code = "{code}", {which}"#);
+    awaits_acks(profile).then(|| Step::Fault(keys("force_error", &profile.requests(ApiKey::Produce), &more)))
+}
+
+fn coordinator_moves(profile: &Profile) -> Option<Vec<Step>> {
+    let apis = "{JoinGroup, OffsetCommit, OffsetFetch, ConsumerGroupHeartbeat, InitProducerId, AddPartitionsToTxn, \
+                AddOffsetsToTxn, TxnOffsetCommit, EndTxn}";
+    let loads =
+        keys("force_error", &profile.requests(apis), &format!(r#"code = "COORDINATOR_LOAD_IN_PROGRESS", {ALL}"#));
+    let mut steps = Vec::new();
+    for broker in profile.group_coordinator().into_iter().chain(profile.transaction_coordinator()) {
+        steps.extend([fault("stop", &broker), Step::Fault(loads.clone()), sleep(4), Step::Heal, Step::AwaitWhole]);
+    }
+    if steps.is_empty() { None } else { Some(steps) }
+}
+
+/// The cut also stops the loads, which wait for all replicas. So inputs are held back until it has begun.
+fn lost_leader(profile: &Profile) -> Option<Vec<Step>> {
+    let leader = profile.output()?.leader();
+    let mut steps = Vec::new();
+    if profile.input().is_some() {
+        let hold = keys("late_message", &profile.responses(ApiKey::Fetch), r#"by = "1200ms", for = "1s""#);
+        steps.extend([Step::Fault(hold), sleep(1)]);
+    }
+    steps.extend([fault("cut", &format!("{leader} | except({leader})")), sleep(1), fault("kill", &leader)]);
+    steps.extend([Step::AwaitLeaders, sleep(1)]);
+    Some(steps)
+}
+
+/// Work is owed meanwhile if all that the program uses can do without one broker.
+fn stays_down(profile: &Profile, broker: &str) -> Vec<Step> {
+    let is_replicated = profile.activity.topics.iter().all(|topic| topic.replicas >= 3);
+    if is_replicated && !profile.activity.is_job() {
+        vec![fault("kill", broker), Step::AwaitLeaders, Step::OweWork]
+    } else {
+        vec![fault("kill", broker), sleep(4)]
+    }
+}

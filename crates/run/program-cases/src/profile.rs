@@ -1,0 +1,106 @@
+//! What a case must know of a program and its cluster.
+
+use std::time::Duration;
+
+use protocol::ApiKey;
+use report::{Activity, ApiUsed, GroupProtocol, GroupUsed};
+use scenario::{Program, Scenario};
+
+#[derive(Clone)]
+pub struct Profile {
+    pub(crate) activity: Activity,
+    pub(crate) program: Program,
+    pub(crate) brokers: Vec<String>,
+    /// Whether a load aborts transactions.
+    pub(crate) has_aborted_inputs: bool,
+}
+
+impl Profile {
+    pub fn new(scenario: &Scenario, program: &Program, activity: Activity) -> Self {
+        Self {
+            activity,
+            program: program.clone(),
+            brokers: scenario.cluster.broker_hosts(),
+            has_aborted_inputs: scenario.loads.iter().any(|load| load.options.aborts > 0),
+        }
+    }
+
+    pub(crate) fn used(&self, api: ApiKey) -> Option<&ApiUsed> {
+        self.activity.apis.iter().find(|used| used.api == api.name())
+    }
+
+    /// The group in which its instances share partitions.
+    pub(crate) fn group(&self) -> Option<&GroupUsed> {
+        self.activity.groups.iter().find(|it| matches!(it.protocol, GroupProtocol::Classic | GroupProtocol::Consumer))
+    }
+
+    pub(crate) fn session(&self) -> Duration {
+        Duration::from_millis(self.activity.groups.iter().map(|group| group.session_ms).max().unwrap_or(0))
+    }
+
+    pub(crate) fn commit_interval(&self) -> Duration {
+        Duration::from_millis(self.activity.commit_interval_ms.unwrap_or(0))
+    }
+
+    pub(crate) fn transacts(&self) -> bool {
+        !self.activity.transactional_ids.is_empty()
+    }
+
+    /// The topic of which it has read most.
+    pub(crate) fn input(&self) -> Option<Partition<'_>> {
+        let most = self.activity.reads.iter().filter(|it| it.records > 0).max_by_key(|it| it.records)?;
+        Some(Partition { topic: &most.topic, index: *most.partitions.first()? })
+    }
+
+    /// The topic of its copies, or that to which it has written most.
+    pub(crate) fn output(&self) -> Option<Partition<'_>> {
+        let has_copies = |topic: &str| self.program.copies.as_ref().is_some_and(|copies| copies.to.value == topic);
+        let most = self.activity.writes.iter().max_by_key(|it| (has_copies(&it.topic), it.records))?;
+        Some(Partition { topic: &most.topic, index: *most.partitions.first()? })
+    }
+
+    pub(crate) fn group_coordinator(&self) -> Option<String> {
+        Some(coordinator(&self.group().or(self.activity.groups.first())?.name))
+    }
+
+    pub(crate) fn transaction_coordinator(&self) -> Option<String> {
+        Some(coordinator(self.activity.transactional_ids.last()?))
+    }
+
+    /// The host of an instance, from 1 on.
+    pub(crate) fn instance(&self, number: u32) -> String {
+        format!("{}-{number}", self.program.name.value)
+    }
+
+    /// As one side of a link.
+    pub(crate) fn all_brokers(&self) -> String {
+        format!("{{{}}}", self.brokers.join(", "))
+    }
+
+    /// The requests of its first instance, as a fault names them.
+    pub(crate) fn requests(&self, apis: impl std::fmt::Display) -> String {
+        format!("{apis} requests {} -> {}", self.instance(1), self.all_brokers())
+    }
+
+    pub(crate) fn responses(&self, apis: impl std::fmt::Display) -> String {
+        format!("{apis} answers {} -> {}", self.all_brokers(), self.instance(1))
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Partition<'a> {
+    pub topic: &'a str,
+    index: i32,
+}
+
+impl Partition<'_> {
+    pub fn leader(self) -> String {
+        format!("leader({}/{})", self.topic, self.index)
+    }
+}
+
+/// A name that cannot stand in a term leaves the choice to the seed.
+fn coordinator(name: &str) -> String {
+    let is_plain = !name.is_empty() && name.chars().all(|it| it.is_alphanumeric() || "._-:/@".contains(it));
+    if is_plain { format!("coordinator({name})") } else { "any".to_owned() }
+}

@@ -1,0 +1,131 @@
+//! Which cases fit, and what their trials ask for.
+
+use protocol::run_time::Time;
+use report::{Activity, CaseEnd};
+use scenario::{Case, Scenario};
+use serde_json::{Value, json};
+
+use crate::script::seconds;
+use crate::{Next, Observed, Profile, Trial, fitting};
+
+fn scenario() -> Scenario {
+    scenario::good(
+        "program.app.instances = 2\ntopics = { in = {}, 'a.b' = {} }\n\
+         load.shop = { produce = 'in', rate = '1/s', transaction = 2, aborts = '9%' }",
+    )
+}
+
+fn profile(apis: &str, done: Value) -> Profile {
+    let mut activity = json!(Activity::default());
+    activity["apis"] = apis.split(' ').map(|api| json!({ "api": api, "version": 12, "is_repeated": false })).collect();
+    activity.as_object_mut().unwrap().extend(done.as_object().unwrap().clone());
+    Profile::new(&scenario(), &scenario().programs[0], serde_json::from_value(activity).unwrap())
+}
+
+fn writes(acks: i16) -> Value {
+    json!([{ "topic": "a.b", "partitions": [2], "acks": acks, "is_idempotent": acks < 0, "is_transactional": false, "records": 9 }])
+}
+
+fn pipeline() -> Profile {
+    let done = json!({
+        "writes": writes(-1),
+        "reads": [{ "topic": "in", "partitions": [0], "is_read_committed": true, "records": 9 }],
+        "groups": [{ "name": "no \"plain\" (name)\n", "protocol": "classic", "is_static": false, "session_ms": 6_000, "commits": "in-transactions", "topics": ["in"] }],
+        "transactional_ids": ["tx"],
+        "commit_interval_ms": 100,
+    });
+    profile(
+        "Produce Fetch Metadata ApiVersions FindCoordinator JoinGroup Heartbeat OffsetFetch TxnOffsetCommit EndTxn",
+        done,
+    )
+}
+
+/// A run whose cluster is always whole.
+struct Run {
+    hits: u64,
+    works: bool,
+}
+
+impl Observed for Run {
+    fn hits(&self, _: &str) -> u64 {
+        self.hits
+    }
+    fn is_cluster_whole(&self) -> bool {
+        true
+    }
+    fn does_cluster_serve(&self) -> bool {
+        true
+    }
+    fn is_starting(&self) -> bool {
+        false
+    }
+    fn has_started_since(&self, _: Time) -> bool {
+        true
+    }
+    fn has_worked_since(&self, _: Time, _: bool) -> bool {
+        self.works
+    }
+}
+
+/// All that a trial asks for, with a look in each second.
+fn course(profile: &Profile, case: Case, run: &Run) -> Vec<Next> {
+    let mut trial = Trial::new(profile.clone(), case, Time::ZERO, Time::NEVER, 0).unwrap();
+    let mut asked = Vec::new();
+    let mut now = Time::ZERO;
+    while !matches!(asked.last(), Some(Next::Done(_))) {
+        match trial.step(now, run) {
+            Next::Wait => now += seconds(1),
+            next => asked.push(next),
+        }
+    }
+    asked
+}
+
+#[test]
+fn every_case_that_fits_has_valid_faults_and_heals_them() {
+    let profile = pipeline();
+    let empty = scenario();
+    for case in fitting(&profile) {
+        let mut scenario = empty.clone();
+        let asked = course(&profile, case, &Run { hits: 1, works: true });
+        for next in &asked {
+            if let Next::Fault(keys) = next {
+                scenario.add_fault(keys, 0).unwrap_or_else(|error| panic!("{case}: {error}"));
+            }
+        }
+        let labels = scenario.faults.into_iter().map(|fault| fault.label).collect();
+        assert_eq!(asked[asked.len() - 2..], [Next::Heal(labels), Next::Done(CaseEnd::Recovered)], "{case}");
+    }
+}
+
+#[test]
+fn the_cases_follow_from_what_the_program_does() {
+    let exits = json!([{ "at_ns": 1, "host": "app-1", "how": "", "is_success": true, "last_lines": "" }]);
+    let job = fitting(&profile("Produce Metadata", json!({ "writes": writes(0), "exits": exits })));
+    let pipeline = fitting(&pipeline());
+    for (name, fits) in [
+        ("lost-leader", [true, true]),
+        ("Metadata-late-at-start", [true, true]),
+        ("killed", [false, true]),
+        ("Produce-lost", [false, true]),
+        ("Produce-INVALID_PRODUCER_EPOCH", [false, true]),
+        ("OffsetFetch-NOT_COORDINATOR-at-rejoin", [false, true]),
+        ("OffsetFetch-late", [false, false]),
+        ("Fetch-OFFSET_OUT_OF_RANGE", [false, false]),
+        ("Fetch-UNKNOWN_TOPIC_ID", [false, false]),
+        ("Heartbeat-FENCED_INSTANCE_ID", [false, false]),
+    ] {
+        assert_eq!([&job, &pipeline].map(|all| all.contains(&Case::read(name).unwrap())), fits, "{name}");
+    }
+}
+
+#[test]
+fn a_trial_tells_a_fault_in_vain_and_a_program_that_stands_still() {
+    let course = |name, hits, works| course(&pipeline(), Case::read(name).unwrap(), &Run { hits, works });
+    assert_eq!(course("Produce-lost", 0, true).pop(), Some(Next::Done(CaseEnd::NoEffect)));
+    assert_eq!(course("Produce-lost", 1, false).pop(), Some(Next::Done(CaseEnd::NotRecovered)));
+    assert!(course("killed-source", 1, false).contains(&Next::Standstill(Time::ZERO)));
+    let restarts =
+        |name| course(name, 1, false).iter().any(|it| matches!(it, Next::Fault(keys) if keys.starts_with("stop")));
+    assert!(restarts("Produce-TOPIC_AUTHORIZATION_FAILED") && !restarts("Produce-NOT_ENOUGH_REPLICAS"));
+}

@@ -1,0 +1,83 @@
+//! Programs, and the phases and loads that are there for them.
+
+use crate::diagnostic::{Spanned, code};
+use crate::lint::context::Lint;
+use crate::model::case::Cases;
+use crate::model::shape::RateSource;
+use crate::model::{Keys, Load, Phase, Work};
+use crate::setup::setup;
+
+impl Lint<'_> {
+    pub(super) fn programs(&mut self) {
+        for program in &self.scenario.programs {
+            let Spanned { value: name, span } = &program.name;
+            if self.scenario.loads.iter().any(|load| load.name.value == *name) {
+                self.problems
+                    .error(code::NAMED_TWICE, span.clone(), format!("there is a load `{name}` already"))
+                    .label("their hosts would have the same names");
+            }
+            if !self.scenario.needs_cluster() {
+                self.problems
+                    .error(code::NOT_TOGETHER, span.clone(), "an echo load needs no cluster, a program does")
+                    .label("put them into two scenarios");
+            }
+            for topic in program.copies.iter().flat_map(|copies| [&copies.from, &copies.to]) {
+                self.topic_of_load(topic);
+            }
+        }
+        for phase in self.scenario.phases.iter().filter(|phase| phase.pacing.follows_program()) {
+            self.phase_of_program(phase);
+        }
+        for load in &self.scenario.loads {
+            self.load_of_program(load);
+        }
+    }
+
+    fn phase_of_program(&mut self, phase: &Phase) {
+        let span = phase.name.span.clone();
+        if matches!(phase.pacing.cases, Some(Cases::All | Cases::Named(_))) && self.scenario.service_hosts().is_empty()
+        {
+            self.problems
+                .error(code::NOT_TOGETHER, span, "cases need a program that keeps running, and there is none")
+                .label("a program with `once`, `at_start` or `at_end` needs a [timeline] with times and faults");
+        } else if phase.pacing.cases.is_some() && (phase.pacing.until_working || phase.until_no_lag) {
+            self.problems.error(code::NOT_TOGETHER, span, "this phase ends with its cases").label("take `until` out");
+        } else if self.scenario.loads.iter().any(|load| load.options.shape.rate == RateSource::Phases) {
+            self.problems
+                .error(code::NOT_TOGETHER, span, "a program decides how long this phase takes, so it sets no rate")
+                .label("give the loads rates of their own");
+        }
+    }
+
+    /// Without its header a record is known by its key, and only to the clients. The checks of retention and compaction
+    /// read the disks.
+    fn load_of_program(&mut self, load: &Load) {
+        let shape = &load.options.shape;
+        let Work::Produce(produce) = &load.work else { return };
+        if !shape.omits_send_header {
+            return;
+        }
+        let setup = setup(self.scenario);
+        let topic = &produce.topic.value;
+        let config = self.scenario.topic(topic).into_iter().flat_map(|topic| &topic.config);
+        let has_retention = config.chain(&self.scenario.cluster.config).any(|(name, _)| name.contains("retention."));
+        let may_delete =
+            self.scenario.faults.iter().any(|it| matches!(it.action.word(), "delete_records" | "alter_config"));
+        let needs = if self.scenario.programs.is_empty() || shape.content.size().is_none() {
+            "a program, and a `value`"
+        } else if produce.keys != Keys::Seq {
+            "`keys = \"seq\"`"
+        } else if setup.compacted.contains_key(topic) || has_retention || may_delete {
+            "a topic without compaction, retention, `delete_records` and `alter_config`"
+        } else {
+            return;
+        };
+        self.problems
+            .error(
+                code::NOT_TOGETHER,
+                load.name.span.clone(),
+                "the checks could not tell the records of this load apart",
+            )
+            .label(format!("`send_header = false` needs {needs}"));
+    }
+}

@@ -1,0 +1,161 @@
+//! Drives the phases that wait until the programs work, and those that try cases on the first of them.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use history::hosts::host_of;
+use player::{Target, faults};
+use program_cases::{Needs, Next, Observed, Profile, Trial, fitting, needs};
+use program_checks::{Live, Traffic};
+use protocol::run_time::Time;
+use rand::RngExt;
+use report::{CaseEnd, CaseRow};
+use runtime::lock;
+use scenario::{Case, Cases, Life, Owed, Phase, Program, timers};
+
+use crate::timeline::driver::Driver;
+use crate::timeline::state::CasePhase;
+
+/// A run at one moment.
+struct Moment<'m, 'a> {
+    driver: &'m Driver<'a>,
+    program: Live<'m>,
+}
+
+impl Observed for Moment<'_, '_> {
+    fn hits(&self, label: &str) -> u64 {
+        self.driver.fault_status(label).map_or(0, |fault| fault.hits)
+    }
+
+    fn is_cluster_whole(&self) -> bool {
+        self.driver.with_watch(|watch| self.driver.is_whole(watch))
+    }
+
+    fn does_cluster_serve(&self) -> bool {
+        let up: BTreeSet<String> = self.driver.up();
+        self.driver.with_watch(|watch| {
+            watch.cluster.partitions.iter().all(|(partition, state)| {
+                let is_led = !state.leader.is_none() && state.isr.iter().all(|node| up.contains(&host_of(*node)));
+                is_led && state.isr.len() >= self.program.min_isr(partition)
+            })
+        })
+    }
+
+    fn is_starting(&self) -> bool {
+        self.program.is_starting()
+    }
+
+    fn has_started_since(&self, since: Time) -> bool {
+        self.program.has_started_since(since)
+    }
+
+    fn has_worked_since(&self, since: Time, with_commit: bool) -> bool {
+        self.program.has_worked_since(since, with_commit)
+    }
+}
+
+impl<'a> Driver<'a> {
+    /// Returns whether the phase is over. It is at once if the run has not started the programs itself.
+    pub(super) async fn follow_programs(&mut self, phase: &Phase, end: Time) -> bool {
+        let is_awaited = |program: &&Program| program.life == Life::Service && program.startup > 0;
+        let programs: Vec<&'a Program> = self.scenario.programs.iter().filter(is_awaited).collect();
+        let traffic = self.with_watch(|watch| watch.programs.traffic.clone());
+        let (Some(traffic), Some(first)) = (traffic, programs.first()) else { return true };
+        match &phase.pacing.cases {
+            Some(_) if !self.timeline.inconclusive_reasons.is_empty() => true,
+            Some(cases) => self.try_cases(&traffic, first, cases, end).await,
+            None => self.await_working(&lock(&traffic), &programs, end),
+        }
+    }
+
+    fn live<'t>(&self, traffic: &'t Traffic, program: &Program) -> Live<'t> {
+        traffic.live(&program.name.value, self.world.now())
+    }
+
+    fn profile(&self, traffic: &Mutex<Traffic>, program: &Program) -> Profile {
+        let session = Duration::from_nanos(timers::ms(self.scenario, "group.consumer.session.timeout.ms"));
+        Profile::new(self.scenario, program, self.live(&lock(traffic), program).activity(session))
+    }
+
+    fn await_working(&mut self, traffic: &Traffic, programs: &[&Program], end: Time) -> bool {
+        let Some(idle) = programs.iter().find(|program| !self.live(traffic, program).has_begun()) else { return true };
+        let live = self.live(traffic, idle);
+        if self.world.now() < end && !live.cannot_begin() {
+            return false;
+        }
+        if !live.has_worked_since(Time::ZERO, false)
+            && self.scenario.why_not_owed(Owed::Work(&idle.name.value)).is_none()
+        {
+            self.timeline.inconclusive_reasons.push(format!("{} did not begin to work", idle.name.value));
+        }
+        true
+    }
+
+    async fn try_cases(&mut self, traffic: &Mutex<Traffic>, program: &Program, cases: &Cases, end: Time) -> bool {
+        let name = &program.name.value;
+        let mut phase = match self.cases.take() {
+            Some(phase) => phase,
+            None => CasePhase { waiting: self.order(cases, &self.profile(traffic, program)), trial: None },
+        };
+        loop {
+            let now = self.world.now();
+            let Some(trial) = &mut phase.trial else {
+                let Some(case) = phase.waiting.pop_front() else { break };
+                if now >= end {
+                    break;
+                }
+                let faults = self.timeline.current_plan.faults.len();
+                phase.trial = Trial::new(self.profile(traffic, program), case, now, end, faults);
+                let mut row = CaseRow::default();
+                row.name = case.to_string();
+                row.start_ns = now.0;
+                row.end = if phase.trial.is_some() { CaseEnd::CutShort } else { CaseEnd::NoEffect };
+                lock(traffic).cases(name).push(row);
+                continue;
+            };
+            let next = trial.step(now, &Moment { driver: self, program: self.live(&lock(traffic), program) });
+            match next {
+                Next::Wait => {
+                    self.cases = Some(phase);
+                    return false;
+                }
+                Next::Fault(keys) => match self.add_fault(&keys).await {
+                    Ok(fault) => _ = self.faults_of_cases.insert(fault.label),
+                    Err(error) => {
+                        self.note(format!("a case is given up: {error}"));
+                        trial.give_up();
+                    }
+                },
+                Next::Heal(labels) => faults::heal_labels(self, &labels),
+                Next::Standstill(since) => lock(traffic).note_standstill(name, since, now),
+                Next::Done(end) => {
+                    lock(traffic).cases(name).last_mut().expect("the case has begun").end = end;
+                    phase.trial = None;
+                    if end == CaseEnd::NotRecovered {
+                        break;
+                    }
+                }
+            }
+        }
+        // A seed may draw faults in vain.
+        if *cases != Cases::Random && !lock(traffic).cases(name).iter().any(|row| row.end.had_effect()) {
+            self.timeline.inconclusive_reasons.push("no case had an effect".to_owned());
+        }
+        true
+    }
+
+    fn order(&self, cases: &Cases, profile: &Profile) -> VecDeque<Case> {
+        if let Cases::Named(named) = cases {
+            return named.clone().into();
+        }
+        let mut all = fitting(profile);
+        if *cases == Cases::Random {
+            let mut rng = self.rng("cases");
+            all.sort_by_cached_key(|_| rng.random::<u64>());
+        } else {
+            all.sort_by_key(|case| needs(*case) == Needs::Time);
+        }
+        all.into()
+    }
+}
