@@ -12,23 +12,7 @@ use wavetank::Beside;
 
 /// Reads a scenario from a file or from the program, for a command that runs it without programs.
 pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
-    load_with(read_to_run, path, sets).and_then(within_limits).and_then(without_programs)
-}
-
-/// Checking all themes of `swarm` takes about as long as running a seed, or longer. The project's tests have done that
-/// for the text that the program ships, and `simctl check` does it for any text.
-fn read_to_run(
-    path: &str,
-    bytes: &[u8],
-    sets: &[String],
-    files: Option<&dyn Files>,
-) -> Result<Reading, Box<Rejection>> {
-    let is_shipped_swarm = shipped::find(Path::new("swarm")).is_some_and(|(_, text)| text.as_bytes() == bytes);
-    if is_shipped_swarm && sets.is_empty() {
-        scenario::read_again(path, bytes, sets, files)
-    } else {
-        scenario::read_with(path, bytes, sets, files)
-    }
+    load_any(path, sets).and_then(without_programs)
 }
 
 /// Like [`load`], but it may have programs.
