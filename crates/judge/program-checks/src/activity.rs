@@ -49,13 +49,15 @@ fn apis(view: ProgramView<'_>) -> Vec<ApiUsed> {
 }
 
 fn topics(view: ProgramView<'_>, activity: &Activity) -> Vec<TopicUsed> {
-    let mut names: BTreeSet<&String> = activity.created.iter().collect();
-    names.extend(activity.writes.iter().map(|it| &it.topic));
-    names.extend(activity.reads.iter().map(|it| &it.topic));
+    let mut names: BTreeSet<&str> = activity.created.iter().map(String::as_str).collect();
+    // A broker creates a topic that it is asked for.
+    names.extend(view.program().unknown_topics.iter().map(|it| &**it).filter(|it| view.logs.has_topic(it)));
+    names.extend(activity.writes.iter().map(|it| it.topic.as_str()));
+    names.extend(activity.reads.iter().map(|it| it.topic.as_str()));
     let mut rows = Vec::new();
     for name in names {
         let mut row = TopicUsed::default();
-        row.topic.clone_from(name);
+        name.clone_into(&mut row.topic);
         row.is_compacted = view.logs.compacted.contains(name);
         for log in view.logs.of_topic(name).filter(|log| !view.logs[*log].is_deleted) {
             row.partitions += 1;
@@ -118,7 +120,8 @@ fn reads(view: ProgramView<'_>) -> Vec<TopicRead> {
 fn groups(view: ProgramView<'_>) -> Vec<GroupUsed> {
     let mut rows = Vec::new();
     for (name, group) in view.groups.of(view.index) {
-        let topics: BTreeSet<&str> = group.shares.keys().map(|log| view.traffic.logs[*log].topic()).collect();
+        let mut topics: BTreeSet<&str> = group.shares.keys().map(|log| view.traffic.logs[*log].topic()).collect();
+        topics.extend(group.subscription.iter().flatten().map(|topic| &**topic));
         let mut row = GroupUsed::default();
         row.name = name.to_string();
         row.protocol = group.protocol;

@@ -20,6 +20,8 @@ const FIRST_COMMIT_MAX: Duration = Duration::from_secs(70);
 const EARLY_COMMIT: Duration = Duration::from_secs(2);
 /// A program that has waited so long for topics without records gets none.
 const UNFED: Duration = Duration::from_secs(4);
+/// The same beside a load, whose topic it may come to later.
+const UNREAD: Duration = Duration::from_secs(60);
 
 /// A program at one moment of its run.
 #[derive(Clone, Copy)]
@@ -77,6 +79,10 @@ impl<'a> Live<'a> {
             return false;
         }
         let read_at = self.inputs().filter_map(|(_, fetched)| Some(fetched.stretches.first()?.at)).min();
+        // A framework may write and read topics of its own before it comes to its inputs.
+        if read_at.is_none() && view.is_reader() && self.has_load() {
+            return false;
+        }
         for (_, group) in view.groups.of(view.index).filter(|(_, group)| group.protocol != GroupProtocol::Other) {
             let Some(read_at) = read_at else { return false };
             let is_committed = |(log, _): (LogId, &Fetched)| group.shares.get(&log).is_none_or(|it| it.highest > 0);
@@ -92,10 +98,9 @@ impl<'a> Live<'a> {
     /// Whether more time would not let it begin: its topics get no records, or it ends again and again.
     pub fn cannot_begin(self) -> bool {
         let program = self.view.program();
-        let is_fed = self.view.logs.all.iter().any(Log::is_fed);
-        let waits_in_vain = self.inputs().next().is_none()
-            && (!is_fed || self.view.is_reader() && self.view.subject().pipeline.is_none())
-            && program.asked_at.is_some_and(|at| self.now - at > UNFED);
+        let longest = if self.has_load() { UNREAD } else { UNFED };
+        let waits_in_vain =
+            self.inputs().next().is_none() && program.asked_at.is_some_and(|at| self.now - at > longest);
         waits_in_vain || program.exits.iter().filter(|exit| !exit.is_success).count() >= 3 || program.exits.len() >= 10
     }
 
@@ -137,6 +142,10 @@ impl<'a> Live<'a> {
             let ends = self.view.instances.requests[&send.by].by_api.get(&ApiKey::EndTxn);
             !with_commit || send.transaction.is_none() || ends.is_some_and(|ends| ends.succeeded_at > Some(send.at))
         })
+    }
+
+    fn has_load(self) -> bool {
+        self.view.logs.all.iter().any(Log::is_fed)
     }
 
     /// The partitions that it fetches, and that others write.

@@ -51,6 +51,9 @@ fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
         let times = if count > 1 { format!(" (the first of {count} crashes)") } else { String::new() };
         findings.warn(format!("{host} {} at {at}{times}{lines}", shown(&first.how)));
     }
+    for signal in &program.crashes_at_stop {
+        findings.warn(format!("after SIGTERM it crashed with signal {signal}"));
+    }
     for why in &program.no_requests {
         findings.warn(format!("it sent bytes that are no request: {why}"));
     }

@@ -195,7 +195,9 @@ impl Process {
         self.log.borrow_mut().add(lines);
         let lines = String::from_utf8_lossy(lines);
         let shown = |line: &str| line.chars().take(LAST_LINE_CHARS).collect::<String>().replace(char::is_control, " ");
-        let latest = lines.lines().rev().filter(|line| !line.trim().is_empty()).take(LAST_LINES);
+        // Java and Node print the frames of a stack behind the error, which they would push out.
+        let is_frame = |line: &str| line.starts_with([' ', '\t']) && line.trim_start().starts_with("at ");
+        let latest = lines.lines().rev().filter(|line| !line.trim().is_empty() && !is_frame(line)).take(LAST_LINES);
         self.last_lines.splice(..0, latest.map(shown));
         self.last_lines.truncate(LAST_LINES);
     }

@@ -69,7 +69,7 @@ pub const fn about(incident: Incident) -> &'static str {
         Incident::Zombie => "It stands still while a second instance takes its partitions",
         Incident::SilentBroker => "A broker is cut off from everyone, and its connections stay open",
         Incident::WritesFail => "Its writes fail for 40 s",
-        Incident::LongOutage => "It reaches no broker for longer than clients retry",
+        Incident::LongOutage => "All brokers are down for longer than clients retry",
     }
 }
 
@@ -78,6 +78,7 @@ pub(crate) fn script(profile: &Profile, incident: Incident) -> Option<Vec<Step>>
     let link = format!("{} | {}", profile.instance(1), profile.all_brokers());
     let brokers: Vec<String> = profile.brokers.iter().map(|host| quoted(host)).collect();
     let brokers = brokers.join(", ");
+    let kill_all = Step::Fault(format!("kill = [{brokers}]"));
     let main = profile.input().or(profile.output())?;
     let change = [Step::Fault(restarting("stop", &main.leader())), sleep(1), Step::AwaitWhole];
     let responses = format!("{} -> {}", profile.all_brokers(), profile.instance(1));
@@ -133,13 +134,18 @@ pub(crate) fn script(profile: &Profile, incident: Incident) -> Option<Vec<Step>>
             steps.extend([fault("reset_connections", &link), sleep(3)]);
             steps
         }
-        Incident::ClusterRestart => vec![Step::Fault(format!("kill = [{brokers}]")), sleep(4)],
-        Incident::SilentBroker => vec![fault("isolate", &main.leader()), sleep(40)],
+        Incident::ClusterRestart => vec![kill_all, sleep(4)],
+        Incident::SilentBroker => vec![fault("isolate", &main.leader()), sleep(40), fault("reset_connections", &link)],
         Incident::AbortedInputs if profile.input().is_some() => vec![sleep(5)],
         Incident::WritesFail => vec![refuse_writes(profile, ALL)?, Step::AwaitEffect, Step::AwaitStart(seconds(40))],
         // A job ends by itself.
         _ if profile.activity.is_job() => return None,
-        Incident::LongOutage => vec![fault("cut", &link), Step::AwaitStartWithinPhase(LONGEST_OUTAGE)],
+        Incident::LongOutage => {
+            // A pipeline gets no inputs during the outage, so it must hold outputs before.
+            let mut steps = Vec::from_iter(refuse_writes(profile, ALL));
+            steps.extend([sleep(1), kill_all, Step::AwaitStartWithinPhase(LONGEST_OUTAGE)]);
+            steps
+        }
         Incident::RestartAtFailover if profile.input().is_some() => {
             let down = [fault("stop", &profile.instance(1)), sleep(2)];
             [&down[..], &change, &[Step::Heal, AWAIT_RESTART, sleep(1)], &change].concat()
@@ -180,6 +186,7 @@ fn of_instances(profile: &Profile, incident: Incident) -> Option<Vec<Step>> {
                 Step::Heal,
                 Step::Fault(joins),
                 kill,
+                AWAIT_RESTART,
                 Step::AwaitEffect,
                 sleep(2),
             ]

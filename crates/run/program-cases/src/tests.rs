@@ -74,7 +74,7 @@ fn course(profile: &Profile, case: Case, run: &Run) -> Vec<Next> {
     let mut now = Time::ZERO;
     while !matches!(asked.last(), Some(Next::Done(_))) {
         match trial.step(now, run) {
-            Next::Wait => now += seconds(1),
+            Next::Wait => now = now + seconds(1),
             next => asked.push(next),
         }
     }

@@ -186,7 +186,7 @@ pub struct GroupUsed {
     /// 0 without members.
     pub session_ms: u64,
     pub commits: Commits,
-    /// Those that it was assigned, or has committed offsets for.
+    /// Those that it has subscribed to, was assigned, or has committed offsets for.
     pub topics: Vec<String>,
 }
 

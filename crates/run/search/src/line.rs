@@ -153,6 +153,9 @@ pub struct Line {
     /// The cases that were begun on its program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cases: Vec<CaseRow>,
+    /// When a program first broke a promise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program_breach_ns: Option<u64>,
     /// CPU seconds of the run itself.
     #[serde(deserialize_with = "read_seconds")]
     pub cpu_s: f64,
@@ -179,6 +182,18 @@ fn doubts(result: &RunResult) -> Vec<Fingerprint> {
         }
     }
     doubts
+}
+
+fn program_breach_ns(result: &RunResult) -> Option<u64> {
+    let mut times = Vec::new();
+    for check in result.checks.iter().filter(|check| check.is_of_programs()) {
+        if let CheckOutcome::Violated(violation) = &check.outcome
+            && !violation.allowed
+        {
+            times.extend(violation.at_ns);
+        }
+    }
+    times.into_iter().min()
 }
 
 impl Line {
@@ -229,6 +244,7 @@ impl Line {
             unserved: measured.unserved.clone(),
             lacks_only_work: result.lacks_only_work,
             cases: result.programs.iter().flat_map(|program| program.cases.clone()).collect(),
+            program_breach_ns: program_breach_ns(result),
             cpu_s: cost.cpu_s,
             peak_bytes: cost.peak_bytes,
             checkpoints: Vec::new(),

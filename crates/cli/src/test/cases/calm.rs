@@ -32,6 +32,7 @@ pub struct Calm {
     pub activity: Activity,
     /// From its start until it worked.
     pub warmup: Duration,
+    pub warnings: Vec<String>,
     pub record: Record,
 }
 
@@ -98,16 +99,21 @@ pub fn describe(arguments: &TestArguments, terminal: &mut Terminal) -> io::Resul
     let used = if is_changed { &draft } else { &file };
     let mut description = Description::default();
     write(&description)?;
+    // A check at the end may wait for topics of which nothing is known yet.
+    let mut verify = at_first.commands.verify.take();
     for number in 1.. {
         let Some(test) = prepare(&at_first, used, terminal) else { break };
         let tested = run(&test, terminal)?;
         let needs_more = description.learn(&activity(&test, &tested), &tested.played.result.windows);
         write(&description)?;
-        if !needs_more || number == RUNS_MAX || interrupt::is_requested() {
+        if verify.is_some() && !interrupt::is_requested() {
+            at_first.commands.verify = verify.take();
+        } else if !needs_more || number == RUNS_MAX || interrupt::is_requested() {
             let has_passed = tested.played.result.verdict == Verdict::Pass;
             let Some(test) = prepare(if has_passed { arguments } else { &at_first }, used, terminal) else { break };
             return Ok(judge(&test, tested, terminal));
         }
+        terminal.error("once more, with what that run has shown the program to need");
     }
     Ok(Watched::Refused)
 }
@@ -137,23 +143,25 @@ fn activity(test: &Test<'_>, tested: &Tested) -> Activity {
 fn judge(test: &Test<'_>, tested: Tested, terminal: &mut Terminal) -> Watched {
     let activity = activity(test, &tested);
     let result = &tested.played.result;
-    let why = if activity.exits.iter().any(|exit| !exit.is_success) {
-        "it ends with an error"
+    let edit = format!("change {0} and run: simctl test {0} -- COMMAND", test.file.display());
+    let why = if interrupt::is_requested() {
+        "the run was interrupted".to_owned()
+    } else if activity.requests == 0 {
+        format!("it has sent no request. If it needs other variables or more time,\n{edit}")
+    } else if activity.exits.iter().any(|exit| !exit.is_success) {
+        format!("it ends with an error on a calm cluster. If it needs other topics, records or variables,\n{edit}")
     } else if activity.writes.is_empty() && activity.reads.iter().all(|read| read.records == 0) {
-        "it neither writes nor reads"
-    } else if result.verdict != Verdict::Pass || interrupt::is_requested() {
-        "it does not pass"
+        format!("it neither writes nor reads. If it needs other topics, records or variables,\n{edit}")
+    } else if result.verdict != Verdict::Pass {
+        format!("it does not pass a run without faults, which ends with SIGTERM. If it promises less,\n{edit}")
     } else {
         let warmup = Duration::from_nanos(result.windows.get(1).map_or(0, |window| window.end_ns));
         let scenario = test.scenario.clone();
+        let warnings = result.programs.iter().flat_map(|row| row.warnings.clone()).collect();
         let file = test.file.to_owned();
-        return Watched::Works(Box::new(Calm { file, scenario, activity, warmup, record: tested.record }));
+        return Watched::Works(Box::new(Calm { file, scenario, activity, warmup, warnings, record: tested.record }));
     };
     let code = tested.print(test.arguments, terminal);
-    terminal.print_result(&format!(
-        "\nno fault was tried: {why} on a calm cluster.\nIf it needs other topics, records or variables, put them \
-         into {0} and run: simctl test {0} -- COMMAND",
-        test.file.display()
-    ));
+    terminal.print_result(&format!("\nno fault was tried: {why}"));
     Watched::Fails { code: if code == 0 { Verdict::Inconclusive.exit_code() } else { code } }
 }

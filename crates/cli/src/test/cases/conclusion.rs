@@ -53,6 +53,12 @@ fn bad_run<'a>(queue: &'a Queue, entry: &Entry) -> Option<&'a Run> {
     }
 }
 
+/// What kept a case from beginning, such as the port that a second instance lacks.
+fn why_without_effect<'a>(queue: &'a Queue, entry: &Entry) -> Option<&'a str> {
+    let run = queue.run_of(entry)?;
+    (entry.outcome == Outcome::NoEffect && run.rows().is_empty()).then_some(&run.record.why)
+}
+
 pub fn line(queue: &Queue, entry: &Entry) -> String {
     let why = bad_run(queue, entry).map_or("", |run| &run.record.why);
     format!("  {:<10} {:<24} {why}", word(entry.outcome), entry.case.to_string()).trim_end().to_owned()
@@ -63,9 +69,10 @@ pub fn conclude(arguments: &TestArguments, calm: &Calm, queue: &Queue, terminal:
     let TestArguments { out, seed, .. } = arguments;
     let finds = finds(queue);
     let count = |outcome| queue.entries.iter().filter(|entry| entry.outcome == outcome).count();
+    let lacks_named = !arguments.cases.is_empty() && count(Outcome::NotTried) > 0;
     let verdict = if finds.iter().any(Find::is_certain) {
         Verdict::Safety
-    } else if finds.is_empty() && count(Outcome::NoVerdict) == 0 && count(Outcome::Passed) > 0 {
+    } else if finds.is_empty() && count(Outcome::NoVerdict) == 0 && count(Outcome::Passed) > 0 && !lacks_named {
         Verdict::Pass
     } else {
         Verdict::Inconclusive
@@ -91,14 +98,22 @@ pub fn conclude(arguments: &TestArguments, calm: &Calm, queue: &Queue, terminal:
             (alone, []) => format!("cases  {}", alone.join(", ")),
             (alone, others) => format!("cases  {}; and {} not tried alone", alone.join(", "), others.len()),
         });
-        let page = out.join(&run.name).join(seed.to_string()).join("report.html");
-        lines.push(format!("page   {}\nrepro  {}\n", page.display(), run.record.command));
+        let folder = out.join(&run.name).join(seed.to_string());
+        lines.push(format!(
+            "output {0}/*.log\npage   {0}/report.html\nrepro  {1}\n",
+            folder.display(),
+            run.record.command
+        ));
     }
     let restarted: Vec<String> =
         queue.entries.iter().filter(|it| it.was_restarted).map(|it| it.case.to_string()).collect();
     if !restarted.is_empty() {
         lines
             .push(format!("note   it neither worked nor ended until it was restarted, after {}", restarted.join(", ")));
+    }
+    lines.extend(calm.warnings.iter().map(|warning| format!("note   in the calm run: {warning}")));
+    for allowed in &calm.scenario.expect.allow {
+        lines.push(format!("note   `{}` is allowed, and fails no case", allowed.what));
     }
     let file = shell_word(&calm.file.display().to_string());
     lines.extend(not_judged(calm).map(|what| format!("note   not judged: {what}")));
@@ -109,7 +124,7 @@ pub fn conclude(arguments: &TestArguments, calm: &Calm, queue: &Queue, terminal:
         (count(Outcome::Failed) + count(Outcome::Unconfirmed), "failed"),
         (count(Outcome::NoVerdict), "without a verdict"),
         (count(Outcome::NoEffect), "without an effect"),
-        (count(Outcome::NotTried), "not tried (--budget)"),
+        (count(Outcome::NotTried), if code == INTERRUPTED { "not tried" } else { "not tried (--budget, --jobs)" }),
     ] {
         if number > 0 || sums.is_empty() {
             sums.push(format!("{number} {what}"));
@@ -121,7 +136,9 @@ pub fn conclude(arguments: &TestArguments, calm: &Calm, queue: &Queue, terminal:
         counted(queue.runs.len(), "run"),
         sums.join(", ")
     ));
-    lines.push(verdict_line(code));
+    let is_partial = code == 0 && count(Outcome::NotTried) > 0;
+    let share = format!("   in {} of {}", count(Outcome::Passed), counted(queue.entries.len(), "case"));
+    lines.push(verdict_line(code) + if is_partial { &share } else { "" });
     terminal.print_result(&lines.join("\n"));
     Ok(code)
 }
@@ -148,7 +165,10 @@ fn not_judged(calm: &Calm) -> Option<&'static str> {
     if has_check || program.says.done.is_some() || program.says.accepted.is_some() {
         None
     } else if program.copies.is_some() {
-        program.filters.then_some("whether inputs are lost, since it has `filters = true`")
+        program.filters.then_some(
+            "whether inputs are lost. A calm run in which an input has no output sets `filters = true`; if that is not \
+             intended, it has lost the input: set `filters = false`",
+        )
     } else if calm.activity.reads.is_empty() {
         Some("whether it stores all that it accepts; that needs `says`")
     } else {
@@ -162,20 +182,21 @@ fn request(case: Case) -> Option<String> {
     Some(format!("{api}{}", state.suffix().replace('-', " ")))
 }
 
-/// A line for each incident, and a table of requests and faults.
+/// A line for each incident that was tried, and a table of such requests and their faults.
 fn table(queue: &Queue) -> Vec<String> {
     let mut lines = vec![String::new()];
-    for entry in &queue.entries {
+    let tried = || queue.entries.iter().filter(|entry| entry.outcome != Outcome::NotTried);
+    for entry in tried() {
         if let Case::Incident(incident) = entry.case {
             lines.push(format!(
                 "  {:<10} {:<30} {}",
                 word(entry.outcome),
                 entry.case.to_string(),
-                program_cases::about(incident)
+                why_without_effect(queue, entry).unwrap_or(program_cases::about(incident))
             ));
         }
     }
-    let requests: BTreeSet<String> = queue.entries.iter().filter_map(|entry| request(entry.case)).collect();
+    let requests: BTreeSet<String> = tried().filter_map(|entry| request(entry.case)).collect();
     let width = requests.iter().map(String::len).max().unwrap_or(0);
     let row = |request: &str, cells: [&str; 5], errors: &str| {
         format!("  {request:<width$}  {}{errors}", cells.map(|cell| format!("{cell:<12}")).concat())
@@ -222,7 +243,7 @@ fn write_files(arguments: &TestArguments, calm: &Calm, queue: &Queue, finds: &[F
             "fault": if let Case::Request { fault, .. } = entry.case { Some(fault.word()) } else { None },
             "outcome": entry.outcome,
             "check": bad.filter(|run| run.broken_rule().is_some()).map(|run| run.record.signature()),
-            "why": bad.map_or("", |run| &run.record.why),
+            "why": bad.map_or(why_without_effect(queue, entry).unwrap_or_default(), |run| &run.record.why),
             "run": queue.run_of(entry).map(|run| &run.name),
         }));
     }

@@ -30,6 +30,8 @@ pub struct Description {
 struct Needs {
     /// The topics that a load writes to.
     inputs: BTreeSet<String>,
+    /// The topics that it has asked for, and that did not exist.
+    missed: BTreeSet<String>,
     is_job: bool,
     /// Whether it reads without a group. Nothing is judged of that unless the file says so.
     has_no_group: bool,
@@ -45,6 +47,7 @@ impl Description {
             self.needs.inputs.clear();
         }
         self.needs.inputs.extend(inputs);
+        self.needs.missed.extend(activity.missing.iter().filter(|topic| is_declarable(topic)).cloned());
         self.needs.is_job = activity.is_job();
         self.needs.has_no_group =
             !self.needs.inputs.is_empty() && !activity.reads.is_empty() && activity.groups.is_empty();
@@ -53,7 +56,10 @@ impl Description {
             && self.needs.inputs == before.inputs
             && activity.exits.is_empty()
             && activity.reads.iter().any(|read| read.records > 0);
-        self.copies = copies(activity);
+        // A run that was told the copies does not look for them.
+        if activity.copies.is_some() {
+            self.copies = copies(activity);
+        }
         self.rate = slow_rate(activity, phases).map(|rate| rate / self.needs.inputs.len().max(1) as f64).or(self.rate);
         let written = activity.writes.iter().map(|it| &it.topic).filter(|topic| !activity.created.contains(topic));
         self.output = written.clone().find(|topic| is_declarable(topic)).cloned();
@@ -94,6 +100,9 @@ value   = '{{"id": {{id}}}}'  # any text, or "file:records.jsonl" with a value i
 # avro  = {{ schema = "file:order.avsc", id = 1 }}  # sends that JSON as Avro, with the framing of a schema registry
 "#
             );
+        }
+        if self.needs.inputs.is_empty() {
+            text += "\n# [topics.input]\n# [load.input]\n# produce = \"input\"\n# rate    = \"25/s\"\n# value   = '{\"id\": {id}}'\n";
         }
         if self.needs.is_job {
             text + "\n[expect]\nallow = [{ what = \"stalled\", why = \"a job may have nothing left to do\" }]\n"
@@ -155,13 +164,21 @@ fn is_declarable(topic: &str) -> bool {
 fn inputs(activity: &Activity) -> BTreeSet<String> {
     let mut read: BTreeSet<&String> = activity.reads.iter().map(|it| &it.topic).collect();
     read.extend(activity.groups.iter().flat_map(|group| &group.topics));
-    read.extend(&activity.missing);
+    // One that has its records waits for the topic of its outputs.
+    if activity.reads.iter().all(|it| it.records == 0) {
+        read.extend(&activity.missing);
+    }
     read.retain(|topic| is_declarable(topic) && !activity.writes.iter().any(|it| it.topic == **topic));
     // A framework keeps its state in topics that it creates, and could not read our records there.
     let is_compacted = |topic: &str| activity.topics.iter().any(|it| it.topic == topic && it.is_compacted);
     let has_state =
         |topic: &str| is_compacted(topic) || ["changelog", "repartition", "__"].iter().any(|it| topic.contains(it));
     read.retain(|topic| !(activity.created.contains(topic) && has_state(topic)));
+    // A client may give up, or wait for minutes, when the topic that it has asked for was only being created.
+    if read.is_empty() && activity.writes.is_empty() {
+        let asked = activity.topics.iter().map(|it| &it.topic);
+        read.extend(asked.filter(|topic| is_declarable(topic) && !activity.created.contains(topic)));
+    }
     read.into_iter().cloned().collect()
 }
 

@@ -71,6 +71,9 @@ fn run(
     let mut cases = fitting(&Profile::new(&calm.scenario, calm.program(), calm.activity.clone()));
     if !arguments.cases.is_empty() {
         cases.retain(|case| arguments.cases.iter().any(|name| is_meant(*case, name)));
+        if cases.is_empty() {
+            return Ok(terminal.refuse("--case: none of these cases fits what the program does"));
+        }
     }
     let time = arguments.budget.unwrap_or(BUDGET).saturating_sub(clock.elapsed());
     let queue = runs::try_all(arguments, &calm, cases, time, terminal)?;

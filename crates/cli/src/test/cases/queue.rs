@@ -8,8 +8,10 @@ use search::sweep::record::Record;
 use search::sweep::verdict::SweepVerdict;
 use serde::Serialize;
 
-/// The most cases of one run. Those that it does not begin wait for another.
-const PACK_MAX: usize = 16;
+/// The cases of the first runs. Later runs get a few more than earlier ones have begun; the rest wait for another run.
+const FIRST_PACK: usize = 6;
+/// The cases of a run are at most so far apart in the list.
+const STRIDE_MAX: usize = 6;
 /// When so many cases have broken a rule alone, further ones are not repeated.
 const CONFIRMED_MAX: usize = 2;
 /// A case that gives no verdict is run so often, the last time alone.
@@ -65,19 +67,21 @@ impl Run {
         }
     }
 
-    fn rows(&self) -> &[CaseRow] {
+    pub fn rows(&self) -> &[CaseRow] {
         self.record.line.as_ref().map_or(&[], |line| &line.cases)
     }
 
     /// The row of the case during which the promise was broken. A check at the end does not tell that.
     fn suspect(&self) -> Option<usize> {
-        let check = self.record.signature();
-        let last = self.rows().len().checked_sub(1)?;
-        let symptom = self.record.line.as_ref()?.symptoms.iter().find(|symptom| symptom.check == check)?;
-        match check {
-            "exit-code" => None,
-            "stalled" if self.rows()[last].end == CaseEnd::NotRecovered => Some(last),
-            _ => Some(self.rows().iter().rposition(|row| Some(row.start_ns) <= symptom.at_ns).unwrap_or(0)),
+        let line = self.record.line.as_ref()?;
+        let last = line.cases.len().checked_sub(1)?;
+        if line.symptoms.iter().any(|symptom| symptom.check == "exit-code") {
+            None
+        } else if line.signature == "stalled" && line.cases[last].end == CaseEnd::NotRecovered {
+            Some(last)
+        } else {
+            let breach_ns = line.program_breach_ns?;
+            Some(line.cases.iter().rposition(|row| row.start_ns <= breach_ns).unwrap_or(0))
         }
     }
 }
@@ -136,7 +140,7 @@ impl Queue {
                 let first = if active >= 3 { long.or(short) } else { short.or(long) }?;
                 // Each of the runs that are active together gets some of the likeliest cases.
                 let alike = waiting(Outcome::NotTried).filter(|index| needs_of(index) == needs_of(&first));
-                alike.step_by(self.at_once.min(active + 4)).take(PACK_MAX).collect()
+                alike.step_by(self.at_once.min(STRIDE_MAX)).take(self.pack_size()).collect()
             }
             None => return None,
         };
@@ -144,6 +148,11 @@ impl Queue {
             self.entries[*index].is_waiting = false;
         }
         Some(Pack { entries, active: active + 1, at_once: self.at_once })
+    }
+
+    fn pack_size(&self) -> usize {
+        let begun: Vec<usize> = self.runs.iter().map(|run| run.rows().len()).filter(|count| *count > 1).collect();
+        begun.iter().sum::<usize>().checked_div(begun.len()).map_or(FIRST_PACK, |mean| mean + 2)
     }
 
     pub fn add(&mut self, pack: &Pack, run: Run) {
@@ -211,8 +220,8 @@ fn outcome_of(run: &Run, place: usize) -> Outcome {
             _ if rows.len() == 1 => Outcome::Failed,
             None => Outcome::Unconfirmed,
             Some(suspect) if place == suspect => Outcome::Unconfirmed,
-            // Only the first breach of each check has a time, and a breach may come a little after its cause.
-            Some(suspect) if place + 1 < suspect && is_before_all_symptoms(run, &rows[place + 2]) => harmless,
+            // A breach may come a little after its cause, and it hides those of later cases.
+            Some(suspect) if place + 1 < suspect => harmless,
             Some(_) => Outcome::NotTried,
         };
     }
@@ -223,9 +232,4 @@ fn outcome_of(run: &Run, place: usize) -> Outcome {
         _ if has_one_doubt && place + 1 < rows.len() => Outcome::NotTried,
         _ => Outcome::NoVerdict,
     }
-}
-
-fn is_before_all_symptoms(run: &Run, row: &CaseRow) -> bool {
-    let mut symptoms = run.record.line.iter().flat_map(|line| &line.symptoms);
-    symptoms.all(|symptom| symptom.check != "exit-code" && symptom.at_ns >= Some(row.start_ns))
 }

@@ -28,7 +28,8 @@ fn worked_off(at_once: usize, result: impl Fn(usize, &Queue) -> &'static str) ->
             if !text.is_empty() {
                 verdict = if text.contains(' ') { SweepVerdict::Inconclusive } else { SweepVerdict::Fail };
                 line.fingerprint = Some(Fingerprint::of_rule(&text));
-                line.symptoms.push(Symptom { check: text.clone(), at_ns: Some(start_ns + 5), ..Symptom::default() });
+                line.symptoms.push(Symptom { check: text.clone(), ..Symptom::default() });
+                line.program_breach_ns = Some(start_ns + 5);
                 line.signature.clone_from(&text);
                 line.why = text;
             }

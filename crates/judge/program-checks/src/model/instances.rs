@@ -15,6 +15,9 @@ use crate::model::requests::Requests;
 use crate::subject::Subject;
 use crate::words::{line, shown};
 
+const SIGABRT: i32 = 6;
+const SIGSEGV: i32 = 11;
+
 /// One process of an instance.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Process {
@@ -69,9 +72,11 @@ pub(crate) struct Program {
     pub exits: Vec<ProcessExit>,
     /// The process of each of `exits`.
     pub exited: Vec<Process>,
+    /// The signals by which processes have crashed when they had been asked to end.
+    pub crashes_at_stop: BTreeSet<i32>,
     pub cases: Vec<CaseRow>,
     pub standstills: Vec<Standstill>,
-    /// When it first asked for a topic that did not exist, or fetched.
+    /// When it first asked for a topic that did not exist, fetched, or sent a heartbeat.
     pub asked_at: Option<Time>,
     /// Why bytes that it has sent were no request.
     pub no_requests: BTreeSet<String>,
@@ -114,6 +119,7 @@ impl Instances {
                 said: Vec::new(),
                 exits: Vec::new(),
                 exited: Vec::new(),
+                crashes_at_stop: BTreeSet::new(),
                 cases: Vec::new(),
                 standstills: Vec::new(),
                 asked_at: None,
@@ -208,6 +214,8 @@ impl Instances {
                     program.exited.push(by);
                     self.incidents.push(line(at, host, shown(&exit.to_string())));
                     self.note_cause_of_end(host);
+                } else if let Exit::Signal(signal @ (SIGABRT | SIGSEGV)) = exit {
+                    program.crashes_at_stop.insert(*signal);
                 }
                 self.all[by.instance].exit =
                     Some(LastExit { at, exit: exit.clone(), was_asked: *was_asked, last_lines: last_lines.clone() });

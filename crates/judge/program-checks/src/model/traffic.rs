@@ -117,7 +117,7 @@ impl Traffic {
         if is_awaited && let Some(timed) = program.exchanges.timed(&request.route.to, request.frame.api) {
             timed.unanswered += 1;
         }
-        if request.frame.api == ApiKey::Fetch {
+        if matches!(request.frame.api, ApiKey::Fetch | ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat) {
             program.asked_at.get_or_insert(Time(request.written_ns));
         }
         self.instances.requests.entry(by).or_default().sent(request, is_awaited);

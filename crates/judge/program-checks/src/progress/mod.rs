@@ -7,6 +7,8 @@ mod reader;
 pub(crate) mod watched;
 mod writer;
 
+use std::time::Duration;
+
 use protocol::run_time::Time;
 use protocol::topics::OFFSETS_TOPIC;
 use report::CaseEnd;
@@ -34,7 +36,8 @@ impl Standing {
         let mut programs = Vec::new();
         for index in 0..traffic.instances.programs.len() {
             let view = ProgramView { traffic, ending, outcomes: &outcomes, index };
-            let is_due = wait.length() >= view.subject().patience.saturating_add(view.longest_session());
+            let is_due =
+                wait.length() >= view.subject().patience.saturating_add(view.longest_session() + backoff(ending, wait));
             let watched = Watched { view, wait, is_due };
             let mut states = Vec::new();
             if view.subject().life == Life::Service {
@@ -94,6 +97,17 @@ impl Standing {
             }
         }
     }
+}
+
+/// How far into the wait TCP may still hold back what was sent into a cut link. It doubles its pauses.
+fn backoff(ending: Ending<'_>, wait: Wait) -> Duration {
+    const LONGEST_PAUSE: Duration = Duration::from_secs(120);
+    let mut until = Time::ZERO;
+    for fault in ending.faults.iter().filter(|fault| matches!(fault.kind.as_str(), "cut" | "isolate" | "swizzle")) {
+        let end = Time(fault.end_ns).min(wait.since);
+        until = until.max(end + (end - Time(fault.start_ns)).min(LONGEST_PAUSE));
+    }
+    until - wait.since
 }
 
 fn judge_standstill(view: ProgramView<'_>, findings: &mut Findings, Standstill { since, until, story }: &Standstill) {

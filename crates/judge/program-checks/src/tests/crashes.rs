@@ -1,5 +1,7 @@
 //! Processes that end after an error.
 
+use program_host::{Exit, Happening};
+
 use crate::tests::lab::Lab;
 use crate::tests::lab::Then::{self, Acked, Denied, Refused, Unanswered};
 
@@ -35,5 +37,14 @@ fn other_crashes_are_only_warnings() {
         crash(3, &[Refused, Denied], 10),
     ] {
         lab.assert_clean("app-1 exited with code 1");
+    }
+}
+
+#[test]
+fn a_crash_after_sigterm_is_a_warning() {
+    for (signal, warnings) in [(11, vec!["after SIGTERM it crashed with signal 11"]), (15, Vec::new())] {
+        let mut lab = Lab::new("");
+        lab.note(&Happening::Exited { exit: Exit::Signal(signal), was_asked: true, last_lines: String::new() });
+        assert_eq!(lab.row().warnings, warnings);
     }
 }

@@ -285,3 +285,16 @@ fn a_standstill_without_one_broker_counts_if_the_program_works_again_with_it() {
     standstill(|lab| lab.write_steadily(1)).assert_broken("stalled", "one broker was down", "ask again who leads");
     standstill(|_| {}).assert_clean("it may have finished");
 }
+
+#[test]
+fn after_a_cut_the_wait_is_longer_by_the_pause_of_tcp() {
+    let mut lab = reader();
+    lab.fault();
+    lab.load("a b c");
+    lab.pass(40_000);
+    "cut".clone_into(&mut lab.faults[0].kind);
+    lab.faults[0].end_ns = lab.faults[0].start_ns + 40 * SECOND;
+    // The wait begins 2 s after the end of the cut.
+    assert_eq!(lab.wait(|_| {}), 66 + 38);
+    lab.assert_broken("stalled", "3 records behind", "fetches no more");
+}

@@ -101,8 +101,10 @@ fn without_a_scenario_the_cases_fit_and_can_be_run_again() {
     assert_eq!(workdir.json("results/runs/cases.json")["cases"][0]["check"], "retry-duplicate");
     assert!(workdir.read("results/runs/junit.xml").contains(r#"name="Produce-late""#));
     workdir.run("replay results/runs/lost-response/1", 1, "retry-duplicate");
-    workdir.run("test results/runs/scenarios/lost-response.toml -- python3 client.py write", 1, "retry-duplicate");
-    workdir.run("test results/runs/app.toml --case restarted -- python3 client.py write", 0, "1 passed");
+    // In a run with two cases, the second one is the suspect and is repeated alone.
+    let line = "test results/runs/app.toml -v --jobs 1 --case restarted,Produce-lost -- python3 client.py write";
+    let printed = workdir.run(line, 1, "1 passed, 1 failed");
+    assert!(printed.contains("fail?      Produce-lost") && printed.contains("cases  Produce-lost\n"), "{printed}");
 }
 
 #[test]
