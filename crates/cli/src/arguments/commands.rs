@@ -12,7 +12,7 @@ pub struct CommandArguments {
     /// The command of another program, as a line for `sh`
     #[arg(long = "program", value_name = "NAME=COMMAND")]
     pub programs: Vec<String>,
-    /// A line for `sh` that must succeed before the programs of each run start
+    /// A line for `sh` that must succeed before the programs start
     #[arg(long, value_name = "COMMAND")]
     pub prepare: Option<String>,
     /// A line for `sh` that must succeed when the programs have ended

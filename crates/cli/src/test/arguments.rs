@@ -43,7 +43,7 @@ pub struct TestArguments {
     /// Only the cases whose names begin like this: lost-leader, Produce
     #[arg(long = "case", value_name = "NAME", value_delimiter = ',', conflicts_with_all = ["seeds", "repeat"])]
     pub cases: Vec<String>,
-    /// How many runs are active at a time; by default eight for each core, or fewer
+    /// How many runs are active at a time; by default up to 8 for each core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
     #[command(flatten)]

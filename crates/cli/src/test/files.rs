@@ -4,6 +4,7 @@ use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Component, Path, PathBuf};
 
+use computer::folder;
 use tempfile::TempDir;
 
 /// The variable with the path of [`RunFiles::empty`].
@@ -13,7 +14,7 @@ const LINKS_MAX: usize = 2_000;
 
 /// What is not kept is removed with it.
 pub struct RunFiles {
-    root: TempDir,
+    _root: TempDir,
     /// A folder that is empty at first.
     pub empty: PathBuf,
     /// A folder with a link to each entry of the working folder. So has each folder above it.
@@ -21,26 +22,22 @@ pub struct RunFiles {
 }
 
 impl RunFiles {
-    /// Makes them within the folder of a run, or else among the temporary files.
-    pub fn new(within: Option<&Path>, working: Option<&Path>) -> io::Result<Self> {
-        let root = TempDir::with_prefix_in("wavetank-", within.map_or_else(std::env::temp_dir, Path::to_owned))?;
+    /// They are temporary files, since a tool that collects reports may follow links.
+    pub fn new(working: Option<&Path>) -> io::Result<Self> {
+        let root = TempDir::with_prefix("wavetank-")?;
         let empty = root.path().join("files");
         std::fs::create_dir(&empty)?;
         let working = working.map(|working| link_all(working, root.path().join("root"))).transpose()?;
-        Ok(Self { root, empty, working })
+        Ok(Self { _root: root, empty, working })
     }
 
-    /// Moves what the programs have created to `files` and `work` in the folder that [`Self::new`] was given.
-    pub fn keep(self) -> io::Result<()> {
-        for (name, folder) in [("files", Some(&self.empty)), ("work", self.working.as_ref())] {
-            let Some(folder) = folder.filter(|folder| folder.exists()) else { continue };
-            let kept = self.root.path().with_file_name(name);
-            for entry in std::fs::read_dir(folder)? {
-                let entry = entry?;
-                if !entry.file_type()?.is_symlink() {
-                    std::fs::create_dir_all(&kept)?;
-                    std::fs::rename(entry.path(), kept.join(entry.file_name()))?;
-                }
+    /// Copies what the programs have created to `files` and `work` in the folder of a run.
+    pub fn keep(&self, run: &Path) -> io::Result<()> {
+        for (name, own) in [("files", Some(&self.empty)), ("work", self.working.as_ref())] {
+            if let Some(own) = own {
+                folder::copy(own, &run.join(name))?;
+                // That succeeds only if it is empty.
+                drop(std::fs::remove_dir(run.join(name)));
             }
         }
         Ok(())
@@ -84,12 +81,13 @@ mod tests {
         }
         save(&home.path().join("app/main.py"), b"main").unwrap();
         save(&home.path().join("lib/util.py"), b"util").unwrap();
-        let files = RunFiles::new(Some(&home.path().join("app/run")), Some(&home.path().join("app"))).unwrap();
+        let files = RunFiles::new(Some(&home.path().join("app"))).unwrap();
         let working = files.working.clone().unwrap();
         assert_eq!(read(&working.join("main.py")).unwrap(), "main");
         assert_eq!(read(&working.join("../lib/util.py")).unwrap(), "util");
         save(&working.join("orders.db"), b"rows").unwrap();
-        files.keep().unwrap();
+        files.keep(&home.path().join("app/run")).unwrap();
+        drop(files);
         assert_eq!(read(&home.path().join("app/run/work/orders.db")).unwrap(), "rows");
         assert_eq!(read(&home.path().join("lib/util.py")).unwrap(), "util");
         let count = |folder| std::fs::read_dir(home.path().join(folder)).unwrap().count();

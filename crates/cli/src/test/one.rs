@@ -75,7 +75,7 @@ impl Test<'_> {
         let mut errors = Vec::new();
         let has_own_folder = self.scenario.programs.iter().any(|program| program.has_own_folder);
         let working = has_own_folder.then(std::env::current_dir).transpose()?;
-        let files = RunFiles::new(unfinished.as_deref(), working.as_deref())?;
+        let files = RunFiles::new(working.as_deref())?;
         let gateway = self.gateway(unfinished.as_deref(), &files, port, link, terminal)?;
         let mut played = self.play(gateway, unfinished.as_deref(), &mut errors, terminal)?;
         let cost = meter.cost();
@@ -86,7 +86,7 @@ impl Test<'_> {
         let record = Record::of(line, SweepVerdict::of_code(result.verdict.exit_code()), turn, cost.wall_s);
         let mut folder = None;
         if has_folder {
-            errors.extend(files.keep().err());
+            errors.extend(unfinished.and_then(|run| files.keep(&run).err()));
             let mut files = run_report::contents(&played, diagnosis.as_ref(), &cost);
             files.push(("junit.xml", junit(&result.scenario, [(title(record.key()), &record)], &[], "")));
             match folder::write(out, result, turn, &files) {

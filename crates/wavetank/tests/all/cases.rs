@@ -5,8 +5,6 @@ use std::time::Duration;
 use wavetank::client::{AutoOffsetReset, ConsumerEvent, GroupConsumer, GroupEvent, Outcome, Producer, ProducerRecord};
 use wavetank::{Exit, Process, Report, Scenario, Test, Verdict};
 
-use crate::support::place;
-
 /// Copies `orders` after a slow start, and can read only headers that are text.
 async fn copy(mut process: Process, acks: &str, has_headers: bool) -> Exit {
     process.env.sleep(Duration::from_secs(8)).await;
@@ -34,7 +32,7 @@ topics = { orders = {}, invoices = {} }
 load.shop = { produce = "orders", rate = "20/s", keys = "seq", ids = "per-run", value = '{"id": {id}}' }"#;
     let phases = format!("timeline.phases=[{{name='a',for='1m',until='working'}},{{name='b',for='2m',cases={cases}}}]");
     let scenario = Scenario::parse(text, &[&phases, &format!("load.shop.send_header={has_headers}")]).unwrap();
-    place(Test::new(scenario).program("app", move |process| copy(process, acks, has_headers))).run(1).unwrap()
+    Test::new(scenario).program("app", move |process| copy(process, acks, has_headers)).run(1).unwrap()
 }
 
 #[test]

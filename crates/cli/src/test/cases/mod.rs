@@ -62,6 +62,10 @@ fn run(
     if let Err(error) = folder::prepare(&arguments.out, "scenarios", None) {
         return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", arguments.out.display())));
     }
+    // The verdict of an earlier command must not stand for this one if it tries no case.
+    for name in ["cases.json", "junit.xml"] {
+        drop(std::fs::remove_file(arguments.out.join(name)));
+    }
     let calm: Box<Calm> = match watch(terminal)? {
         Watched::Works(calm) => calm,
         Watched::Fails { code } => return Ok(code),
