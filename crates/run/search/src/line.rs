@@ -3,6 +3,7 @@
 //! [`Line::of`] makes it from the result, so that a run that passes needs no folder and no plots.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use explain::diagnosis::Diagnosis;
@@ -153,6 +154,9 @@ pub struct Line {
     /// The cases that were begun on its program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cases: Vec<CaseRow>,
+    /// How often its programs have ended with an error by themselves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program_crashes: Option<NonZeroUsize>,
     /// When a program first broke a promise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program_breach_ns: Option<u64>,
@@ -213,6 +217,7 @@ impl Line {
         for row in &measured.faults {
             *faults.entry(row.span.kind.clone()).or_insert(0) += row.span.hits;
         }
+        let exits = result.programs.iter().flat_map(|program| &program.activity.exits);
         let line = Self {
             seed: result.seed,
             trace: result.trace_hash.clone(),
@@ -244,6 +249,7 @@ impl Line {
             unserved: measured.unserved.clone(),
             lacks_only_work: result.lacks_only_work,
             cases: result.programs.iter().flat_map(|program| program.cases.clone()).collect(),
+            program_crashes: NonZeroUsize::new(exits.filter(|exit| !exit.is_success).count()),
             program_breach_ns: program_breach_ns(result),
             cpu_s: cost.cpu_s,
             peak_bytes: cost.peak_bytes,

@@ -105,18 +105,8 @@ pub fn conclude(arguments: &TestArguments, calm: &Calm, queue: &Queue, terminal:
             run.record.command
         ));
     }
-    let restarted: Vec<String> =
-        queue.entries.iter().filter(|it| it.was_restarted).map(|it| it.case.to_string()).collect();
-    if !restarted.is_empty() {
-        lines
-            .push(format!("note   it neither worked nor ended until it was restarted, after {}", restarted.join(", ")));
-    }
-    lines.extend(calm.warnings.iter().map(|warning| format!("note   in the calm run: {warning}")));
-    for allowed in &calm.scenario.expect.allow {
-        lines.push(format!("note   `{}` is allowed, and fails no case", allowed.what));
-    }
+    lines.extend(notes(calm, queue));
     let file = shell_word(&calm.file.display().to_string());
-    lines.extend(not_judged(calm).map(|what| format!("note   not judged: {what}")));
     lines.push(format!("files  {file} describes the program; {} has each case", out.join("cases.json").display()));
     let mut sums = Vec::new();
     for (number, what) in [
@@ -157,6 +147,32 @@ fn finds(queue: &Queue) -> Vec<Find<'_>> {
         }
     }
     finds
+}
+
+/// What has failed no case, and is worth knowing.
+fn notes(calm: &Calm, queue: &Queue) -> Vec<String> {
+    let mut lines = Vec::new();
+    let restarted: Vec<String> =
+        queue.entries.iter().filter(|it| it.was_restarted).map(|it| it.case.to_string()).collect();
+    if !restarted.is_empty() {
+        lines
+            .push(format!("note   it neither worked nor ended until it was restarted, after {}", restarted.join(", ")));
+    }
+    let mut crashed = Vec::new();
+    for Run { name, record } in &queue.runs {
+        if record.verdict == SweepVerdict::Pass && record.line.as_ref().is_some_and(|it| it.program_crashes.is_some()) {
+            crashed.push(name.as_str());
+        }
+    }
+    if !crashed.is_empty() {
+        lines.push(format!("note   it ended with an error, and broke no promise, in the runs {}", crashed.join(", ")));
+    }
+    lines.extend(calm.warnings.iter().map(|warning| format!("note   in the calm run: {warning}")));
+    for allowed in &calm.scenario.expect.allow {
+        lines.push(format!("note   `{}` is allowed, and fails no case", allowed.what));
+    }
+    lines.extend(not_judged(calm).map(|what| format!("note   not judged: {what}")));
+    lines
 }
 
 fn not_judged(calm: &Calm) -> Option<&'static str> {

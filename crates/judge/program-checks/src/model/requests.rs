@@ -134,6 +134,11 @@ impl Requests {
         Some(())
     }
 
+    /// It has got new records of all its partitions since this time, from whichever brokers.
+    pub fn has_fetched_all_since(&mut self, since: Time) {
+        self.errors.retain(|error| error.request.api != ApiKey::Fetch || error.last_at >= since);
+    }
+
     /// Since when it waits for its coordinator to end a rebalance.
     pub fn joining_since(&self) -> Option<Time> {
         let steps = [ApiKey::JoinGroup, ApiKey::SyncGroup].into_iter().filter_map(|api| self.by_api.get(&api));

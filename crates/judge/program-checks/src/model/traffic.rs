@@ -197,7 +197,13 @@ impl Traffic {
         }
         match response.frame.api {
             ApiKey::Produce => self.sends.responded(at, response, &self.logs),
-            ApiKey::Fetch => self.fetches.got(at, by, response, &self.logs),
+            ApiKey::Fetch => {
+                self.fetches.got(at, by, response, &self.logs);
+                let with_records = self.fetches.of(by.program).filter(|(_, fetched)| fetched.advances > 0);
+                let since = with_records.map(|(_, fetched)| fetched.farthest.0).min()?;
+                self.instances.requests.get_mut(&by)?.has_fetched_all_since(since);
+                Some(())
+            }
             _ => None,
         }
     }

@@ -1,6 +1,8 @@
 //! Processes that end after an error.
 
 use program_host::{Exit, Happening};
+use protocol::ErrorCode;
+use protocol::messages::{FetchRequest, FetchResponse};
 
 use crate::tests::lab::Lab;
 use crate::tests::lab::Then::{self, Acked, Denied, Refused, Unanswered};
@@ -47,4 +49,23 @@ fn a_crash_after_sigterm_is_a_warning() {
         lab.note(&Happening::Exited { exit: Exit::Signal(signal), was_asked: true, last_lines: String::new() });
         assert_eq!(lab.row().warnings, warnings);
     }
+}
+
+#[test]
+fn an_error_of_a_former_leader_is_no_cause_once_the_next_one_has_given_records() {
+    let crash = |is_read| {
+        let mut lab = Lab::new("");
+        lab.load("a b");
+        lab.fetch(0..1, true);
+        lab.strike();
+        let request = lab.request("orders", 13, &FetchRequest::default());
+        let error_code = ErrorCode::NotLeaderOrFollower.code();
+        lab.respond(request, &FetchResponse { error_code, ..Default::default() }, true);
+        lab.elect("orders", 2, true);
+        lab.fetch(1..2, is_read);
+        lab.exit(1, false);
+        lab
+    };
+    crash(true).assert_clean("app-1 exited with code 1");
+    crash(false).assert_broken("crashed", "NOT_LEADER_OR_FOLLOWER for Fetch", "Try again");
 }
