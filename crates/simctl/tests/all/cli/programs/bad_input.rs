@@ -107,7 +107,9 @@ fn no_process_outlives_simctl() {
     const FAMILY: &str = "setsid sh -c 'sleep 600 & echo $! >>pids; echo $$ >>pids; wait' &
         (sleep 600 & echo $! >>pids)
         echo $$ >>pids; exec python3 client.py write";
-    for (signal, options, count) in [("-KILL", &[][..], 4), ("-KILL", &["--seeds=2"], 8), ("-INT", &[], 4)] {
+    // Without `--jobs` a busy machine starts no second run.
+    let two_runs = &["--seeds=2", "--jobs=2"][..];
+    for (signal, options, count) in [("-KILL", &[][..], 4), ("-KILL", two_runs, 8), ("-INT", &[], 4)] {
         let workdir = endless("");
         workdir.write("pids", "");
         let mut simctl = Command::new(env!("CARGO_BIN_EXE_simctl"));
