@@ -56,6 +56,9 @@ pub enum Excuse {
     FastTimer { from_ns: u64, due_ns: u64, seen_ns: u64 },
     /// Such a timer had not ended at `seen_ns`, after `due_ns`, and the clock of a leader had lost the difference.
     SlowTimer { from_ns: u64, due_ns: u64, seen_ns: u64 },
+    /// The same of the session of a silent member. If its coordinator was loading at `from_ns`, the session began when
+    /// it had loaded.
+    SlowSession { from_ns: u64, due_ns: u64, seen_ns: u64 },
     /// Between two times the wall clock of the leader gained at least `by_ns`, or lost so much if that is negative. A
     /// change to a leader with another clock counts too.
     ClockMoved { from_ns: u64, seen_ns: u64, by_ns: i64 },

@@ -246,10 +246,14 @@ impl Evidence {
             Excuse::SlowTimer { from_ns, due_ns, seen_ns } => {
                 let due_at = Time(due_ns);
                 let seen_at = Time(seen_ns);
+                timers(Time(from_ns), seen_at).any(|(it, (from, to))| seen_at <= due_at + it.lost(from, to))
+            }
+            Excuse::SlowSession { from_ns, due_ns, seen_ns } => {
+                let due_at = Time(due_ns);
+                let seen_at = Time(seen_ns);
                 let set_at = Time(from_ns);
                 terms().any(|term| {
-                    let begins =
-                        if subject.transactional_id.is_none() { term.group_timer_begins(set_at) } else { set_at };
+                    let begins = term.session_begins(set_at);
                     let (from, to) = term.within(begins, seen_at);
                     let lost = self.stopwatches.of(&host_of(term.node)).timers.lost(from, to);
                     seen_at <= due_at + (begins - set_at) + lost

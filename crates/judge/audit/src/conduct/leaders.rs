@@ -21,9 +21,9 @@ pub struct Term {
 }
 
 impl Term {
-    /// When a timer of a group begins that a response at this time seemed to set. A coordinator that is loading accepts
-    /// every Heartbeat, and begins all sessions when it has loaded, as in Kafka.
-    pub fn group_timer_begins(&self, at: Time) -> Time {
+    /// When a session begins that a Heartbeat at this time seemed to renew. A coordinator that is loading accepts every
+    /// Heartbeat, and begins all sessions when it has loaded, as in Kafka.
+    pub fn session_begins(&self, at: Time) -> Time {
         match self.loaded_at {
             Some(loaded_at) if (self.from..loaded_at).contains(&at) => loaded_at,
             _ => at,

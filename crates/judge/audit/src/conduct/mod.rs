@@ -53,7 +53,8 @@ impl ApiConduct {
 
 /// Whether it asks what a leader's stopwatch showed. What is in time by that needs no excuse.
 const fn is_of_timer(excuse: Excuse) -> bool {
-    matches!(excuse, Excuse::FastTimer { .. } | Excuse::SlowTimer { .. } | Excuse::SessionRenewed { .. })
+    use Excuse::{FastTimer, SessionRenewed, SlowSession, SlowTimer};
+    matches!(excuse, FastTimer { .. } | SlowTimer { .. } | SlowSession { .. } | SessionRenewed { .. })
 }
 
 const fn reason(excuse: Excuse) -> &'static str {

@@ -69,17 +69,13 @@ impl Scene {
 
     /// Whether a response of this node at 2 s is excused, whose expectation rests on the time since 1 s.
     fn excuses(self, excuse: Excuse, node: i32) -> bool {
-        self.excuses_with(excuse, node, Some("t"))
-    }
-
-    fn excuses_with(self, excuse: Excuse, node: i32, transactional_id: Option<&str>) -> bool {
         let mut breach = Breach::new("it is wrong", String::new());
         breach.excuses = vec![excuse];
         breach.since_ns = 1_000 * MILLISECOND;
         let mut subject = Subject::default();
         subject.partitions = vec![partition()];
         subject.producer_id = Some(7);
-        subject.transactional_id = transactional_id.map(Into::into);
+        subject.transactional_id = Some("t".into());
         subject.group = Some("g".into());
         let exchange = Exchange::new(NodeId(node), 1_990 * MILLISECOND, 2_000 * MILLISECOND, true);
         let surprise = Surprise::new(breach, subject, vec![exchange], Default::default());
@@ -233,22 +229,19 @@ fn a_wall_clock_excuses_by_what_that_of_the_leader_has_moved_meanwhile() {
 
 #[test]
 fn a_session_begins_when_its_coordinator_has_loaded() {
-    let is_in_time = |node: i32, loaded_ms: u64, transactional_id: Option<&str>| {
+    let is_in_time = |node: i32, loaded_ms: u64, late: Excuse| {
         let mut scene = Scene::new();
         let now = protocol::Now { mono: protocol::Monotonic(0), wall: protocol::Timestamp(0) };
         let serves = Fact::Coordinator { partition: partition(), now, step: runtime::CoordinatorStep::Serves };
         scene.0.observe_fact(&StampedFact::new(1, loaded_ms * MILLISECOND, "b".into(), NodeId(node), serves));
-        let late = Excuse::SlowTimer {
-            from_ns: 1_000 * MILLISECOND,
-            due_ns: 1_700 * MILLISECOND,
-            seen_ns: 2_000 * MILLISECOND,
-        };
-        scene.excuses_with(late, 1, transactional_id)
+        scene.excuses(late, 1)
     };
-    assert!(is_in_time(1, 1_300, None));
-    assert!(!is_in_time(1, 1_299, None));
-    assert!(!is_in_time(2, 1_300, None), "that node does not lead");
-    assert!(!is_in_time(1, 1_300, Some("t")), "the timeout of a transaction counts from its beginning");
+    let [from_ns, due_ns, seen_ns] = [1_000, 1_700, 2_000].map(|ms| ms * MILLISECOND);
+    let session = Excuse::SlowSession { from_ns, due_ns, seen_ns };
+    assert!(is_in_time(1, 1_300, session));
+    assert!(!is_in_time(1, 1_299, session));
+    assert!(!is_in_time(2, 1_300, session), "that node does not lead");
+    assert!(!is_in_time(1, 1_300, Excuse::SlowTimer { from_ns, due_ns, seen_ns }), "other timers do not wait");
 }
 
 #[test]

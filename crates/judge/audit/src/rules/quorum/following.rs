@@ -8,7 +8,7 @@ use protocol::messages::{
     EndQuorumEpochRequest, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse,
 };
 use protocol::run_time::Time;
-use protocol::{ApiKey, LeaderEpoch, NodeId};
+use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId};
 use runtime::WireMessage;
 use runtime::observation::QuorumRole;
 
@@ -73,7 +73,7 @@ impl Followers {
     pub fn response_read(&mut self, judge: &Judge<'_>, response: &WireMessage) -> Ruling {
         let follower = self.0.get_mut(&judge.node.id).or_no_item()?;
         let request = response.request.as_ref().or_undecoded()?;
-        let epoch = served_epoch(request, response)?;
+        let epoch = served_epoch(judge, request, response)?;
         if epoch != follower.epoch.0 {
             return Err(Skip::NoItem);
         }
@@ -91,42 +91,54 @@ impl Followers {
 }
 
 /// The quorum epoch of a request whose response has no error.
-fn served_epoch(request: &WireMessage, response: &WireMessage) -> Ruling<i32> {
-    if request.frame.api == ApiKey::FetchSnapshot {
-        let request: &FetchSnapshotRequest = request.decode().or_undecoded()?;
-        let response: &FetchSnapshotResponse = response.decode().or_undecoded()?;
-        if response.error_code != 0 {
+fn served_epoch(judge: &Judge<'_>, request: &WireMessage, response: &WireMessage) -> Ruling<i32> {
+    let Served { epoch, error, partition_error } = Served::of(request, response)?;
+    if error != 0 {
+        judge.require(
+            Promise::Valid,
+            partition_error != Some(0),
+            "a response of the quorum refuses a request and serves its partition",
+            format_args!("its error is {}", ErrorCode::from_code(error)),
+        );
+        return Err(Skip::NoItem);
+    }
+    if partition_error.or_unjudged(Promise::Valid, Unknown::Topic)? != 0 {
+        return Err(Skip::NoItem);
+    }
+    epoch.or_unjudged(Promise::Valid, Unknown::Topic)
+}
+
+/// A Fetch of the metadata log or a FetchSnapshot, with its response. A field is `None` if no partition is named.
+struct Served {
+    epoch: Option<i32>,
+    error: i16,
+    partition_error: Option<i16>,
+}
+
+impl Served {
+    fn of(request: &WireMessage, response: &WireMessage) -> Ruling<Self> {
+        if request.frame.api == ApiKey::FetchSnapshot {
+            let request: &FetchSnapshotRequest = request.decode().or_undecoded()?;
+            let response: &FetchSnapshotResponse = response.decode().or_undecoded()?;
+            let asked = request.topics.iter().flat_map(|topic| &topic.partitions).next();
+            let result = response.topics.iter().flat_map(|topic| &topic.partitions).next();
+            return Ok(Self {
+                epoch: asked.map(|partition| partition.current_leader_epoch),
+                error: response.error_code,
+                partition_error: result.map(|partition| partition.error_code),
+            });
+        }
+        let request: &FetchRequest = request.decode().or_undecoded()?;
+        if !is_of_quorum(request) {
             return Err(Skip::NoItem);
         }
-        let asked = request
-            .topics
-            .iter()
-            .flat_map(|topic| &topic.partitions)
-            .next()
-            .or_unjudged(Promise::Valid, Unknown::Topic)?;
-        let result = response
-            .topics
-            .iter()
-            .flat_map(|topic| &topic.partitions)
-            .next()
-            .or_unjudged(Promise::Valid, Unknown::Topic)?;
-        return if result.error_code == 0 { Ok(asked.current_leader_epoch) } else { Err(Skip::NoItem) };
+        let response: &FetchResponse = response.decode().or_undecoded()?;
+        let asked = request.topics.iter().flat_map(|topic| &topic.partitions).next();
+        let result = response.responses.iter().flat_map(|topic| &topic.partitions).next();
+        Ok(Self {
+            epoch: asked.map(|partition| partition.current_leader_epoch),
+            error: response.error_code,
+            partition_error: result.map(|partition| partition.error_code),
+        })
     }
-    let request: &FetchRequest = request.decode().or_undecoded()?;
-    if !is_of_quorum(request) {
-        return Err(Skip::NoItem);
-    }
-    let response: &FetchResponse = response.decode().or_undecoded()?;
-    if response.error_code != 0 {
-        return Err(Skip::NoItem);
-    }
-    let asked =
-        request.topics.iter().flat_map(|topic| &topic.partitions).next().or_unjudged(Promise::Valid, Unknown::Topic)?;
-    let result = response
-        .responses
-        .iter()
-        .flat_map(|topic| &topic.partitions)
-        .next()
-        .or_unjudged(Promise::Valid, Unknown::Topic)?;
-    if result.error_code == 0 { Ok(asked.current_leader_epoch) } else { Err(Skip::NoItem) }
 }

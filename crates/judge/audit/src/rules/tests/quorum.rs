@@ -197,6 +197,18 @@ fn a_voter_stays_with_a_leader_that_answers() {
 }
 
 #[test]
+fn a_response_with_an_error_serves_no_partition() {
+    rule("a response of the quorum refuses a request and serves its partition", |lab, wrong| {
+        enter(lab, QuorumRole::Follower, -1);
+        lab.event(Observation::QuorumFlushed { end: Offset(2) });
+        let Fetch { request, mut response } = fetch(3);
+        response.error_code = protocol::ErrorCode::InconsistentClusterId.code();
+        response.responses.truncate(pick(wrong, 1, 0));
+        lab.receive((request, response));
+    });
+}
+
+#[test]
 fn a_response_that_may_tell_a_voter_nothing_is_counted() {
     let claim = "a voter gave up its leader before its fetch timeout";
     let give_up = |lab: &mut Lab, fetch: Fetch, takes_ms: u64| {

@@ -260,7 +260,9 @@ impl Member {
         let nobody = Identity { id: "nobody".into(), is_classic: true, ..default() };
         self.heartbeat_as(&nobody).await;
         let claim = "a silent member stays in its group";
-        self.membership(|membership| membership.due = Some(Removal { due, since: membership.renewed, claim }));
+        self.membership(|membership| {
+            membership.due = Some(Removal { due, since: membership.renewed, claim, is_of_session: true });
+        });
         self.beat().await;
         if !self.is_stalling() {
             self.membership(|membership| membership.due = None);

@@ -228,7 +228,8 @@ impl Member {
     pub fn stall(&mut self, timeout: Duration, claim: Option<&'static str>) {
         let due = self.caller.span.heard + timeout;
         let since = self.caller.span.sent;
-        self.membership(|membership| membership.due = claim.map(|claim| Removal { due, since, claim }));
+        let removal = claim.map(|claim| Removal { due, since, claim, is_of_session: false });
+        self.membership(|membership| membership.due = removal);
         self.life.omission = Omission::Nothing;
         self.life.stalls_until = due + 2 * self.group.timeout;
     }

@@ -30,6 +30,8 @@ pub struct Removal {
     pub since: Time,
     /// What is reported if it stays.
     pub claim: &'static str,
+    /// Whether its session ends, and not the wait for its join, sync or revocation.
+    pub is_of_session: bool,
 }
 
 /// A member that its coordinator has admitted.
@@ -195,14 +197,19 @@ impl GroupModel {
     /// The coordinator has accepted a request of a member.
     pub fn accepted(&self, id: &Str, span: Span) -> Verdict {
         let Some(membership) = self.members.get(id) else { return Ok(()) };
-        let Some(Removal { due, since, claim }) = membership.due else { return Ok(()) };
+        let Some(Removal { due, since, claim, is_of_session }) = membership.due else { return Ok(()) };
         // A change of the group's protocol begins all timers again.
         if self.is_mixed() {
             return Ok(());
         }
         let verdict = demand(span.proven <= due + PROMPT, claim, format_args!("no member {id} any more"));
         let since = since.min(membership.renewed).min(membership.unhurried);
-        let late = Excuse::SlowTimer { from_ns: since.0, due_ns: (due + PROMPT).0, seen_ns: span.proven.0 };
+        let [from_ns, due_ns, seen_ns] = [since.0, (due + PROMPT).0, span.proven.0];
+        let late = if is_of_session {
+            Excuse::SlowSession { from_ns, due_ns, seen_ns }
+        } else {
+            Excuse::SlowTimer { from_ns, due_ns, seen_ns }
+        };
         verdict.unless(COMMITTED, since).or_after(IN_MEMORY).or_after(&[late])
     }
 

@@ -63,7 +63,8 @@ fn a_member_that_is_gone_or_due_is_not_accepted() {
     model.left(&a, at(500));
     assert!(model.is_present(&a, at(499)).is_ok());
     assert!(model.is_present(&a, at(500)).is_err());
-    model.members.get_mut(&b).unwrap().due = Some(Removal { due: Time(SECOND), since: Time::ZERO, claim: "it stays" });
+    let removal = Removal { due: Time(SECOND), since: Time::ZERO, claim: "it stays", is_of_session: true };
+    model.members.get_mut(&b).unwrap().due = Some(removal);
     assert_eq!(claim(model.accepted(&b, at(1_100))), None);
     assert_eq!(claim(model.accepted(&b, at(1_101))), Some("it stays"));
 }
