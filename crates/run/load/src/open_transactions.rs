@@ -1,35 +1,40 @@
 //! Waits for the transactions that programs have left open. No scenario knows their timeouts.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::Admin;
 use protocol::Str;
-use protocol::messages::{DescribeTransactionsRequest, ListTransactionsRequest};
+use protocol::messages::ListTransactionsRequest;
 use scenario::{Scenario, timers};
 
 /// The time between two looks at open transactions.
-pub const TICK: Duration = Duration::from_millis(500);
+pub(crate) const TICK: Duration = Duration::from_millis(500);
 
-/// Returns when no transaction is open, or when each has had the timeout for which its producer asked.
-pub async fn await_ends(scenario: &Scenario, admin: &Admin) {
+/// For each transactional id of a program, the timeout for which it has asked in InitProducerId. What a broker says of
+/// it does not count: the broker would set its own deadline.
+pub type ProgramTimeouts = BTreeMap<Str, Duration>;
+
+/// Returns when each of these ids has no open transaction, or has had its timeout.
+pub(crate) async fn await_ends(scenario: &Scenario, admin: &Admin, timeouts: &ProgramTimeouts) {
     let env = admin.cluster().env();
-    let check =
-        Duration::from_nanos(timers::ms(scenario, "transaction.abort.timed.out.transaction.cleanup.interval.ms"));
-    let due_without_timeout = env.mono() + 2 * check + admin.cluster().config().request_timeout;
-    let mut longest = Duration::ZERO;
-    while env.mono() < due_without_timeout + longest {
-        if let Some(timeouts) = timeouts(admin).await {
-            let Some(timeout) = timeouts.into_iter().max() else { return };
-            longest = timeout;
+    let began = env.mono();
+    let mut awaited = timeouts.clone();
+    while !awaited.is_empty() {
+        if let Some(open) = open_ids(admin).await {
+            awaited.retain(|id, _| open.contains(id));
         }
-        env.sleep(TICK).await;
+        awaited.retain(|_, timeout| env.mono() < began + timers::expiry_after(scenario, *timeout));
+        if !awaited.is_empty() {
+            env.sleep(TICK).await;
+        }
     }
 }
 
-/// The timeouts of all open transactions. `None` if a broker does not tell.
-async fn timeouts(admin: &Admin) -> Option<Vec<Duration>> {
+/// The ids with an open transaction. `None` if a broker does not tell.
+async fn open_ids(admin: &Admin) -> Option<Vec<Str>> {
     let metadata = admin.cluster().refresh(&[]).await.ok()?;
-    let mut timeouts = Vec::new();
+    let mut ids = Vec::new();
     for node in metadata.brokers.keys() {
         let channel = admin.cluster().channel(*node)?;
         let state_filters = ["Ongoing", "PrepareCommit", "PrepareAbort"].map(Str::from).to_vec();
@@ -37,14 +42,7 @@ async fn timeouts(admin: &Admin) -> Option<Vec<Duration>> {
         if listed.error_code != 0 {
             return None;
         }
-        let transactional_ids = listed.transaction_states.into_iter().map(|it| it.transactional_id).collect();
-        let request = DescribeTransactionsRequest { transactional_ids, ..Default::default() };
-        for state in channel.send(request).await.ok()?.transaction_states {
-            if state.error_code != 0 {
-                return None;
-            }
-            timeouts.push(Duration::from_millis(u64::try_from(state.transaction_timeout_ms).ok()?));
-        }
+        ids.extend(listed.transaction_states.into_iter().map(|state| state.transactional_id));
     }
-    Some(timeouts)
+    Some(ids)
 }

@@ -11,6 +11,7 @@ use runtime::{Address, Env};
 use scenario::{Load, Scenario, Topic, timers};
 
 use crate::config::config;
+pub use crate::open_transactions::ProgramTimeouts;
 use crate::open_transactions::{self, TICK};
 use crate::record::Recorder;
 
@@ -50,6 +51,7 @@ pub async fn read_back(
     recorder: &Recorder,
     partitions: &[TopicPartition],
     timeout: Duration,
+    program_timeouts: &ProgramTimeouts,
 ) -> ReadBack {
     let config = config(scenario, "read-back", bootstrap);
     let admin = Admin::new(env, config.clone());
@@ -62,9 +64,7 @@ pub async fn read_back(
     if !transacted.is_empty() {
         let stable = Admin::new(env, ClientConfig { isolation_level: IsolationLevel::ReadCommitted, ..config });
         let due = env.mono() + timers::transaction_bound(scenario);
-        if !scenario.programs.is_empty() {
-            open_transactions::await_ends(scenario, &admin).await;
-        }
+        open_transactions::await_ends(scenario, &admin, program_timeouts).await;
         let mut called = env.mono();
         let expiry = timers::transaction_expiry(scenario);
         while env.mono() < due {

@@ -156,7 +156,12 @@ pub fn transaction_expiry(scenario: &Scenario) -> Duration {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let timeout = |given: u64| if given == 0 { nanos(client.transaction_timeout) } else { given };
     let longest = scenario.transacting().map(|load| timeout(load.options.transaction_timeout)).max().unwrap_or(0);
-    Duration::from_nanos(request_timeout(scenario)) + until_aborted(scenario, longest)
+    expiry_after(scenario, Duration::from_nanos(longest))
+}
+
+/// The same for a transaction with this timeout.
+pub fn expiry_after(scenario: &Scenario, timeout: Duration) -> Duration {
+    Duration::from_nanos(request_timeout(scenario)) + until_aborted(scenario, nanos(timeout))
 }
 
 /// How long a coordinator takes at most to abort a transaction with this timeout.

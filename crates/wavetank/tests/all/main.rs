@@ -22,4 +22,3 @@ mod programs;
 mod secure;
 mod seeds;
 mod support;
-mod timeouts;

@@ -69,6 +69,11 @@ fn is_known(transaction: &Transaction, request: &InitProducerIdRequest) -> bool 
     id == NO_ID || id == transaction.producer_id || id == transaction.previous_id && epoch >= LAST_EPOCH
 }
 
+fn timeout_ms(request: &InitProducerIdRequest) -> i32 {
+    let times = if instrument::planted!(transaction_timeout_doubled) { 2 } else { 1 };
+    request.transaction_timeout_ms.saturating_mul(times)
+}
+
 fn created(core: &mut Core, request: &InitProducerIdRequest) -> Result<Transaction, ErrorCode> {
     let producer_id = core.spare_id.take().ok_or(ErrorCode::CoordinatorLoadInProgress)?;
     Ok(Transaction {
@@ -77,7 +82,7 @@ fn created(core: &mut Core, request: &InitProducerIdRequest) -> Result<Transacti
         last_epoch: NO_EPOCH,
         previous_id: producer_id,
         next_id: NO_ID,
-        timeout_ms: request.transaction_timeout_ms,
+        timeout_ms: timeout_ms(request),
         phase: Phase::Empty,
         partitions: Default::default(),
         started: -1,
@@ -110,7 +115,7 @@ fn renewed(core: &mut Core, before: Transaction, request: &InitProducerIdRequest
         last_epoch,
         previous_id: before.producer_id,
         next_id: NO_ID,
-        timeout_ms: request.transaction_timeout_ms,
+        timeout_ms: timeout_ms(request),
         phase: Phase::Empty,
         partitions: Default::default(),
         started: -1,

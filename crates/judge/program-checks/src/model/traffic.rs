@@ -7,7 +7,9 @@ use std::time::Duration;
 use history::exchanges::LoadExchanges;
 use program_host::Happening;
 use protocol::batch::{Batch, ControlRecord, ControlType};
-use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, MetadataResponse, ProduceRequest};
+use protocol::messages::{
+    CreateTopicsRequest, CreateTopicsResponse, InitProducerIdRequest, MetadataResponse, ProduceRequest,
+};
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, Decoder, ErrorCode, LeaderEpoch, NodeId, Str, TopicPartition, remarks_of};
@@ -38,6 +40,8 @@ pub struct Traffic {
     pub(crate) groups: Groups,
     /// The partition of `__transaction_state` that has the records of each transactional id.
     pub transactions: BTreeMap<Str, TopicPartition>,
+    /// The longest timeout for which a program has asked with each of its transactional ids.
+    pub transaction_timeouts: BTreeMap<Str, Duration>,
 }
 
 impl Traffic {
@@ -125,8 +129,16 @@ impl Traffic {
             ApiKey::Produce => self.sends.sent(by, request, &self.logs, &mut self.records),
             ApiKey::Fetch => self.fetches.asked(by, request, &self.logs),
             ApiKey::EndTxn => self.sends.ending(request),
+            ApiKey::InitProducerId => self.note_timeout(request.decode()?),
             _ => None,
         }
+    }
+
+    fn note_timeout(&mut self, request: &InitProducerIdRequest) -> Option<()> {
+        let asked = Duration::from_millis(request.transaction_timeout_ms.try_into().ok()?);
+        let longest = self.transaction_timeouts.entry(request.transactional_id.as_ref()?.detached()).or_default();
+        *longest = asked.max(*longest);
+        Some(())
     }
 
     fn request_read(&mut self, at: Time, request: &WireMessage) -> Option<()> {

@@ -99,4 +99,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "the excuse for a missed revocation",
         about: "a member has a quarter of its rebalance timeout to give up partitions",
     },
+    Plant {
+        name: "transaction_timeout_doubled",
+        source: "the wait for a program's open transaction",
+        about: "a coordinator stores twice the timeout for which a producer has asked",
+    },
 ];

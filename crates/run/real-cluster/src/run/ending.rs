@@ -7,7 +7,7 @@ use check::premise::is_denied;
 use client::Admin;
 use history::GroupEnd;
 use load::groups::{WRITTEN, describe};
-use load::read_back::{ends, read_back};
+use load::read_back::{ProgramTimeouts, ends, read_back};
 use load::record::Recorder;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
@@ -100,7 +100,8 @@ impl Ending for Recovering<'_, '_> {
 
     async fn read(&mut self, partitions: &[TopicPartition]) -> Reading {
         let RealCluster { env, real, site, recorder, .. } = &*self.cluster;
-        let read_back = read_back(real, env, site.bootstrap(), recorder, partitions, TIMEOUT).await;
+        let read_back =
+            read_back(real, env, site.bootstrap(), recorder, partitions, TIMEOUT, &ProgramTimeouts::new()).await;
         // A request whose sender has given up may still arrive, and so may the marker of a transaction. The responses
         // about times are then about another log than the one that was read.
         let ends = ends(self.admin, partitions, env.mono() + Duration::from_secs(5)).await;

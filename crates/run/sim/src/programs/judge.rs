@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use check::{Finding, Judgement};
+use load::read_back::ProgramTimeouts;
 use program_checks::{Ending, Standing, Subject, Traffic, Verdict, Wait};
 use program_host::{Bridge, Note};
 use report::measure::FaultSpan;
@@ -112,6 +113,20 @@ pub(crate) async fn await_caught_up(
         }
         driver.wait_until((wait.now + LOOK_EVERY).0).await;
     }
+}
+
+/// No transaction has a longer timeout than the brokers allow, whatever its program has asked for.
+pub(crate) fn transaction_timeouts(scenario: &Scenario, watch: &Watch) -> ProgramTimeouts {
+    let mut timeouts = ProgramTimeouts::new();
+    if let Some(traffic) = &watch.programs.traffic
+        && !scenario.programs.is_empty()
+    {
+        let longest = Duration::from_nanos(timers::ms(scenario, "transaction.max.timeout.ms"));
+        for (id, asked) in &lock(traffic).transaction_timeouts {
+            timeouts.insert(id.clone(), longest.min(*asked));
+        }
+    }
+    timeouts
 }
 
 /// `findings` are those about the cluster. `is_cut_short`: whether the programs could not finish.

@@ -17,7 +17,7 @@ use runtime::{Env, Observation, lock};
 use scenario::{Scenario, timers};
 use world::Stop;
 
-use crate::programs::judge::await_caught_up;
+use crate::programs::judge::{await_caught_up, transaction_timeouts};
 use crate::stages::stage::Stage;
 use crate::{brokers, core, ending, stuck};
 
@@ -178,9 +178,10 @@ impl Ending for Recovering<'_, '_> {
 
     async fn read(&mut self, partitions: &[TopicPartition]) -> Reading {
         let env = self.reader();
-        let Stage { scenario, recorder, .. } = &*self.stage;
+        let Stage { scenario, recorder, watch, .. } = &*self.stage;
         let bootstrap = brokers::bootstrap(scenario);
-        let read_back = read_back(scenario, &env, bootstrap, recorder, partitions, self.read_timeout).await;
+        let timeouts = transaction_timeouts(scenario, &lock(watch));
+        let read_back = read_back(scenario, &env, bootstrap, recorder, partitions, self.read_timeout, &timeouts).await;
         for partition in partitions {
             self.read_at.insert(partition.clone(), Time(read_back.began_ns.unwrap_or(0)));
         }
