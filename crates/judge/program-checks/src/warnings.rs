@@ -131,7 +131,10 @@ fn settings(view: ProgramView<'_>, findings: &mut Findings, written: &TopicWritt
              {{ kill = \"{host}\" }}"
         ));
     }
-    let is_harmless = *acks == 0 || may_repeat || view.logs.compacted.contains(topic);
+    // Copies that a calm run finds are described as at-least-once.
+    let found = findings.row.activity.copies.as_ref();
+    let is_found_copy = view.ending.faults.is_empty() && found.is_some_and(|copies| copies.to == *topic);
+    let is_harmless = *acks == 0 || may_repeat || is_found_copy || view.logs.compacted.contains(topic);
     if !written.is_idempotent && !is_harmless && !findings.is_broken("retry-duplicate") {
         findings.warn(format!(
             "it writes {topic} without idempotence, so a retry is stored twice. To prove it: \

@@ -41,7 +41,7 @@ impl Case {
     pub fn sizes(&self) -> [(&'static str, String); 8] {
         let plan = &self.plan;
         [
-            ("faults", plan.faults.len().to_string()),
+            ("faults", self.faults().to_string()),
             ("brokers", plan.cluster.brokers.to_string()),
             ("controllers", plan.cluster.controllers.to_string()),
             ("partitions", plan.topics.iter().map(|topic| topic.partitions).sum::<u32>().to_string()),
@@ -55,7 +55,13 @@ impl Case {
     /// Its faults, brokers and time in a few words.
     pub fn size_in_words(&self) -> String {
         let plan = &self.plan;
-        format!("faults {}, brokers {}, phases {}", plan.faults.len(), plan.cluster.brokers, duration(length(plan)))
+        format!("faults {}, brokers {}, phases {}", self.faults(), plan.cluster.brokers, duration(length(plan)))
+    }
+
+    /// The faults of the plan, and those that the cases of a program have begun.
+    fn faults(&self) -> usize {
+        let of_cases = self.failure.faults.iter().filter(|fault| scenario::Case::of_label(&fault.label).is_some());
+        self.plan.faults.len() + of_cases.count()
     }
 
     /// The plan with a change.

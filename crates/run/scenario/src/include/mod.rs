@@ -15,7 +15,7 @@ use std::ops::Range;
 pub use files::{Files, Setting};
 
 use crate::client_properties::{Of, PROPERTIES};
-use crate::diagnostic::{Problems, Source, code};
+use crate::diagnostic::{Problems, Source, closest, code};
 use crate::document::{self, Entry, TomlNode, TomlValue};
 use crate::model::costs::IDEAL;
 use crate::set::Change;
@@ -47,8 +47,10 @@ expect.safety = "all"
 
 /// Makes a scenario of a file that has a program and no timeline.
 pub(super) fn complete_description(root: &mut Vec<Entry>) {
+    // A misspelt table gets its own error, and none for the keys that only a scenario needs.
+    let is_program = |entry: &&Entry| closest(&entry.key, &["program"]).is_some();
     if node(root, "timeline").is_none()
-        && let Some(span) = root.iter().find(|entry| entry.key == "program").map(|entry| entry.key_span.clone())
+        && let Some(span) = root.iter().find(is_program).map(|entry| entry.key_span.clone())
     {
         put_below(root, document::parse_piece(OF_DESCRIPTION, 0, &mut Problems::default()), &span);
     }

@@ -7,7 +7,7 @@ use serde_avro_fast::Schema;
 use serde_avro_fast::de::read::SliceRead;
 use serde_avro_fast::de::{DeserializerConfig, DeserializerState};
 use serde_avro_fast::schema::SchemaError;
-use serde_avro_fast::ser::{SerError, SerializerConfig};
+use serde_avro_fast::ser::{SerError, SerializerConfig, SerializerState};
 use serde_json::Value;
 
 use crate::toml_text::quoted;
@@ -27,7 +27,7 @@ pub enum AvroError {
     #[error("it is no JSON: {0}")]
     NoJson(#[from] serde_json::Error),
     #[error("{0}; a value needs all fields, and a point in each float or double")]
-    Mismatch(#[from] SerError),
+    Mismatch(#[from] serde_path_to_error::Error<SerError>),
 }
 
 impl Avro {
@@ -40,7 +40,10 @@ impl Avro {
         let value: Value = serde_json::from_slice(json)?;
         out.push(0);
         out.extend(self.id.to_be_bytes());
-        Ok(serde_avro_fast::to_datum(&value, out, &mut SerializerConfig::new(&self.schema))?)
+        let mut config = SerializerConfig::new(&self.schema);
+        let mut state = SerializerState::from_writer(out, &mut config);
+        serde_path_to_error::serialize(&value, state.serializer())?;
+        Ok(state.into_writer())
     }
 
     /// Reads a framed datum, whichever id it has. `None` if it is none of this schema, or has a field of bytes.
@@ -83,6 +86,8 @@ mod tests {
         assert_eq!(bytes, [0, 0, 0, 1, 2, 0x80, 1, 2, 4, b'a', b'b', 0]);
         assert_eq!(order().decode(&bytes).unwrap()["id"], 64);
         assert!(order().encode(br#"{"note": "ab", "marks": []}"#, Vec::new()).is_err());
+        let error = order().encode(br#"{"id": 1, "note": null, "marks": [null, 7]}"#, Vec::new()).unwrap_err();
+        assert!(error.to_string().starts_with("marks[1]: "), "{error}");
     }
 
     proptest! {
