@@ -3,16 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use protocol::messages::find_coordinator_response::Coordinator;
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{FindCoordinatorRequest, MetadataRequest};
 use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Request, Str};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Env, lock};
-use transport::client::{Channel, ChannelOptions, RpcError};
+use transport::client::{Channel, ChannelOptions, RpcError, Translation};
 
 use crate::config::ClientConfig;
 use crate::metadata::{Metadata, address};
+use crate::older;
 
 /// The key types of FindCoordinator.
 #[derive(Clone, Copy, Debug)]
@@ -128,9 +130,19 @@ impl Cluster {
 
     /// Sends a request to one node after the other until one responds.
     pub async fn ask_anybody<R: Request + Clone>(&self, request: &R) -> Result<R::Response, ClusterError> {
+        self.ask_first(self.anybody(), request, Translation::NONE).await
+    }
+
+    /// The same for these nodes.
+    pub(crate) async fn ask_first<R: Request + Clone>(
+        &self,
+        channels: Vec<Channel>,
+        request: &R,
+        translation: Translation<R>,
+    ) -> Result<R::Response, ClusterError> {
         let mut last = ClusterError::NoNodes;
-        for channel in self.anybody() {
-            match channel.send(request.clone()).await {
+        for channel in channels {
+            match channel.send_translated(request.clone(), translation).await {
                 Ok(response) => return Ok(response),
                 Err(error) => last = error.into(),
             }
@@ -138,18 +150,34 @@ impl Cluster {
         Err(last)
     }
 
-    /// A new connection to the coordinator of a group or of a transactional id.
-    pub(crate) async fn coordinator(&self, of: Coordinated, key: &str) -> Result<Channel, ClusterError> {
+    /// The coordinator of a group or of a transactional id, as the first of these nodes that responds knows it.
+    pub(crate) async fn find_coordinator(
+        &self,
+        channels: Vec<Channel>,
+        of: Coordinated,
+        key: &str,
+    ) -> Result<Coordinator, ClusterError> {
         let request =
             FindCoordinatorRequest { key_type: of as i8, coordinator_keys: vec![key.into()], ..Default::default() };
-        let response = self.ask_anybody(&request).await?;
-        let found = response.coordinators.first().ok_or(ClusterError::Code(ErrorCode::CoordinatorNotAvailable))?;
+        let response = self.ask_first(channels, &request, older::FIND_COORDINATOR).await?;
+        let found = response.coordinators.into_iter().next();
+        let found = found.ok_or(ClusterError::Code(ErrorCode::CoordinatorNotAvailable))?;
         match ErrorCode::from_code(found.error_code) {
-            ErrorCode::None => {
-                Ok(Channel::new(self.env(), address(&found.host, found.port), self.config().channel_options()))
-            }
+            ErrorCode::None => Ok(found),
             error => Err(ClusterError::Code(error)),
         }
+    }
+
+    /// The coordinator of a group, as the first of these nodes that responds knows it.
+    #[doc(hidden)]
+    pub async fn group_coordinator(&self, channels: Vec<Channel>, group: &str) -> Result<NodeId, ClusterError> {
+        Ok(NodeId(self.find_coordinator(channels, Coordinated::Group, group).await?.node_id))
+    }
+
+    /// A new connection to the coordinator of a group or of a transactional id.
+    pub(crate) async fn coordinator(&self, of: Coordinated, key: &str) -> Result<Channel, ClusterError> {
+        let found = self.find_coordinator(self.anybody(), of, key).await?;
+        Ok(Channel::new(self.env(), address(&found.host, found.port), self.config().channel_options()))
     }
 
     /// Fetches the metadata of the cluster and these topics, and shares them. Each node is asked at most once.

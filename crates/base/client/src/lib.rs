@@ -22,6 +22,7 @@ mod consumer;
 mod group;
 mod metadata;
 mod murmur2;
+mod older;
 mod producer;
 mod refresh;
 mod transaction;

@@ -25,6 +25,11 @@ pub async fn epoch_starts(
         while known.len() < partitions.len() {
             if admin.cluster().refresh(&topics).await.is_ok() {
                 for partition in partitions {
+                    // Before version 7, Metadata has no epochs.
+                    let leader = admin.cluster().metadata().leader(&partition.topic, partition.partition);
+                    if leader.is_some_and(|(_, epoch)| epoch.is_none()) {
+                        return;
+                    }
                     known.extend(of_partition(admin, partition).await.map(|starts| (partition.clone(), starts)));
                 }
             }

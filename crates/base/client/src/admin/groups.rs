@@ -10,9 +10,11 @@ use protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 use protocol::{ErrorCode, LeaderEpoch, Offset, Request, TopicPartition};
+use transport::client::Translation;
 
-use super::{Admin, AdminError, Attempts, refusal, worth_another};
-use crate::cluster::Coordinated;
+use super::{Admin, AdminError, Attempts, passing, refusal, worth_another};
+use crate::cluster::{ClusterError, Coordinated};
+use crate::older;
 
 /// The last version of OffsetFetch and OffsetCommit in which topics have names.
 const NAMES_TOPICS: i16 = 9;
@@ -61,7 +63,7 @@ impl Admin {
         let requested = OffsetFetchRequestGroup { group_id: group.into(), topics, ..Default::default() };
         let request = OffsetFetchRequest { groups: vec![requested], require_stable: true, ..Default::default() };
         let response = self
-            .call_coordinator(group, &request, NAMES_TOPICS, |response| {
+            .call_translated(group, &request, older::OFFSET_FETCH, NAMES_TOPICS, |response| {
                 let group = response.groups.first();
                 let parts = group.iter().flat_map(|group| &group.topics).flat_map(|topic| &topic.partitions);
                 let codes = parts.map(|partition| partition.error_code).find(|code| *code != 0);
@@ -101,21 +103,32 @@ impl Admin {
 
     /// Sends a request to the coordinator of a group, in `newest` or an older version, until it has a response without
     /// a passing error. `code` finds the error in a response.
-    pub(super) async fn call_coordinator<R: Request>(
+    pub(super) async fn call_coordinator<R: Request + Clone>(
         &self,
         group: &str,
         request: &R,
         newest: i16,
         code: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, AdminError> {
+        self.call_translated(group, request, Translation::NONE, newest, code).await
+    }
+
+    pub(super) async fn call_translated<R: Request + Clone>(
+        &self,
+        group: &str,
+        request: &R,
+        translation: Translation<R>,
+        newest: i16,
+        code: impl Fn(&R::Response) -> i16,
+    ) -> Result<R::Response, AdminError> {
         let mut attempts = Attempts::new(self);
         loop {
             let attempt = async {
-                let channel =
-                    self.cluster.coordinator(Coordinated::Group, group).await.map_err(|error| error.to_string())?;
-                let connection = channel.connection().await.map_err(|error| error.to_string())?;
-                let version = connection.version(R::KEY).map_err(|error| error.to_string())?;
-                connection.send_version(request, version.min(newest)).await.map_err(|error| error.to_string())
+                let channel = self.cluster.coordinator(Coordinated::Group, group).await?;
+                let connection = channel.connection().await?;
+                let version = connection.version(R::KEY)?.min(newest);
+                let response = connection.send_version(&(translation.request)(request.clone(), version), version);
+                Ok::<_, ClusterError>((translation.response)(response.await?, version))
             };
             let why = match attempts.within(attempt).await? {
                 Ok(response) => match ErrorCode::from_code(code(&response)) {
@@ -123,7 +136,7 @@ impl Admin {
                     error if worth_another(error) => error.to_string(),
                     _ => return Err(refusal(code(&response), None)),
                 },
-                Err(why) => why,
+                Err(error) => passing(error)?,
             };
             attempts.again(why).await?;
         }

@@ -1,5 +1,6 @@
 //! Administrative requests, which are repeated until they have a response.
 
+mod attempts;
 mod groups;
 mod removal;
 mod topics;
@@ -8,19 +9,22 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
+use protocol::messages::create_topics_response::CreatableTopicResult;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use protocol::messages::{
     CreateTopicsRequest, CreateTopicsResponse, DescribeClusterRequest, ListOffsetsRequest, ListOffsetsResponse,
 };
-use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, Request, Str, Timestamp, TopicPartition, Uuid};
+use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, Request, Str, Timestamp, TopicPartition, Uuid};
 use rand_chacha::ChaCha8Rng;
-use runtime::{Address, Env, lock};
+use runtime::{Address, Env};
+use transport::client::Translation;
 
 use crate::cluster::{Cluster, ClusterError};
 use crate::config::ClientConfig;
 use crate::consumer::{EARLIEST, LATEST, MAX_TIMESTAMP};
 use crate::metadata::{Metadata, address};
+use attempts::{Attempts, passing};
 
 /// Why a request has no successful response.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -135,11 +139,19 @@ impl Admin {
         let mut maybe_made = false;
         let mut attempts = Attempts::new(self);
         let error = loop {
-            let why = match attempts.within(self.create_once(&left)).await {
-                Ok(Ok(response)) => settle(&response, &mut left, &mut results, maybe_made),
+            let why = match attempts.ask_controller(&self.creation(&left), Translation::NONE).await {
+                Ok(Ok(response)) => {
+                    for topic in &response.topics {
+                        attempts.saw(topic.error_code);
+                    }
+                    settle(&response, &mut left, &mut results, maybe_made)
+                }
                 Ok(Err(error)) => {
                     maybe_made |= !matches!(&error, ClusterError::Rpc(error) if !error.may_have_been_sent());
-                    error.to_string()
+                    match passing(error) {
+                        Ok(why) => why,
+                        Err(error) => break error,
+                    }
                 }
                 Err(error) => break error,
             };
@@ -154,13 +166,24 @@ impl Admin {
         results
     }
 
-    async fn create_once(&self, topics: &[&NewTopic]) -> Result<CreateTopicsResponse, ClusterError> {
-        let request = CreateTopicsRequest {
+    /// Asks whether the cluster would create a topic, and creates none. From version 5 of CreateTopics on, the result
+    /// has the numbers and the settings that the topic would get.
+    #[doc(hidden)]
+    pub async fn validate_topic(&self, topic: &NewTopic) -> Result<CreatableTopicResult, AdminError> {
+        let request = CreateTopicsRequest { validate_only: true, ..self.creation(&[topic]) };
+        let result = |response: &CreateTopicsResponse| {
+            response.topics.first().map(|result| (result.error_code, result.error_message.clone()))
+        };
+        let response = self.call_controller(&request, Translation::NONE, result, &[]).await?;
+        Ok(response.topics.into_iter().next().unwrap_or_default())
+    }
+
+    fn creation(&self, topics: &[&NewTopic]) -> CreateTopicsRequest {
+        CreateTopicsRequest {
             topics: topics.iter().map(|topic| creatable(topic)).collect(),
             timeout_ms: self.cluster.config().request_timeout.as_millis() as i32,
             ..CreateTopicsRequest::default()
-        };
-        self.cluster.ask_anybody(&request).await
+        }
     }
 
     /// The cluster's id, its controller and its brokers.
@@ -180,7 +203,7 @@ impl Admin {
                     code if worth_another(code) => code.to_string(),
                     _ => return Err(refusal(response.error_code, response.error_message.as_deref())),
                 },
-                Err(error) => error.to_string(),
+                Err(error) => passing(error)?,
             };
             attempts.again(why).await?;
         }
@@ -248,7 +271,7 @@ impl Admin {
                                     }
                                 }
                             }
-                            Err(error) => why = error.to_string(),
+                            Err(error) => why = passing(error)?,
                         }
                     }
                 }
@@ -316,49 +339,6 @@ struct PartitionAnswer<R> {
 fn by_topic<A>(requested: &[(TopicPartition, A)]) -> impl Iterator<Item = (Str, &[(TopicPartition, A)])> {
     let chunks = requested.chunk_by(|(one, _), (next, _)| one.topic == next.topic);
     chunks.map(|requested| (requested[0].0.topic.clone(), requested))
-}
-
-/// The attempts at one request until `default.api.timeout.ms` is over.
-struct Attempts<'a> {
-    admin: &'a Admin,
-    deadline: Monotonic,
-    failures: u32,
-    last: String,
-}
-
-impl<'a> Attempts<'a> {
-    fn new(admin: &'a Admin) -> Self {
-        let deadline = admin.cluster.env().mono() + admin.cluster.config().default_api_timeout;
-        Self { admin, deadline, failures: 0, last: "no node responded".into() }
-    }
-
-    fn timed_out(&self) -> AdminError {
-        AdminError::TimedOut(self.last.clone())
-    }
-
-    /// The result of an attempt, if it comes in time.
-    async fn within<F: Future>(&self, attempt: F) -> Result<F::Output, AdminError> {
-        let result = self.admin.cluster.env().timeout_at(self.deadline, attempt).await;
-        result.map_err(|_| self.timed_out())
-    }
-
-    /// Waits before the next attempt, if there is time for one.
-    async fn again(&mut self, why: String) -> Result<(), AdminError> {
-        self.last = why;
-        self.failures += 1;
-        let env = self.admin.cluster.env();
-        let config = self.admin.cluster.config();
-        let rest = {
-            let mut random = lock(&self.admin.random);
-            config.backoff().wake(env.mono(), self.failures, &mut random)
-        };
-        if rest.at >= self.deadline {
-            return Err(self.timed_out());
-        }
-        env.sleep_until(rest.at).await;
-        rest.report(env.mono());
-        Ok(())
-    }
 }
 
 /// Whether every partition of a topic has a leader.

@@ -6,9 +6,11 @@ use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteGroupsResponse, LeaveGroupRequest, ListGroupsRequest,
 };
-use protocol::{ErrorCode, ErrorName, Str};
+use protocol::{ErrorCode, Str};
 
-use super::{Admin, AdminError, Attempts};
+use super::{Admin, AdminError, Attempts, passing, worth_another};
+use crate::cluster::ClusterError;
+use crate::older;
 
 /// The member epoch with which a member of a KIP-848 group leaves for good.
 const LEAVES: i32 = -1;
@@ -19,12 +21,12 @@ impl Admin {
         let mut attempts = Attempts::new(self);
         loop {
             let attempt = async {
-                let metadata = self.cluster.refresh(&[]).await.map_err(|error| error.to_string())?;
+                let metadata = self.cluster.refresh(&[]).await?;
                 let mut groups = BTreeSet::new();
                 for channel in metadata.brokers.keys().filter_map(|node| self.cluster.channel(*node)) {
-                    let response = channel.send(ListGroupsRequest::default()).await.map_err(|it| it.to_string())?;
+                    let response = channel.send(ListGroupsRequest::default()).await?;
                     if response.error_code != 0 {
-                        return Err(ErrorName(response.error_code).to_string());
+                        return Err(ClusterError::Code(ErrorCode::from_code(response.error_code)));
                     }
                     groups.extend(response.groups.iter().map(|group| group.group_id.detached()));
                 }
@@ -32,7 +34,10 @@ impl Admin {
             };
             match attempts.within(attempt).await? {
                 Ok(groups) => return Ok(groups),
-                Err(why) => attempts.again(why).await?,
+                Err(ClusterError::Code(code)) if !worth_another(code) => {
+                    return Err(AdminError::Code { code, message: String::new() });
+                }
+                Err(error) => attempts.again(passing(error)?).await?,
             }
         }
     }
@@ -61,17 +66,12 @@ impl Admin {
                 ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: LEAVES, ..Default::default() };
             drop(self.call_coordinator(group, &leave, i16::MAX, |response| response.error_code).await);
         }
-        let members = self.describe_classic_group(group).await.map(|it| it.members).unwrap_or_default().into_iter();
-        let members: Vec<_> = members
-            .map(|it| MemberIdentity {
-                member_id: it.member_id,
-                group_instance_id: it.group_instance_id,
-                ..Default::default()
-            })
-            .collect();
-        if !members.is_empty() {
-            let leave = LeaveGroupRequest { group_id: group.clone(), members, ..Default::default() };
-            drop(self.call_coordinator(group, &leave, i16::MAX, |response| response.error_code).await);
+        for member in self.describe_classic_group(group).await.map(|it| it.members).unwrap_or_default() {
+            let member_id = member.member_id;
+            let member =
+                MemberIdentity { member_id, group_instance_id: member.group_instance_id, ..Default::default() };
+            let leave = LeaveGroupRequest { group_id: group.clone(), members: vec![member], ..Default::default() };
+            drop(self.call_translated(group, &leave, older::LEAVE_GROUP, i16::MAX, |it| it.error_code).await);
         }
     }
 }

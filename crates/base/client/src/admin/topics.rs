@@ -15,8 +15,10 @@ use protocol::messages::{
     ElectLeadersRequest, IncrementalAlterConfigsRequest,
 };
 use protocol::{ErrorCode, NodeId, Offset, Request, Str, TopicPartition, Uuid};
+use transport::client::Translation;
 
-use super::{Admin, AdminError, Attempts, PartitionAnswer, by_topic, refusal, worth_another};
+use super::{Admin, AdminError, Attempts, PartitionAnswer, by_topic, passing, refusal, worth_another};
+use crate::older;
 
 /// `ConfigResource.Type.TOPIC`.
 const TOPIC: i8 = 2;
@@ -29,12 +31,22 @@ impl Admin {
     /// Deletes the topic with this id. If it no longer exists after an attempt without a response, it counts as deleted
     /// by that attempt.
     pub async fn delete_topic(&self, id: Uuid) -> Result<(), AdminError> {
-        let topic = DeleteTopicState { topic_id: id, ..DeleteTopicState::default() };
+        self.delete(DeleteTopicState { topic_id: id, ..DeleteTopicState::default() }, ErrorCode::UnknownTopicId).await
+    }
+
+    /// The same by its name, for a cluster that has no ids or cannot delete by them.
+    #[doc(hidden)]
+    pub async fn delete_topic_named(&self, name: &Str) -> Result<(), AdminError> {
+        let topic = DeleteTopicState { name: Some(name.clone()), ..DeleteTopicState::default() };
+        self.delete(topic, ErrorCode::UnknownTopicOrPartition).await
+    }
+
+    async fn delete(&self, topic: DeleteTopicState, if_gone: ErrorCode) -> Result<(), AdminError> {
         let request = DeleteTopicsRequest { topics: vec![topic], timeout_ms: self.patience(), ..Default::default() };
         let result = |response: &<DeleteTopicsRequest as Request>::Response| {
             response.responses.first().map(|result| (result.error_code, result.error_message.clone()))
         };
-        self.until_done(&request, result, &[ErrorCode::UnknownTopicId]).await
+        self.call_controller(&request, older::DELETE_TOPICS, result, &[if_gone]).await.map(drop)
     }
 
     /// Sets properties of a topic. With `None` the topic inherits the value again.
@@ -201,19 +213,32 @@ impl Admin {
         result_of: impl Fn(&R::Response) -> Option<(i16, Option<Str>)>,
         done: &[ErrorCode],
     ) -> Result<(), AdminError> {
+        self.call_controller(request, Translation::NONE, result_of, done).await.map(drop)
+    }
+
+    /// The same with a translation. Returns the last response.
+    pub(super) async fn call_controller<R: Request + Clone>(
+        &self,
+        request: &R,
+        translation: Translation<R>,
+        result_of: impl Fn(&R::Response) -> Option<(i16, Option<Str>)>,
+        done: &[ErrorCode],
+    ) -> Result<R::Response, AdminError> {
         let mut attempts = Attempts::new(self);
         loop {
-            let why = match attempts.within(self.cluster.ask_anybody(request)).await? {
+            let why = match attempts.ask_controller(request, translation).await? {
                 Ok(response) => match result_of(&response) {
                     None => "the response omits it".to_owned(),
-                    Some((code, message)) => match ErrorCode::from_code(code) {
-                        ErrorCode::None => return Ok(()),
-                        code if done.contains(&code) => return Ok(()),
-                        code if worth_another(code) => code.to_string(),
-                        _ => return Err(refusal(code, message.as_deref())),
+                    Some((number, message)) => match ErrorCode::from_code(number) {
+                        code if code.is_ok() || done.contains(&code) => return Ok(response),
+                        code if worth_another(code) => {
+                            attempts.saw(number);
+                            code.to_string()
+                        }
+                        _ => return Err(refusal(number, message.as_deref())),
                     },
                 },
-                Err(error) => error.to_string(),
+                Err(error) => passing(error)?,
             };
             attempts.again(why).await?;
         }

@@ -16,12 +16,12 @@ use super::position::Position;
 use super::{Consumer, ConsumerEvent, Event};
 use crate::config::AutoOffsetReset;
 use crate::metadata::{Metadata, address};
+use crate::older::{self, LAST_EPOCH_FROM};
 
 /// The epoch of a full fetch without a session (KIP-227).
 const NO_SESSION: i32 = -1;
-/// The versions of Fetch that brought sessions, and the epoch of the last batch that was read.
+/// The version of Fetch that brought sessions.
 const SESSIONS_FROM: i16 = 7;
-const LAST_EPOCH_FROM: i16 = 12;
 /// How often a consumer looks for a leader with the epoch of its committed offset. A topic that was made again has
 /// none.
 const DOUBTS_MAX: u32 = 10;
@@ -117,7 +117,7 @@ impl Consumer {
         let requested = self.began(node, partitions);
         self.counters.fetches += 1;
         let events = self.events.clone();
-        channel.submit(request, move |result| events.post(Event::Fetched(requested, result)));
+        channel.submit_translated(request, older::FETCH, move |result| events.post(Event::Fetched(requested, result)));
     }
 
     pub(super) fn fetched(

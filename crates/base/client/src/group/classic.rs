@@ -19,6 +19,7 @@ use super::subscription::{assigned, assignment, subscriber, subscription};
 use super::{Event, GroupConsumer, GroupEvent, NONE, Phase, RpcResult, milliseconds};
 use crate::config::GroupProtocol;
 use crate::metadata::Metadata;
+use crate::older::LEAVE_GROUP;
 use crate::refresh::METADATA_AGE;
 use crate::wake::Wake;
 
@@ -293,7 +294,7 @@ impl GroupConsumer {
         };
         self.in_flight = true;
         let events = self.events.clone();
-        channel.submit(self.leave_request(), move |_| events.post(Event::Left));
+        channel.submit_translated(self.leave_request(), LEAVE_GROUP, move |_| events.post(Event::Left));
         Wake::NEVER
     }
 

@@ -1,18 +1,14 @@
 //! Finds the coordinator of the group. Its requests have a connection of their own, because a JoinGroup holds back all
 //! later responses.
 
-use protocol::messages::FindCoordinatorRequest;
-use protocol::messages::FindCoordinatorResponse;
-use protocol::{ErrorCode, Monotonic};
+use protocol::Monotonic;
+use protocol::messages::find_coordinator_response::Coordinator;
 use transport::client::Channel;
 
 use super::{Event, GroupConsumer};
-use crate::cluster::ClusterError;
+use crate::cluster::{ClusterError, Coordinated};
 use crate::metadata::address;
 use crate::wake::Wake;
-
-/// The key type of groups.
-const GROUP: i8 = 0;
 
 impl GroupConsumer {
     /// The way to the coordinator. If it is unknown, a request is sent, and the error says when to look again.
@@ -27,33 +23,27 @@ impl GroupConsumer {
             return Err(self.finds.not_before);
         }
         self.finding = true;
-        let request = FindCoordinatorRequest {
-            key_type: GROUP,
-            coordinator_keys: vec![self.config().group_id.clone()],
-            ..Default::default()
-        };
+        let group = self.config().group_id.clone();
         let cluster = self.cluster().clone();
         let events = self.events.clone();
         self.cluster().env().spawn_detached("group-coordinator", async move {
-            let result = cluster.ask_anybody(&request).await;
+            let result = cluster.find_coordinator(cluster.anybody(), Coordinated::Group, &group).await;
             events.post(Event::Found(result));
         });
         Err(Wake::NEVER)
     }
 
-    pub(super) fn found(&mut self, result: Result<FindCoordinatorResponse, ClusterError>) {
+    pub(super) fn found(&mut self, result: Result<Coordinator, ClusterError>) {
         self.finding = false;
-        let response = result.unwrap_or_default();
-        let Some(found) = response.coordinators.first() else { return self.not_found() };
-        match ErrorCode::from_code(found.error_code) {
-            ErrorCode::None => {
+        match result {
+            Ok(found) => {
                 self.finds.succeeded();
                 let env = self.cluster().env();
                 let options = self.config().channel_options();
                 self.coordinator = Some(Channel::new(env, address(&found.host, found.port), options));
             }
-            error if error.is_retriable() => self.not_found(),
-            error => self.fail(error),
+            Err(ClusterError::Code(error)) if !error.is_retriable() => self.fail(error),
+            Err(_) => self.not_found(),
         }
     }
 

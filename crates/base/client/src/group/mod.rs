@@ -27,9 +27,10 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use protocol::messages::find_coordinator_response::Coordinator;
 use protocol::messages::{
-    ConsumerGroupHeartbeatResponse, FindCoordinatorResponse, HeartbeatResponse, JoinGroupResponse,
-    OffsetCommitResponse, OffsetFetchResponse, SyncGroupResponse,
+    ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupResponse, OffsetCommitResponse, OffsetFetchResponse,
+    SyncGroupResponse,
 };
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Offset, Str, TopicPartition, Uuid};
 use rand::Rng;
@@ -53,7 +54,7 @@ type RpcResult<T> = Result<T, RpcError>;
 type CommitSink = Box<dyn Fn(&Commit) + Send + Sync>;
 
 enum Event {
-    Found(Result<FindCoordinatorResponse, ClusterError>),
+    Found(Result<Coordinator, ClusterError>),
     Topics(Result<Arc<Metadata>, ClusterError>),
     Joined(RpcResult<JoinGroupResponse>),
     Synced(Monotonic, RpcResult<SyncGroupResponse>),

@@ -11,6 +11,7 @@ use super::subscription::by_topic;
 use super::{Commit, CommitOutcome, Event, GroupConsumer, GroupEvent, NONE, Owned, Phase, RpcResult};
 use crate::config::{AutoOffsetReset, GroupProtocol};
 use crate::consumer::Start;
+use crate::older;
 use crate::wake::Wake;
 
 impl GroupConsumer {
@@ -92,6 +93,11 @@ impl GroupConsumer {
         self.cluster().metadata().topics.get(name).map_or(Uuid::ZERO, |topic| topic.id)
     }
 
+    /// A cluster that describes a topic without an id has none.
+    fn lacks_topic_id(&self, name: &str) -> bool {
+        self.cluster().metadata().topics.get(name).is_none_or(|topic| topic.id.is_zero() && !topic.error.is_ok())
+    }
+
     pub(super) fn committed(&mut self, commit: Commit, id: &Str, result: RpcResult<OffsetCommitResponse>) {
         self.committing = None;
         let is_present = commit.epoch == self.epoch && *id == self.id && self.phase == Phase::Member;
@@ -167,7 +173,7 @@ impl GroupConsumer {
             return self.fetches.not_before;
         }
         // The request names topics by their ids, which only the leader of a classic group knows from the start.
-        if self.starting.iter().any(|partition| self.topic_id(&partition.topic).is_zero()) {
+        if self.starting.iter().any(|partition| self.lacks_topic_id(&partition.topic)) {
             let backoff = self.config().backoff();
             self.fetches.failed(now, backoff, &mut self.random);
             self.look(self.topics.clone());
@@ -196,7 +202,8 @@ impl GroupConsumer {
         self.fetching = true;
         let events = self.events.clone();
         let epoch = self.epoch;
-        channel.submit(request, move |result| events.post(Event::Fetched(now, epoch, result)));
+        let done = move |result| events.post(Event::Fetched(now, epoch, result));
+        channel.submit_translated(request, older::OFFSET_FETCH, done);
         Wake::NEVER
     }
 

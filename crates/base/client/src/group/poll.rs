@@ -9,6 +9,7 @@ use protocol::{Monotonic, Str};
 use super::{Event, GroupConsumer, GroupEvent, HeartbeatState, Phase, new_id};
 use crate::config::GroupProtocol;
 use crate::consumer::ConsumerEvent;
+use crate::older::LEAVE_GROUP;
 use crate::wake::Wake;
 
 const POLL: Timer =
@@ -92,7 +93,7 @@ impl GroupConsumer {
         if !is_silent && let Some(channel) = &self.coordinator {
             let events = self.events.clone();
             if is_classic {
-                channel.submit(self.leave_request(), move |_| events.post(Event::Evicted));
+                channel.submit_translated(self.leave_request(), LEAVE_GROUP, move |_| events.post(Event::Evicted));
             } else {
                 channel.submit(self.farewell(), move |_| events.post(Event::Evicted));
             }

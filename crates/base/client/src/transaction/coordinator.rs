@@ -5,7 +5,7 @@ use std::time::Duration;
 use instrument::{Timer, TimerKind};
 use protocol::{ApiKey, ErrorCode, Request, Str};
 use rand_chacha::ChaCha8Rng;
-use transport::client::{Channel, RpcError};
+use transport::client::{Channel, RpcError, Translation};
 
 use crate::backoff::RETRY;
 use crate::cluster::{Cluster, ClusterError, Coordinated};
@@ -43,12 +43,21 @@ impl Coordinator {
         request: R,
         code: fn(&R::Response) -> i16,
     ) -> Result<R::Response, SendError> {
+        self.call_translated(request, Translation::NONE, code).await
+    }
+
+    pub(super) async fn call_translated<R: Request + Clone>(
+        &mut self,
+        request: R,
+        translation: Translation<R>,
+        code: fn(&R::Response) -> i16,
+    ) -> Result<R::Response, SendError> {
         let until = self.cluster.env().mono() + self.cluster.config().default_api_timeout;
         let mut failures = 0;
         loop {
             let result = match self.channel().await {
                 Ok(channel) => {
-                    let result = channel.send(request.clone()).await;
+                    let result = channel.send_translated(request.clone(), translation).await;
                     self.unanswered += u64::from(result.as_ref().is_err_and(RpcError::may_have_been_sent));
                     result.map_err(ClusterError::Rpc)
                 }

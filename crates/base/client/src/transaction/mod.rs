@@ -14,13 +14,14 @@ use protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, ApiVersionsRequest, EndTxnRequest, InitProducerIdRequest,
     TxnOffsetCommitRequest,
 };
-use protocol::{ErrorCode, LeaderEpoch, Offset, Str, TopicPartition};
+use protocol::{ApiKey, ErrorCode, LeaderEpoch, Offset, Str, TopicPartition};
 use runtime::Env;
 
 use crate::cluster::{Cluster, Coordinated};
 use crate::config::{Acks, ClientConfig};
 use crate::group::Membership;
 use crate::murmur2::partition_of_key;
+use crate::older;
 use crate::producer::{Delivered, Producer, ProducerCounters, ProducerLimits, ProducerRecord, SendError};
 use coordinator::Coordinator;
 
@@ -233,7 +234,7 @@ impl TransactionalProducer {
             producer_epoch: self.identity.1,
             ..Default::default()
         };
-        let response = self.coordinator.call(request, |response| response.error_code).await?;
+        let response = self.coordinator.call_translated(request, older::INIT_PRODUCER_ID, |it| it.error_code).await?;
         self.begin_epoch((response.producer_id, response.producer_epoch));
         Ok(())
     }
@@ -330,7 +331,7 @@ impl TransactionalProducer {
         let new = || Coordinator::new(self.producer.cluster(), Coordinated::Group, member.group.clone());
         let group = self.group.get_or_insert_with(new);
         group.is_like_java = self.coordinator.is_like_java;
-        let requested = group.call(request, |response| {
+        let requested = group.call_translated(request, older::TXN_OFFSET_COMMIT, |response| {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             partitions.map(|partition| partition.error_code).find(|code| *code != 0).unwrap_or(0)
         });
@@ -338,13 +339,22 @@ impl TransactionalProducer {
     }
 }
 
-/// The cluster's level of `transaction.version`.
+/// The versions of requests with which a client speaks version 2 of the protocol.
+const OF_VERSION_2: [(ApiKey, i16); 3] = [(ApiKey::Produce, 12), (ApiKey::EndTxn, 5), (ApiKey::TxnOffsetCommit, 5)];
+
+/// The cluster's level of `transaction.version`; 0 if it lacks the requests of version 2, as behind an old proxy.
 async fn level(coordinator: &mut Coordinator) -> Result<i16, SendError> {
     let request = ApiVersionsRequest {
         client_software_name: Str::from_static("wavetank"),
         client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
         ..Default::default()
     };
-    let features = coordinator.call(request, |response| response.error_code).await?.finalized_features;
+    let response = coordinator.call(request, |response| response.error_code).await?;
+    for (api, least) in OF_VERSION_2 {
+        if !response.api_keys.iter().any(|it| it.api_key == api.code() && it.max_version >= least) {
+            return Ok(0);
+        }
+    }
+    let features = response.finalized_features;
     Ok(features.iter().find(|it| it.name == "transaction.version").map_or(0, |it| it.max_version_level))
 }

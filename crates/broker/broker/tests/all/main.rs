@@ -6,6 +6,7 @@ mod golden_wire;
 mod listeners;
 mod memory;
 mod metadata_plane;
+mod old_versions;
 mod one_shard;
 mod properties;
 mod quick;

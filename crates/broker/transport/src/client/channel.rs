@@ -21,6 +21,7 @@ use super::connection::Connection;
 use super::error::{Reason, RpcError};
 use super::options::ClientOptions;
 use super::timers::ChannelTimers;
+use super::translation::Translation;
 
 /// How a channel connects.
 #[derive(Clone, Debug)]
@@ -139,6 +140,37 @@ impl Channel {
                 Err((error, done)) => Some(Box::new(move || done(Err(error)))),
             },
             Err(error) => Some(Box::new(move || done(Err(error)))),
+        });
+    }
+
+    /// Like [`Channel::send`], with a translation.
+    pub async fn send_translated<R: Request>(
+        &self,
+        request: R,
+        translation: Translation<R>,
+    ) -> Result<R::Response, RpcError> {
+        let (sender, receiver) = oneshot::channel();
+        self.submit_translated(request, translation, move |outcome| drop(sender.send(outcome)));
+        receiver.await.unwrap_or(Err(RpcError::Lost(Reason::Closed)))
+    }
+
+    /// Like [`Channel::submit`], with a translation.
+    pub fn submit_translated<R: Request>(
+        &self,
+        request: R,
+        translation: Translation<R>,
+        done: impl FnOnce(Result<R::Response, RpcError>) + Send + 'static,
+    ) {
+        self.job(move |connection| {
+            let (connection, version) = match connection.and_then(|it| Ok((it, it.version(R::KEY)?))) {
+                Ok(agreed) => agreed,
+                Err(error) => return Some(Box::new(move || done(Err(error)))),
+            };
+            let done = move |outcome: Result<R::Response, RpcError>| {
+                done(outcome.map(|response| (translation.response)(response, version)));
+            };
+            let (error, done) = connection.try_submit(&(translation.request)(request, version), done).err()?;
+            Some(Box::new(move || done(Err(error))))
         });
     }
 

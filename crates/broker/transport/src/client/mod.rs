@@ -18,6 +18,7 @@ mod options;
 mod request;
 mod throttle;
 mod timers;
+mod translation;
 
 pub use channel::{Channel, ChannelOptions};
 pub use connection::Connection;
@@ -28,3 +29,4 @@ pub use meter::{Meter, Meters, install_meters};
 pub use options::ClientOptions;
 pub use request::{EncodedRequest, Response};
 pub use timers::ChannelTimers;
+pub use translation::Translation;

@@ -22,7 +22,7 @@ pub(super) async fn ask(speaks: &ApiRanges, orders: &Post<Order>, timeout: Durat
         };
         let body = driver::ask(orders, EncodedRequest::new(&request, version)?, timeout).await?;
         match read(body, version)? {
-            Negotiation::Ranges(ranges) => return Ok(ranges),
+            Negotiation::Ranges(ranges) => return Ok(usable(ranges)),
             Negotiation::Unsupported(theirs) => {
                 // The version falls in each round, so the loop ends whatever the other end responds.
                 version = theirs.map_or(0, |(_, last)| last).min(version - 1);
@@ -39,6 +39,25 @@ pub(super) async fn ask(speaks: &ApiRanges, orders: &Post<Order>, timeout: Durat
     }
 }
 
+/// The first version of Metadata with the ids of topics.
+const TOPIC_IDS_FROM: i16 = 10;
+
+/// The last version of each API that names topics. Later ones have only their ids.
+const NAMES_UNTIL: [(ApiKey, i16); 4] =
+    [(ApiKey::Produce, 12), (ApiKey::Fetch, 12), (ApiKey::OffsetCommit, 9), (ApiKey::OffsetFetch, 9)];
+
+/// Leaves out the versions that need the ids of topics, if the other end does not tell them.
+fn usable(mut ranges: ApiRanges) -> ApiRanges {
+    if ranges.get(ApiKey::Metadata).is_some_and(|(_, last)| last < TOPIC_IDS_FROM) {
+        for (api, most) in NAMES_UNTIL {
+            if let Some((first, last)) = ranges.get(api) {
+                ranges.set(api.code(), (first, last.min(most)));
+            }
+        }
+    }
+    ranges
+}
+
 enum Negotiation {
     Ranges(ApiRanges),
     /// The other end does not know the version of the request. It supports these.
@@ -50,7 +69,12 @@ fn read(body: Chunks, version: i16) -> Result<Negotiation, RpcError> {
     // Every version begins with the error code, and UNSUPPORTED_VERSION comes in version 0.
     let error = Decoder::new(body.clone()).i16()?;
     let unsupported = error == ErrorCode::UnsupportedVersion as i16;
-    let response = ApiVersionsResponse::decode(&mut Decoder::new(body), if unsupported { 0 } else { version })?;
+    let response = match ApiVersionsResponse::decode(&mut Decoder::new(body), if unsupported { 0 } else { version }) {
+        Ok(response) => response,
+        // The mock of librdkafka refuses in another form.
+        Err(_) if unsupported => return Ok(Negotiation::Unsupported(None)),
+        Err(error) => return Err(error.into()),
+    };
     let mut ranges = ApiRanges::new();
     for api in &response.api_keys {
         ranges.set(api.api_key, (api.min_version, api.max_version));
@@ -79,5 +103,10 @@ mod tests {
         // The first response in tests/golden/wire/franz-go-1.22.jsonl: error 35, one entry, ApiVersions 0-4.
         let body = vec![0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4];
         assert!(matches!(read(body.into(), 5), Ok(Negotiation::Unsupported(Some((0, 4))))));
+    }
+
+    #[test]
+    fn a_refusal_that_cannot_be_read_is_still_a_refusal() {
+        assert!(matches!(read(vec![0, 35, 2, 0, 18, 0].into(), 4), Ok(Negotiation::Unsupported(None))));
     }
 }
