@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use computer::exit::{INTERRUPTED, USAGE};
 use computer::folder;
+use gateway::FixedPorts;
 use gateway::control::port::Port;
 use report::Style;
 use scenario::{Reading, Rejection, Scenario};
@@ -37,7 +38,7 @@ pub struct ServeArguments {
     /// Serve a simulated cluster in memory that takes faults by HTTP; by default three brokers
     #[arg(long, help_heading = HEADING, value_name = "SCENARIO", value_parser = typed())]
     #[arg(num_args = 0..=1, default_missing_value = DEFAULT_SCENARIO)]
-    #[arg(conflicts_with_all = ["listen", "data", "log", "log_format", "metrics", "secure", "add_scram"])]
+    #[arg(conflicts_with_all = ["data", "log", "log_format", "metrics", "secure", "add_scram"])]
     pub control: Option<PathBuf>,
     /// End when standard input does, and so with the parent process
     #[arg(long, help_heading = HEADING, requires = "control")]
@@ -73,6 +74,12 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
     {
         return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", out.display())));
     }
+    let first_client = scenario.programs[0].hosts().next().expect("a program has an instance");
+    let brokers = scenario.derive(seed).cluster.broker_hosts();
+    let fixed = match arguments.node.listen.as_ref().map(|at| FixedPorts::open(first_client, brokers, at)).transpose() {
+        Ok(fixed) => fixed,
+        Err(error) => return Ok(terminal.refuse(&format!("--listen: {error}"))),
+    };
     let (port, link) = Port::open()?;
     announce(&port, scenario.programs[0].name.value.clone());
     end_at_ctrl_c(port.clone());
@@ -86,7 +93,7 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
     let out = out.clone().unwrap_or_default();
     let arguments = &TestArguments { seed, sets, out, no_report, commands, ..TestArguments::default() };
     let test = Test { arguments, file, scenario, commands: Default::default() };
-    let tested = test.run_with(&port, link, terminal)?;
+    let tested = test.run_with(&port, link, fixed, terminal)?;
     let code = tested.print(arguments, terminal);
     port.conclude(&verdict(&tested, code));
     Ok(code)

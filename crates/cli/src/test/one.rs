@@ -15,7 +15,7 @@ use explain::journal::{self, Journal};
 use explain::played::{Played, USUAL};
 use gateway::control::link::Link;
 use gateway::control::port::{Port, VARIABLE};
-use gateway::{Gateway, Launch, Log, Secure};
+use gateway::{FixedPorts, Gateway, Launch, Log, Secure};
 use protocol::run_time::SECOND;
 use report::{Cost, Style, Verdict, closing, duration, shell_word};
 use scenario::{Program, Scenario};
@@ -60,11 +60,17 @@ impl Test<'_> {
         if terminal.is_live() && !self.arguments.one_of_many {
             terminal.error(&format!("live {}", port.url()));
         }
-        self.run_with(&port, link, terminal)
+        self.run_with(&port, link, None, terminal)
     }
 
-    /// The same, with a control port that is open.
-    pub fn run_with(&self, port: &Port, link: Link, terminal: &mut Terminal) -> io::Result<Tested> {
+    /// The same, with a control port that is open, and the ports that the user has chosen.
+    pub fn run_with(
+        &self,
+        port: &Port,
+        link: Link,
+        fixed: Option<FixedPorts>,
+        terminal: &mut Terminal,
+    ) -> io::Result<Tested> {
         let &TestArguments { seed, turn, one_of_many, keep, no_report, ref out, ref sets, .. } = self.arguments;
         let name = folder::run_name(seed, turn, sets, None);
         let unfinished = (!no_report).then(|| folder::unfinished(out, &self.scenario.name, &name));
@@ -76,7 +82,10 @@ impl Test<'_> {
         let has_own_folder = self.scenario.programs.iter().any(|program| program.has_own_folder);
         let working = has_own_folder.then(std::env::current_dir).transpose()?;
         let files = RunFiles::new(working.as_deref())?;
-        let gateway = self.gateway(unfinished.as_deref(), &files, port, link, terminal)?;
+        let mut gateway = self.gateway(unfinished.as_deref(), &files, port, link, terminal)?;
+        if let Some(fixed) = fixed {
+            gateway.use_ports(fixed);
+        }
         let mut played = self.play(gateway, unfinished.as_deref(), &mut errors, terminal)?;
         let cost = meter.cost();
         let has_folder = !no_report && (keep || !one_of_many || played.result.verdict != Verdict::Pass);

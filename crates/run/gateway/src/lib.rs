@@ -8,6 +8,7 @@
 
 mod connection;
 pub mod control;
+mod fixed;
 mod limits;
 mod log;
 mod passwords;
@@ -29,6 +30,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use connection::Connection;
 use control::link::Link;
+pub use fixed::{FixedPorts, ListenError};
 pub use limits::ADDRESS_IN_USE;
 use limits::{CONNECTIONS_MAX, GatewayError, Limits};
 pub use log::Log;
@@ -112,6 +114,13 @@ impl Gateway {
     /// Passes the commands of a control port to the world.
     pub fn take_commands(&mut self, link: Link) {
         self.control = Some(link);
+    }
+
+    /// Gives an instance these ports instead of free ones.
+    pub fn use_ports(&mut self, fixed: FixedPorts) {
+        for (server, port) in fixed.ports {
+            self.ports.insert((fixed.host.clone(), server), port);
+        }
     }
 
     /// The addresses of the brokers for an instance, as `bootstrap.servers` takes them.

@@ -1,4 +1,4 @@
-//! A port on loopback that can refuse connections, or be silent, and keeps its number meanwhile.
+//! A port, by default on loopback, that can refuse connections, or be silent, and keeps its number meanwhile.
 //!
 //! That needs Linux. Elsewhere it always accepts, and the relay then resets or holds the connection.
 
@@ -14,7 +14,7 @@ const BACKLOG: i32 = 128;
 
 pub struct Port {
     socket: Socket,
-    number: u16,
+    address: SocketAddr,
     state: PortState,
 }
 
@@ -24,19 +24,30 @@ impl Port {
         loop {
             // A socket keeps its port after `shutdown` only if it has asked for that very number.
             let free: SocketAddr = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
-            let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
             attempts += 1;
-            match socket.bind(&free.into()).and_then(|()| listen(&socket)) {
-                Err(error) if error.kind() == io::ErrorKind::AddrInUse && attempts < 100 => continue,
-                bound => bound?,
+            match Self::bind(Socket::new(Domain::IPV4, Type::STREAM, None)?, free) {
+                Err(error) if error.kind() == io::ErrorKind::AddrInUse && attempts < 100 => {}
+                bound => return bound,
             }
-            socket.set_nonblocking(true)?;
-            return Ok(Self { socket, number: free.port(), state: PortState::Open });
         }
     }
 
+    /// A port that a user has chosen. The connections of an earlier process may still be in the kernel.
+    pub fn open_at(address: SocketAddr) -> io::Result<Self> {
+        let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+        socket.set_reuse_address(true)?;
+        Self::bind(socket, address)
+    }
+
+    fn bind(socket: Socket, address: SocketAddr) -> io::Result<Self> {
+        socket.bind(&address.into())?;
+        listen(&socket)?;
+        socket.set_nonblocking(true)?;
+        Ok(Self { socket, address, state: PortState::Open })
+    }
+
     pub fn address(&self) -> Address {
-        Address::new(Ipv4Addr::LOCALHOST.to_string(), self.number)
+        Address::new(self.address.ip().to_string(), self.address.port())
     }
 
     pub fn is_listening(&self) -> bool {
@@ -124,7 +135,7 @@ mod tests {
     #[test]
     fn a_port_refuses_or_is_silent_and_keeps_its_number() {
         let mut port = Port::open().expect("a port");
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port.number));
+        let address = port.address;
         let attempt =
             |wait_ms| TcpStream::connect_timeout(&address, Duration::from_millis(wait_ms)).map_err(|it| it.kind());
         for _ in 0..3 {

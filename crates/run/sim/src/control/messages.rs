@@ -14,7 +14,7 @@ pub enum Request {
     Hits(String),
     /// Ends the fault with this label, those of a link, or `all`.
     Heal(String),
-    /// `event` is what `on` takes, `whole` or `phases_ended`.
+    /// `event` is what `on` takes, or a state such as `whole`.
     Wait {
         event: String,
         since: Since,

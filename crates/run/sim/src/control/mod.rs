@@ -4,6 +4,7 @@
 //! The driver carries them out (`timeline/commands.rs`). A run that cannot get commands has none of this.
 
 pub(crate) mod export;
+mod group_states;
 mod handle;
 pub(crate) mod log;
 mod messages;

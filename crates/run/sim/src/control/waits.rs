@@ -7,14 +7,15 @@ use protocol::run_time::{Time, nanos};
 use scenario::units::show_duration;
 use scenario::{EventTerm, ReachKind, Scenario, TriggerEvent, closest};
 
+use crate::control::group_states::{self, GroupState};
 use crate::control::log::{Log, Mark, WORLD};
-use crate::control::messages::{Error, ErrorKind, Event, Response, Since};
+use crate::control::messages::{Error, ErrorKind, Event, GroupStatus, Response, Since};
 
 const WHOLE: &str = "whole";
 const PHASES_ENDED: &str = "phases_ended";
 /// States and probes are looked at so often.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// The cluster must be whole for so long, so that the brokers have heard of the last change.
+/// A state must last for so long, so that brokers and members have heard of the last change.
 const SETTLE: Duration = Duration::from_millis(100);
 /// The most events of one response.
 const EVENTS_MAX: usize = 1_000;
@@ -25,6 +26,7 @@ pub(crate) struct Moment<'a> {
     pub now: Time,
     pub log: &'a Log,
     pub is_whole: &'a dyn Fn() -> bool,
+    pub groups: &'a dyn Fn() -> Vec<GroupStatus>,
     pub have_phases_ended: bool,
 }
 
@@ -33,6 +35,7 @@ enum Awaited {
     /// With the time that is to pass after it.
     Event(TriggerEvent, Duration),
     Whole,
+    Group(GroupState),
     PhasesEnded,
 }
 
@@ -62,12 +65,14 @@ impl Wait {
         scenario: &Scenario,
         at: Moment<'_>,
     ) -> Result<Self, Error> {
-        let awaited = match text {
-            WHOLE => Awaited::Whole,
-            PHASES_ENDED => Awaited::PhasesEnded,
+        let awaited = match (text, GroupState::read(text)) {
+            (WHOLE, _) => Awaited::Whole,
+            (PHASES_ENDED, _) => Awaited::PhasesEnded,
+            (_, Some(state)) => Awaited::Group(state?),
             _ => {
                 let (event, delay) = scenario.read_event(text).map_err(|error| {
-                    let state = closest(text, &[WHOLE, PHASES_ENDED]);
+                    let word = text.split('(').next().unwrap_or(text);
+                    let state = closest(word, &[[WHOLE, PHASES_ENDED], group_states::WORDS].concat());
                     let hint = state.map(|state| format!("there is no event `{text}`: did you mean `{state}`?"));
                     ErrorKind::Invalid.because(hint.unwrap_or_else(|| error.to_string()))
                 })?;
@@ -94,7 +99,7 @@ impl Wait {
 
     /// When [`Self::examine`] must be called at the latest, if no event comes.
     pub fn deadline(&self, now: Time) -> Time {
-        let looks = matches!(self.awaited, Awaited::Whole) || probe_of(&self.awaited).is_some();
+        let looks = matches!(self.awaited, Awaited::Whole | Awaited::Group(_)) || probe_of(&self.awaited).is_some();
         let over = self.found.as_ref().map_or(Time::NEVER, |(_, over)| *over);
         self.due.min(over).min(if looks { now + LOOK_EVERY } else { Time::NEVER })
     }
@@ -113,7 +118,12 @@ impl Wait {
             }
             return Poll::Ready(Ok(Response::Events(events)));
         }
-        if matches!(self.awaited, Awaited::Whole) && !(at.is_whole)() {
+        let is_interrupted = match &self.awaited {
+            Awaited::Whole => !(at.is_whole)(),
+            Awaited::Group(state @ GroupState::Stable { .. }) => !state.holds(&(at.groups)()),
+            _ => false,
+        };
+        if is_interrupted {
             self.found = None;
         } else if self.found.is_none() {
             self.found = self.search(at);
@@ -127,6 +137,8 @@ impl Wait {
         let mut why = format!("no `{}` within {}", self.text, show_duration(nanos(self.timeout)));
         if let Start::WithFault(label) = &self.from {
             why.push_str(&format!(": the fault {label} has not begun"));
+        } else if let Awaited::Group(state) = &self.awaited {
+            why.push_str(&format!(": {}", state.instead(&(at.groups)())));
         }
         Poll::Ready(Err(ErrorKind::Timeout.because(why)))
     }
@@ -147,7 +159,8 @@ impl Wait {
                 from.after = from.after.max(at.log.last());
                 (found?.clone(), *delay)
             }
-            (Awaited::Whole, _) => (now, SETTLE.min(self.due - at.now)),
+            (Awaited::Whole | Awaited::Group(GroupState::Stable { .. }), _) => (now, SETTLE.min(self.due - at.now)),
+            (Awaited::Group(state), _) => state.holds(&(at.groups)()).then_some((now, Duration::ZERO))?,
             (Awaited::PhasesEnded | Awaited::AnyEvent, _) if at.have_phases_ended => (now, Duration::ZERO),
             (Awaited::PhasesEnded | Awaited::AnyEvent, _) => return None,
         };

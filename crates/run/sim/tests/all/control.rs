@@ -80,6 +80,27 @@ fn the_lag_of_a_group_grows_while_its_member_is_paused() {
 }
 
 #[test]
+fn a_wait_for_a_group_ends_in_its_state_or_says_what_it_is_like() {
+    commanded(async |control| {
+        let briefly = async |state: &str| control.wait(state, Since::Now, Duration::from_secs(1)).await;
+        control.wait("stable(billing, 1)", Since::Now, PATIENCE).await.expect("the group forms");
+        assert_eq!(control.status().await.expect("a status").groups[0].state, "Stable");
+        let error = briefly("stable(billing, 2)").await.expect_err("it has one member");
+        assert!(error.message.contains("it is Stable, with 1 member"), "{error}");
+        assert!(briefly("stable(biling)").await.expect_err("a typo").message.contains("[billing]"));
+        assert_eq!(briefly("stable").await.expect_err("no group").kind, ErrorKind::Invalid);
+
+        let pause = control.fault(r#"pause = "readers-1""#).await.expect("a fault");
+        briefly("fenced").await.expect_err("time passes");
+        control.fault(r#"pause = "writers-1""#).await.expect("a fault");
+        briefly("caught_up(billing)").await.expect_err("its member is paused");
+        control.heal(&pause.label).await.expect("it reads again");
+        control.wait("caught_up(billing)", Since::Now, PATIENCE).await.expect("it catches up");
+        assert_eq!(control.status().await.expect("a status").groups[0].lag, Some(0));
+    });
+}
+
+#[test]
 fn a_wrong_command_is_explained_and_changes_nothing() {
     let result = commanded(async |control| {
         let before = control.export().await.expect("a scenario");

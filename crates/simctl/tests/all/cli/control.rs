@@ -184,3 +184,18 @@ expect = { safety = "all" }"#;
     assert!(!printed.contains(token), "{printed}");
     workdir.run(&format!("replay {run}"), output.status.code().unwrap(), "as it was");
 }
+
+#[test]
+fn a_broker_listens_where_it_is_told_also_in_the_next_process() {
+    let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let options = format!("--brokers 1 --set topics.orders.replicas=1 --listen {address}");
+    for _ in 0..2 {
+        let mut served = Served::start(&options);
+        assert_eq!(served.ready["bootstrap"], address.to_string());
+        let _client = TcpStream::connect(address).unwrap();
+        served.workdir.run(&format!("serve --control {options}"), 2, "b1 cannot listen at");
+        served.process.kill().unwrap();
+        served.process.wait().unwrap();
+    }
+    Workdir::new().run("serve --control --listen 127.0.0.1:65535", 2, "from 1 to 65533");
+}
