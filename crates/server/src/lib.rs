@@ -37,4 +37,4 @@ pub mod settings {
 pub use arguments::{Arguments, LogFormat, Program, SecurityArguments, parse_arguments};
 pub use problem::secret;
 pub use program::{serve, serve_with};
-pub use secrets::{ClientFileError, client_credentials};
+pub use secrets::{ClientFileError, client_credentials, client_property_names};

@@ -106,6 +106,13 @@ pub enum ClientFileError {
     Invalid { report: String },
 }
 
+/// The names in a `client.properties` that [`client_credentials`] has accepted.
+pub fn client_property_names(file: &Path) -> Result<Vec<String>, ClientFileError> {
+    let path = file.display().to_string();
+    let text = tls::Os.read_text(&path).map_err(|error| ClientFileError::Read { path: path.clone(), error })?;
+    Ok(read_with_secrets(&path, &text, 0, &mut Problems::default()).into_iter().map(|it| it.name).collect())
+}
+
 /// Reads TLS and SASL from a `client.properties` of Kafka's tools.
 pub fn client_credentials(file: &Path) -> Result<Option<Arc<Credentials>>, ClientFileError> {
     let path = file.display().to_string();

@@ -66,6 +66,9 @@ pub struct TargetArguments {
     /// TLS and SASL for `--on kafka:`, in a client.properties of Kafka
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
     pub command_config: Option<PathBuf>,
+    /// What the names of topics, groups and transactional ids on `--on kafka:` begin with, like team-a.
+    #[arg(long, value_name = "TEXT", value_parser = prefix, requires = "on", help_heading = HEADING)]
+    pub prefix: Option<String>,
     /// The most bytes of records that a run writes [default: 1GiB on kafka:]
     #[arg(long, value_name = "SIZE", value_parser = size, requires = "on", help_heading = HEADING)]
     pub max_bytes: Option<u64>,
@@ -83,6 +86,7 @@ impl TargetArguments {
             hooks: self.hooks.clone(),
             command_config: self.command_config.clone(),
             max_bytes: self.max_bytes,
+            prefix: self.prefix.clone().unwrap_or_default(),
         }
     }
 }
@@ -134,7 +138,17 @@ impl RealArguments {
             generator,
             shard: self.shard.map(|Shard { number, of }| options::Shard { number, of }),
             run: self.run.clone(),
+            ..Options::default()
         }
+    }
+}
+
+fn prefix(text: &str) -> Result<String, ValueError> {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+    if (1..=100).contains(&text.len()) && text.chars().all(is_allowed) {
+        Ok(text.to_owned())
+    } else {
+        Err(ValueError::Prefix)
     }
 }
 

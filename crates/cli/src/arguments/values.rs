@@ -42,6 +42,8 @@ pub enum ValueError {
     Target,
     #[error("an id has 1 to 40 letters and digits, like night7")]
     RunId,
+    #[error("a prefix has 1 to 100 letters, digits, `.`, `_` and `-`, like team-a.")]
+    Prefix,
     #[error("a time is like 2027-01-05T09:30:00Z, or what `date +%s` prints")]
     Date,
 }

@@ -9,6 +9,7 @@ use computer::program::build;
 use computer::{folder, interrupt};
 use explain::played::Played;
 use real_cluster::measure::brokers;
+use real_cluster::options::{OpenCounts, Options};
 use real_cluster::order::{Order, abilities, impossible};
 use real_cluster::play::{How, Outcome, play};
 use report::conclusion::blank;
@@ -38,6 +39,7 @@ pub fn is_real(RunArguments { real, .. }: &RunArguments) -> bool {
             || target.hooks.is_some()
             || target.command_config.is_some()
             || target.max_bytes.is_some()
+            || target.prefix.is_some()
     })
 }
 
@@ -77,11 +79,13 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
         return Err(Usage("--history and --start-at need exactly one file and one seed".to_owned()));
     }
     let first = seeds.iter().next().unwrap_or(0);
+    let open_counts: Vec<OpenCounts> = readings.iter().map(OpenCounts::of).collect();
     let scenarios = readings.into_iter().map(|reading| possible(reading, first, &arguments.real));
     let scenarios = scenarios.collect::<Result<Vec<_>, _>>()?;
     let mut codes = Vec::new();
     let mut failed = Vec::new();
-    for (scenario, file) in scenarios.iter().zip(&arguments.files) {
+    for ((scenario, file), open_counts) in scenarios.iter().zip(&arguments.files).zip(open_counts) {
+        let order_options = Options { open_counts, ..arguments.real.options() };
         if !arguments.real.dry_run {
             folder_of(&arguments.out, &scenario.name)?;
         }
@@ -89,7 +93,7 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
             if interrupt::is_requested() {
                 break;
             }
-            let code = one(arguments, &scenario.derive(seed), file, seed, terminal)?;
+            let code = one(arguments, &order_options, &scenario.derive(seed), file, seed, terminal)?;
             if code != 0 {
                 failed.push(format!("  {}  seed {seed}  exit {code}", scenario.name));
             }
@@ -138,6 +142,7 @@ fn options(arguments: &RealArguments) -> String {
     for (option, file) in [("hooks", &target.hooks), ("command-config", &target.command_config)] {
         words.extend(file.as_ref().map(|file| format!(" --{option} {}", shell_word(&file.display().to_string()))));
     }
+    words.extend(target.prefix.as_ref().map(|prefix| format!(" --prefix={prefix}")));
     words.extend(target.max_bytes.map(|most| format!(" --max-bytes {}", show_size(most))));
     if arguments.skip_faults {
         words.push(" --skip-faults".to_owned());
@@ -163,6 +168,7 @@ fn real_target(real: &RealArguments, order: &Order, clean_up: String) -> RealTar
 
 fn one(
     arguments: &RunArguments,
+    order_options: &Options,
     plan: &Scenario,
     file: &Path,
     seed: u64,
@@ -176,7 +182,7 @@ fn one(
         }
         _ => None,
     };
-    let order = runtime::os::run(".", None, async |env| Order::new(&env, &real.options(), plan).await)?;
+    let order = runtime::os::run(".", None, async |env| Order::new(&env, order_options, plan).await)?;
     if order.is_generated && history_file.is_some() {
         return Err(Usage("the generator keeps no history; --history needs --generator off".to_owned()));
     }
@@ -186,6 +192,11 @@ fn one(
     order.refuse_too_much()?;
     if real.dry_run {
         return Ok(0);
+    }
+    if !arguments.quiet {
+        for line in order.announcement().lines() {
+            terminal.error(line);
+        }
     }
     let length = report::duration(plan.phase_starts().last().copied().unwrap_or(0));
     terminal.progress(&format!("  {}  seed {seed}  the phases take up to {length}", plan.name));

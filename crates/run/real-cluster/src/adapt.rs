@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::options::OpenCounts;
+use crate::probe::TopicDefaults;
 use crate::run::{Survey, TOPIC_KEYS};
 use history::counted;
 use history::hosts::is_broker;
@@ -17,7 +19,7 @@ const SIGNS_OF_FAST: &[&str] = &["broker.session.timeout.ms", "group.min.session
 /// The keys that a topic gets as its own if the cluster hides their defaults. Many checks depend on them.
 const STATED_KEYS: &[&str] = &["cleanup.policy", "delete.retention.ms"];
 
-/// The retention of a run's topics, after which the cluster frees their space even if nobody cleans up.
+/// The longest retention of a run's topics, after which the cluster frees their space even if nobody cleans up.
 const DAY_MS: u64 = 86_400_000;
 
 /// Why a plan does not fit a cluster.
@@ -31,7 +33,12 @@ pub enum AdaptError {
 }
 
 /// The plan on this cluster, and how the cluster differs from the plan's.
-pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>), AdaptError> {
+pub fn adapt(
+    plan: &Scenario,
+    survey: &Survey,
+    defaults: TopicDefaults,
+    open: &OpenCounts,
+) -> Result<(Scenario, Vec<String>), AdaptError> {
     let brokers = survey.nodes.iter().filter(|node| is_broker(&node.host)).count();
     let controllers = survey.nodes.len() - brokers;
     let mut sets = vec![format!("cluster.brokers={brokers}"), format!("cluster.controllers={controllers}")];
@@ -45,6 +52,7 @@ pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>)
     }
     let mut plain = plan.clone();
     plain.cluster.host_config.clear();
+    differences.extend(take_counts(&mut plain, defaults, open));
     let own = properties(&plain, "b1");
     let known = scenario::property_names(false);
     let names = FAST.iter().map(|(name, _)| *name).chain(LIFETIMES.iter().copied());
@@ -108,7 +116,7 @@ pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>)
     }
     let effective = Effective::of(plan);
     for (topic, wanted) in adapted.topics.iter_mut().zip(&plan.topics) {
-        let mut retention_ms = DAY_MS;
+        let mut retention_ms = defaults.retention_ms.unwrap_or(DAY_MS).min(DAY_MS);
         if wanted.config.contains_key("retention.ms")
             && let Some(own) = effective.limits(wanted, "retention.ms").min()
         {
@@ -127,6 +135,28 @@ pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>)
         }
     }
     Ok((adapted, differences))
+}
+
+/// Gives the topics without numbers of their own those of the cluster. Returns how they then differ from the plan's.
+fn take_counts(plan: &mut Scenario, defaults: TopicDefaults, open: &OpenCounts) -> BTreeSet<String> {
+    let mut differences = BTreeSet::new();
+    for topic in &mut plan.topics {
+        for (count, default, open, property) in [
+            (&mut topic.partitions, defaults.partitions, &open.partitions, "num.partitions"),
+            (&mut topic.replicas.value, defaults.replicas, &open.replicas, "default.replication.factor"),
+        ] {
+            match default {
+                _ if !open.contains(&topic.name.value) => {}
+                None => drop(differences.insert(format!("{property} is not shown, and taken as {count}"))),
+                Some(default) if default == *count => {}
+                Some(default) => {
+                    differences.insert(format!("{property}={default}, not {count}"));
+                    *count = default;
+                }
+            }
+        }
+    }
+    differences
 }
 
 fn names_voters(plan: &Scenario) -> bool {
@@ -163,8 +193,10 @@ expect = {}"#;
             racks: BTreeMap::new(),
             properties,
             topics: Vec::new(),
+            versions: transport::ApiRanges::stable(),
+            round_trip: std::time::Duration::ZERO,
         };
-        adapt(&scenario::good(PLAN), &survey).unwrap().0
+        adapt(&scenario::good(PLAN), &survey, TopicDefaults::default(), &OpenCounts::default()).unwrap().0
     }
 
     #[test]

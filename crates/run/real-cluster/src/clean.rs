@@ -1,12 +1,14 @@
 //! Undoes what a manifest lists: at the end of each run, and as `simctl clean`.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use crate::run::{SurveyError, admin, survey};
-use client::AdminError;
+use crate::run::{PREFIX, SurveyError, admin, survey};
+use client::{Admin, AdminError};
 use history::counted;
-use protocol::Str;
+use protocol::{ApiKey, ErrorCode, Str, Uuid};
 use runtime::{Address, Env};
 use server::ClientFileError;
 
@@ -16,8 +18,12 @@ use crate::local::SCRATCH;
 use crate::login::log_in;
 use crate::manifest::{Entries, Manifest, ManifestError};
 
-/// What every prefix begins with.
-pub const PREFIX: &str = "wavetank-";
+/// How long brokers may take to forget what they have deleted, and the time between two looks at that.
+const FORGETTING: Duration = Duration::from_secs(20);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// The first version of DeleteTopics with the ids of topics.
+const DELETES_BY_ID: i16 = 6;
 
 /// Why something of a run is left.
 #[derive(Debug, thiserror::Error)]
@@ -51,6 +57,15 @@ pub enum CleanError {
     DeleteTopic { name: Str, error: AdminError },
     #[error("failed to delete the group {name}: {error}")]
     DeleteGroup { name: Str, error: AdminError },
+    #[error("the cluster still has {name}, although it has accepted its deletion")]
+    Left { name: Str },
+}
+
+/// What a clean-up has done.
+struct Cleaned {
+    words: String,
+    /// Whether groups stay that the user cannot delete. They expire, and a later clean-up finds that.
+    has_kept_groups: bool,
 }
 
 /// Ends the faults of a run, and deletes what it has made. The manifest stays if something is left.
@@ -71,15 +86,17 @@ pub async fn finish(env: &Env, mut manifest: Manifest) -> Result<String, CleanEr
 /// Deletes the topics, groups and data of a run. Returns that in words.
 pub async fn delete(env: &Env, manifest: Manifest) -> Result<String, CleanError> {
     let Entries { scratch, faults, .. } = &manifest.entries;
-    let done = match scratch {
-        Some(path) => remove_data(path)?,
+    let Cleaned { words, has_kept_groups } = match scratch {
+        Some(path) => Cleaned { words: remove_data(path)?, has_kept_groups: false },
         None => delete_on_cluster(env, &manifest.entries).await?,
     };
     if let Some(fault) = faults.first() {
         return Err(CleanError::FaultLeft { word: fault.word.clone(), host: fault.host.clone() });
     }
-    manifest.remove();
-    Ok(done)
+    if !has_kept_groups {
+        manifest.remove();
+    }
+    Ok(words)
 }
 
 fn remove_data(path: &Path) -> Result<String, CleanError> {
@@ -94,35 +111,112 @@ fn remove_data(path: &Path) -> Result<String, CleanError> {
     }
 }
 
-async fn delete_on_cluster(env: &Env, entries: &Entries) -> Result<String, CleanError> {
-    let Entries { prefix, topics, cluster_id, .. } = entries;
-    if !prefix.strip_prefix(PREFIX).is_some_and(|id| id.len() > 1 && id.ends_with('-')) {
+async fn delete_on_cluster(env: &Env, entries: &Entries) -> Result<Cleaned, CleanError> {
+    let Entries { prefix, cluster_id, .. } = entries;
+    if !prefix.rsplit_once(PREFIX).is_some_and(|(_, id)| id.len() > 1 && id.ends_with('-')) {
         return Err(CleanError::ForeignPrefix { prefix: prefix.clone() });
     }
     let bootstrap: Vec<Address> = entries.bootstrap.iter().filter_map(|address| Address::parse(address)).collect();
     log_in(env, entries.command_config.as_deref())?;
-    let found = survey(env, &bootstrap).await?.cluster_id;
-    if found != *cluster_id {
-        return Err(CleanError::OtherCluster { expected: cluster_id.clone(), found });
+    let found = survey(env, &bootstrap).await?;
+    if found.cluster_id != *cluster_id {
+        return Err(CleanError::OtherCluster { expected: cluster_id.clone(), found: found.cluster_id });
     }
     let admin = admin(env, &bootstrap);
-    let names: Vec<Str> =
-        topics.keys().filter(|name| name.starts_with(prefix)).map(|name| name.as_str().into()).collect();
-    let mut deleted = 0;
-    for (name, topic) in &admin.metadata(&names).await?.topics {
-        // A topic with another id is another's. One without an id was being created when the run ended.
-        if !topic.id.is_zero() && topics[name.as_str()].as_ref().is_none_or(|id| *id == topic.id.to_string()) {
-            admin
-                .delete_topic(topic.id)
-                .await
-                .map_err(|error| CleanError::DeleteTopic { name: name.clone(), error })?;
-            deleted += 1;
+    let deletes_by_id = found.versions.contains(ApiKey::DeleteTopics, DELETES_BY_ID);
+    // A group goes with the last topic of its offsets on some brokers, and would not be counted.
+    let groups = own_groups(&admin, prefix).await?;
+    let topics = own_topics(&admin, entries).await?;
+    for (name, id) in &topics {
+        let deleted = if deletes_by_id && !id.is_zero() {
+            admin.delete_topic(*id).await
+        } else {
+            admin.delete_topic_named(name).await
+        };
+        deleted.map_err(|error| CleanError::DeleteTopic { name: name.clone(), error })?;
+    }
+    let mut kept = BTreeSet::new();
+    let mut why_kept = ErrorCode::None;
+    for group in groups.iter().flatten() {
+        match admin.remove_group(group).await {
+            Ok(()) => {}
+            Err(AdminError::Code {
+                code: code @ (ErrorCode::GroupAuthorizationFailed | ErrorCode::UnsupportedVersion),
+                ..
+            }) => {
+                kept.insert(group.clone());
+                why_kept = code;
+            }
+            Err(error) => return Err(CleanError::DeleteGroup { name: group.clone(), error }),
         }
     }
-    let mut groups = admin.list_groups().await?;
-    groups.retain(|group| group.starts_with(prefix.as_str()));
-    for group in &groups {
-        admin.remove_group(group).await.map_err(|error| CleanError::DeleteGroup { name: group.clone(), error })?;
+    await_gone(&admin, entries, &kept).await?;
+
+    let topics = counted(topics.len(), "topic");
+    let mut words = match groups {
+        Some(groups) => format!("{topics} and {} deleted", counted(groups.len() - kept.len(), "group")),
+        None => format!("{topics} deleted; the cluster does not list groups for this user"),
+    };
+    if !kept.is_empty() {
+        words += &format!("; {} left to expire ({why_kept})", counted(kept.len(), "group"));
     }
-    Ok(format!("{} and {} deleted", counted(deleted, "topic"), counted(groups.len(), "group")))
+    Ok(Cleaned { words, has_kept_groups: !kept.is_empty() })
+}
+
+/// Looks again, until the cluster has no topic of the run, and of its groups only those that are `kept`.
+async fn await_gone(admin: &Admin, entries: &Entries, kept: &BTreeSet<Str>) -> Result<(), CleanError> {
+    let env = admin.cluster().env();
+    let due = env.mono() + FORGETTING;
+    loop {
+        let topics = own_topics(admin, entries).await?.into_iter().map(|(name, _)| name);
+        let groups = own_groups(admin, &entries.prefix).await?.unwrap_or_default();
+        match topics.chain(groups.difference(kept).cloned()).next() {
+            None => return Ok(()),
+            Some(name) if env.mono() >= due => return Err(CleanError::Left { name }),
+            Some(_) => env.sleep(LOOK_EVERY).await,
+        }
+    }
+}
+
+/// The topics of a run that the cluster has, with their ids. An id is zero if the cluster has none.
+async fn own_topics(admin: &Admin, entries: &Entries) -> Result<Vec<(Str, Uuid)>, CleanError> {
+    let names = entries.topics.keys().filter(|name| name.starts_with(&entries.prefix));
+    let names: Vec<Str> = names.map(|name| name.as_str().into()).collect();
+    let mut own = Vec::new();
+    for (name, topic) in &admin.metadata(&names).await?.topics {
+        // The manifest has no id of a topic that was being created when the run ended.
+        let is_anothers = match entries.topics.get(name.as_str()) {
+            Some(Some(id)) => !topic.id.is_zero() && *id != topic.id.to_string(),
+            Some(None) => false,
+            None => true,
+        };
+        match topic.error {
+            ErrorCode::UnknownTopicOrPartition => {}
+            code @ ErrorCode::TopicAuthorizationFailed => {
+                let error = AdminError::Code { code, message: "the user may not see whether it exists".to_owned() };
+                return Err(CleanError::DeleteTopic { name: name.clone(), error });
+            }
+            _ if is_anothers => {}
+            _ => own.push((name.clone(), topic.id)),
+        }
+    }
+    Ok(own)
+}
+
+async fn own_groups(admin: &Admin, prefix: &str) -> Result<Option<BTreeSet<Str>>, CleanError> {
+    let mut groups = visible_groups(admin).await?;
+    if let Some(groups) = &mut groups {
+        groups.retain(|group| group.starts_with(prefix));
+    }
+    Ok(groups)
+}
+
+/// The groups that the user may describe. `None` if the cluster lists none, or only for its administrators.
+pub(crate) async fn visible_groups(admin: &Admin) -> Result<Option<BTreeSet<Str>>, AdminError> {
+    match admin.list_groups().await {
+        Err(AdminError::Code {
+            code: ErrorCode::ClusterAuthorizationFailed | ErrorCode::UnsupportedVersion, ..
+        }) => Ok(None),
+        listed => listed.map(Some),
+    }
 }

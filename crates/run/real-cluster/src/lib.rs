@@ -1,7 +1,7 @@
 //! Runs on real brokers: processes of this program (`processes`), or a cluster that others run (`foreign`).
 //!
-//! An `order` decides what will be done, `play` does it under a `manifest`, and `clean` undoes what that lists. The
-//! stages of the run itself are those of `run`.
+//! An `order` decides what will be done, after a `probe` of what the cluster allows. `play` does it under a `manifest`,
+//! and `clean` undoes what that lists. The stages of the run itself are those of `run`.
 
 #![doc(hidden)]
 
@@ -16,6 +16,7 @@ pub mod measure;
 pub mod options;
 pub mod order;
 pub mod play;
+mod probe;
 mod processes;
 pub mod released;
 pub mod run;

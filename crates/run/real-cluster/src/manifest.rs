@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 /// The folder of the manifests, in that of the reports.
 const FOLDER: &str = "manifests";
 
+/// The scripts for Slurm and Kubernetes give each shard a folder of reports in this one.
+const SHARDS: &str = "shards";
+
 /// The version of the format that this build writes, and the latest one that it reads. A file without a version has the
 /// same entries as one of version 1.
 const VERSION: u64 = 1;
@@ -125,9 +128,12 @@ impl Manifest {
         Ok(manifest)
     }
 
-    /// The manifests in a folder of reports.
+    /// The manifests in a folder of reports, and in those of its shards.
     pub fn all(out: &Path) -> Vec<PathBuf> {
-        let files = std::fs::read_dir(out.join(FOLDER)).into_iter().flatten().flatten().map(|entry| entry.path());
+        let list =
+            |folder: PathBuf| std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+        let folders = list(out.join(SHARDS)).chain([out.to_owned()]);
+        let files = folders.flat_map(|folder| list(folder.join(FOLDER)));
         let mut paths: Vec<PathBuf> = files.filter(|path| path.extension().is_some_and(|it| it == "json")).collect();
         paths.sort();
         paths

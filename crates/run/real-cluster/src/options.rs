@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use runtime::Address;
+use scenario::Reading;
 
 /// A real cluster. The default is one of processes on this machine.
 #[derive(Clone, Debug, Default)]
@@ -15,6 +16,8 @@ pub struct Cluster {
     pub command_config: Option<PathBuf>,
     /// The most bytes of records that a run writes.
     pub max_bytes: Option<u64>,
+    /// What all names of a run begin with, before its own prefix.
+    pub prefix: String,
 }
 
 impl Cluster {
@@ -52,4 +55,25 @@ pub struct Options {
     pub shard: Option<Shard>,
     /// The name of the run in its prefix; drawn if there is none.
     pub run: Option<String>,
+    pub open_counts: OpenCounts,
+}
+
+/// The topics whose file gives them no number of partitions, or of replicas. They get the cluster's default.
+#[derive(Clone, Debug, Default)]
+pub struct OpenCounts {
+    pub partitions: Vec<String>,
+    pub replicas: Vec<String>,
+}
+
+impl OpenCounts {
+    pub fn of(reading: &Reading) -> Self {
+        let open = |key: &str, property: &str| {
+            let has_default = reading.scenario.cluster.config.contains_key(property);
+            if has_default { Vec::new() } else { scenario::topics_without(&reading.source, key) }
+        };
+        Self {
+            partitions: open("partitions", "num.partitions"),
+            replicas: open("replicas", "default.replication.factor"),
+        }
+    }
 }

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::run::{
-    self, Abilities, Means, Names, Node, ShareError, Survey, SurveyError, UnsupportedFault, UnsupportedPlan,
+    self, Abilities, Means, Names, Node, PREFIX, ShareError, Survey, SurveyError, UnsupportedFault, UnsupportedPlan,
     VISIBLE_GOALS,
 };
-use client::AdminError;
+use client::{Admin, AdminError};
 use computer::estimate;
 use history::counted;
 use report::{bytes, count};
@@ -16,10 +16,11 @@ use scenario::{Action, At, Heal, Scenario, Target, When};
 use server::ClientFileError;
 
 use crate::adapt::{AdaptError, adapt};
-use crate::clean::PREFIX;
+use crate::clean::visible_groups;
 use crate::hooks::{Hooks, HooksFileError};
 use crate::login::log_in;
 use crate::options::{Generator, Options};
+use crate::probe::{self, ProbeError, Probed, TopicDefaults};
 use crate::{local, processes};
 
 /// The most that a run writes to a cluster of others unless `--max-bytes` allows more.
@@ -42,7 +43,7 @@ pub enum OrderError {
     HooksFile(#[from] HooksFileError),
     #[error(transparent)]
     Plan(#[from] UnsupportedPlan),
-    #[error("the fault {label} is not possible on this target: {why}")]
+    #[error("the fault {label} is not possible on this target: {why}; --skip-faults leaves it out")]
     Fault { label: String, why: UnsupportedFault },
     #[error(transparent)]
     Login(#[from] ClientFileError),
@@ -50,6 +51,8 @@ pub enum OrderError {
     Survey(#[from] SurveyError),
     #[error(transparent)]
     Adapt(#[from] AdaptError),
+    #[error(transparent)]
+    Probe(#[from] ProbeError),
     #[error("failed to list the groups: {0}")]
     ListGroups(AdminError),
     #[error("the cluster has {name} already: take another --run, or `simctl clean`")]
@@ -80,7 +83,7 @@ pub enum OrderError {
 impl OrderError {
     /// Whether the cluster does not answer as it must. Otherwise the plan or the options do not fit it.
     pub const fn is_of_cluster(&self) -> bool {
-        matches!(self, Self::Survey(_) | Self::ListGroups(_))
+        matches!(self, Self::Survey(_) | Self::Probe(_) | Self::ListGroups(_))
     }
 }
 
@@ -101,6 +104,8 @@ pub struct Order {
     pub is_generated: bool,
     /// For the report, each with its name.
     pub notes: Vec<(String, String)>,
+    /// The same for what the probe expects. The report has what has come of it.
+    outlook: Vec<(String, String)>,
 }
 
 /// What the target of these options can do.
@@ -119,6 +124,9 @@ pub fn abilities(options: &Options) -> Result<(Abilities, Hooks), OrderError> {
     if target.command_config.is_some() {
         return Err(OrderError::OptionNeedsForeign { option: "--command-config" });
     }
+    if !target.prefix.is_empty() {
+        return Err(OrderError::OptionNeedsForeign { option: "--prefix" });
+    }
     Ok((Abilities::new(processes::WORDS.map(str::to_owned).into(), false), Hooks::default()))
 }
 
@@ -136,65 +144,74 @@ pub fn impossible(plan: &Scenario, abilities: &Abilities, options: &Options) -> 
     impossible
 }
 
+/// The lines of a report about the target, each with its name.
+#[derive(Default)]
+struct Notes(Vec<(String, String)>);
+
+impl Notes {
+    fn add(&mut self, name: &str, text: String) {
+        if !text.is_empty() {
+            self.0.push((name.to_owned(), text));
+        }
+    }
+}
+
 impl Order {
     pub async fn new(env: &Env, options: &Options, plan: &Scenario) -> Result<Self, OrderError> {
-        let (abilities, hooks) = abilities(options)?;
+        let (mut abilities, hooks) = abilities(options)?;
         run::check_plan(plan)?;
-        let mut notes = Vec::new();
-        let mut note = |name: &str, text: String| {
-            if !text.is_empty() {
-                notes.push((name.to_owned(), text));
-            }
+        let (name, names) = names_of(options)?;
+        let command_config = options.target.command_config.as_ref().and_then(|file| std::path::absolute(file).ok());
+        log_in(env, command_config.as_deref())?;
+        let mut survey = match options.target.foreign() {
+            Some(bootstrap) => Some(run::survey(env, bootstrap).await?),
+            None => None,
         };
+        abilities.versions = survey.as_ref().map(|survey| survey.versions.clone());
         let mut whole = plan.clone();
         let left_out = leave_out(&mut whole, &abilities, options)?;
 
-        let id = options.run.clone().unwrap_or_else(|| format!("{:09}", computer::machine::random_seed()));
-        let (shard, shards) = options.shard.map_or((1, 1), |shard| (shard.number, shard.of));
-        let name = if shards > 1 { format!("{id}-{shard}") } else { id };
-        let command_config = options.target.command_config.as_ref().and_then(|file| std::path::absolute(file).ok());
-        log_in(env, command_config.as_deref())?;
-        let mut survey = None;
-        let mut prefix = String::new();
-        if let Some(bootstrap) = options.target.foreign() {
-            let mut found = run::survey(env, bootstrap).await?;
-            let (adapted, differences) = adapt(&whole, &found)?;
-            whole = adapted;
-            prefix = format!("{PREFIX}{name}-");
-            refuse_taken(env, options, &found, &prefix).await?;
-            let ids: Vec<String> =
-                found.nodes.iter().map(|node| format!("{} is node {}", node.host, node.id)).collect();
-            note(
-                "cluster",
-                format!("{} at {}; {}; names begin with {prefix}", found.cluster_id, bootstrap[0], ids.join(", ")),
-            );
-            note("differs", differences.join("; "));
-            alternate_racks(&mut found);
-            survey = Some(found);
-        } else if shards > 1 {
-            return Err(OrderError::ShardsNeedForeign);
+        let mut notes = Notes::default();
+        let mut outlook = Notes::default();
+        if let Some(survey) = &mut survey {
+            let probed;
+            (whole, probed) = fit(env, options, &whole, survey, &names, &mut notes).await?;
+            outlook = outlook_of(probed);
+            alternate_racks(survey);
         } else {
             let nodes = counted(plan.cluster.hosts().len(), "node");
             let slow = local::slow_build().map_or(String::new(), |warning| format!("; {warning}"));
-            note("cluster", format!("{nodes} of Wavetank, on one machine with the clients{slow}"));
+            notes.add("cluster", format!("{nodes} of Wavetank, on one machine with the clients{slow}"));
         }
-        note("left out", left_out.join("; "));
+        notes.add("not used", unused_properties(options.target.command_config.as_deref())?);
+        notes.add("left out", left_out.join("; "));
         let unseen = whole.expect.reach.iter().filter(|goal| !VISIBLE_GOALS.contains(&goal.kind));
-        note(
-            "not seen",
-            unseen.map(|goal| format!("{} is not visible to clients", goal.text.value)).collect::<Vec<_>>().join("; "),
-        );
+        let unseen = Vec::from_iter(unseen.map(|goal| format!("{} is not visible to clients", goal.text.value)));
+        notes.add("not seen", unseen.join("; "));
         if abilities.needs_proxy(&whole) {
-            note("proxy", "connections pass through this process, which adds to their latency".to_owned());
+            notes.add("proxy", "connections pass through this process, which adds to their latency".to_owned());
         }
 
-        let shard = u16::try_from(shard).map_err(|_| OrderError::TooManyShards)?;
-        let shards = u16::try_from(shards).map_err(|_| OrderError::TooManyShards)?;
-        let names = Names::new(prefix, shard, shards);
         let plan = names.share(&whole)?;
-        let max_bytes = options.target.max_bytes.or(survey.is_some().then_some(MAX_BYTES));
-        let is_generated = is_generated(options, &plan)?;
-        Ok(Self { whole, plan, name, names, abilities, hooks, survey, command_config, max_bytes, is_generated, notes })
+        Ok(Self {
+            is_generated: is_generated(options, &plan)?,
+            max_bytes: options.target.max_bytes.or(survey.is_some().then_some(MAX_BYTES)),
+            notes: notes.0,
+            outlook: outlook.0,
+            whole,
+            plan,
+            name,
+            names,
+            abilities,
+            hooks,
+            survey,
+            command_config,
+        })
+    }
+
+    /// What a run on a cluster of others says before it begins. Empty for a local one.
+    pub fn announcement(&self) -> String {
+        if self.survey.is_some() { table(self.notes.iter().chain(&self.outlook)) } else { String::new() }
     }
 
     /// Refuses loads that certainly write more than they may.
@@ -216,7 +233,7 @@ impl Order {
     /// What `--dry-run` prints.
     pub fn describe(&self) -> String {
         let plan = &self.plan;
-        let mut lines = self.notes.clone();
+        let mut lines = [&self.notes[..], &self.outlook].concat();
         let mut line = |name: &str, text: String| lines.push((name.to_owned(), text));
         for topic in &plan.topics {
             let config = topic.config.iter().map(|(name, value)| format!(", {name}={value}")).collect::<String>();
@@ -263,8 +280,79 @@ impl Order {
                 fault.lasts.or(fault.restart_after).map_or(String::new(), |it| format!(" for {}", show_duration(it)));
             line("fault", format!("{}{whom} at {at}{lasts}, by {by}", fault.action.word()));
         }
-        lines.iter().map(|(name, text)| format!("{name:<10} {text}\n")).collect::<String>() + "nothing was changed"
+        table(lines.iter()) + "nothing was changed"
     }
+}
+
+fn table<'a>(lines: impl Iterator<Item = &'a (String, String)>) -> String {
+    lines.map(|(name, text)| format!("{name:<10} {text}\n")).collect()
+}
+
+/// The name of the run and its shard, and the names that it uses on its cluster.
+fn names_of(options: &Options) -> Result<(String, Names), OrderError> {
+    let id = options.run.clone().unwrap_or_else(|| format!("{:09}", computer::machine::random_seed()));
+    let (shard, shards) = options.shard.map_or((1, 1), |shard| (shard.number, shard.of));
+    let name = if shards > 1 { format!("{id}-{shard}") } else { id };
+    let prefix = match options.target.foreign() {
+        Some(_) => format!("{}{PREFIX}{name}-", options.target.prefix),
+        None if shards > 1 => return Err(OrderError::ShardsNeedForeign),
+        None => String::new(),
+    };
+    let shard = u16::try_from(shard).map_err(|_| OrderError::TooManyShards)?;
+    let shards = u16::try_from(shards).map_err(|_| OrderError::TooManyShards)?;
+    Ok((name, Names::new(prefix, shard, shards)))
+}
+
+/// The plan as a cluster of others will take it, and what that has said about it.
+async fn fit(
+    env: &Env,
+    options: &Options,
+    plan: &Scenario,
+    survey: &Survey,
+    names: &Names,
+    notes: &mut Notes,
+) -> Result<(Scenario, Probed), OrderError> {
+    let bootstrap = options.target.foreign().unwrap_or_default();
+    let prefix = names.prefix();
+    probe::check_versions(plan, &survey.versions)?;
+    let admin = run::admin(env, bootstrap);
+    refuse_taken(&admin, survey, prefix).await?;
+    let defaults = TopicDefaults::ask(&admin, survey, &names.real("defaults")).await;
+    let (adapted, differences) = adapt(plan, survey, defaults, &options.open_counts)?;
+    let probed = probe::probe(env, &admin, survey, &names.share(&adapted)?, names).await?;
+    let ids = Vec::from_iter(survey.nodes.iter().map(|node| format!("{} is node {}", node.host, node.id))).join(", ");
+    notes.add("cluster", format!("{} at {}; {ids}; names begin with {prefix}", survey.cluster_id, bootstrap[0]));
+    notes.add("differs", differences.join("; "));
+    Ok((adapted, probed))
+}
+
+fn outlook_of(Probed { limits, topics, keeps_groups }: Probed) -> Notes {
+    let mut outlook = Notes::default();
+    outlook.add("topics", topics);
+    outlook
+        .add("judges", "all that clients can see; nothing that needs the events or the disks of a broker".to_owned());
+    for limit in limits {
+        outlook.add("not judged", limit);
+    }
+    if keeps_groups {
+        outlook.add("stays", "the groups, until they expire: the user lacks Delete on them".to_owned());
+    }
+    outlook
+}
+
+/// The properties of `--command-config` that would change a load, in a sentence. Empty if there are none.
+fn unused_properties(command_config: Option<&Path>) -> Result<String, OrderError> {
+    let Some(file) = command_config else { return Ok(String::new()) };
+    let mut names = server::client_property_names(file)?;
+    names.retain(|name| scenario::is_property_of_loads(name));
+    if names.is_empty() {
+        return Ok(String::new());
+    }
+    Ok(format!(
+        "{} of --command-config, which gives only the login; a load takes them with `properties = {}`",
+        names.join(", "),
+        scenario::quoted(&file.display().to_string())
+    ))
 }
 
 /// Whether the generator makes the loads. Fails if neither it nor the usual clients can.
@@ -305,9 +393,8 @@ fn leave_out(plan: &mut Scenario, abilities: &Abilities, options: &Options) -> R
 }
 
 /// Clean-up goes by the prefix, so nothing on the cluster may have it.
-async fn refuse_taken(env: &Env, options: &Options, survey: &Survey, prefix: &str) -> Result<(), OrderError> {
-    let admin = run::admin(env, options.target.foreign().unwrap_or_default());
-    let groups = admin.list_groups().await.map_err(OrderError::ListGroups)?;
+async fn refuse_taken(admin: &Admin, survey: &Survey, prefix: &str) -> Result<(), OrderError> {
+    let groups = visible_groups(admin).await.map_err(OrderError::ListGroups)?.unwrap_or_default();
     let mut names = survey.topics.iter().map(String::as_str).chain(groups.iter().map(|group| group.as_str()));
     match names.find(|name| name.starts_with(prefix)) {
         Some(name) => Err(OrderError::PrefixTaken { name: name.to_owned() }),

@@ -85,6 +85,7 @@ pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> Outcome {
         max_bytes: order.max_bytes,
         is_interrupted: Some(interrupt::is_requested),
         start_at: how.start_at,
+        round_trip: order.survey.as_ref().map(|survey| survey.round_trip).unwrap_or_default(),
         shown_properties: order.survey.as_ref().map(|survey| survey.properties.clone().unwrap_or_default()),
         ..Site::default()
     };

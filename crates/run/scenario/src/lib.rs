@@ -206,6 +206,28 @@ fn read_checking(
     }
 }
 
+/// The topics for which the text of an accepted scenario, with its `--set`, has no such key.
+pub fn topics_without(source: &Source, key: &str) -> Vec<String> {
+    if workload::is_workload(&source.path) {
+        return Vec::new();
+    }
+    let mut problems = Problems::default();
+    let mut root = document::parse(source, &mut problems);
+    set::apply(&mut root, source, &mut problems);
+    let mut names = Vec::new();
+    for topic in tree::table_mut(&mut root, &["topics"]).into_iter().flatten() {
+        if matches!(&topic.node.value, document::TomlValue::Table(keys) if keys.iter().all(|it| it.key != key)) {
+            names.push(topic.key.clone());
+        }
+    }
+    names
+}
+
+/// Whether a property of Kafka's clients would change a load.
+pub fn is_property_of_loads(name: &str) -> bool {
+    client_properties::PROPERTIES.iter().any(|known| known.name == name)
+}
+
 /// A valid scenario of a test.
 #[doc(hidden)]
 pub fn good(text: &str) -> Scenario {

@@ -46,6 +46,8 @@ pub(super) struct ClusterView {
     pub elections: Vec<u64>,
     /// The hosts of the faults that act. Their view of the cluster may be old.
     pub faulty_hosts: BTreeSet<String>,
+    /// The brokers that a roll has started again, until they are seen in the ISR of each of their partitions.
+    pub catching_up: BTreeSet<NodeId>,
     /// When the last request for metadata was sent that got a response.
     pub asked_at: Time,
     happened: Vec<Occurrence>,

@@ -1,7 +1,9 @@
 //! By which means a real target carries out a fault, and what it cannot do.
 
 use history::hosts::node_id;
+use protocol::ApiKey;
 use scenario::{Action, Details, FaultLine, NetworkAction, NodeTerm, ProcessAction, Scenario, Target, TopicOrder};
+use transport::ApiRanges;
 
 /// What a target can do to its nodes.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +15,8 @@ pub struct Abilities {
     pub takes_hooks: bool,
     /// Whether the connections between nodes can pass through the proxy.
     pub has_proxied_nodes: bool,
+    /// The versions of a cluster of others, once it has been asked.
+    pub(crate) versions: Option<ApiRanges>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,6 +59,8 @@ pub enum UnsupportedFault {
     NoHook { word: &'static str },
     #[error("shards take only the faults of hooks")]
     InShard,
+    #[error("it needs {api} {least}, which the cluster does not have")]
+    NoVersion { api: ApiKey, least: i16 },
 }
 
 /// What a plan has, beside its faults, that no real target can do.
@@ -101,7 +107,7 @@ fn names_client(action: &Action) -> bool {
 
 impl Abilities {
     pub fn new(words: Vec<String>, takes_hooks: bool) -> Self {
-        Self { words, takes_hooks, has_proxied_nodes: !takes_hooks }
+        Self { words, takes_hooks, has_proxied_nodes: !takes_hooks, versions: None }
     }
 
     /// Those of processes that can only be killed and started again.
@@ -128,7 +134,15 @@ impl Abilities {
             Action::Topic(action) => {
                 let is_own =
                     plan.topic(&action.topic.value).is_some() || matches!(action.order, TopicOrder::Create { .. });
-                return if is_own { Ok(Means::Administrator) } else { Err(UnsupportedFault::ForeignTopic) };
+                if !is_own {
+                    return Err(UnsupportedFault::ForeignTopic);
+                }
+                let (api, least) = request_of(&action.order, fault.details.unclean);
+                let newest = |versions: &ApiRanges| versions.get(api).map(|(_, newest)| newest);
+                if self.versions.as_ref().is_some_and(|versions| newest(versions) < Some(least)) {
+                    return Err(UnsupportedFault::NoVersion { api, least });
+                }
+                return Ok(Means::Administrator);
             }
             _ if fault.details != Details::default() => {
                 return Err(UnsupportedFault::ByContent);
@@ -159,6 +173,18 @@ impl Abilities {
 
     pub fn needs_proxy(&self, plan: &Scenario) -> bool {
         plan.faults.iter().any(|fault| self.means(plan, fault) == Ok(Means::Proxy))
+    }
+}
+
+/// The request that makes a change, with its oldest version that will do. Only ids tell two topics of one name apart.
+const fn request_of(order: &TopicOrder, is_unclean: bool) -> (ApiKey, i16) {
+    match order {
+        TopicOrder::Create { .. } | TopicOrder::Delete | TopicOrder::Recreate => (ApiKey::DeleteTopics, 6),
+        TopicOrder::AlterConfig(_) => (ApiKey::IncrementalAlterConfigs, 0),
+        TopicOrder::DeleteRecords { .. } => (ApiKey::DeleteRecords, 0),
+        TopicOrder::ElectLeaders => (ApiKey::ElectLeaders, is_unclean as i16),
+        TopicOrder::Reassign | TopicOrder::ReassignWith { .. } => (ApiKey::AlterPartitionReassignments, 0),
+        TopicOrder::AddPartitions(_) => (ApiKey::CreatePartitions, 0),
     }
 }
 

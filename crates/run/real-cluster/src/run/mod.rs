@@ -34,11 +34,14 @@ pub(crate) use machines::Machines;
 pub use machines::{CpuTime, MachinesError, Node, Step};
 pub(crate) use means::check_plan;
 pub use means::{Abilities, Means, UnsupportedFault, UnsupportedPlan};
+pub(crate) use names::PREFIX;
 pub use names::{Names, ShareError};
 pub(crate) use proxy::Proxy;
-pub(crate) use settings::TOPIC_KEYS;
+pub(crate) use settings::{
+    MIN_ISR, NEWEST_LOOKUP_FROM, RETENTION_BYTES, Settings, TIMESTAMP_TYPE, TOPIC_KEYS, UNCLEAN,
+};
 pub use share::Share;
 pub(crate) use site::Site;
 pub(crate) use stages::play;
 pub use survey::{Survey, SurveyError};
-pub(crate) use survey::{admin, survey};
+pub(crate) use survey::{admin, connect, survey};

@@ -6,6 +6,9 @@ use history::Run;
 use protocol::{Str, TopicPartition};
 use scenario::{PhaseRate, RateSource, Rise, Scenario, Work};
 
+/// What stands before the name of a run in its prefix.
+pub(crate) const PREFIX: &str = "wavetank-";
+
 /// Translates between the names of a scenario and those on the cluster.
 ///
 /// Each shard has topics of its own, so that none waits for another, and none deletes what another still reads. Shard
@@ -42,6 +45,11 @@ impl Names {
 
     pub fn prefix(&self) -> &str {
         &self.prefix
+    }
+
+    /// What the names of all runs with the same `--prefix` begin with.
+    pub(crate) fn prefix_of_all(&self) -> &str {
+        self.prefix.rfind(PREFIX).map_or("", |at| &self.prefix[..at + PREFIX.len()])
     }
 
     pub(crate) const fn is_shard(&self) -> bool {

@@ -9,19 +9,26 @@ use history::hosts::node_id;
 use history::topics::name_of;
 use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use protocol::messages::metadata_request::MetadataRequestTopic;
-use protocol::messages::{DescribeQuorumRequest, FindCoordinatorRequest, MetadataRequest};
+use protocol::messages::{DescribeQuorumRequest, MetadataRequest};
 use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
 use protocol::{LeaderEpoch, NodeId, Request, Str, TopicPartition};
 use report::gauges::PartitionState;
 use runtime::{Env, lock};
+use transport::client::Channel;
 
 use super::cluster_view::ClusterView;
 use super::machines::Node;
 use super::names::Names;
 
-/// How long a broker may take for a response before another one is asked.
+/// How long a broker may take for a response before another one is asked, beside the round trip.
 const TIMEOUT: Duration = Duration::from_millis(700);
+
+/// TCP, TLS, ApiVersions, SCRAM and a first request take so many round trips at most.
+pub(super) const ROUND_TRIPS_TO_CONNECT: u32 = 10;
+
+/// The time between two requests for all topics of the cluster.
+const ALL_TOPICS_EVERY: Duration = Duration::from_millis(250);
 
 pub(super) struct Observer {
     pub admin: Admin,
@@ -29,6 +36,7 @@ pub(super) struct Observer {
     pub names: Names,
     /// The names on the cluster.
     pub topics: Vec<Str>,
+    /// The groups whose coordinators a fault may name.
     pub groups: Vec<Str>,
     /// The partitions whose log start may rise.
     pub shrinking: Vec<TopicPartition>,
@@ -46,11 +54,12 @@ pub(super) fn quorum_request() -> DescribeQuorumRequest {
 }
 
 /// The settings of a client that gives up on a broker soon.
-pub(super) fn with_short_timeouts(config: ClientConfig) -> ClientConfig {
+pub(super) fn with_short_timeouts(config: ClientConfig, round_trip: Duration) -> ClientConfig {
+    let timeout = TIMEOUT + 2 * round_trip;
     ClientConfig {
-        request_timeout: TIMEOUT,
-        connection_setup_timeout: TIMEOUT,
-        default_api_timeout: 2 * TIMEOUT,
+        request_timeout: timeout,
+        connection_setup_timeout: timeout,
+        default_api_timeout: 2 * timeout + ROUND_TRIPS_TO_CONNECT * round_trip,
         ..config
     }
 }
@@ -62,6 +71,8 @@ impl Observer {
         let env = this.env().clone();
         let partitions = Arc::clone(&this);
         let roles = Arc::clone(&this);
+        let replicas = Arc::clone(&this);
+        env.spawn_detached("observing replicas", async move { replicas.follow_replicas().await });
         env.spawn_detached("observing partitions", async move { partitions.follow_partitions().await });
         env.spawn_detached("observing roles", async move { roles.follow_roles().await });
         env.spawn_detached("observing log starts", async move { this.follow_starts().await });
@@ -80,12 +91,16 @@ impl Observer {
         self.nodes.iter().find(|node| node.id.0 == id).map_or(NodeId::NONE, |node| node_id(&node.host))
     }
 
-    /// Asks the first broker that answers, those without a fault first. Staying with one keeps the view from going
-    /// back.
-    async fn ask<R: Request + Clone>(&self, request: &R) -> Option<R::Response> {
+    /// The brokers, those without a fault first. Staying with one keeps the view from going back.
+    fn channels(&self) -> Vec<Channel> {
         let mut nodes: Vec<&Node> = self.nodes.iter().collect();
         nodes.sort_by_cached_key(|node| lock(&self.view).faulty_hosts.contains(&node.host));
-        for channel in nodes.iter().filter_map(|node| self.admin.cluster().channel(node.id)) {
+        nodes.iter().filter_map(|node| self.admin.cluster().channel(node.id)).collect()
+    }
+
+    /// Asks the first broker that answers.
+    async fn ask<R: Request + Clone>(&self, request: &R) -> Option<R::Response> {
+        for channel in self.channels() {
             if let Ok(response) = channel.send(request.clone()).await {
                 return Some(response);
             }
@@ -127,7 +142,6 @@ impl Observer {
     }
 
     async fn follow_roles(&self) {
-        let coordinators = FindCoordinatorRequest { coordinator_keys: self.groups.clone(), ..Default::default() };
         loop {
             if let Some(quorum) = self.ask(&quorum_request()).await {
                 for partition in quorum.topics.iter().flat_map(|topic| &topic.partitions) {
@@ -137,15 +151,32 @@ impl Observer {
                     }
                 }
             }
-            if !self.groups.is_empty()
-                && let Some(found) = self.ask(&coordinators).await
-            {
-                for coordinator in found.coordinators.iter().filter(|coordinator| coordinator.error_code == 0) {
-                    let group = self.names.shown(&coordinator.key).to_owned();
-                    lock(&self.view).coordinators.insert(group, self.shown(coordinator.node_id));
+            for group in &self.groups {
+                if let Ok(node) = self.admin.cluster().group_coordinator(self.channels(), group).await {
+                    lock(&self.view).coordinators.insert(self.names.shown(group).to_owned(), self.shown(node.0));
                 }
             }
             self.env().sleep(self.interval).await;
+        }
+    }
+
+    /// While a roll waits for a broker: whether its replicas are in sync, also those of other people's topics.
+    async fn follow_replicas(&self) {
+        let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+        loop {
+            let awaited = lock(&self.view).catching_up.clone();
+            if !awaited.is_empty()
+                && let Some(response) = self.ask(&request).await
+            {
+                for node in awaited {
+                    let is_among = |ids: &[i32]| ids.iter().any(|id| self.shown(*id) == node);
+                    let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+                    if partitions.all(|it| !is_among(&it.replica_nodes) || is_among(&it.isr_nodes)) {
+                        lock(&self.view).catching_up.remove(&node);
+                    }
+                }
+            }
+            self.env().sleep(ALL_TOPICS_EVERY).await;
         }
     }
 

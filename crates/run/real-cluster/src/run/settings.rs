@@ -11,10 +11,10 @@ use scenario::{Effective, Scenario, Topic};
 
 use super::site::Site;
 
-pub(super) const TIMESTAMP_TYPE: &str = "message.timestamp.type";
-pub(super) const RETENTION_BYTES: &str = "retention.bytes";
-pub(super) const MIN_ISR: &str = "min.insync.replicas";
-pub(super) const UNCLEAN: &str = "unclean.leader.election.enable";
+pub(crate) const TIMESTAMP_TYPE: &str = "message.timestamp.type";
+pub(crate) const RETENTION_BYTES: &str = "retention.bytes";
+pub(crate) const MIN_ISR: &str = "min.insync.replicas";
+pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
 
 /// The keys of a topic on which checks depend, each with the broker's property that is its default.
 pub(crate) const TOPIC_KEYS: &[(&str, &str)] = &[
@@ -30,14 +30,14 @@ pub(crate) const TOPIC_KEYS: &[(&str, &str)] = &[
 const TOPIC: i8 = 2;
 
 /// The first version of ListOffsets that can ask for the newest record (KIP-734).
-const NEWEST_LOOKUP_FROM: i16 = 7;
+pub(crate) const NEWEST_LOOKUP_FROM: i16 = 7;
 
 /// How long all responses together may take.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The default is that of our own brokers, which have the settings of the plan.
 #[derive(Default)]
-pub(super) struct Settings {
+pub(crate) struct Settings {
     /// By the name of a topic in the scenario: the values of [`TOPIC_KEYS`] that it has shown.
     pub shown: BTreeMap<String, BTreeMap<String, String>>,
     /// The keys that neither a topic nor a broker has shown, and that the plan does not give to the topic.
@@ -65,18 +65,19 @@ impl Settings {
         let request = DescribeConfigsRequest { resources, ..Default::default() };
         if let Ok(Ok(response)) = env.timeout(TIMEOUT, admin.cluster().ask_anybody(&request)).await {
             for result in response.results.iter().filter(|result| result.error_code == 0) {
-                let values = settings.shown.entry(site.names.shown(&result.resource_name).to_owned()).or_default();
-                for config in &result.configs {
-                    if let Some(value) = &config.value
-                        && TOPIC_KEYS.iter().any(|(key, _)| config.name == *key)
-                    {
-                        values.insert(config.name.to_string(), value.to_string());
-                    }
-                }
+                let values =
+                    result.configs.iter().filter_map(|it| Some((it.name.to_string(), it.value.as_ref()?.to_string())));
+                settings.show(site.names.shown(&result.resource_name), values.collect());
             }
         }
         settings.note_unknown(plan, broker_properties);
         settings
+    }
+
+    /// Takes the settings that the cluster has told for a topic of the scenario.
+    pub fn show(&mut self, topic: &str, mut values: BTreeMap<String, String>) {
+        values.retain(|name, _| TOPIC_KEYS.iter().any(|(key, _)| name == key));
+        self.shown.insert(topic.to_owned(), values);
     }
 
     pub fn note_unknown(&mut self, plan: &Scenario, broker_properties: &BTreeMap<String, String>) {

@@ -1,6 +1,7 @@
 //! Where and how a plan is played.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use protocol::Timestamp;
 use runtime::Address;
@@ -29,6 +30,8 @@ pub(crate) struct Site {
     pub is_interrupted: Option<fn() -> bool>,
     /// When the phases begin, if not at once.
     pub start_at: Option<Timestamp>,
+    /// How long a request takes that a broker answers at once.
+    pub round_trip: Duration,
     /// The properties that a broker of others has shown. `None` for our own brokers, which have those of the plan.
     pub shown_properties: Option<BTreeMap<String, String>>,
 }

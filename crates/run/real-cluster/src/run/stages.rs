@@ -32,7 +32,7 @@ use super::ending::Recovering;
 use super::error::{Halt, RunError, StopReason};
 use super::finished::{Finished, Records};
 use super::machines::Machines;
-use super::observer::{Observer, with_short_timeouts};
+use super::observer::{Observer, ROUND_TRIPS_TO_CONNECT, with_short_timeouts};
 use super::premises::Premises;
 use super::settings::Settings;
 use super::site::Site;
@@ -124,13 +124,14 @@ impl RealCluster<'_> {
             shrinking.retain(|it| expires(names.shown(&it.topic)) || deletes(names.shown(&it.topic)));
         }
         let is_calm = self.plan.faults.is_empty() && shrinking.is_empty() && !names.is_shard();
-        let groups: BTreeSet<Str> = self.real.groups().map(|group| group.name.as_str().into()).collect();
+        let mut groups: BTreeSet<Str> = self.real.groups().map(|group| group.name.as_str().into()).collect();
+        if self.plan.faults.is_empty() {
+            groups.clear();
+        }
         let env = self.clients.env(READER).expect("no fault ends it");
+        let config = config(self.real, &names.real("observer"), self.site.bootstrap());
         let observer = Observer {
-            admin: Admin::new(
-                env,
-                with_short_timeouts(config(self.real, &names.real("observer"), self.site.bootstrap())),
-            ),
+            admin: Admin::new(env, with_short_timeouts(config, self.site.round_trip)),
             nodes: self.site.nodes.clone(),
             names: names.clone(),
             topics: self.real.topics.iter().map(|topic| topic.name.value.as_str().into()).collect(),
@@ -165,7 +166,8 @@ impl RealCluster<'_> {
             lock(&self.view).event(Time::ZERO, &node.host, Observation::ProcessStarted);
         }
         let brokers = self.plan.cluster.brokers as usize;
-        let metadata = || env.timeout(Duration::from_secs(1), admin.cluster().refresh(&[]));
+        let timeout = Duration::from_secs(1) + ROUND_TRIPS_TO_CONNECT * self.site.round_trip;
+        let metadata = || env.timeout(timeout, admin.cluster().refresh(&[]));
         while !matches!(metadata().await, Ok(Ok(it)) if it.brokers.len() >= brokers) {
             self.wait(Time::NEVER).await?;
         }

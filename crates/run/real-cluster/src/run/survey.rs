@@ -5,11 +5,12 @@ use std::io;
 use std::time::Duration;
 
 use client::{Admin, ClientConfig};
-use protocol::NodeId;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::{DescribeConfigsRequest, MetadataRequest};
+use protocol::{ApiKey, NodeId};
 use runtime::credentials::Peer;
 use runtime::{Address, Env};
+use transport::ApiRanges;
 use transport::client::{ClientOptions, Connection, Reason, RpcError};
 
 use super::machines::Node;
@@ -37,6 +38,16 @@ pub struct Survey {
     pub properties: Option<BTreeMap<String, String>>,
     /// The names of all topics.
     pub topics: Vec<String>,
+    /// The versions of the first broker that the clients can use.
+    pub(crate) versions: ApiRanges,
+    /// How long that broker has taken for a request that it answers at once.
+    pub(crate) round_trip: Duration,
+}
+
+impl Survey {
+    pub(crate) fn first_broker(&self) -> &Address {
+        self.nodes.iter().find_map(|node| node.address.as_ref()).expect("a survey has found a broker")
+    }
 }
 
 /// Why a cluster cannot be used.
@@ -76,7 +87,7 @@ pub enum SurveyError {
 
 /// A client for requests about the whole cluster.
 pub fn admin(env: &Env, bootstrap: &[Address]) -> Admin {
-    let config = ClientConfig::new(CLIENT_ID, bootstrap.to_vec());
+    let config = ClientConfig { default_api_timeout: 4 * TIMEOUT, ..ClientConfig::new(CLIENT_ID, bootstrap.to_vec()) };
     Admin::new(env, ClientConfig { request_timeout: TIMEOUT, connection_setup_timeout: TIMEOUT, ..config })
 }
 
@@ -92,7 +103,7 @@ pub async fn survey(env: &Env, bootstrap: &[Address]) -> Result<Survey, SurveyEr
     Err(last_error)
 }
 
-async fn connect(env: &Env, address: &Address) -> Result<Connection, SurveyError> {
+pub async fn connect(env: &Env, address: &Address) -> Result<Connection, SurveyError> {
     let options = ClientOptions { connect_timeout: TIMEOUT, request_timeout: TIMEOUT, ..ClientOptions::new(CLIENT_ID) };
     let address = address.clone();
     match env.timeout(TIMEOUT, env.connect(address.clone())).await {
@@ -139,6 +150,10 @@ async fn ask(env: &Env, address: &Address) -> Result<Survey, SurveyError> {
     };
     let connection = connect(env, first).await.map_err(|error| SurveyError::Advertised(Box::new(error)))?;
 
+    let versions = ApiKey::ALL.iter().filter_map(|api| Some((*api, connection.peer_range(*api)?))).collect();
+    let asked_at = env.mono();
+    drop(connection.send(&MetadataRequest { topics: Some(Vec::new()), ..all }).await);
+    let round_trip = env.mono().since(asked_at);
     let properties = properties_of(&connection, *id).await;
     let voters = voters(&connection).await;
     let mut controllers = voters.clone();
@@ -153,6 +168,8 @@ async fn ask(env: &Env, address: &Address) -> Result<Survey, SurveyError> {
         racks,
         properties,
         topics: metadata.topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.to_string())).collect(),
+        versions,
+        round_trip,
     })
 }
 

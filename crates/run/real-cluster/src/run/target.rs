@@ -8,7 +8,7 @@ use history::ClientId;
 use history::hosts::{is_broker, node_id};
 use load::record::Recorder;
 use protocol::run_time::Time;
-use protocol::{Monotonic, Offset};
+use protocol::{Monotonic, NodeId, Offset};
 use rand_chacha::ChaCha8Rng;
 use report::measure::Window;
 use runtime::observation::ProcessEnd;
@@ -52,6 +52,7 @@ enum RollState {
     Stopping(String),
     /// The host, and since when its step is over.
     Starting(String, Option<Time>),
+    CatchingUp(NodeId),
 }
 
 pub(super) struct RealCluster<'a> {
@@ -263,11 +264,15 @@ impl RealCluster<'_> {
                 }
             }
             RollState::Starting(host, since) if !self.machines.is_busy(host) => {
-                let view = lock(&self.view);
-                let serves = view.brokers.contains(&node_id(host)) || !is_broker(host);
-                if view.asked_at > *since.get_or_insert(now) && serves {
-                    roll.state = RollState::Resting(now + roll.pause);
+                let view = &mut *lock(&self.view);
+                let node = node_id(host);
+                if view.asked_at > *since.get_or_insert(now) && (view.brokers.contains(&node) || !is_broker(host)) {
+                    view.catching_up.insert(node);
+                    roll.state = RollState::CatchingUp(node);
                 }
+            }
+            RollState::CatchingUp(node) if !lock(&self.view).catching_up.contains(node) => {
+                roll.state = RollState::Resting(now + roll.pause);
             }
             _ => {}
         }

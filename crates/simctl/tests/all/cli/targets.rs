@@ -114,6 +114,41 @@ fn a_member_that_the_settings_keep_out_is_not_judged_and_not_waited_for() {
 }
 
 #[test]
+fn a_run_takes_the_defaults_of_its_cluster_and_says_what_it_does_not_take() {
+    let workdir = Workdir::new();
+    let (_broker, on) = foreign_with(&workdir, "num.partitions=5\nlog.retention.minutes=7");
+    workdir.write("t.toml", &scenario(1, &format!("{SHORT}\ntopics.open = {{}}")));
+    workdir.write("client.properties", "security.protocol=PLAINTEXT\nlinger.ms=900\n");
+    let line = format!("run t.toml {on} --dry-run --run mine --prefix team. --command-config client.properties");
+    let printed = words(&workdir.run(&line, 0, "nothing was changed"));
+    for expected in [
+        "team.wavetank-mine-orders: 4 partitions, 1 replica, retention.ms=420000",
+        "team.wavetank-mine-open: 5 partitions",
+        "num.partitions=5, not 1",
+        "not used linger.ms of --command-config",
+    ] {
+        assert!(printed.contains(expected), "{expected}: {printed}");
+    }
+}
+
+#[test]
+fn missing_rights_are_named_before_anything_is_created() {
+    let workdir = Workdir::new();
+    let (broker, on) = foreign(&workdir);
+    drop(broker);
+    let authorizer = "--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let _broker = Process::start(&workdir, &format!("serve --config server.properties {authorizer}"));
+    let port = on.rsplit_once("kafka:").unwrap().1;
+    wait_until(|| std::net::TcpStream::connect(port).is_ok());
+    workdir.write("t.toml", &scenario(1, &format!("{GROUP}\n{SHORT}")));
+    let printed = workdir.run(&format!("run t.toml {on} --run mine"), 6, "--prefix");
+    for right in ["Create on the topic", "Write on the topic", "Delete on the topic", "Read on the group"] {
+        assert!(printed.contains(&format!("{right} wavetank-mine-")), "{right}: {printed}");
+    }
+    assert!(!workdir.path("results/runs/manifests").exists());
+}
+
+#[test]
 fn a_loss_on_real_brokers_is_found() {
     let workdir = Workdir::new();
     let wipe = r#"timeline.phases = [{ name = "work", for = "3s" }]

@@ -1,0 +1,35 @@
+//! What a run cannot judge on a cluster, as far as that is known before it begins.
+
+use protocol::ApiKey;
+use scenario::{Scenario, Work};
+
+use crate::run::{MIN_ISR, NEWEST_LOOKUP_FROM, RETENTION_BYTES, Settings, Survey, TIMESTAMP_TYPE, UNCLEAN};
+
+/// The first version of Metadata with leader epochs (KIP-320).
+const EPOCHS_FROM: i16 = 7;
+
+/// What is not judged while a key of a topic is unknown.
+const OF_KEYS: [(&str, &str); 4] = [
+    (TIMESTAMP_TYPE, "a changed timestamp"),
+    (RETENTION_BYTES, "a loss at the start of a log"),
+    (UNCLEAN, "a loss after an election outside the ISR"),
+    (MIN_ISR, "a loss or a delay while the ISR is short"),
+];
+
+pub(super) fn of(plan: &Scenario, survey: &Survey, settings: &Settings) -> Vec<String> {
+    let lacks = |api: ApiKey, least: i16| survey.versions.get(api).is_none_or(|(_, newest)| newest < least);
+    let mut limits = Vec::new();
+    if lacks(ApiKey::ListOffsets, NEWEST_LOOKUP_FROM) {
+        limits.push(format!("the lookup of the newest record (no ListOffsets {NEWEST_LOOKUP_FROM})"));
+    }
+    let has_acks_one = plan.loads.iter().any(|load| matches!(&load.work, Work::Produce(it) if it.acks == 1));
+    if has_acks_one && (lacks(ApiKey::Metadata, EPOCHS_FROM) || lacks(ApiKey::OffsetForLeaderEpoch, 0)) {
+        limits.push("a loss with acks=1 (no leader epochs)".to_owned());
+    }
+    for (key, what) in OF_KEYS {
+        if plan.topics.iter().any(|topic| settings.is_unknown(topic, key)) {
+            limits.push(format!("{what}, unless the topics show {key} once they exist"));
+        }
+    }
+    limits
+}

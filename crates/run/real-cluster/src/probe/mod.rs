@@ -1,0 +1,91 @@
+//! Asks a cluster of others, before a run, whether it will take that run. No request here creates or writes anything.
+
+mod limits;
+mod rights;
+mod topics;
+mod versions;
+
+use std::time::Duration;
+
+use client::{Admin, AdminError};
+use protocol::Str;
+use runtime::Env;
+use scenario::Scenario;
+
+use crate::run::{self, Names, Settings, Survey, SurveyError};
+use rights::Denial;
+pub(crate) use topics::TopicDefaults;
+use versions::Shortfall;
+pub(crate) use versions::check_versions;
+
+/// Why a cluster will not take a run.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ProbeError {
+    #[error("the cluster lacks what this run needs:{}", lines(.0))]
+    Versions(Vec<Shortfall>),
+    #[error(
+        "the user lacks rights that this run needs:{}\nAll names of a run begin with {prefix}. If you have these rights \
+         on other names, give their beginning with --prefix",
+        lines(denials)
+    )]
+    Rights { denials: Vec<Denial>, prefix: String },
+    #[error("the cluster would not create the topic {topic}: {error}")]
+    Topic { topic: Str, error: AdminError },
+    #[error(transparent)]
+    Survey(#[from] SurveyError),
+}
+
+fn lines(items: &[impl ToString]) -> String {
+    items.iter().map(|item| format!("\n  {}", item.to_string())).collect()
+}
+
+/// What a cluster has said about a run that it will take.
+pub(crate) struct Probed {
+    /// What cannot be judged there, each in a few words.
+    pub limits: Vec<String>,
+    /// The settings that the topics will get and the plan does not expect.
+    pub topics: String,
+    /// Whether the user may not delete the run's groups.
+    pub keeps_groups: bool,
+}
+
+/// A broker may take so long for all that it is asked about rights, beside the round trips.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(crate) async fn probe(
+    env: &Env,
+    admin: &Admin,
+    survey: &Survey,
+    plan: &Scenario,
+    names: &Names,
+) -> Result<Probed, ProbeError> {
+    let real = names.real_plan(plan);
+    let mut settings = Settings::default();
+    let mut denials = Vec::new();
+    let mut refusal = None;
+    for (topic, result) in topics::validate(admin, &real).await {
+        match result {
+            Ok(values) => settings.show(names.shown(&topic), values),
+            Err(error) => match Denial::of_creation(&topic, &error) {
+                Some(denial) => denials.push(denial),
+                None => refusal = refusal.or(Some(ProbeError::Topic { topic, error })),
+            },
+        }
+    }
+    let connection = run::connect(env, survey.first_broker()).await?;
+    _ = env.timeout(TIMEOUT + 20 * survey.round_trip, rights::ask(&connection, &real, &mut denials)).await;
+
+    // A group that is not deleted expires.
+    let keeps_groups = denials.iter().any(Denial::is_of_group_deletion);
+    denials.retain(|denial| !denial.is_of_group_deletion());
+    if !denials.is_empty() {
+        denials.dedup_by(|next, first| next.is_like(first));
+        return Err(ProbeError::Rights { denials, prefix: names.prefix_of_all().to_owned() });
+    }
+    if let Some(refusal) = refusal {
+        return Err(refusal);
+    }
+    settings.note_unknown(plan, &survey.properties.clone().unwrap_or_default());
+    Ok(Probed { limits: limits::of(plan, survey, &settings), topics: settings.note(plan), keeps_groups })
+}
