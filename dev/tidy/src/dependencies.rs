@@ -53,7 +53,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("load", &["protocol", "instrument", "security", "runtime", "transport", "client", "history", "check", "scenario"]),
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("program_checks", &["protocol", "runtime", "history", "check", "scenario", "report", "program_host"]),
-    ("program_cases", &["protocol", "scenario", "report"]),
+    ("program_cases", &["protocol", "scenario", "report", "program_checks"]),
     ("player", &["protocol", "history", "scenario", "load", "report"]),
     (
         "sim",

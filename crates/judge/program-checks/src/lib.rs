@@ -24,6 +24,7 @@ mod warnings;
 mod words;
 
 pub use live::Live;
+pub use model::requests::is_routine;
 pub use model::traffic::Traffic;
 pub use progress::Standing;
 pub use progress::watched::Wait;

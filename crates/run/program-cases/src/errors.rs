@@ -1,19 +1,19 @@
 //! Which errors Kafka can give to a program, and what the program owes after each.
 
+use program_checks::is_routine;
 use protocol::ErrorCode::*;
 use protocol::{ApiKey, ErrorCode};
 use report::GroupProtocol;
-use scenario::can_retry;
 
 use crate::profile::Profile;
 
 /// From this version on, Produce and Fetch name topics by their ids.
 const WITH_TOPIC_IDS: i16 = 13;
 
-/// Whether a program must work again by itself. After the other errors an operator would restart it.
+/// Whether a program must work again, at least by exiting and being started anew. Kafka gives these errors for a moment
+/// and without anybody's mistake, so no operator would come to restart it.
 pub(crate) const fn must_get_over(api: ApiKey, code: ErrorCode) -> bool {
-    let asks_to_rejoin = matches!(code, RebalanceInProgress | IllegalGeneration | UnknownMemberId | FencedMemberEpoch);
-    can_retry(api, code) || asks_to_rejoin
+    is_routine(api, code) || matches!(code, UnknownServerError)
 }
 
 /// Whether a broker can give this error to this program without a change of its own state.

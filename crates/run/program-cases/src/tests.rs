@@ -128,4 +128,5 @@ fn a_trial_tells_a_fault_in_vain_and_a_program_that_stands_still() {
     let restarts =
         |name| course(name, 1, false).iter().any(|it| matches!(it, Next::Fault(keys) if keys.starts_with("stop")));
     assert!(restarts("Produce-TOPIC_AUTHORIZATION_FAILED") && !restarts("Produce-NOT_ENOUGH_REPLICAS"));
+    assert!(!restarts("Produce-UNKNOWN_SERVER_ERROR"));
 }

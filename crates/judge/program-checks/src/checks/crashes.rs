@@ -1,5 +1,6 @@
-//! `crashed`: a process that was at work has ended with an error soon after one that it could have retried.
+//! `crashed`: a process has ended with an error soon after one that it could have retried.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use protocol::ErrorCode;
@@ -8,7 +9,8 @@ use scenario::Life;
 
 use crate::findings::Findings;
 use crate::last_requests;
-use crate::model::requests::{Requests, is_passing};
+use crate::model::instances::Process;
+use crate::model::requests::{Requests, StandingError, is_passing, is_routine};
 use crate::view::ProgramView;
 use crate::words::{Evidence, duration, last_words, shown};
 
@@ -25,6 +27,12 @@ struct Trouble {
     what: String,
 }
 
+impl Trouble {
+    fn after(error: &StandingError) -> Self {
+        Self { since: error.first_at, what: format!("{} for {}", error.code, error.request.api) }
+    }
+}
+
 pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     let program = view.program();
     if program.subject.life != Life::Service || program.subject.is_guest {
@@ -35,7 +43,11 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     for (exit, process) in program.exits.iter().zip(&program.exited).filter(|(exit, _)| !exit.is_success) {
         let at = Time(exit.at_ns);
         let Some(requests) = view.instances.requests.get(process) else { continue };
-        let Some(Trouble { since, what }) = trouble(view, requests, at) else { continue };
+        let trouble = match requests.working_since {
+            Some(since) => trouble(view, requests, since.max(at - SOON)..at),
+            None => trouble_at_start(view, *process, requests, at),
+        };
+        let Some(Trouble { since, what }) = trouble else { continue };
         let claim = format!("{} {} within {} after {what}", exit.host, shown(&exit.how), duration(at - since));
         let mut story = last_requests::of_process(view, *process);
         story.retain(|line| Time(line.at_ns) + STRUCK_WITHIN >= since);
@@ -47,9 +59,21 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     }
 }
 
-/// `None` if the process had not begun to work, has lately been refused for good, or has borne a fault for long.
-fn trouble(view: ProgramView<'_>, requests: &Requests, ended_at: Time) -> Option<Trouble> {
-    let recent = requests.working_since?.max(ended_at - SOON)..ended_at;
+/// A program may end at once if it finds no broker, and a first process may fail for reasons of its own. So this needs
+/// an earlier process that has worked, and only errors that can be retried, which began soon after a fault.
+fn trouble_at_start(view: ProgramView<'_>, process: Process, requests: &Requests, ended_at: Time) -> Option<Trouble> {
+    let mut earlier = view.instances.requests.range(..process).filter(|(it, _)| it.instance == process.instance);
+    let error = requests.errors.iter().max_by_key(|error| error.last_at)?;
+    let is_new = |error: &StandingError| is_routine(error.request.api, error.code) && error.first_at >= ended_at - SOON;
+    let mut faults = view.instances.incidents.iter().filter(|incident| &*incident.host == "fault");
+    let follows_fault = faults.any(|fault| (error.first_at - SOON..=error.first_at).contains(&Time(fault.at_ns)));
+    let has_worked = earlier.any(|(_, requests)| requests.working_since.is_some());
+    (has_worked && follows_fault && requests.errors.iter().all(is_new)).then(|| Trouble::after(error))
+}
+
+/// `recent` ends with the process. `None` if it has lately been refused for good, or has borne a fault for long.
+fn trouble(view: ProgramView<'_>, requests: &Requests, recent: Range<Time>) -> Option<Trouble> {
+    let ended_at = recent.end;
     let mut faults = view.ending.faults.iter().filter(|fault| Time(fault.start_ns) < ended_at);
     let is_long_outage = faults.any(|fault| {
         let cuts_off = matches!(fault.kind.as_str(), "cut" | "isolate" | "pause" | "hang");
@@ -69,8 +93,7 @@ fn trouble(view: ProgramView<'_>, requests: &Requests, ended_at: Time) -> Option
     let errors = requests.errors.iter().filter(|it| it.last_at >= first_strike && is_passing(it.request.api, it.code));
     if let Some(error) = errors.clone().max_by_key(|error| error.last_at) {
         let is_new = errors.clone().all(|it| recent.contains(&it.first_at));
-        return is_new
-            .then(|| Trouble { since: error.first_at, what: format!("{} for {}", error.code, error.request.api) });
+        return is_new.then(|| Trouble::after(error));
     }
     let was_struck = |sent_at: Time| strikes.iter().any(|at| (sent_at..sent_at + STRUCK_WITHIN).contains(at));
     let lost = requests.unanswered.iter().find(|request| was_struck(request.at))?;

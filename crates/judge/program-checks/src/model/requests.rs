@@ -10,9 +10,16 @@ use runtime::WireMessage;
 /// So many requests without a response are kept of a process.
 const UNANSWERED_MAX: usize = 256;
 
+/// Whether an error only asks a client to try again, or to join its group again.
+pub const fn is_routine(api: ApiKey, code: ErrorCode) -> bool {
+    use ErrorCode::{FencedMemberEpoch, IllegalGeneration, RebalanceInProgress, UnknownMemberId};
+    scenario::can_retry(api, code)
+        || matches!(code, RebalanceInProgress | IllegalGeneration | UnknownMemberId | FencedMemberEpoch)
+}
+
 /// Whether a client can get over an error. A sequence is out of order behind each refused batch.
 pub(crate) const fn is_passing(api: ApiKey, code: ErrorCode) -> bool {
-    scenario::can_retry(api, code) || matches!(code, ErrorCode::OutOfOrderSequenceNumber)
+    is_routine(api, code) || matches!(code, ErrorCode::OutOfOrderSequenceNumber)
 }
 
 #[derive(Clone)]

@@ -2,15 +2,21 @@
 
 use program_host::{Exit, Happening};
 use protocol::ErrorCode;
-use protocol::messages::{FetchRequest, FetchResponse};
+use protocol::messages::{FetchRequest, FetchResponse, HeartbeatRequest, HeartbeatResponse};
 
 use crate::tests::lab::Lab;
 use crate::tests::lab::Then::{self, Acked, Denied, Refused, Unanswered};
 
-/// A writer that has had so many acknowledgements, meets a fault with these sends, and fails so many ms later.
-fn crash(acked: usize, sends: &[Then], after_ms: u64) -> Lab {
+/// A writer that has had so many acknowledgements.
+fn writer(acked: usize) -> Lab {
     let mut lab = Lab::new("");
     lab.write_steadily(acked);
+    lab
+}
+
+/// Such a writer meets a fault with these sends, and fails so many ms later.
+fn crash(acked: usize, sends: &[Then], after_ms: u64) -> Lab {
+    let mut lab = writer(acked);
     for then in sends {
         lab.strike();
         lab.send("orders", "a", *then);
@@ -27,6 +33,44 @@ fn a_crash_after_an_error_that_can_be_retried_is_told_with_its_requests() {
     let story = format!("{:?}", violation.story);
     assert!(story.contains("its last Produce to b1") && story.contains("3 times") && story.contains("boom"), "{story}");
     crash(3, &[Unanswered], 10).assert_broken("crashed", "its Produce without a response", "Try again");
+}
+
+#[test]
+fn a_crash_at_a_call_to_join_again_is_a_finding() {
+    let crash = |code: ErrorCode| {
+        let mut lab = writer(3);
+        lab.strike();
+        let request = lab.request("orders", 4, &HeartbeatRequest::default());
+        lab.respond(request, &HeartbeatResponse { error_code: code.code(), ..Default::default() }, true);
+        lab.exit(1, false);
+        lab
+    };
+    crash(ErrorCode::IllegalGeneration).assert_broken("crashed", "ILLEGAL_GENERATION for Heartbeat", "Try again");
+    crash(ErrorCode::FencedInstanceId).assert_clean("app-1 exited with code 1");
+}
+
+#[test]
+fn a_start_that_fails_at_such_an_error_is_a_finding_if_an_earlier_process_has_worked() {
+    let restart = |acked: usize, pause_ms: u64, sends: &[Then]| {
+        let mut lab = writer(acked);
+        lab.strike();
+        lab.restart();
+        lab.pass(pause_ms);
+        for then in sends {
+            lab.send("orders", "a", *then);
+        }
+        lab.exit(1, false);
+        lab
+    };
+    restart(3, 9_000, &[Refused]).assert_broken("crashed", "NOT_LEADER_OR_FOLLOWER", "Try again");
+    for lab in [
+        restart(0, 1_000, &[Refused]),
+        restart(3, 11_000, &[Refused]),
+        restart(3, 1_000, &[Unanswered]),
+        restart(3, 1_000, &[Denied, Refused]),
+    ] {
+        lab.assert_clean("app-1 exited with code 1");
+    }
 }
 
 #[test]

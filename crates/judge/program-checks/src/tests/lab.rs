@@ -357,6 +357,11 @@ impl Lab {
         self.note(&Happening::Exited { exit: Exit::Code(code), was_asked, last_lines: "boom \u{1b}[2J\n".to_owned() });
     }
 
+    /// The present host gets a new process.
+    pub fn restart(&mut self) {
+        self.traffic.event(Time(self.now), &self.host.into(), NodeId::NONE, &Observation::ProcessStarted);
+    }
+
     /// A fault `f` begins, and lasts two seconds.
     pub fn fault(&mut self) {
         let label = "f".to_owned();
