@@ -114,6 +114,7 @@ fn with_newest(newest: &[(ApiKey, i16)]) {
             ("controller.quorum.voters", "1@b1:9093"),
             ("offsets.topic.replication.factor", "1"),
             ("offsets.topic.num.partitions", "1"),
+            ("group.min.session.timeout.ms", "400"),
             ("transaction.state.log.replication.factor", "1"),
             ("transaction.state.log.min.isr", "1"),
             ("transaction.state.log.num.partitions", "1"),

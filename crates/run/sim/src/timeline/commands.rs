@@ -21,7 +21,6 @@ use crate::control::queue::{Command, CommandQueue};
 use crate::control::waits::{Moment, Wait};
 use crate::control::{Error, ErrorKind, Fault, Host, OnStart, Request, Response, Since};
 use crate::timeline::driver::Driver;
-use crate::timeline::status::groups;
 
 /// The most faults of a run, with those that heal.
 const FAULTS_MAX: usize = 10_000;
@@ -111,13 +110,7 @@ impl Driver<'_> {
         let have_phases_ended = self.timeline.windows.len() > queue.own_phases + 1;
         self.with_watch(|watch| {
             let log = watch.log.as_ref().expect("a run with a queue has a log");
-            look(Moment {
-                now: self.world.now(),
-                log,
-                is_whole: &|| self.is_whole(watch),
-                groups: &|| groups(watch, log),
-                have_phases_ended,
-            })
+            look(Moment { now: self.world.now(), log, is_whole: &|| self.is_whole(watch), have_phases_ended })
         })
     }
 

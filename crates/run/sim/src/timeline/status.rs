@@ -126,7 +126,7 @@ fn partitions(watch: &Watch, log: &Log) -> Vec<PartitionStatus> {
     rows.collect()
 }
 
-pub(super) fn groups(watch: &Watch, log: &Log) -> Vec<GroupStatus> {
+fn groups(watch: &Watch, log: &Log) -> Vec<GroupStatus> {
     // A client that assigns its partitions itself commits without joining.
     let mut groups = log.groups.clone();
     for name in log.offsets.committed.keys() {
