@@ -1,6 +1,11 @@
 //! The states of a group for which a command can wait.
 
-use crate::control::messages::{Error, ErrorKind, GroupStatus};
+use std::collections::BTreeSet;
+
+use protocol::Str;
+
+use crate::control::log::Log;
+use crate::control::messages::{Error, ErrorKind};
 
 const STABLE: &str = "stable";
 const CAUGHT_UP: &str = "caught_up";
@@ -11,7 +16,7 @@ pub(super) const WORDS: [&str; 2] = [STABLE, CAUGHT_UP];
 pub(super) enum GroupState {
     /// `stable(billing)` or `stable(billing, 2)`: no rebalance runs, and it has members, or exactly so many.
     Stable { group: String, members: Option<u32> },
-    /// `caught_up(billing)`: it has committed, and its lag is 0.
+    /// `caught_up(billing)`: it has committed the last record of each partition of its topics.
     CaughtUp { group: String },
 }
 
@@ -38,21 +43,42 @@ impl GroupState {
         group
     }
 
-    pub fn holds(&self, groups: &[GroupStatus]) -> bool {
-        let Some(status) = groups.iter().find(|status| status.name == self.group()) else { return false };
-        match self {
-            Self::Stable { members, .. } => status.state == "Stable" && members.is_none_or(|it| it == status.members),
-            Self::CaughtUp { .. } => status.lag == Some(0),
+    pub fn holds(&self, log: &Log) -> bool {
+        match (self, log.groups.get(self.group())) {
+            (Self::Stable { members: Some(0), .. }, Some(&(_, members))) => members == 0,
+            (Self::Stable { members: wanted, .. }, Some(&(state, members))) => {
+                state == "Stable" && wanted.is_none_or(|wanted| wanted == members)
+            }
+            (Self::Stable { .. }, None) => false,
+            (Self::CaughtUp { group }, _) => behind(log, group).is_some_and(|partitions| partitions.is_empty()),
         }
     }
 
     /// What the group is like instead.
-    pub fn instead(&self, groups: &[GroupStatus]) -> String {
-        let Some(GroupStatus { state, members, lag, .. }) = groups.iter().find(|it| it.name == self.group()) else {
-            let names = Vec::from_iter(groups.iter().map(|status| status.name.as_str()));
-            return format!("there is no such group, and these are known: [{}]", names.join(", "));
-        };
-        let lag = lag.map_or("no commit".to_owned(), |lag| format!("a lag of {lag}"));
-        format!("it is {state}, with {} and {lag}", history::counted(*members, "member"))
+    pub fn instead(&self, log: &Log) -> String {
+        match (self, behind(log, self.group()), log.groups.get(self.group())) {
+            (Self::CaughtUp { .. }, Some(partitions), _) => {
+                format!("it has not committed the last records of {}", partitions.join(", "))
+            }
+            (Self::CaughtUp { .. }, None, Some(_)) => "it has not committed anything".to_owned(),
+            (_, _, Some((state, members))) => format!("it is {state}, with {}", history::counted(*members, "member")),
+            (_, _, None) => {
+                let names = Vec::from_iter(log.groups.keys().map(|name| name.as_str()));
+                format!("there is no such group, and these are known: [{}]", names.join(", "))
+            }
+        }
     }
+}
+
+/// The partitions with records beyond a group's commits, in all topics for which it has one. `None` if it has none.
+fn behind(log: &Log, group: &str) -> Option<Vec<String>> {
+    let committed = log.offsets.committed.get(group)?;
+    let topics: BTreeSet<&Str> = committed.keys().map(|partition| &partition.topic).collect();
+    let mut partitions = Vec::new();
+    for (partition, traffic) in log.traffic.iter().filter(|(partition, _)| topics.contains(&partition.topic)) {
+        if committed.get(partition).copied().unwrap_or(0) < traffic.records_end.min(traffic.high_watermark) {
+            partitions.push(partition.to_string());
+        }
+    }
+    Some(partitions)
 }

@@ -7,8 +7,8 @@ use audit::event::{Stamped, describe, is_milestone};
 use history::hosts::host_of;
 use protocol::run_time::Time;
 use protocol::{NodeId, Str, TopicPartition};
-use runtime::Observation;
 use runtime::observation::ReplicaRole;
+use runtime::{Fact, Observation};
 use scenario::reach::is_about;
 use scenario::{EventTerm, ReachKind, TriggerEvent};
 use tokio::sync::Notify;
@@ -38,6 +38,8 @@ pub(crate) struct Mark {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Traffic {
     pub high_watermark: i64,
+    /// The end of the last batch that is no marker of a transaction.
+    pub records_end: i64,
     pub fetched: u64,
 }
 
@@ -117,6 +119,17 @@ impl Log {
         }
         if is_milestone(&event.what) || !matches!(kind, Kind::Other) {
             self.push(Time(event.at_ns), event.host.to_string(), describe(&event.what), kind);
+        }
+    }
+
+    pub fn observe_fact(&mut self, fact: &Fact) {
+        match fact {
+            Fact::MessageWritten(message) => self.offsets.written(message),
+            Fact::BatchWritten { partition, base, batch, .. } if !batch.header.is_control() => {
+                let end = base.0 + i64::from(batch.header.last_offset_delta) + 1;
+                self.traffic.entry(partition.clone()).or_default().records_end = end;
+            }
+            _ => {}
         }
     }
 

@@ -9,7 +9,7 @@ use scenario::{EventTerm, ReachKind, Scenario, TriggerEvent, closest};
 
 use crate::control::group_states::{self, GroupState};
 use crate::control::log::{Log, Mark, WORLD};
-use crate::control::messages::{Error, ErrorKind, Event, GroupStatus, Response, Since};
+use crate::control::messages::{Error, ErrorKind, Event, Response, Since};
 
 const WHOLE: &str = "whole";
 const PHASES_ENDED: &str = "phases_ended";
@@ -26,7 +26,6 @@ pub(crate) struct Moment<'a> {
     pub now: Time,
     pub log: &'a Log,
     pub is_whole: &'a dyn Fn() -> bool,
-    pub groups: &'a dyn Fn() -> Vec<GroupStatus>,
     pub have_phases_ended: bool,
 }
 
@@ -120,7 +119,7 @@ impl Wait {
         }
         let is_interrupted = match &self.awaited {
             Awaited::Whole => !(at.is_whole)(),
-            Awaited::Group(state @ GroupState::Stable { .. }) => !state.holds(&(at.groups)()),
+            Awaited::Group(state @ GroupState::Stable { .. }) => !state.holds(at.log),
             _ => false,
         };
         if is_interrupted {
@@ -138,7 +137,7 @@ impl Wait {
         if let Start::WithFault(label) = &self.from {
             why.push_str(&format!(": the fault {label} has not begun"));
         } else if let Awaited::Group(state) = &self.awaited {
-            why.push_str(&format!(": {}", state.instead(&(at.groups)())));
+            why.push_str(&format!(": {}", state.instead(at.log)));
         }
         Poll::Ready(Err(ErrorKind::Timeout.because(why)))
     }
@@ -160,7 +159,7 @@ impl Wait {
                 (found?.clone(), *delay)
             }
             (Awaited::Whole | Awaited::Group(GroupState::Stable { .. }), _) => (now, SETTLE.min(self.due - at.now)),
-            (Awaited::Group(state), _) => state.holds(&(at.groups)()).then_some((now, Duration::ZERO))?,
+            (Awaited::Group(state), _) => state.holds(at.log).then_some((now, Duration::ZERO))?,
             (Awaited::PhasesEnded | Awaited::AnyEvent, _) if at.have_phases_ended => (now, Duration::ZERO),
             (Awaited::PhasesEnded | Awaited::AnyEvent, _) => return None,
         };

@@ -305,8 +305,8 @@ impl Watch {
     /// Takes a fact of the world.
     pub fn fact(&mut self, fact: world::FactEvent) {
         self.triggers.fact(&fact.what, fact.at);
-        if let (Some(log), Fact::MessageWritten(message)) = (&mut self.log, &fact.what) {
-            log.offsets.written(message);
+        if let Some(log) = &mut self.log {
+            log.observe_fact(&fact.what);
         }
         if let Fact::Muted { api, wait, .. } = fact.what {
             let until = self.muted_until.entry(api).or_default();

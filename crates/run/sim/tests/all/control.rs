@@ -93,7 +93,8 @@ fn a_wait_for_a_group_ends_in_its_state_or_says_what_it_is_like() {
         let pause = control.fault(r#"pause = "readers-1""#).await.expect("a fault");
         briefly("fenced").await.expect_err("time passes");
         control.fault(r#"pause = "writers-1""#).await.expect("a fault");
-        briefly("caught_up(billing)").await.expect_err("its member is paused");
+        let error = briefly("caught_up(billing)").await.expect_err("its member is paused");
+        assert!(error.message.ends_with("the last records of orders/0, orders/1"), "{error}");
         control.heal(&pause.label).await.expect("it reads again");
         control.wait("caught_up(billing)", Since::Now, PATIENCE).await.expect("it catches up");
         assert_eq!(control.status().await.expect("a status").groups[0].lag, Some(0));
