@@ -24,7 +24,7 @@ pub struct CleanArguments {
     /// The folder for reports that the runs had
     #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
     pub out: PathBuf,
-    /// Print what is left; change nothing
+    /// Print what the manifests list; change nothing
     #[arg(long)]
     pub dry_run: bool,
 }
@@ -59,7 +59,7 @@ fn clean_one(path: &Path, is_dry_run: bool) -> Result<String, CleanError> {
 
 fn plan(entries: &Entries) -> String {
     let mut steps: Vec<String> = entries.faults.iter().map(|it| format!("end {} of {}", it.word, it.host)).collect();
-    steps.extend(entries.topics.keys().map(|name| format!("delete the topic {name}")));
+    steps.extend(entries.topics.keys().map(|name| format!("delete the topic {name} if it exists")));
     steps.extend(entries.bootstrap.first().map(|at| format!("delete the groups {}* at {at}", entries.prefix)));
     steps.extend(entries.scratch.iter().map(|path| format!("remove {}", path.display())));
     steps.join(", ")

@@ -59,11 +59,13 @@ pub enum CleanError {
     DeleteGroup { name: Str, error: AdminError },
     #[error("the cluster still has {name}, although it has accepted its deletion")]
     Left { name: Str },
+    #[error("{words}")]
+    GroupsKept { words: String },
 }
 
 /// What a clean-up has done.
-struct Cleaned {
-    words: String,
+pub(crate) struct Cleaned {
+    pub words: String,
     /// Whether groups stay that the user cannot delete. They expire, and a later clean-up finds that.
     has_kept_groups: bool,
 }
@@ -80,23 +82,25 @@ pub async fn finish(env: &Env, mut manifest: Manifest) -> Result<String, CleanEr
             return Err(first.into());
         }
     }
-    Ok(format!("{} ended, {}", counted(faults, "fault"), delete(env, manifest).await?))
+    let Cleaned { words, has_kept_groups } = delete(env, manifest).await?;
+    let words = format!("{} ended, {words}", counted(faults, "fault"));
+    if has_kept_groups { Err(CleanError::GroupsKept { words }) } else { Ok(words) }
 }
 
-/// Deletes the topics, groups and data of a run. Returns that in words.
-pub async fn delete(env: &Env, manifest: Manifest) -> Result<String, CleanError> {
+/// Deletes the topics, groups and data of a run.
+pub(crate) async fn delete(env: &Env, manifest: Manifest) -> Result<Cleaned, CleanError> {
     let Entries { scratch, faults, .. } = &manifest.entries;
-    let Cleaned { words, has_kept_groups } = match scratch {
+    let cleaned = match scratch {
         Some(path) => Cleaned { words: remove_data(path)?, has_kept_groups: false },
         None => delete_on_cluster(env, &manifest.entries).await?,
     };
     if let Some(fault) = faults.first() {
         return Err(CleanError::FaultLeft { word: fault.word.clone(), host: fault.host.clone() });
     }
-    if !has_kept_groups {
+    if !cleaned.has_kept_groups {
         manifest.remove();
     }
-    Ok(words)
+    Ok(cleaned)
 }
 
 fn remove_data(path: &Path) -> Result<String, CleanError> {

@@ -103,7 +103,7 @@ pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> Outcome {
             finished
         }
     };
-    let cleaned = delete(env, manifest).await;
+    let cleaned = delete(env, manifest).await.map(|cleaned| cleaned.words);
     Outcome {
         finished,
         cleaned: cleaned.map_err(|error| CleanUpIncomplete { failed_ends, error, out: how.out.to_owned() }),
