@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use computer::{folder, interrupt};
 use protocol::run_time::SECOND;
-use report::{Activity, Verdict};
+use report::{Activity, ProcessExit, ProgramRow, Verdict};
 use scenario::{Life, Program, Scenario, toml_key};
 use search::sweep::record::Record;
 
@@ -140,18 +140,33 @@ fn activity(test: &Test<'_>, tested: &Tested) -> Activity {
     row.map(|row| row.activity.clone()).unwrap_or_default()
 }
 
+/// The end of a step before the program, if that has failed.
+fn failed_preparation<'a>(scenario: &Scenario, rows: &'a [ProgramRow]) -> Option<&'a ProcessExit> {
+    let prepares =
+        |row: &&ProgramRow| scenario.programs.iter().any(|it| it.life == Life::AtStart && it.name.value == row.name);
+    rows.iter().filter(prepares).flat_map(|row| &row.activity.exits).find(|exit| !exit.is_success)
+}
+
 fn judge(test: &Test<'_>, tested: Tested, terminal: &mut Terminal) -> Watched {
     let activity = activity(test, &tested);
     let result = &tested.played.result;
     let edit = format!("change {0} and run: simctl test {0} -- COMMAND", test.file.display());
     let why = if interrupt::is_requested() {
         "the run was interrupted".to_owned()
+    } else if let Some(exit) = failed_preparation(&test.scenario, &result.programs) {
+        let lines = exit.last_lines.lines().map(|line| format!("\n  {}", line.escape_debug()));
+        format!("{} {} before the program began{}", exit.host, exit.how, String::from_iter(lines))
     } else if activity.requests == 0 {
         format!("it has sent no request. If it needs other variables or more time,\n{edit}")
     } else if activity.exits.iter().any(|exit| !exit.is_success) {
         format!("it ends with an error on a calm cluster. If it needs other topics, records or variables,\n{edit}")
     } else if activity.writes.is_empty() && activity.reads.iter().all(|read| read.records == 0) {
         format!("it neither writes nor reads. If it needs other topics, records or variables,\n{edit}")
+    } else if result.verdict == Verdict::Inconclusive && activity.writes.is_empty() && activity.last_commit_ns.is_none()
+    {
+        format!(
+            "it reads, but neither writes nor commits. If it looks for a topic among all, or needs other records,\n{edit}"
+        )
     } else if result.verdict != Verdict::Pass {
         format!("it does not pass a run without faults, which ends with SIGTERM. If it promises less,\n{edit}")
     } else {

@@ -117,6 +117,8 @@ fn each_run_is_prepared_in_a_folder_of_its_own() {
         .map(|it| workdir.path(it).exists());
     assert_eq!(exists, [true, true, false]);
     workdir.run("test s.toml --prepare false -- python3 client.py write", 4, "did not prepare the run");
+    workdir.write("prepare.sh", "echo no database; exit 3");
+    workdir.run("test --prepare sh<prepare.sh -- python3 client.py write", 4, "began\n  no database");
 }
 
 #[test]
