@@ -6,47 +6,19 @@ The bug is known: https://github.com/confluentinc/librdkafka/issues/5586
 """
 
 import argparse
-import struct
 import sys
 import time
 import uuid
-from dataclasses import dataclass
 from typing import Any
 
 from confluent_kafka import Consumer, Producer, libversion
-from proxy import BOOTSTRAP, Proxy, Request
+from proxy import BOOTSTRAP, NOT_COORDINATOR, OFFSET_FETCH, OffsetFetchError, Proxy
 
-FETCH, OFFSET_FETCH, FIND_COORDINATOR, HEARTBEAT, CONSUMER_GROUP_HEARTBEAT = 1, 9, 10, 12, 68
-NOT_COORDINATOR = 16
+FETCH, FIND_COORDINATOR, HEARTBEAT, CONSUMER_GROUP_HEARTBEAT = 1, 10, 12, 68
 RECORDS = 10
 
 
-def error_response(correlation: bytes, version: int, group: str, code: int) -> bytes:
-    """An OffsetFetch response in Kafka's form: the error stands at the group, and the list of topics is empty."""
-    assert 6 <= version <= 10 and len(group) < 127
-    no_tags, no_throttle, no_topics, one_group = b"\0", bytes(4), b"\1", b"\2"
-    body = no_topics + struct.pack(">h", code)
-    if version >= 8:
-        body = one_group + bytes([len(group) + 1]) + group.encode() + body + no_tags
-    return correlation + no_tags + no_throttle + body + no_tags
-
-
-@dataclass
-class Replacement:
-    """Gives the next OffsetFetch response an error, unless that is 0."""
-
-    group: str
-    error: int
-
-    def change(self, request: Request, response: bytes) -> bytes:
-        if request.api != OFFSET_FETCH or not self.error:
-            return response
-        print(f"  the proxy replaces one OffsetFetch response of version {request.version}")
-        error, self.error = self.error, 0
-        return error_response(response[:4], request.version, self.group, error)
-
-
-def reads_all(proxy: Proxy, config: dict[str, Any], topic: str, replacement: Replacement, seconds: float) -> bool:
+def reads_all(proxy: Proxy, config: dict[str, Any], topic: str, replacement: OffsetFetchError, seconds: float) -> bool:
     print(f"with error {replacement.error}:" if replacement.error else "control:")
     proxy.change = replacement.change
     proxy.requests.clear()
@@ -87,8 +59,8 @@ def main() -> int:
     producer.flush(30)
 
     config.update(setting.split("=", 1) for setting in arguments.settings)
-    control_reads = reads_all(proxy, config, topic, Replacement(f"{topic}-control", 0), arguments.seconds)
-    replacement = Replacement(topic, arguments.error)
+    control_reads = reads_all(proxy, config, topic, OffsetFetchError(f"{topic}-control", 0), arguments.seconds)
+    replacement = OffsetFetchError(topic, arguments.error)
     recovers = reads_all(proxy, config, topic, replacement, arguments.seconds)
     if not control_reads or replacement.error:
         print("NO RESULT: the control failed, or no response was replaced")

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 
 HOST, KAFKA_PORT, PROXY_PORT = "127.0.0.1", 19492, 19493
 BOOTSTRAP = f"{HOST}:{PROXY_PORT}"
+OFFSET_FETCH = 9
+NOT_COORDINATOR = 16
 
 
 @dataclass
@@ -66,3 +68,30 @@ class Proxy:
             for frame in frames(kafka):
                 send(client, self.change(waiting.pop(frame[:4]), frame))
             client.shutdown(socket.SHUT_RDWR)
+
+
+def error_response(correlation: bytes, version: int, group: str, code: int) -> bytes:
+    """An OffsetFetch response in Kafka's form: the error stands at the group, and the list of topics is empty."""
+    assert 3 <= version <= 10 and len(group) < 127
+    if version < 6:
+        return correlation + struct.pack(">iih", 0, 0, code)
+    no_tags, no_throttle, no_topics, one_group = b"\0", bytes(4), b"\1", b"\2"
+    body = no_topics + struct.pack(">h", code)
+    if version >= 8:
+        body = one_group + bytes([len(group) + 1]) + group.encode() + body + no_tags
+    return correlation + no_tags + no_throttle + body + no_tags
+
+
+@dataclass
+class OffsetFetchError:
+    """Gives the next OffsetFetch response an error, unless that is 0."""
+
+    group: str
+    error: int
+
+    def change(self, request: Request, response: bytes) -> bytes:
+        if request.api != OFFSET_FETCH or not self.error:
+            return response
+        print(f"  the proxy replaces one OffsetFetch response of version {request.version}")
+        error, self.error = self.error, 0
+        return error_response(response[:4], request.version, self.group, error)

@@ -21,6 +21,7 @@ func copyOrders(ctx context.Context, brokers []string) error {
 	defer reader.Close()
 	writer := &kafka.Writer{
 		Addr: kafka.TCP(brokers...), Topic: "invoices", RequiredAcks: kafka.RequireAll, ErrorLogger: log.Default(),
+		AllowAutoTopicCreation: true,
 	}
 	defer writer.Close()
 	for {
