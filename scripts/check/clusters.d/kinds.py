@@ -18,7 +18,8 @@ CACHE = ROOT / "target" / "clusters"
 PASSWORD = "not-a-secret"
 PREFIX = "team."
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule"
-KFAKE = "github.com/twmb/franz-go/pkg/kfake@v0.0.0-20260918054303-01f206a7e32c"
+# kfake has no releases, and names an older franz-go than it needs.
+KFAKE = ["github.com/twmb/franz-go@v1.22.5", "github.com/twmb/franz-go/pkg/kfake@v0.0.0-20260918054303-01f206a7e32c"]
 START_SECONDS_MAX = 180
 FETCH, LIST_OFFSETS, METADATA, OFFSET_FETCH, FIND_COORDINATOR, DELETE_TOPICS = 1, 2, 3, 9, 10, 20
 REDPANDA = {METADATA: 8, FETCH: 11, LIST_OFFSETS: 4, FIND_COORDINATOR: 3, OFFSET_FETCH: 7, DELETE_TOPICS: 5}
@@ -164,7 +165,7 @@ def kfake(_simctl: Path, folder: Path) -> Iterator[Ports]:
     module.mkdir(parents=True, exist_ok=True)
     shutil.copyfile(Path(__file__).with_name("kfake.go"), module / "main.go")
     (module / "go.mod").write_text("module brokers\n")
-    subprocess.run(["go", "get", KFAKE], cwd=module, check=True)
+    subprocess.run(["go", "get", *KFAKE], cwd=module, check=True)
     subprocess.run(["go", "build", "-buildvcs=false", "."], cwd=module, check=True)
     ports = free_ports(3)
     with started([module / "brokers", PASSWORD, *map(str, ports)], folder / "kfake.log") as brokers:
