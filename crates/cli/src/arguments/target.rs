@@ -66,7 +66,7 @@ pub struct TargetArguments {
     /// TLS and SASL for `--on kafka:`, in a client.properties of Kafka
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
     pub command_config: Option<PathBuf>,
-    /// What the names of topics, groups and transactional ids on `--on kafka:` begin with, like team-a.
+    /// What all names on `--on kafka:` begin with, like team-a.
     #[arg(long, value_name = "TEXT", value_parser = prefix, requires = "on", help_heading = HEADING)]
     pub prefix: Option<String>,
     /// The most bytes of records that a run writes [default: 1GiB on kafka:]

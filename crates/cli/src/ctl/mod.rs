@@ -54,8 +54,7 @@ pub enum CtlCommand {
     },
     /// Wait for an event, and print it
     Wait {
-        /// An event that `on` takes, like `leader_changed(orders/0)`; or `whole`, `stable(GROUP)`,
-        /// `caught_up(GROUP)` or `phases_ended`
+        /// An event that `on` takes, `whole`, `stable(GROUP)`, `caught_up(GROUP)` or `phases_ended`
         event: String,
         /// Count events from the beginning of this fault on, also those that are over
         #[arg(long, value_name = "LABEL", conflicts_with = "after")]
