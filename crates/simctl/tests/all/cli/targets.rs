@@ -47,10 +47,15 @@ impl Drop for Process {
     }
 }
 
+/// The bound of five minutes only keeps a broken test from stopping all others.
 fn wait_until(holds: impl Fn() -> bool) {
-    while !holds() {
+    for _ in 0..15_000 {
+        if holds() {
+            return;
+        }
         std::thread::sleep(Duration::from_millis(20));
     }
+    panic!("what the test waits for has not happened");
 }
 
 /// A broker, and the option that names it.
@@ -136,14 +141,24 @@ fn missing_rights_are_named_before_anything_is_created() {
     let workdir = Workdir::new();
     let (broker, on) = foreign(&workdir);
     drop(broker);
-    let authorizer = "--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-    let _broker = Process::start(&workdir, &format!("serve --config server.properties {authorizer}"));
+    // The node logs in at its controller and may do everything. Clients are anonymous, and may do nothing.
+    let rights = r#"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:node
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT
+sasl.mechanism.controller.protocol=PLAIN
+listener.name.controller.sasl.enabled.mechanisms=PLAIN
+listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
+  username="node" password="p" user_node="p";"#;
+    let properties = std::fs::read_to_string(workdir.path("server.properties")).unwrap();
+    workdir.write("server.properties", &format!("{properties}\n{rights}"));
+    let _broker = Process::start(&workdir, "serve --config server.properties");
     let port = on.rsplit_once("kafka:").unwrap().1;
     wait_until(|| std::net::TcpStream::connect(port).is_ok());
     workdir.write("t.toml", &scenario(1, &format!("{GROUP}\n{SHORT}")));
-    let printed = workdir.run(&format!("run t.toml {on} --run mine"), 6, "--prefix");
+    let command = format!("run t.toml {on} --run mine");
+    workdir.run(&command, 6, "--prefix");
     for right in ["Create on the topic", "Write on the topic", "Delete on the topic", "Read on the group"] {
-        assert!(printed.contains(&format!("{right} wavetank-mine-")), "{right}: {printed}");
+        workdir.run(&command, 6, &format!("{right} wavetank-mine-"));
     }
     assert!(!workdir.path("results/runs/manifests").exists());
 }
