@@ -1,14 +1,18 @@
 //! The attempts at one request until `default.api.timeout.ms` is over.
 
+use std::sync::Mutex;
+
 use protocol::{ErrorCode, Monotonic, Request};
+use rand_chacha::ChaCha8Rng;
 use runtime::lock;
 use transport::client::{RpcError, Translation};
 
-use super::{Admin, AdminError};
-use crate::cluster::ClusterError;
+use super::error::AdminError;
+use crate::cluster::{Cluster, ClusterError};
 
 pub(super) struct Attempts<'a> {
-    admin: &'a Admin,
+    cluster: &'a Cluster,
+    random: &'a Mutex<ChaCha8Rng>,
     deadline: Monotonic,
     failures: u32,
     last: String,
@@ -17,9 +21,9 @@ pub(super) struct Attempts<'a> {
 }
 
 impl<'a> Attempts<'a> {
-    pub fn new(admin: &'a Admin) -> Self {
-        let deadline = admin.cluster.env().mono() + admin.cluster.config().default_api_timeout;
-        Self { admin, deadline, failures: 0, last: "no node responded".into(), needs_controller: false }
+    pub fn new(cluster: &'a Cluster, random: &'a Mutex<ChaCha8Rng>) -> Self {
+        let deadline = cluster.env().mono() + cluster.config().default_api_timeout;
+        Self { cluster, random, deadline, failures: 0, last: "no node responded".into(), needs_controller: false }
     }
 
     fn timed_out(&self) -> AdminError {
@@ -28,7 +32,7 @@ impl<'a> Attempts<'a> {
 
     /// The result of an attempt, if it comes in time.
     pub async fn within<F: Future>(&self, attempt: F) -> Result<F::Output, AdminError> {
-        let result = self.admin.cluster.env().timeout_at(self.deadline, attempt).await;
+        let result = self.cluster.env().timeout_at(self.deadline, attempt).await;
         result.map_err(|_| self.timed_out())
     }
 
@@ -38,7 +42,7 @@ impl<'a> Attempts<'a> {
         request: &R,
         translation: Translation<R>,
     ) -> Result<Result<R::Response, ClusterError>, AdminError> {
-        let cluster = &self.admin.cluster;
+        let cluster = self.cluster;
         let attempt = async {
             let mut controller = None;
             if self.needs_controller {
@@ -59,10 +63,10 @@ impl<'a> Attempts<'a> {
     pub async fn again(&mut self, why: String) -> Result<(), AdminError> {
         self.last = why;
         self.failures += 1;
-        let env = self.admin.cluster.env();
-        let config = self.admin.cluster.config();
+        let env = self.cluster.env();
+        let config = self.cluster.config();
         let rest = {
-            let mut random = lock(&self.admin.random);
+            let mut random = lock(self.random);
             config.backoff().wake(env.mono(), self.failures, &mut random)
         };
         if rest.at >= self.deadline {

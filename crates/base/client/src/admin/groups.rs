@@ -12,7 +12,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, LeaderEpoch, Offset, Request, TopicPartition};
 use transport::client::Translation;
 
-use super::{Admin, AdminError, Attempts, passing, refusal, worth_another};
+use super::{Admin, AdminError, passing, refusal, worth_another};
 use crate::cluster::{ClusterError, Coordinated};
 use crate::older;
 
@@ -121,7 +121,7 @@ impl Admin {
         newest: i16,
         code: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, AdminError> {
-        let mut attempts = Attempts::new(self);
+        let mut attempts = self.attempts();
         loop {
             let attempt = async {
                 let channel = self.cluster.coordinator(Coordinated::Group, group).await?;

@@ -1,6 +1,7 @@
 //! Administrative requests, which are repeated until they have a response.
 
 mod attempts;
+mod error;
 mod groups;
 mod removal;
 mod topics;
@@ -25,22 +26,7 @@ use crate::config::ClientConfig;
 use crate::consumer::{EARLIEST, LATEST, MAX_TIMESTAMP};
 use crate::metadata::{Metadata, address};
 use attempts::{Attempts, passing};
-
-/// Why a request has no successful response.
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum AdminError {
-    /// The cluster refused the request.
-    #[error("{code}: {message}")]
-    Code {
-        /// The error code.
-        code: ErrorCode,
-        /// The message of the response; empty if there is none.
-        message: String,
-    },
-    /// There was no successful response within `default.api.timeout.ms`. The text says how the last attempt failed.
-    #[error("no response in time; last: {0}")]
-    TimedOut(String),
-}
+pub use error::AdminError;
 
 /// A topic to create.
 #[derive(Clone, Debug)]
@@ -126,6 +112,10 @@ impl Admin {
         Self { cluster: Cluster::new(env, config), random: Mutex::new(random) }
     }
 
+    fn attempts(&self) -> Attempts<'_> {
+        Attempts::new(&self.cluster, &self.random)
+    }
+
     /// The connections and the metadata of this client.
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
@@ -137,7 +127,7 @@ impl Admin {
         let mut results = BTreeMap::new();
         let mut left: Vec<&NewTopic> = topics.iter().collect();
         let mut maybe_made = false;
-        let mut attempts = Attempts::new(self);
+        let mut attempts = self.attempts();
         let error = loop {
             let why = match attempts.ask_controller(&self.creation(&left), Translation::NONE).await {
                 Ok(Ok(response)) => {
@@ -188,7 +178,7 @@ impl Admin {
 
     /// The cluster's id, its controller and its brokers.
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, AdminError> {
-        let mut attempts = Attempts::new(self);
+        let mut attempts = self.attempts();
         loop {
             let why = match attempts.within(self.cluster.ask_anybody(&DescribeClusterRequest::default())).await? {
                 Ok(response) => match ErrorCode::from_code(response.error_code) {
@@ -212,7 +202,7 @@ impl Admin {
     /// The brokers and these topics, as one of the brokers knows them. A topic that does not exist is included with its
     /// error.
     pub async fn metadata(&self, topics: &[Str]) -> Result<Arc<Metadata>, AdminError> {
-        let mut attempts = Attempts::new(self);
+        let mut attempts = self.attempts();
         loop {
             match attempts.within(self.cluster.refresh(topics)).await? {
                 Ok(metadata) => return Ok(metadata),
@@ -223,7 +213,7 @@ impl Admin {
 
     /// Waits until every partition of these topics has a leader, as one of the brokers knows them.
     pub async fn wait_for_leaders(&self, topics: &[Str]) -> Result<Arc<Metadata>, AdminError> {
-        let mut attempts = Attempts::new(self);
+        let mut attempts = self.attempts();
         loop {
             let why = match attempts.within(self.cluster.refresh(topics)).await? {
                 Ok(metadata) => match topics.iter().find(|topic| !is_led(&metadata, topic)) {
@@ -248,7 +238,7 @@ impl Admin {
         topics.dedup();
         let mut found = BTreeMap::new();
         let is_missing = |found: &BTreeMap<TopicPartition, R>| partitions.iter().any(|(it, _)| !found.contains_key(it));
-        let mut attempts = Attempts::new(self);
+        let mut attempts = self.attempts();
         while is_missing(&found) {
             let mut why = String::from("a partition has no leader");
             match attempts.within(self.cluster.refresh(&topics)).await? {

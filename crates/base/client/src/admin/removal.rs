@@ -8,7 +8,7 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, Str};
 
-use super::{Admin, AdminError, Attempts, passing, worth_another};
+use super::{Admin, AdminError, passing, worth_another};
 use crate::cluster::ClusterError;
 use crate::older;
 
@@ -18,7 +18,7 @@ const LEAVES: i32 = -1;
 impl Admin {
     /// The names of all groups. Every live broker has to answer.
     pub async fn list_groups(&self) -> Result<BTreeSet<Str>, AdminError> {
-        let mut attempts = Attempts::new(self);
+        let mut attempts = self.attempts();
         loop {
             let attempt = async {
                 let metadata = self.cluster.refresh(&[]).await?;
@@ -46,7 +46,7 @@ impl Admin {
     pub async fn remove_group(&self, group: &Str) -> Result<(), AdminError> {
         let delete = DeleteGroupsRequest { groups_names: vec![group.clone()], ..Default::default() };
         let code = |response: &DeleteGroupsResponse| response.results.first().map_or(-1, |it| it.error_code);
-        let mut attempts = Attempts::new(self);
+        let mut attempts = self.attempts();
         loop {
             match self.call_coordinator(group, &delete, i16::MAX, code).await {
                 Ok(_) | Err(AdminError::Code { code: ErrorCode::GroupIdNotFound, .. }) => return Ok(()),

@@ -17,7 +17,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, NodeId, Offset, Request, Str, TopicPartition, Uuid};
 use transport::client::Translation;
 
-use super::{Admin, AdminError, Attempts, PartitionAnswer, by_topic, passing, refusal, worth_another};
+use super::{Admin, AdminError, PartitionAnswer, by_topic, passing, refusal, worth_another};
 use crate::older;
 
 /// `ConfigResource.Type.TOPIC`.
@@ -224,7 +224,7 @@ impl Admin {
         result_of: impl Fn(&R::Response) -> Option<(i16, Option<Str>)>,
         done: &[ErrorCode],
     ) -> Result<R::Response, AdminError> {
-        let mut attempts = Attempts::new(self);
+        let mut attempts = self.attempts();
         loop {
             let why = match attempts.ask_controller(request, translation).await? {
                 Ok(response) => match result_of(&response) {

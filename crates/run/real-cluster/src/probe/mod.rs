@@ -11,12 +11,12 @@ use client::{Admin, AdminError};
 use protocol::Str;
 use runtime::Env;
 use scenario::Scenario;
+use transport::ApiRanges;
 
 use crate::run::{self, Names, Settings, Survey, SurveyError};
 use rights::Denial;
 pub(crate) use topics::TopicDefaults;
 use versions::Shortfall;
-pub(crate) use versions::check_versions;
 
 /// Why a cluster will not take a run.
 #[derive(Debug, thiserror::Error)]
@@ -38,6 +38,12 @@ pub enum ProbeError {
 
 fn lines(items: &[impl ToString]) -> String {
     items.iter().map(|item| format!("\n  {}", item.to_string())).collect()
+}
+
+/// Refuses a plan for which the cluster's versions of requests are too old.
+pub(crate) fn check_versions(plan: &Scenario, versions: &ApiRanges) -> Result<(), ProbeError> {
+    let shortfalls = versions::shortfalls(plan, versions);
+    if shortfalls.is_empty() { Ok(()) } else { Err(ProbeError::Versions(shortfalls)) }
 }
 
 /// What a cluster has said about a run that it will take.

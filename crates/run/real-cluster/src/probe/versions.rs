@@ -8,8 +8,6 @@ use protocol::batch::Codec;
 use scenario::{Load, Scenario, Work};
 use transport::ApiRanges;
 
-use super::ProbeError;
-
 /// An API with the oldest version that will do.
 type Need = (ApiKey, i16);
 
@@ -62,7 +60,7 @@ impl fmt::Display for Shortfall {
 }
 
 /// Names the first version that each feature of each load lacks.
-pub(crate) fn check_versions(plan: &Scenario, versions: &ApiRanges) -> Result<(), ProbeError> {
+pub(super) fn shortfalls(plan: &Scenario, versions: &ApiRanges) -> Vec<Shortfall> {
     let mut shortfalls = Vec::new();
     let mut check = |of: String, needs: &[Need]| {
         let newest = |api| versions.get(api).map(|(_, newest)| newest);
@@ -76,7 +74,7 @@ pub(crate) fn check_versions(plan: &Scenario, versions: &ApiRanges) -> Result<()
             check(format!("`{feature}` of the load {}", load.name.value), needs);
         }
     }
-    if shortfalls.is_empty() { Ok(()) } else { Err(ProbeError::Versions(shortfalls)) }
+    shortfalls
 }
 
 /// The keys of a load that need requests of their own.
@@ -124,12 +122,9 @@ expect = {}"#,
         );
         let mut versions = ApiRanges::stable();
         versions.set(ApiKey::JoinGroup.code(), (0, 5));
-        check_versions(&plan, &versions).unwrap();
+        assert!(shortfalls(&plan, &versions).is_empty());
         versions.set(ApiKey::JoinGroup.code(), (0, 4));
-        let error = check_versions(&plan, &versions).unwrap_err().to_string();
-        assert!(
-            error.ends_with(":\n  `static` of the load r needs JoinGroup 5, and the newest version there is 4"),
-            "{error}"
-        );
+        let named = Vec::from_iter(shortfalls(&plan, &versions).iter().map(Shortfall::to_string));
+        assert_eq!(named, ["`static` of the load r needs JoinGroup 5, and the newest version there is 4"]);
     }
 }

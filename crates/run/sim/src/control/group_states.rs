@@ -22,20 +22,24 @@ pub(super) enum GroupState {
 
 impl GroupState {
     /// `None` if the text names no such state.
-    pub fn read(text: &str) -> Option<Result<Self, Error>> {
+    pub fn read(text: &str) -> Result<Option<Self>, Error> {
         let (word, rest) = text.split_once('(').unwrap_or((text, ""));
-        let group = rest.strip_suffix(')').map(str::trim).filter(|group| !group.is_empty());
-        let state = match word.trim() {
-            STABLE => {
-                group.map(|group| match group.rsplit_once(',').map(|(name, count)| (name, count.trim().parse())) {
-                    Some((name, Ok(members))) => Self::Stable { group: name.trim().to_owned(), members: Some(members) },
-                    _ => Self::Stable { group: group.to_owned(), members: None },
-                })
-            }
-            CAUGHT_UP => group.map(|group| Self::CaughtUp { group: group.to_owned() }),
-            _ => return None,
+        let word = word.trim();
+        if !WORDS.contains(&word) {
+            return Ok(None);
+        }
+        let Some(group) = rest.strip_suffix(')').map(str::trim).filter(|group| !group.is_empty()) else {
+            return Err(ErrorKind::Invalid.because(format!("`{word}` needs a group: `{word}(billing)`")));
         };
-        Some(state.ok_or_else(|| ErrorKind::Invalid.because(format!("`{word}` needs a group: `{word}(billing)`"))))
+        if word == CAUGHT_UP {
+            return Ok(Some(Self::CaughtUp { group: group.to_owned() }));
+        }
+        if let Some((name, count)) = group.rsplit_once(',')
+            && let Ok(members) = count.trim().parse()
+        {
+            return Ok(Some(Self::Stable { group: name.trim().to_owned(), members: Some(members) }));
+        }
+        Ok(Some(Self::Stable { group: group.to_owned(), members: None }))
     }
 
     fn group(&self) -> &str {

@@ -98,7 +98,8 @@ impl Control {
         ask!(self, Request::Heal(label.to_owned()), Fault)
     }
 
-    /// Waits for an event that `on` takes, or for a state: `whole`, `stable(GROUP)`, `caught_up(GROUP)`, `phases_ended`.
+    /// Waits for an event that `on` takes, or for a state: `whole`, `stable(GROUP)`, `caught_up(GROUP)` or
+    /// `phases_ended`.
     pub async fn wait(&self, event: &str, since: Since, timeout: Duration) -> Result<Event, Error> {
         let timeout_ns = nanos(timeout);
         ask!(self, Request::Wait { event: event.to_owned(), since, timeout_ns }, Event)

@@ -64,10 +64,10 @@ impl Wait {
         scenario: &Scenario,
         at: Moment<'_>,
     ) -> Result<Self, Error> {
-        let awaited = match (text, GroupState::read(text)) {
+        let awaited = match (text, GroupState::read(text)?) {
             (WHOLE, _) => Awaited::Whole,
             (PHASES_ENDED, _) => Awaited::PhasesEnded,
-            (_, Some(state)) => Awaited::Group(state?),
+            (_, Some(state)) => Awaited::Group(state),
             _ => {
                 let (event, delay) = scenario.read_event(text).map_err(|error| {
                     let word = text.split('(').next().unwrap_or(text);
