@@ -1,4 +1,5 @@
-//! The scripts for Slurm and Kubernetes, with stand-ins for `sbatch` and `kubectl` that run the tasks here.
+//! The scripts for Slurm and Kubernetes, with stand-ins for `sbatch`, `srun` and `kubectl` that run the tasks here.
+//! `scripts/check/engines` runs them on the real engines.
 
 #![cfg(unix)]
 #![expect(clippy::disallowed_methods, reason = "tests write programs and run scripts")]
@@ -17,6 +18,13 @@ while [ "${1##*/}" != task ]; do shift; done
 for task in $(cat tasks); do SLURM_ARRAY_TASK_ID=$task SLURM_CPUS_PER_TASK=1 sh "$@"; done
 "#;
 
+/// Runs the tasks that the file `steps` lists, all at once.
+const SRUN: &str = r#"#!/bin/sh
+while [ "$1" != sh ]; do shift; done
+for task in $(cat steps); do SLURM_PROCID=$task "$@" & done
+wait
+"#;
+
 /// A Job ends as the file with its name says.
 const KUBECTL: &str = r#"#!/bin/sh
 case $1-$2 in
@@ -29,9 +37,13 @@ esac
 
 fn workdir_with(program: &str, script: &str) -> Workdir {
     let workdir = Workdir::new();
+    add_program(&workdir, program, script);
+    workdir
+}
+
+fn add_program(workdir: &Workdir, program: &str, script: &str) {
     workdir.write(program, script);
     std::fs::set_permissions(workdir.path(program), PermissionsExt::from_mode(0o755)).unwrap();
-    workdir
 }
 
 #[track_caller]
@@ -81,8 +93,15 @@ fn kubernetes_ends_at_a_failed_job_and_with_the_code_of_the_merge() {
 #[test]
 #[cfg(target_os = "linux")]
 fn slurm_shares_a_load_among_its_tasks() {
-    let workdir = workdir_with("sbatch", &SBATCH.replace(r#"sh "$@"; done"#, r#"sh "$@" & done; wait"#));
+    let workdir = workdir_with("sbatch", SBATCH);
+    add_program(&workdir, "srun", SRUN);
     let (_broker, on) = super::targets::foreign(&workdir);
-    workdir.write("tasks", "1 3");
+    workdir.write("tasks", "1");
+    workdir.write("steps", "0 2");
     script(&workdir, &format!("sweep-slurm 4 night run probe.toml {on}"), 4, "2 of 4 are added");
+
+    // The shards of the first run are still in the folder.
+    add_program(&workdir, "srun", &SRUN.replace(r#""$@" &"#, r#""$1" "$2" "$3" ./refused "$5" "$6" "$7" &"#));
+    add_program(&workdir, "refused", "#!/bin/sh\nexit 6\n");
+    script(&workdir, &format!("sweep-slurm 4 night run probe.toml {on}"), 6, "a shard has ended with 6");
 }
