@@ -209,6 +209,22 @@ fn a_response_with_an_error_serves_no_partition() {
 }
 
 #[test]
+fn a_response_with_an_error_serves_no_snapshot() {
+    use protocol::messages::fetch_snapshot_response::{PartitionSnapshot, TopicSnapshot};
+    use protocol::messages::{FetchSnapshotRequest, FetchSnapshotResponse};
+    rule("a response of the quorum refuses a request and serves its partition", |lab, wrong| {
+        enter(lab, QuorumRole::Follower, -1);
+        let served = TopicSnapshot { partitions: vec![PartitionSnapshot::default()], ..Default::default() };
+        let response = FetchSnapshotResponse {
+            error_code: protocol::ErrorCode::InconsistentClusterId.code(),
+            topics: pick(wrong, vec![served], Vec::new()),
+            ..Default::default()
+        };
+        lab.receive((FetchSnapshotRequest::default(), response));
+    });
+}
+
+#[test]
 fn a_response_that_may_tell_a_voter_nothing_is_counted() {
     let claim = "a voter gave up its leader before its fetch timeout";
     let give_up = |lab: &mut Lab, fetch: Fetch, takes_ms: u64| {

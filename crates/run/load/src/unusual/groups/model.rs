@@ -203,14 +203,14 @@ impl GroupModel {
             return Ok(());
         }
         let verdict = demand(span.proven <= due + PROMPT, claim, format_args!("no member {id} any more"));
-        let since = since.min(membership.renewed).min(membership.unhurried);
-        let [from_ns, due_ns, seen_ns] = [since.0, (due + PROMPT).0, span.proven.0];
+        let earliest = since.min(membership.renewed).min(membership.unhurried);
+        let [due_ns, seen_ns] = [(due + PROMPT).0, span.proven.0];
         let late = if is_of_session {
-            Excuse::SlowSession { from_ns, due_ns, seen_ns }
+            Excuse::SlowSession { from_ns: since.0, due_ns, seen_ns }
         } else {
-            Excuse::SlowTimer { from_ns, due_ns, seen_ns }
+            Excuse::SlowTimer { from_ns: earliest.0, due_ns, seen_ns }
         };
-        verdict.unless(COMMITTED, since).or_after(IN_MEMORY).or_after(&[late])
+        verdict.unless(COMMITTED, earliest).or_after(IN_MEMORY).or_after(&[late])
     }
 
     /// The coordinator has told a member that it is none.

@@ -104,3 +104,15 @@ fn a_loss_excuses_only_an_assignment_that_the_coordinator_may_have_made() {
         assert_eq!(breach.excuses.contains(&Excuse::Loss), !is_classic && !has_given);
     }
 }
+
+#[test]
+fn a_session_is_timed_from_its_last_renewal() {
+    let (mut model, [a, _]) = two();
+    let renewed = at(400).sent;
+    let removal = Removal { due: Time(SECOND), since: renewed, claim: "it stays", is_of_session: true };
+    let membership = model.members.get_mut(&a).unwrap();
+    membership.renewed = renewed;
+    membership.due = Some(removal);
+    let breach = model.accepted(&a, at(2_000)).unwrap_err();
+    assert!(breach.excuses.iter().any(|it| matches!(it, Excuse::SlowSession { from_ns, .. } if *from_ns == renewed.0)));
+}
