@@ -18,6 +18,9 @@ use rights::Denial;
 pub(crate) use topics::TopicDefaults;
 use versions::Shortfall;
 
+/// The longest name of a topic that Kafka takes.
+const NAME_MAX: usize = 249;
+
 /// Why a cluster will not take a run.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -32,6 +35,8 @@ pub enum ProbeError {
     Rights { denials: Vec<Denial>, prefix: String },
     #[error("the cluster would not create the topic {topic}: {error}")]
     Topic { topic: Str, error: AdminError },
+    #[error("the name {topic} has more than {NAME_MAX} characters; shorten the topic's name, --prefix or --run")]
+    LongName { topic: String },
     #[error(transparent)]
     Survey(#[from] SurveyError),
 }
@@ -67,6 +72,9 @@ pub(crate) async fn probe(
     names: &Names,
 ) -> Result<Probed, ProbeError> {
     let real = names.real_plan(plan);
+    if let Some(topic) = real.topics.iter().find(|topic| topic.name.value.len() > NAME_MAX) {
+        return Err(ProbeError::LongName { topic: topic.name.value.clone() });
+    }
     let mut settings = Settings::default();
     let mut denials = Vec::new();
     let mut refusal = None;

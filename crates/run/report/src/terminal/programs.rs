@@ -108,7 +108,13 @@ fn activity(activity: &Activity) -> Vec<String> {
         };
         format!("sent {} to {} ({how})", counted(it.records, "record"), it.topic)
     });
-    reads.take(SHOWN).chain(groups.take(SHOWN)).chain(writes.take(SHOWN)).collect()
+    [first_of(reads), first_of(groups), first_of(writes)].concat()
+}
+
+/// The first phrases, and how many more there are.
+fn first_of(phrases: impl ExactSizeIterator<Item = String>) -> Vec<String> {
+    let more = phrases.len().saturating_sub(SHOWN);
+    phrases.take(SHOWN).chain((more > 0).then(|| format!("and {more} more"))).collect()
 }
 
 /// The faults and the cluster, each in a line or two.

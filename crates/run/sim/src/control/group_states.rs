@@ -39,6 +39,10 @@ impl GroupState {
         {
             return Ok(Some(Self::Stable { group: name.trim().to_owned(), members: Some(members) }));
         }
+        // A group's name may have a comma, but hardly a blank behind it.
+        if let Some((name, count)) = group.rsplit_once(", ") {
+            return Err(ErrorKind::Invalid.because(format!("`{count}` is no number of members: `{word}({name}, 2)`")));
+        }
         Ok(Some(Self::Stable { group: group.to_owned(), members: None }))
     }
 
