@@ -54,7 +54,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("program_checks", &["protocol", "runtime", "history", "check", "scenario", "report", "program_host"]),
     ("program_cases", &["protocol", "scenario", "report", "program_checks"]),
-    ("player", &["protocol", "history", "scenario", "load", "report"]),
+    ("player", &["protocol", "history", "scenario", "load", "report", "audit", "runtime", "world"]),
     (
         "sim",
         &[

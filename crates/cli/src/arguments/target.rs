@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use protocol::Timestamp;
@@ -10,7 +11,7 @@ use runtime::Address;
 use search::seeds::Shard;
 use server::paths::typed;
 
-use super::values::{ValueError, size};
+use super::values::{ValueError, size, time};
 
 const HEADING: &str = "Real brokers";
 
@@ -63,6 +64,9 @@ pub struct TargetArguments {
     /// The commands that begin and end faults on a cluster of `--on kafka:`
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
     pub hooks: Option<PathBuf>,
+    /// The commands that start another broker than ours for `--on local`
+    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
+    pub broker: Option<PathBuf>,
     /// TLS and SASL for `--on kafka:`, in a client.properties of Kafka
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
     pub command_config: Option<PathBuf>,
@@ -84,6 +88,7 @@ impl TargetArguments {
         Cluster {
             bootstrap: self.foreign().map(<[Address]>::to_vec),
             hooks: self.hooks.clone(),
+            broker: self.broker.clone(),
             command_config: self.command_config.clone(),
             max_bytes: self.max_bytes,
             prefix: self.prefix.clone().unwrap_or_default(),
@@ -123,6 +128,15 @@ pub struct RealArguments {
     /// When the phases begin: 2027-01-05T09:30:00Z, or seconds since 1970
     #[arg(long, value_name = "TIME", value_parser = date, requires = "on", help_heading = HEADING)]
     pub start_at: Option<Timestamp>,
+    /// Watch: show figures until Ctrl-C, which gives the verdict
+    #[arg(long, requires = "on", conflicts_with_all = ["shard", "generator"], help_heading = HEADING)]
+    pub until_interrupted: bool,
+    /// How often a watch shows figures and runs its checks [default: 10s]
+    #[arg(long, value_name = "TIME", value_parser = interval, requires = "until_interrupted", help_heading = HEADING)]
+    pub every: Option<Duration>,
+    /// Serve the figures of a watch to Prometheus here, at /metrics
+    #[arg(long, value_name = "HOST:PORT", value_parser = address, requires = "until_interrupted", help_heading = HEADING)]
+    pub metrics: Option<Address>,
 }
 
 impl RealArguments {
@@ -138,6 +152,7 @@ impl RealArguments {
             generator,
             shard: self.shard.map(|Shard { number, of }| options::Shard { number, of }),
             run: self.run.clone(),
+            is_watch: self.until_interrupted,
             ..Options::default()
         }
     }
@@ -150,6 +165,19 @@ fn prefix(text: &str) -> Result<String, ValueError> {
     } else {
         Err(ValueError::Prefix)
     }
+}
+
+fn interval(text: &str) -> Result<Duration, ValueError> {
+    let every = time(text)?;
+    if (Duration::from_millis(100)..=Duration::from_secs(600)).contains(&every) {
+        Ok(every)
+    } else {
+        Err(ValueError::Interval)
+    }
+}
+
+fn address(text: &str) -> Result<Address, ValueError> {
+    Address::parse(text).filter(|address| !address.host.is_empty()).ok_or(ValueError::Address)
 }
 
 fn run_id(text: &str) -> Result<String, ValueError> {

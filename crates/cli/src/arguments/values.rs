@@ -44,6 +44,10 @@ pub enum ValueError {
     RunId,
     #[error("a prefix has 1 to 100 letters, digits, `.`, `_` and `-`, like team-a.")]
     Prefix,
+    #[error("the time is from 100ms to 10min")]
+    Interval,
+    #[error("an address is like 127.0.0.1:9404, or 0.0.0.0:9404 for all interfaces")]
+    Address,
     #[error("a time is like 2027-01-05T09:30:00Z, or what `date +%s` prints")]
     Date,
 }

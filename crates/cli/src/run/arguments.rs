@@ -25,6 +25,7 @@ use crate::arguments::values::{set, time, trace_prefix, window};
   simctl run FILE --config server.properties            on the cluster of this file
   simctl run FILE --on local                            on real brokers of this machine
   simctl run FILE --on kafka:HOST:9092 --hooks FILE     on your own cluster
+  simctl run watch --on kafka:H:P --until-interrupted   watch an upgrade; Ctrl-C gives the verdict
   simctl run FILE --plant trunc_to_hw                   activate a historical bug
   simctl run FILE --seed 7 --trace=b2,world             also write the events of these hosts
 

@@ -1,7 +1,9 @@
 //! `simctl run --on`: runs on real brokers, one after the other, each with the report of a simulated run.
 
-use std::io;
+use std::collections::BTreeMap;
+use std::io::{self, Write};
 use std::path::Path;
+use std::time::Duration;
 
 use computer::exit::{INTERRUPTED, UNFIT, USAGE};
 use computer::machine::Meter;
@@ -12,6 +14,7 @@ use real_cluster::measure::brokers;
 use real_cluster::options::{OpenCounts, Options};
 use real_cluster::order::{Order, abilities, impossible};
 use real_cluster::play::{How, Outcome, play};
+use real_cluster::run::WatchOptions;
 use report::conclusion::blank;
 use report::{RealTarget, shell_word};
 use scenario::units::show_size;
@@ -31,12 +34,14 @@ use crate::shared::terminal::Terminal;
 
 /// Whether the arguments have an option for real brokers.
 pub fn is_real(RunArguments { real, .. }: &RunArguments) -> bool {
-    let RealArguments { target, skip_faults, dry_run, generator, run, start_at, .. } = real;
-    let has_option = *skip_faults || *dry_run || generator.is_some() || run.is_some() || start_at.is_some();
+    let RealArguments { target, skip_faults, dry_run, generator, run, start_at, until_interrupted, .. } = real;
+    let has_option =
+        *skip_faults || *dry_run || *until_interrupted || generator.is_some() || run.is_some() || start_at.is_some();
     target.on.as_ref().is_some_and(|on| {
         *on != On::Sim
             || has_option
             || target.hooks.is_some()
+            || target.broker.is_some()
             || target.command_config.is_some()
             || target.max_bytes.is_some()
             || target.prefix.is_some()
@@ -67,7 +72,11 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
         sets.insert(0, format!("cluster.brokers={brokers}"));
     }
     let Some(readings) = read_all_with(load, &arguments.files, &sets, terminal) else { return Ok(USAGE) };
-    interrupt::listen_for_signals();
+    if arguments.real.until_interrupted {
+        interrupt::listen_for_watch()
+    } else {
+        interrupt::listen_for_signals()
+    }
     let result = all(arguments, readings, terminal);
     explain(result, terminal)
 }
@@ -78,14 +87,16 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
     if !is_one && (arguments.history.is_some() || arguments.real.start_at.is_some()) {
         return Err(Usage("--history and --start-at need exactly one file and one seed".to_owned()));
     }
-    let first = seeds.iter().next().unwrap_or(0);
+    if !is_one && arguments.real.until_interrupted {
+        return Err(Usage("--until-interrupted needs exactly one file and one seed".to_owned()));
+    }
     let open_counts: Vec<OpenCounts> = readings.iter().map(OpenCounts::of).collect();
-    let scenarios = readings.into_iter().map(|reading| possible(reading, first, &arguments.real));
+    let scenarios = readings.into_iter().map(|reading| possible(reading, &arguments.real));
     let scenarios = scenarios.collect::<Result<Vec<_>, _>>()?;
     let mut codes = Vec::new();
     let mut failed = Vec::new();
     for ((scenario, file), open_counts) in scenarios.iter().zip(&arguments.files).zip(open_counts) {
-        let order_options = Options { open_counts, ..arguments.real.options() };
+        let mut order_options = Options { open_counts, ..arguments.real.options() };
         if !arguments.real.dry_run {
             folder_of(&arguments.out, &scenario.name)?;
         }
@@ -93,7 +104,8 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
             if interrupt::is_requested() {
                 break;
             }
-            let code = one(arguments, &order_options, &scenario.derive(seed), file, seed, terminal)?;
+            order_options.seed = seed;
+            let code = one(arguments, &order_options, scenario, file, terminal)?;
             if code != 0 {
                 failed.push(format!("  {}  seed {seed}  exit {code}", scenario.name));
             }
@@ -111,15 +123,9 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
 }
 
 /// The scenario, unless it has faults that the target cannot do.
-fn possible(mut reading: Reading, seed: u64, arguments: &RealArguments) -> Result<Scenario, CommandError> {
+fn possible(mut reading: Reading, arguments: &RealArguments) -> Result<Scenario, CommandError> {
     let (abilities, _) = abilities(&arguments.options()).map_err(CommandError::usage)?;
     let Reading { scenario, problems, .. } = &mut reading;
-    if scenario.chaos.is_some() && !arguments.skip_faults {
-        return Err(Usage(format!(
-            "[chaos] needs the simulation, whose fault budget decides on each fault; `simctl explain FILE --seed {seed}` \
-             prints the faults, which real brokers take without `within_budget`"
-        )));
-    }
     problems.list.clear();
     if !arguments.skip_faults {
         for (index, why) in impossible(scenario, &abilities, &arguments.options()) {
@@ -139,13 +145,18 @@ fn possible(mut reading: Reading, seed: u64, arguments: &RealArguments) -> Resul
 fn options(arguments: &RealArguments) -> String {
     let target = &arguments.target;
     let mut words = Vec::from_iter(target.on.as_ref().map(|on| format!(" --on {}", shell_word(&on.to_string()))));
-    for (option, file) in [("hooks", &target.hooks), ("command-config", &target.command_config)] {
+    for (option, file) in
+        [("hooks", &target.hooks), ("broker", &target.broker), ("command-config", &target.command_config)]
+    {
         words.extend(file.as_ref().map(|file| format!(" --{option} {}", shell_word(&file.display().to_string()))));
     }
     words.extend(target.prefix.as_ref().map(|prefix| format!(" --prefix={prefix}")));
     words.extend(target.max_bytes.map(|most| format!(" --max-bytes {}", show_size(most))));
     if arguments.skip_faults {
         words.push(" --skip-faults".to_owned());
+    }
+    if arguments.until_interrupted {
+        words.push(" --until-interrupted".to_owned());
     }
     words.extend(arguments.generator.map(|it| format!(" --generator {it:?}").to_lowercase()));
     words.extend(arguments.shard.map(|it| format!(" --shard {}/{} --run ID --start-at TIME", it.number, it.of)));
@@ -166,15 +177,32 @@ fn real_target(real: &RealArguments, order: &Order, clean_up: String) -> RealTar
     target
 }
 
+/// `None` unless the run is a watch.
+fn watch_options(arguments: &RunArguments) -> Option<WatchOptions> {
+    let real = &arguments.real;
+    real.until_interrupted.then(|| WatchOptions {
+        every: real.every.unwrap_or(Duration::from_secs(10)),
+        metrics: real.metrics.clone(),
+        // A reader that has gone must not end the watch.
+        print: if arguments.quiet { |_| {} } else { |line| drop(writeln!(io::stdout(), "{line}")) },
+        has_ended: interrupt::has_watch_ended,
+    })
+}
+
+/// What the nodes have printed, as one text.
+fn node_logs(logs: &BTreeMap<String, String>) -> Vec<u8> {
+    logs.iter().map(|(host, log)| format!("== {host}\n{log}\n")).collect::<String>().into_bytes()
+}
+
 fn one(
     arguments: &RunArguments,
     order_options: &Options,
-    plan: &Scenario,
+    scenario: &Scenario,
     file: &Path,
-    seed: u64,
     terminal: &mut Terminal,
 ) -> Result<u8, CommandError> {
     let real = &arguments.real;
+    let seed = order_options.seed;
     let meter = Meter::start_for_threads();
     let history_file = match &arguments.history {
         Some(path) if !real.dry_run => {
@@ -182,7 +210,7 @@ fn one(
         }
         _ => None,
     };
-    let order = runtime::os::run(".", None, async |env| Order::new(&env, order_options, plan).await)?;
+    let order = runtime::os::run(".", None, async |env| Order::new(&env, order_options, scenario).await)?;
     if order.is_generated && history_file.is_some() {
         return Err(Usage("the generator keeps no history; --history needs --generator off".to_owned()));
     }
@@ -198,9 +226,12 @@ fn one(
             terminal.error(line);
         }
     }
-    let length = report::duration(plan.phase_starts().last().copied().unwrap_or(0));
-    terminal.progress(&format!("  {}  seed {seed}  the phases take up to {length}", plan.name));
-    let how = How { seed, is_judged: true, warm: 0, start_at: real.start_at, out: &arguments.out };
+    let watch = watch_options(arguments);
+    if watch.is_none() {
+        let length = report::duration(order.plan.phase_starts().last().copied().unwrap_or(0));
+        terminal.progress(&format!("  {}  seed {seed}  the phases take up to {length}", scenario.name));
+    }
+    let how = How { seed, is_judged: true, warm: 0, start_at: real.start_at, out: &arguments.out, watch };
     let Outcome { finished, cleaned } = runtime::os::run(".", None, async |env| play(&env, &order, &how).await);
     terminal.clear();
     if let Err(why) = &cleaned {
@@ -224,6 +255,12 @@ fn one(
 
     let mut name = folder::marked(&seed.to_string(), &arguments.sets, None);
     let mut more = Vec::new();
+    if !evidence.surprises.is_empty() {
+        more.push(("conduct.txt", evidence.surprises.into_bytes()));
+    }
+    if !evidence.node_logs.is_empty() {
+        more.push(("nodes.log", node_logs(&evidence.node_logs)));
+    }
     if let (Some(shard), Some(share), Some(run), Some(start)) = (real.shard, evidence.share, &real.run, real.start_at) {
         name.clone_from(&order.name);
         let head = Head { run: run.clone(), start_ms: start.0, shards: shard.of, plan: order.whole.resolved() };
@@ -235,6 +272,7 @@ fn one(
             seed,
             options: options(real),
             notes: order.notes,
+            failed_clean_up: cleaned.as_ref().err().map(ToString::to_string),
             share,
         };
         more.push((shards::FILE, versioned::to_json(&file, shards::SCHEMA_VERSION).map_err(io::Error::other)?));

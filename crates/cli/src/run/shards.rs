@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use computer::exit::UNFIT;
 use computer::folder;
 use computer::machine::Meter;
 use computer::program::build;
@@ -46,6 +47,9 @@ pub struct ShardFile {
     pub seed: u64,
     pub options: String,
     pub notes: Vec<(String, String)>,
+    /// Why its clean-up is not complete.
+    #[serde(default)]
+    pub failed_clean_up: Option<String>,
     pub share: Share,
 }
 
@@ -125,6 +129,11 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
         Err(why) => return Ok(terminal.refuse(&why)),
     };
     let there: Vec<u64> = shards.as_slice().iter().map(|file| file.shard).collect();
+    let mut failed_clean_ups = Vec::new();
+    for file in shards.as_slice() {
+        failed_clean_ups
+            .extend(file.failed_clean_up.as_ref().map(|why| format!("failed in shard {}: {why}", file.shard)));
+    }
     let Some(ShardFile { head, path, sets, seed, options, notes, mut share, .. }) = shards.next() else {
         return Ok(terminal.refuse("there is no shard"));
     };
@@ -150,11 +159,16 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
         "shards".to_owned(),
         format!("{} of {} are added; the notes above are of the first", there.len(), head.shards),
     ));
+    target.notes.extend(failed_clean_ups.iter().map(|why| ("clean-up".to_owned(), why.clone())));
     target.is_shard = !there.contains(&1);
     on_target(&mut result, "kafka", target);
     let evidence =
         sim::Evidence { milestones: share.conclude(&plan, &mut result, inconclusive_reasons), ..Default::default() };
     let name = format!("{}-kafka", head.run);
     let shown = Shown { out: &arguments.out, name: &name, is_quiet: false, is_verbose: arguments.verbose };
-    shown.report(Played::of_real(plan, result, evidence), &meter, Vec::new(), terminal)
+    let code = shown.report(Played::of_real(plan, result, evidence), &meter, Vec::new(), terminal)?;
+    for why in &failed_clean_ups {
+        terminal.error(&format!("error: the clean-up has {why}"));
+    }
+    Ok(if code == 0 && !failed_clean_ups.is_empty() { UNFIT } else { code })
 }

@@ -12,7 +12,7 @@ mod by_partition;
 mod checker;
 mod clocks;
 mod compaction;
-mod conduct;
+pub mod conduct;
 mod crashes;
 mod damage;
 pub mod disk;

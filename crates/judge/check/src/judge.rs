@@ -82,11 +82,23 @@ impl Findings {
         has_judged && self.broken().next().is_none() && self.unread.is_empty() && !is_in_doubt
     }
 
-    pub(crate) fn add(&mut self, id: &str, judgement: Judgement, excused: Excused) {
+    /// Adds the result of the check with this id.
+    pub fn add(&mut self, id: &str, judgement: Judgement, excused: Excused) {
         let Check { id, slug, unit, .. } = *Check::of(id).expect("a row of the table");
         self.checks.push(Finding { id, slug, unit, judgement });
         for (reason, items) in excused {
             self.set(SetAside { slug, items, reason });
+        }
+    }
+
+    /// Takes the broken promises of an earlier look at the same run, whose evidence may be gone by now.
+    pub fn keep_broken(&mut self, earlier: impl IntoIterator<Item = Finding>) {
+        for finding in earlier {
+            match self.checks.iter_mut().find(|own| own.id == finding.id) {
+                Some(Finding { judgement: Judgement::Violated(_), .. }) => {}
+                Some(own) => *own = finding,
+                None => self.checks.push(finding),
+            }
         }
     }
 

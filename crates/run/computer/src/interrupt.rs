@@ -10,6 +10,7 @@ use crate::exit::INTERRUPTED;
 static REQUESTED: AtomicBool = AtomicBool::new(false);
 static REPEATED: AtomicBool = AtomicBool::new(false);
 static SWEEPING: AtomicBool = AtomicBool::new(false);
+static WATCH_ENDED: AtomicBool = AtomicBool::new(false);
 /// Only the first way to listen counts.
 static LISTENING: Once = Once::new();
 
@@ -44,16 +45,33 @@ pub fn listen_for_sweep() {
 
 /// In place of [`listen`], for a command that has to clean up: takes SIGTERM and SIGHUP for Ctrl-C, too.
 pub fn listen_for_signals() {
+    on_signals(interrupt_real_run);
+}
+
+fn interrupt_real_run(name: &str) {
+    if REQUESTED.swap(true, Ordering::Relaxed) {
+        drop(writeln!(std::io::stderr(), "\n`simctl clean` finishes the clean-up"));
+        std::process::exit(i32::from(INTERRUPTED));
+    }
+    drop(writeln!(std::io::stderr(), "\n{name}: the faults are ended and the run is cleaned up; another ends at once"));
+}
+
+/// Like [`listen_for_signals`], but the first signal is the regular end of a watch, and no interruption.
+pub fn listen_for_watch() {
     on_signals(|name| {
-        if REQUESTED.swap(true, Ordering::Relaxed) {
-            drop(writeln!(std::io::stderr(), "\n`simctl clean` finishes the clean-up"));
-            std::process::exit(i32::from(INTERRUPTED));
+        if WATCH_ENDED.swap(true, Ordering::Relaxed) {
+            return interrupt_real_run(name);
         }
         drop(writeln!(
             std::io::stderr(),
-            "\n{name}: the faults are ended and the run is cleaned up; another ends at once"
+            "\n{name}: the loads end, and all is read back and judged; another gives that up"
         ));
     });
+}
+
+/// Whether a signal has ended a watch.
+pub fn has_watch_ended() -> bool {
+    WATCH_ENDED.load(Ordering::Relaxed)
 }
 
 /// Calls a function with the name of each signal that asks the process to stop.

@@ -85,6 +85,28 @@ pub fn cpu_ns_of(process: u32) -> u64 {
     threads.filter_map(|thread| figure(&thread.path().join("schedstat").to_string_lossy(), "")).sum()
 }
 
+/// How long the threads that a process has now were ready and waited for a core, in ns; 0 if the kernel does not report
+/// it.
+pub fn wait_ns_of(process: u32) -> u64 {
+    let threads = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    let wait_ns = |stat: String| stat.split_whitespace().nth(1)?.parse::<u64>().ok();
+    threads.filter_map(|thread| wait_ns(read(&thread.path().join("schedstat").to_string_lossy()))).sum()
+}
+
+/// The processes of a process group that have not ended.
+pub fn members_of_group(group: u32) -> Vec<u32> {
+    let mut members = Vec::new();
+    for entry in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
+        let Some(id) = entry.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
+        let stat = read(&format!("/proc/{id}/stat"));
+        let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().take(3).collect();
+        if matches!(fields[..], [state, _, own] if state != "Z" && own.parse() == Ok(group)) {
+            members.push(id);
+        }
+    }
+    members
+}
+
 /// The process that listens at a TCP port of this machine, if this user may see it.
 pub fn listener_of(port: u16) -> Option<u32> {
     const LISTENING: &str = "0A";

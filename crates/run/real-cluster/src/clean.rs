@@ -12,8 +12,9 @@ use protocol::{ApiKey, ErrorCode, Str, Uuid};
 use runtime::{Address, Env};
 use server::ClientFileError;
 
+use crate::command_file::CommandFileError;
 use crate::foreign::{CallError, Foreign};
-use crate::hooks::{Hooks, HooksFileError};
+use crate::hooks::Hooks;
 use crate::local::SCRATCH;
 use crate::login::log_in;
 use crate::manifest::{Entries, Manifest, ManifestError};
@@ -32,7 +33,7 @@ pub enum CleanError {
     #[error(transparent)]
     Manifest(#[from] ManifestError),
     #[error(transparent)]
-    HooksFile(#[from] HooksFileError),
+    HooksFile(#[from] CommandFileError),
     #[error(transparent)]
     EndFault(#[from] CallError),
     #[error("the fault {word} of {host} has not ended")]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -11,18 +11,12 @@ use std::time::Duration;
 
 use crate::run::{Node, Step};
 use computer::machine::{self, Stopwatch};
-use problem::DecodeError;
 use scenario::{Problems, Source, closest, code};
 use toml::Spanned;
-use toml::de::{DeTable, DeValue};
+use toml::de::DeValue;
 
+use crate::command_file::{self, CommandFileError, TIMEOUT};
 use crate::manifest::Call;
-
-/// How long a command may take unless the file says otherwise.
-const TIMEOUT: Duration = Duration::from_secs(120);
-
-/// A larger file is none of hooks.
-const SIZE_MAX: u64 = 1 << 20;
 
 /// The words that no hook can stand for: they are the run's own business, or need the simulation.
 const NOT_FOR_HOOKS: &[&str] = &["heal", "rest", "run", "roll", "crash_at", "twin", "force_error", "upgrade_feature"];
@@ -42,21 +36,6 @@ pub struct Hooks {
 struct Commands {
     begin: String,
     end: String,
-}
-
-/// Why a file of hooks cannot be used. It never shows a line of the file, which may have secrets.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum HooksFileError {
-    #[error("failed to read {path}: {error}")]
-    Read { path: String, error: io::Error },
-    #[error("{path} has more than 1MiB; a file of hooks has a few commands")]
-    TooLarge { path: String },
-    #[error("{path}: {error}")]
-    Decode { path: String, error: DecodeError },
-    /// Each mistake begins with its place.
-    #[error("{}", mistakes.join("\n       "))]
-    Invalid { mistakes: Vec<String> },
 }
 
 /// One of the two commands of a fault, for one host.
@@ -90,46 +69,20 @@ pub enum HookError {
 
 impl Hooks {
     /// Reads a file, whose commands run in `folder`.
-    #[expect(clippy::disallowed_types, reason = "the command line reads its own files")]
-    pub fn read(path: &Path, folder: &Path) -> Result<Self, HooksFileError> {
-        let name = path.display().to_string();
-        let mut bytes = Vec::new();
-        let read = std::fs::File::open(path).and_then(|file| file.take(SIZE_MAX).read_to_end(&mut bytes));
-        match read {
-            Err(error) => return Err(HooksFileError::Read { path: name, error }),
-            Ok(size) if size as u64 == SIZE_MAX => return Err(HooksFileError::TooLarge { path: name }),
-            Ok(_) => {}
-        }
-        let text = match problem::decode_text(&bytes) {
-            Ok(decoded) => decoded.text,
-            Err(error) => return Err(HooksFileError::Decode { path: name, error }),
-        };
-        let hooks = Self::parse(&Source { path: name, sets_from: text.len(), text })?;
+    pub fn read(path: &Path, folder: &Path) -> Result<Self, CommandFileError> {
+        let hooks = Self::parse(&command_file::read(path)?)?;
         let whole = |path: &Path| std::path::absolute(path).unwrap_or(path.to_owned());
         Ok(Self { place: Some((whole(path), whole(folder))), ..hooks })
     }
 
-    fn parse(source: &Source) -> Result<Self, HooksFileError> {
-        let mut problems = Problems::default();
-        let mut hooks = Self::default();
-        match DeTable::parse(&source.text) {
-            Ok(table) => {
-                for (key, value) in table.get_ref() {
-                    hooks.add(key, value, &mut problems);
-                }
+    fn parse(source: &Source) -> Result<Self, CommandFileError> {
+        command_file::parse(source, |table, problems| {
+            let mut hooks = Self::default();
+            for (key, value) in table {
+                hooks.add(key, value, problems);
             }
-            Err(error) => _ = problems.error(code::SYNTAX, error.span().unwrap_or(0..0), error.message()),
-        }
-        if !problems.has_errors() {
-            return Ok(hooks);
-        }
-        problems.sort();
-        let mut mistakes = Vec::new();
-        for problem in &problems.list {
-            let (line, column) = source.line_and_column(problem.place.as_ref().map_or(0, |place| place.start()));
-            mistakes.push(format!("{}:{line}:{column}: {}", source.path, problem.title));
-        }
-        Err(HooksFileError::Invalid { mistakes })
+            hooks
+        })
     }
 
     fn add(&mut self, key: &Spanned<impl AsRef<str>>, value: &Spanned<DeValue<'_>>, problems: &mut Problems) {
@@ -138,9 +91,9 @@ impl Hooks {
         let mut wrong = |why: String| _ = problems.error(code::UNKNOWN_KEY, key.span(), why);
         match (name, value.get_ref()) {
             ("cpu", DeValue::String(command)) => self.cpu = Some(command.to_string()),
-            ("timeout", value) => match value.as_str().map(scenario::units::duration) {
-                Some(Ok(nanos @ 1..)) => self.timeout = Some(Duration::from_nanos(nanos)),
-                _ => wrong("`timeout` is a time, like \"2min\"".to_owned()),
+            ("timeout", value) => match command_file::timeout(value) {
+                Ok(timeout) => self.timeout = Some(timeout),
+                Err(error) => wrong(error.to_string()),
             },
             ("cpu", _) => wrong("`cpu` is a command in quotes, and stands before the first table".to_owned()),
             ("roll", _) => wrong("a `roll` uses the commands of [stop]".to_owned()),
@@ -269,7 +222,7 @@ pub fn call_of(step: &Step) -> Call {
 mod tests {
     use super::*;
 
-    fn parse(text: &str) -> Result<Hooks, HooksFileError> {
+    fn parse(text: &str) -> Result<Hooks, CommandFileError> {
         Hooks::parse(&Source { path: "hooks.toml".to_owned(), text: text.to_owned(), sets_from: text.len() })
     }
 

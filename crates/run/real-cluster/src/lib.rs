@@ -1,4 +1,4 @@
-//! Runs on real brokers: processes of this program (`processes`), or a cluster that others run (`foreign`).
+//! Runs on real brokers: `processes` of this program or of a `broker_file`, or a cluster that others run (`foreign`).
 //!
 //! An `order` decides what will be done, after a `probe` of what the cluster allows. `play` does it under a `manifest`,
 //! and `clean` undoes what that lists. The stages of the run itself are those of `run`.
@@ -6,7 +6,10 @@
 #![doc(hidden)]
 
 mod adapt;
+mod broker_file;
+mod chaos;
 pub mod clean;
+mod command_file;
 mod foreign;
 mod hooks;
 pub mod local;
@@ -17,6 +20,7 @@ pub mod options;
 pub mod order;
 pub mod play;
 mod probe;
+mod process;
 mod processes;
 pub mod released;
 pub mod run;

@@ -123,7 +123,7 @@ fn can_find(plan: &Scenario, term: &NodeTerm) -> bool {
 
 /// Plays a plan without checks. A local cluster first uses `warm` bytes of memory, and has its data below `out`.
 pub fn measure(target: &Cluster, plan: &Scenario, seed: u64, warm: u64, out: &Path) -> Result<RealRun, MeasureError> {
-    let (run, _) = figures(target, plan, &How { seed, is_judged: false, warm, start_at: None, out })?;
+    let (run, _) = figures(target, plan, &How { seed, is_judged: false, warm, start_at: None, out, watch: None })?;
     Ok(run)
 }
 
@@ -135,7 +135,7 @@ pub fn measure_and_judge(
     warm: u64,
     out: &Path,
 ) -> Result<(RealRun, Findings), MeasureError> {
-    figures(target, plan, &How { seed, is_judged: true, warm, start_at: None, out })
+    figures(target, plan, &How { seed, is_judged: true, warm, start_at: None, out, watch: None })
 }
 
 fn figures(target: &Cluster, plan: &Scenario, how: &How<'_>) -> Result<(RealRun, Findings), MeasureError> {

@@ -12,6 +12,8 @@ pub struct Cluster {
     pub bootstrap: Option<Vec<Address>>,
     /// The file of the commands that begin and end faults.
     pub hooks: Option<PathBuf>,
+    /// The file of the commands that start another broker than ours on this machine.
+    pub broker: Option<PathBuf>,
     /// A `client.properties` with TLS and SASL.
     pub command_config: Option<PathBuf>,
     /// The most bytes of records that a run writes.
@@ -56,6 +58,10 @@ pub struct Options {
     /// The name of the run in its prefix; drawn if there is none.
     pub run: Option<String>,
     pub open_counts: OpenCounts,
+    /// It decides what a scenario leaves to the seed.
+    pub seed: u64,
+    /// Whether the last phase goes on until the user ends it.
+    pub is_watch: bool,
 }
 
 /// The topics whose file gives them no number of partitions, or of replicas. They get the cluster's default.

@@ -1,5 +1,6 @@
 //! What a run on real brokers is going to do. Everything that can be refused is refused here, before anything starts.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::run::{
@@ -12,12 +13,15 @@ use history::counted;
 use report::{bytes, count};
 use runtime::Env;
 use scenario::units::{show_duration, show_size};
-use scenario::{Action, At, Heal, Scenario, Target, When};
+use scenario::{Action, At, Heal, Scenario, Target, Timers, When};
 use server::ClientFileError;
 
 use crate::adapt::{AdaptError, adapt};
+use crate::broker_file::BrokerFile;
+use crate::chaos;
 use crate::clean::visible_groups;
-use crate::hooks::{Hooks, HooksFileError};
+use crate::command_file::CommandFileError;
+use crate::hooks::Hooks;
 use crate::login::log_in;
 use crate::options::{Generator, Options};
 use crate::probe::{self, ProbeError, Probed, TopicDefaults};
@@ -39,8 +43,17 @@ const RATE_USUAL: f64 = 5e4;
 pub enum OrderError {
     #[error("{option} is for --on kafka:HOST:PORT")]
     OptionNeedsForeign { option: &'static str },
+    #[error("--broker is for --on local")]
+    BrokerNeedsLocal,
+    #[error(
+        "the target has none of the faults of [chaos] ({}); --hooks adds faults, and --skip-faults runs without",
+        words.join(", ")
+    )]
+    NoRandomFault { words: Vec<&'static str> },
+    #[error("--until-interrupted needs one load for each topic that is written, and {topic} has several")]
+    SeveralWriters { topic: String },
     #[error(transparent)]
-    HooksFile(#[from] HooksFileError),
+    CommandFile(#[from] CommandFileError),
     #[error(transparent)]
     Plan(#[from] UnsupportedPlan),
     #[error("the fault {label} is not possible on this target: {why}; --skip-faults leaves it out")]
@@ -97,6 +110,8 @@ pub struct Order {
     pub names: Names,
     pub abilities: Abilities,
     pub hooks: Hooks,
+    /// `None` for our own broker, and for a cluster of others.
+    pub broker: Option<BrokerFile>,
     /// `None` for a local cluster.
     pub survey: Option<Survey>,
     pub command_config: Option<PathBuf>,
@@ -112,6 +127,9 @@ pub struct Order {
 pub fn abilities(options: &Options) -> Result<(Abilities, Hooks), OrderError> {
     let target = &options.target;
     if target.foreign().is_some() {
+        if target.broker.is_some() {
+            return Err(OrderError::BrokerNeedsLocal);
+        }
         let hooks = match &target.hooks {
             Some(file) => Hooks::read(file, Path::new("."))?,
             None => Hooks::default(),
@@ -157,9 +175,10 @@ impl Notes {
 }
 
 impl Order {
-    pub async fn new(env: &Env, options: &Options, plan: &Scenario) -> Result<Self, OrderError> {
+    pub async fn new(env: &Env, options: &Options, scenario: &Scenario) -> Result<Self, OrderError> {
         let (mut abilities, hooks) = abilities(options)?;
-        run::check_plan(plan)?;
+        let broker = options.target.broker.as_deref().map(BrokerFile::read).transpose()?;
+        run::check_plan(scenario, &abilities)?;
         let (name, names) = names_of(options)?;
         let command_config = options.target.command_config.as_ref().and_then(|file| std::path::absolute(file).ok());
         log_in(env, command_config.as_deref())?;
@@ -168,7 +187,13 @@ impl Order {
             None => None,
         };
         abilities.versions = survey.as_ref().map(|survey| survey.versions.clone());
-        let mut whole = plan.clone();
+        let drawn = chaos::draw(scenario, options.seed, &abilities, survey.as_ref());
+        if drawn.lacks_all && !options.skip_faults {
+            return Err(OrderError::NoRandomFault { words: drawn.lacking });
+        }
+        let chaos_note = drawn.note();
+        let mut whole = drawn.plan;
+        run::check_plan(&whole, &abilities)?;
         let left_out = leave_out(&mut whole, &abilities, options)?;
 
         let mut notes = Notes::default();
@@ -179,9 +204,11 @@ impl Order {
             outlook = outlook_of(probed);
             alternate_racks(survey);
         } else {
-            let nodes = counted(plan.cluster.hosts().len(), "node");
-            let slow = local::slow_build().map_or(String::new(), |warning| format!("; {warning}"));
-            notes.add("cluster", format!("{nodes} of Wavetank, on one machine with the clients{slow}"));
+            fit_local(&mut whole, broker.as_ref(), &mut notes);
+        }
+        notes.add("chaos", chaos_note);
+        if options.is_watch {
+            notes.add("clients", keep_one_producer(&mut whole)?);
         }
         notes.add("not used", unused_properties(options.target.command_config.as_deref())?);
         notes.add("left out", left_out.join("; "));
@@ -204,6 +231,7 @@ impl Order {
             names,
             abilities,
             hooks,
+            broker,
             survey,
             command_config,
         })
@@ -278,7 +306,8 @@ impl Order {
             };
             let lasts =
                 fault.lasts.or(fault.restart_after).map_or(String::new(), |it| format!(" for {}", show_duration(it)));
-            line("fault", format!("{}{whom} at {at}{lasts}, by {by}", fault.action.word()));
+            let budget = if fault.within_budget { ", if the budget allows it" } else { "" };
+            line("fault", format!("{}{whom} at {at}{lasts}, by {by}{budget}", fault.action.word()));
         }
         table(lines.iter()) + "nothing was changed"
     }
@@ -326,6 +355,44 @@ async fn fit(
     Ok((adapted, probed))
 }
 
+/// Gives a plan the timeouts that its local brokers will have.
+fn fit_local(plan: &mut Scenario, broker: Option<&BrokerFile>, notes: &mut Notes) {
+    let nodes = counted(plan.cluster.hosts().len(), "node");
+    let Some(broker) = broker else {
+        let slow = local::slow_build().map_or(String::new(), |warning| format!("; {warning}"));
+        return notes.add("cluster", format!("{nodes} of Wavetank, on one machine with the clients{slow}"));
+    };
+    notes.add("cluster", format!("{nodes} of {}, on one machine with the clients", broker.name));
+    let cluster = &mut plan.cluster;
+    let has_properties =
+        cluster.timers == Timers::Fast || !cluster.config.is_empty() || !cluster.host_config.is_empty();
+    if has_properties && !broker.passes_properties() {
+        cluster.timers = Timers::Kafka;
+        cluster.config.clear();
+        cluster.host_config.clear();
+        let why = "the brokers do not get the properties of [cluster], so bounds follow from Kafka's defaults";
+        notes.add("differs", why.to_owned());
+    }
+}
+
+/// The records of one producer lie at consecutive offsets, so the checks need no memory for them. Returns in words
+/// what was changed.
+fn keep_one_producer(plan: &mut Scenario) -> Result<String, OrderError> {
+    let mut topics = BTreeSet::new();
+    let mut changed = Vec::new();
+    for load in &mut plan.loads {
+        let Some(topic) = load.written() else { continue };
+        if !topics.insert(topic.value.clone()) {
+            return Err(OrderError::SeveralWriters { topic: topic.value.clone() });
+        }
+        if load.clients > 1 {
+            changed.push(format!("one producer makes the rate of {}, not {}", load.name.value, load.clients));
+            load.clients = 1;
+        }
+    }
+    Ok(changed.join("; "))
+}
+
 fn outlook_of(Probed { limits, topics, keeps_groups }: Probed) -> Notes {
     let mut outlook = Notes::default();
     outlook.add("topics", topics);
@@ -360,7 +427,7 @@ fn is_generated(options: &Options, plan: &Scenario) -> Result<bool, OrderError> 
     let [(least, _), (most, _)] = estimate::offered(plan);
     let seconds = plan.phase_starts().last().map_or(0.0, |ns| *ns as f64 / 1e9);
     let is_fast = most > RECORDS_USUAL || most > RATE_USUAL * seconds;
-    let wanted = if options.shard.is_some() { Generator::On } else { options.generator };
+    let wanted = if options.shard.is_some() || options.is_watch { Generator::On } else { options.generator };
     match (wanted, load::generator::obstacle(plan)) {
         (Generator::On, Some(obstacle)) => Err(OrderError::NotGenerated { obstacle }),
         (Generator::On, None) => Ok(true),

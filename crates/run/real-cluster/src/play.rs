@@ -1,12 +1,15 @@
 //! Carries out an order: writes the manifest, plays the plan, and cleans up whatever has happened.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
-use crate::run::{self, Finished, Proxy, RunError, Site};
+use crate::run::{self, Finished, Proxy, RunError, Site, WatchOptions};
 use computer::interrupt;
 use protocol::Timestamp;
+use protocol::run_time::SECOND;
 use runtime::Env;
+use scenario::Scenario;
 use server::ClientFileError;
 
 use crate::clean::{CleanError, delete};
@@ -27,7 +30,12 @@ pub struct How<'a> {
     pub start_at: Option<Timestamp>,
     /// The folder for the manifest, and for the data of a local cluster.
     pub out: &'a Path,
+    /// For the order of a watch.
+    pub watch: Option<WatchOptions>,
 }
+
+/// The length of the last phase of a watch, in ns: ten years.
+const ENDLESS: u64 = 3_650 * 86_400 * SECOND;
 
 /// Why there is no run.
 #[derive(Debug, thiserror::Error)]
@@ -86,7 +94,10 @@ pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> Outcome {
         is_interrupted: Some(interrupt::is_requested),
         start_at: how.start_at,
         round_trip: order.survey.as_ref().map(|survey| survey.round_trip).unwrap_or_default(),
-        shown_properties: order.survey.as_ref().map(|survey| survey.properties.clone().unwrap_or_default()),
+        shown_properties: shown_properties(order),
+        start_timeout: order.broker.as_ref().map(|broker| broker.timeout),
+        watch: how.watch.clone(),
+        spool: manifest.path.with_extension("series"),
         ..Site::default()
     };
     let mut failed_ends = Vec::new();
@@ -108,6 +119,25 @@ pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> Outcome {
         finished,
         cleaned: cleaned.map_err(|error| CleanUpIncomplete { failed_ends, error, out: how.out.to_owned() }),
     }
+}
+
+/// What the brokers are known to have as their properties. `None` for ours, which have those of the plan.
+fn shown_properties(order: &Order) -> Option<BTreeMap<String, String>> {
+    match &order.survey {
+        Some(survey) => Some(survey.properties.clone().unwrap_or_default()),
+        None => order.broker.as_ref().map(|_| BTreeMap::new()),
+    }
+}
+
+/// The plan of an order, with an endless last phase if it is a watch.
+fn played_plan(order: &Order, how: &How<'_>) -> Scenario {
+    let mut plan = order.plan.clone();
+    if how.watch.is_some()
+        && let Some(last) = plan.phases.last_mut()
+    {
+        last.length = ENDLESS;
+    }
+    plan
 }
 
 /// Installs the credentials, and writes the manifest.
@@ -134,10 +164,10 @@ async fn on_processes(
     mut site: Site,
     dir: &Path,
 ) -> Result<Finished, PlayError> {
-    let processes = Processes::new(&order.plan, how.warm, dir, site.proxy.as_ref()).await;
+    let processes = Processes::new(&order.plan, order.broker.as_ref(), how.warm, dir, site.proxy.as_ref()).await;
     let mut processes = processes.map_err(PlayError::Processes)?;
     site.nodes = processes.nodes();
-    Ok(run::play(env, &order.plan, how.seed, &site, &mut processes, how.is_judged).await?)
+    Ok(run::play(env, &played_plan(order, how), how.seed, &site, &mut processes, how.is_judged).await?)
 }
 
 async fn on_foreign(
@@ -148,7 +178,7 @@ async fn on_foreign(
     machines: &mut Foreign<'_>,
 ) -> Result<Finished, PlayError> {
     route(site).await.map_err(PlayError::Proxy)?;
-    Ok(run::play(env, &order.plan, how.seed, site, machines, how.is_judged).await?)
+    Ok(run::play(env, &played_plan(order, how), how.seed, site, machines, how.is_judged).await?)
 }
 
 /// Leads the connections of the clients through the proxy, if there is one.

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use crate::run::{CpuTime, Machines, MachinesError, Node, Proxy, Step};
-use computer::machine;
+use computer::machine::{self, Stopwatch};
 use history::hosts::{DEVICE, is_broker, node_id};
 use runtime::Address;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use scenario::Scenario;
-use scenario::node::{CONTROLLER_PORT, PORT, node_properties};
+use scenario::node::{CONTROLLER_PORT, PORT, node_properties, properties};
 
+use crate::broker_file::{BrokerFile, Variables};
+use crate::process::Process;
 use crate::warm::WarmMemory;
 
 const LOOPBACK: &str = "127.0.0.1";
@@ -24,6 +25,12 @@ pub const WORDS: [&str; 4] = ["kill", "stop", "pause", "wipe"];
 
 /// The phases end when the disk has less room than this.
 const FREE_BYTES_MIN: u64 = 1 << 30;
+
+/// The file in a node's folder that shows that `format` has succeeded.
+const FORMATTED: &str = "formatted";
+
+/// So many of the last lines of a node's log are shown if it ends by itself.
+const LINES_SHOWN: usize = 40;
 
 /// What has failed on this machine.
 #[derive(Debug, thiserror::Error)]
@@ -55,40 +62,32 @@ struct Endpoint {
     public: Address,
 }
 
-/// A node. It also ends if this process is killed, because its standard input ends then.
-struct Process {
-    child: Child,
+struct RunningNode {
+    process: Process,
     /// How many faults pause it.
     pauses: u32,
     state: State,
+    /// Since when it is asked to stop.
+    stopping: Option<Stopwatch>,
     /// Its CPU time when it was last seen stopping.
     last_cpu_time: Duration,
 }
 
-impl Process {
+impl RunningNode {
     fn cpu_time(&self) -> Duration {
-        Duration::from_nanos(machine::cpu_ns_of(self.child.id())).max(self.last_cpu_time)
-    }
-
-    fn signal(&self, signal: Signal) {
-        // A process that has ended is found by `check`.
-        _ = kill_process(Pid::from_child(&self.child), signal);
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        drop(self.child.kill().and_then(|()| self.child.wait()));
+        self.process.cpu_time().max(self.last_cpu_time)
     }
 }
 
 pub struct Processes<'a> {
     plan: &'a Scenario,
+    /// `None` for our own broker.
+    broker: Option<&'a BrokerFile>,
     warm: WarmMemory,
     dir: PathBuf,
     /// By their simulated addresses.
     endpoints: BTreeMap<Address, Endpoint>,
-    running: BTreeMap<String, Process>,
+    running: BTreeMap<String, RunningNode>,
     /// The CPU time of the processes that have ended.
     cpu_time_of_ended: Duration,
     failure: Option<MachinesError>,
@@ -97,7 +96,13 @@ pub struct Processes<'a> {
 impl<'a> Processes<'a> {
     /// A cluster whose data are below `dir`. With a proxy all connections pass through it.
     #[expect(clippy::disallowed_types, reason = "the system chooses free ports")]
-    pub async fn new(plan: &'a Scenario, warm: u64, dir: &Path, proxy: Option<&Proxy>) -> io::Result<Self> {
+    pub async fn new(
+        plan: &'a Scenario,
+        broker: Option<&'a BrokerFile>,
+        warm: u64,
+        dir: &Path,
+        proxy: Option<&Proxy>,
+    ) -> io::Result<Self> {
         let mut endpoints = BTreeMap::new();
         let mut held = Vec::new();
         for host in plan.cluster.hosts() {
@@ -115,6 +120,7 @@ impl<'a> Processes<'a> {
         std::fs::create_dir_all(dir)?;
         Ok(Self {
             plan,
+            broker,
             warm: WarmMemory::new(warm),
             dir: dir.to_owned(),
             endpoints,
@@ -137,9 +143,8 @@ impl<'a> Processes<'a> {
         nodes
     }
 
-    fn spawn(&self, host: &str) -> io::Result<Child> {
-        let home = self.dir.join(host);
-        std::fs::create_dir_all(&home)?;
+    /// Kafka's properties of a node: its place in the cluster, and what the scenario sets.
+    fn properties(&self, host: &str) -> BTreeMap<String, String> {
         let own = node_properties(self.plan, host, &|host, port| self.endpoint(host, port).own.clone());
         let mut properties = node_properties(self.plan, host, &|host, port| self.endpoint(host, port).public.clone());
         if let Some(public) = properties.insert("listeners".to_owned(), own["listeners"].clone())
@@ -147,53 +152,124 @@ impl<'a> Processes<'a> {
         {
             properties.insert("advertised.listeners".to_owned(), public);
         }
-        let mut command = Command::new(std::env::current_exe()?);
-        command.args(["serve", "--one-of-many", "--log", "error"]);
-        command.args(properties.iter().map(|(name, value)| format!("--set={name}={value}")));
+        properties
+    }
+
+    fn variables(&self, host: &str, home: &Path) -> Variables {
+        let mut all = self.properties(host);
+        all.insert("log.dirs".to_owned(), home.join(DEVICE).display().to_string());
+        let of_scenario = properties(self.plan, host);
+        let mut scenario_lines = Vec::new();
+        let mut node_lines = Vec::new();
+        for (name, value) in &all {
+            let lines = if of_scenario.contains_key(name) { &mut scenario_lines } else { &mut node_lines };
+            lines.push(format!("{name}={}", value.replace('\\', "\\\\").replace('\n', "\\n")));
+        }
+        let brokers: Vec<String> =
+            self.nodes().iter().filter_map(|node| Some(node.address.as_ref()?.to_string())).collect();
+        let mut variables = Variables::default();
+        variables.set("NODE", host);
+        variables.set("NODE_ID", node_id(host));
+        variables.set("CLUSTER_ID", &all["cluster.id"]);
+        variables.set("ROLES", &all["process.roles"]);
+        variables.set("HOST", LOOPBACK);
+        variables.set("PORT", self.endpoint(host, PORT).own.port);
+        variables.set("ADVERTISED_PORT", self.endpoint(host, PORT).public.port);
+        variables.set("CONTROLLER_PORT", self.endpoint(host, CONTROLLER_PORT).own.port);
+        variables.set("ADVERTISED_CONTROLLER_PORT", self.endpoint(host, CONTROLLER_PORT).public.port);
+        variables.set("VOTERS", &all["controller.quorum.voters"]);
+        variables.set("BROKERS", brokers.join(","));
+        variables.set("DATA", &all["log.dirs"]);
+        variables.set("PROPERTIES_FILE", home.join("server.properties").display());
+        variables.set("NODE_PROPERTIES", node_lines.join("\n"));
+        variables.set("SCENARIO_PROPERTIES", scenario_lines.join("\n"));
+        variables
+    }
+
+    fn spawn(&self, host: &str) -> io::Result<Process> {
+        let home = self.dir.join(host);
+        std::fs::create_dir_all(&home)?;
         let log = std::fs::OpenOptions::new().create(true).append(true).open(home.join("log"))?;
-        // In a group of its own it does not get the terminal's Ctrl-C. The kernel wakes such a group if it is paused
-        // when this process dies.
-        command.process_group(0).current_dir(home).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).spawn()
+        let Some(broker) = self.broker else {
+            let mut command = Command::new(std::env::current_exe()?);
+            command.args(["serve", "--one-of-many", "--log", "error"]);
+            command.args(self.properties(host).iter().map(|(name, value)| format!("--set={name}={value}")));
+            return Process::start(command.current_dir(home).stdout(Stdio::null()).stderr(log));
+        };
+        let variables = self.variables(host, &home);
+        computer::folder::save(&home.join("server.properties"), broker.properties(&variables).as_bytes())?;
+        let mut command = Command::new("sh");
+        let data = home.join(DEVICE);
+        let formatted = home.join(FORMATTED);
+        match &broker.format {
+            Some(format) if !formatted.exists() => {
+                // A `format` that was killed may have left a part of its files.
+                remove_data(&data)?;
+                command.args(["-c", r#"sh -c "$1" && : > "$3" && exec sh -c "$2""#, "sh", format, &broker.start]);
+                command.arg(formatted);
+            }
+            _ => _ = command.args(["-c", &broker.start]),
+        }
+        std::fs::create_dir_all(data)?;
+        Process::start_guarded(command.envs(&variables.0).stdout(log.try_clone()?).stderr(log))
+    }
+
+    fn wipe(&self, host: &str) -> io::Result<()> {
+        let formatted = self.dir.join(host).join(FORMATTED);
+        if formatted.exists() {
+            std::fs::remove_file(formatted)?;
+        }
+        remove_data(&self.dir.join(host).join(DEVICE))
     }
 
     fn kill(&mut self, host: &str) {
-        if let Some(process) = self.running.remove(host) {
-            self.cpu_time_of_ended += process.cpu_time();
+        if let Some(node) = self.running.remove(host) {
+            self.cpu_time_of_ended += node.cpu_time();
         }
     }
 
     fn try_act(&mut self, Step { word, is_end, node: Node { host, .. }, .. }: Step) -> Result<(), MachinesError> {
         match (word, is_end, self.running.get_mut(&host)) {
-            ("pause", _, Some(process)) => {
-                process.pauses = if is_end { process.pauses.saturating_sub(1) } else { process.pauses + 1 };
-                process.signal(if process.pauses > 0 { Signal::STOP } else { Signal::CONT });
+            ("pause", _, Some(node)) => {
+                node.pauses = if is_end { node.pauses.saturating_sub(1) } else { node.pauses + 1 };
+                node.process.signal(if node.pauses > 0 { Signal::STOP } else { Signal::CONT });
             }
             ("pause", _, None) => {}
-            ("stop", false, Some(process)) => {
-                process.state = State::Stopping;
-                process.signal(Signal::TERM);
+            ("stop", false, Some(node)) => {
+                node.state = State::Stopping;
+                node.stopping.get_or_insert_with(Stopwatch::start);
+                node.process.signal(Signal::TERM);
             }
-            (_, true, Some(process)) => {
-                if process.state == State::Stopping {
-                    process.state = State::Restarting;
+            (_, true, Some(node)) => {
+                if node.state == State::Stopping {
+                    node.state = State::Restarting;
                 }
             }
             (_, true, None) => self.start(&host)?,
             (_, false, _) => self.kill(&host),
         }
-        let data = self.dir.join(&host).join(DEVICE);
-        if word == "wipe" && !is_end && data.exists() {
-            std::fs::remove_dir_all(&data).map_err(|error| ProcessError::Wipe { host, error })?;
+        if word == "wipe" && !is_end {
+            self.wipe(&host).map_err(|error| ProcessError::Wipe { host, error })?;
         }
         Ok(())
     }
 }
 
+fn remove_data(data: &Path) -> io::Result<()> {
+    if data.exists() { std::fs::remove_dir_all(data) } else { Ok(()) }
+}
+
+fn last_lines(log: &str) -> String {
+    let lines: Vec<&str> = log.lines().collect();
+    lines[lines.len().saturating_sub(LINES_SHOWN)..].join("\n")
+}
+
 impl Machines for Processes<'_> {
     fn start(&mut self, host: &str) -> Result<(), MachinesError> {
-        let child = self.spawn(host).map_err(|error| ProcessError::Start { host: host.to_owned(), error })?;
-        let process = Process { child, pauses: 0, state: State::Running, last_cpu_time: Duration::ZERO };
-        self.running.insert(host.to_owned(), process);
+        let process = self.spawn(host).map_err(|error| ProcessError::Start { host: host.to_owned(), error })?;
+        let node =
+            RunningNode { process, pauses: 0, state: State::Running, stopping: None, last_cpu_time: Duration::ZERO };
+        self.running.insert(host.to_owned(), node);
         Ok(())
     }
 
@@ -204,7 +280,7 @@ impl Machines for Processes<'_> {
     }
 
     fn is_busy(&self, host: &str) -> bool {
-        self.running.get(host).is_some_and(|process| process.state != State::Running)
+        self.running.get(host).is_some_and(|node| node.state != State::Running)
     }
 
     fn prepare(&mut self) -> Result<(), MachinesError> {
@@ -214,17 +290,21 @@ impl Machines for Processes<'_> {
     fn check(&mut self) -> Result<(), MachinesError> {
         self.warm.release();
         let mut stopped = Vec::new();
-        for (host, process) in &mut self.running {
-            if process.state != State::Running {
-                process.last_cpu_time = process.cpu_time();
+        for (host, node) in &mut self.running {
+            if let Some(stopping) = &node.stopping {
+                // A broker without a quorum may wait for minutes, and a supervisor would not.
+                if self.broker.is_some_and(|broker| stopping.elapsed() > broker.timeout) {
+                    node.process.signal(Signal::KILL);
+                }
+                node.last_cpu_time = node.cpu_time();
             }
-            let Ok(Some(status)) = process.child.try_wait() else { continue };
-            if process.state == State::Running {
+            let Some(status) = node.process.status() else { continue };
+            if node.state == State::Running {
                 let path = self.dir.join(host).join("log");
-                let log = computer::folder::read(&path).map_err(ProcessError::ReadLog)?;
+                let log = last_lines(&computer::folder::read(&path).map_err(ProcessError::ReadLog)?);
                 return Err(ProcessError::Ended { host: host.clone(), status, log }.into());
             }
-            stopped.push((host.clone(), process.state));
+            stopped.push((host.clone(), node.state));
         }
         for (host, state) in stopped {
             self.kill(&host);
@@ -235,6 +315,24 @@ impl Machines for Processes<'_> {
         self.failure.take().map_or(Ok(()), Err)
     }
 
+    fn wait_ratio(&self) -> Option<f64> {
+        let waited: Duration = self.running.values().map(|node| node.process.wait_time()).sum();
+        let ran: Duration = self.running.values().map(RunningNode::cpu_time).sum();
+        (!ran.is_zero()).then(|| waited.div_duration_f64(ran))
+    }
+
+    fn logs(&self) -> BTreeMap<String, String> {
+        let mut logs = BTreeMap::new();
+        for host in self.plan.cluster.hosts() {
+            let log =
+                computer::folder::read(&self.dir.join(&host).join("log")).unwrap_or_else(|error| error.to_string());
+            if !log.is_empty() {
+                logs.insert(host, log);
+            }
+        }
+        logs
+    }
+
     fn is_disk_full(&self, bytes: u64) -> bool {
         if bytes <= FREE_BYTES_MIN / 8 {
             return false;
@@ -243,7 +341,7 @@ impl Machines for Processes<'_> {
     }
 
     fn cpu_time(&self) -> CpuTime {
-        let running: Duration = self.running.values().map(Process::cpu_time).sum();
+        let running: Duration = self.running.values().map(RunningNode::cpu_time).sum();
         let clients = Duration::from_nanos(machine::cpu_ns_of(std::process::id()));
         CpuTime { nodes: self.cpu_time_of_ended + running, clients }
     }

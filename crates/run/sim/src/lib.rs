@@ -11,7 +11,6 @@
 #![doc(hidden)]
 
 mod brokers;
-pub mod budget;
 pub mod cluster;
 mod content;
 pub mod control;
@@ -37,6 +36,7 @@ mod triggers;
 mod twins;
 mod watch;
 
+pub use player::budget;
 use program_host::{Bridge, Outside};
 use scenario::node::BadConfiguration;
 use scenario::{Scenario, hardware};

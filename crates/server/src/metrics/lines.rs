@@ -3,6 +3,7 @@
 use std::fmt::{Display, Write as _};
 
 #[derive(Default)]
+#[non_exhaustive]
 pub struct Lines(pub String);
 
 impl Lines {

@@ -2,16 +2,17 @@
 //!
 //! The models are in the clients, which report each [`Surprise`] with the kinds of events that would explain it. This
 //! check excuses a surprise only if it has seen such an event. One that a loss would explain is not judged behind a
-//! border.
+//! border. `outside` judges on real brokers, whose events nobody sees.
 
 mod evidence;
 mod leaders;
+mod outside;
 #[cfg(test)]
 mod tests;
+mod violation;
 mod wall_clocks;
 
 use check::{Excused, Judgement, Tally, Violation};
-use history::Seconds;
 use runtime::Fact;
 use runtime::surprise::{Excuse, Surprise};
 
@@ -21,8 +22,10 @@ use crate::event::{Stamped, StampedFact};
 use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
 use evidence::Evidence;
+pub use outside::{ClusterChanges, judge_from_outside};
+use violation::violation;
 
-pub struct ApiConduct {
+pub(crate) struct ApiConduct {
     evidence: Evidence,
     tally: Tally,
 }
@@ -47,7 +50,7 @@ impl ApiConduct {
         }
         self.tally.judged += 1;
         let partition = self.evidence.partitions(&surprise.subject).pop();
-        self.tally.breach(|| Violation { partition, ..violation(fact, surprise) });
+        self.tally.breach(|| Violation { partition, ..violation(&fact.host, fact.at_ns, surprise) });
     }
 }
 
@@ -70,19 +73,6 @@ const fn reason(excuse: Excuse) -> &'static str {
         Excuse::ClockMoved { .. } => "the wall clock of a leader was wrong",
         _ => "a failover took what was only in memory",
     }
-}
-
-fn violation(fact: &StampedFact, surprise: &Surprise) -> Violation {
-    let Surprise { breach, subject, request, response, .. } = surprise;
-    let mut violation =
-        Violation::new(breach.claim).with("client", format!("{} at {}", fact.host, Seconds(fact.at_ns)));
-    violation.site = breach.site;
-    violation.at_ns = Some(fact.at_ns);
-    let partitions = subject.partitions.iter().map(|partition| ("partition", partition.to_string()));
-    violation.evidence.extend(subject.group.iter().map(|group| ("group", group.to_string())));
-    violation.evidence.extend(subject.transactional_id.iter().map(|id| ("transaction", id.to_string())));
-    violation.evidence.extend(partitions);
-    violation.with("request", request).with("expected", &breach.expected).with("response", response)
 }
 
 impl Checker for ApiConduct {

@@ -11,6 +11,9 @@ pub const FOREIGN: u32 = u32::MAX;
 /// The least time between two marks of a log.
 const MARK_NS: u64 = 100_000_000;
 
+/// With more marks than this a log can be thinned.
+const MARKS_MAX: usize = 512;
+
 /// Records of one writer with consecutive sequence numbers at consecutive offsets.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Run {
@@ -146,6 +149,17 @@ impl Log {
     pub fn note_batch(&mut self, offset: u64, made_ns: u64, bytes_before: u64) {
         if self.retention.may_act() && self.marks.last().is_some_and(|last| last.made_ns + MARK_NS <= made_ns) {
             self.marks.push(Mark { offset, made_ns, bytes_before });
+        }
+    }
+
+    /// Bounds the memory of a log that is written for hours. A record may then look older than it is, by less than a
+    /// hundredth of the age of the oldest one.
+    pub fn thin_marks(&mut self) {
+        if let [_, second, .., last] = self.marks[..]
+            && self.marks.len() > MARKS_MAX
+        {
+            let distance_ns = (last.made_ns - second.made_ns) / (MARKS_MAX as u64 / 2);
+            self.marks.dedup_by(|next, kept| next.made_ns - kept.made_ns < distance_ns);
         }
     }
 }

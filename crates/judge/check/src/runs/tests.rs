@@ -216,3 +216,19 @@ fn a_record_with_acks_one_must_not_be_deleted_before_it_is_due() {
     judge_acks_one(&fixture.run, &[(history::sample::orders(), vec![0])].into(), &mut findings);
     assert_eq!(findings.broken().count(), 1);
 }
+
+#[test]
+fn thinned_marks_are_few_and_still_show_an_early_deletion() {
+    const TENTH: u64 = 100_000_000;
+    let mut log = Log::new(TopicPartition::new("t", 0));
+    log.retention.ms = Some(5_000_000);
+    for offset in 1..=100_000 {
+        log.note_batch(offset, offset * TENTH, 0);
+        log.thin_marks();
+    }
+    assert!(log.marks.len() <= 513, "{}", log.marks.len());
+    log.note_start(50_000, 100_000 * TENTH, 0);
+    assert!(log.deleted_early.is_empty());
+    log.note_start(51_000, 100_000 * TENTH, 0);
+    assert_eq!(log.deleted_early.len(), 1);
+}

@@ -277,17 +277,22 @@ impl LoadCounts {
         if let Some(records) = other.in_logs {
             *self.in_logs.get_or_insert(0) += records;
         }
-        add_each(&mut self.bins, &other.bins, |own, other| {
-            own.offered += other.offered;
-            own.unacked += other.unacked;
-            own.slowest_ns = own.slowest_ns.max(other.slowest_ns);
-            own.sent += other.sent;
-            own.ended += other.ended;
-            own.acked += other.acked;
-            own.bytes += other.bytes;
-            own.errors += other.errors;
-            own.consumed += other.consumed;
-        });
+        add_each(&mut self.bins, &other.bins, BinCounts::add);
+    }
+}
+
+impl BinCounts {
+    /// Adds other records of the same bin.
+    pub fn add(&mut self, other: &Self) {
+        self.offered += other.offered;
+        self.unacked += other.unacked;
+        self.slowest_ns = self.slowest_ns.max(other.slowest_ns);
+        self.sent += other.sent;
+        self.ended += other.ended;
+        self.acked += other.acked;
+        self.bytes += other.bytes;
+        self.errors += other.errors;
+        self.consumed += other.consumed;
     }
 }
 

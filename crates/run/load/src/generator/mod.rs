@@ -2,12 +2,15 @@
 //!
 //! `stream` has the arrivals, `pacing` decides when they become a batch, and `writer` makes and sends it. `reader` and
 //! `read_back` verify the `values`. All of them count in the `tally`. Times count from the origin of the loads.
+//! A watch takes each `interval` with its `series` out of the tally.
 
 mod clients;
+mod interval;
 mod obstacle;
 mod pacing;
 mod read_back;
 mod reader;
+mod series;
 mod shared;
 mod stream;
 mod tally;
@@ -35,7 +38,10 @@ use crate::start::Loads;
 use shared::Shared;
 use writer::Handle;
 
+pub use interval::{Interval, LoadFigures, Outage, ReaderLag};
 pub use obstacle::obstacle;
+pub use read_back::ReadAlong;
+pub use series::Series;
 
 /// Writers get a thread for every so many cores, and so do readers.
 const CORES_OF_A_THREAD: usize = 4;
@@ -148,9 +154,26 @@ impl Generator {
         }
         span.loads.clear();
         span.step = Some(step);
-        let counts = &mut self.0.shared.tally().counts;
-        counts.spans[index].step.clone_from(&span.step);
-        (span, counts.busiest.clone())
+        let mut tally = self.0.shared.tally();
+        tally.counts.spans[index].step.clone_from(&span.step);
+        let mut busiest = Vec::new();
+        series::add_by_bin(&mut busiest, &tally.series.busiest);
+        (span, busiest)
+    }
+
+    /// The figures since the last call. Their series must be given back with [`Self::restore`] before the end.
+    pub fn take_interval(&self) -> Interval {
+        Interval::take(&mut self.0.shared.tally(), self.0.shared.now())
+    }
+
+    /// Takes back the sum of the series of all intervals.
+    pub fn restore(&self, series: Series) {
+        self.0.shared.tally().restore_series(series);
+    }
+
+    /// A client that reads the logs back while the loads go on.
+    pub fn read_along(&self) -> ReadAlong {
+        ReadAlong::new(self.0.shared.clone(), self.0.config.clone())
     }
 
     /// When the loads began, on the run's clock.
@@ -223,7 +246,7 @@ impl Generator {
         let mut tally = shared.tally();
         tally.count_never_read();
         tally.count_unanswered();
-        (tally.counts.clone(), std::mem::take(&mut tally.seen))
+        (tally.complete_counts().clone(), std::mem::take(&mut tally.seen))
     }
 
     /// Ends the loads at once. Records without an outcome are unresolved.
@@ -232,7 +255,7 @@ impl Generator {
         self.drop_backlog();
         self.close();
         lock(&self.0.threads).clear();
-        self.0.shared.tally().counts.clone()
+        self.0.shared.tally().complete_counts().clone()
     }
 
     async fn wait(&self, most: Duration, is_done: impl Fn() -> bool) {
@@ -302,8 +325,7 @@ async fn sample(env: Env, shared: Arc<Shared>, writes: bool) {
         tally.note_lag((now / BIN_NS) as usize);
         if writes {
             for bin in bin..now / BIN_NS {
-                let busiest = slot(&mut tally.counts.busiest, bin as usize);
-                *busiest = (*busiest).max((cpu - cpu_before) * 100 / (now - before).max(1));
+                tally.series.note_busy(bin as usize, (cpu - cpu_before) * 100 / (now - before).max(1));
             }
         }
         before = now;

@@ -1,15 +1,17 @@
-//! Follows the starts of the logs, and reads them in the end, as runs.
+//! Follows the starts of the logs, and reads them as runs: in the end, and for a watch also on the way.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use check::runs::Log;
+use check::runs::{Log, Observed};
 use client::{Admin, ClientConfig, Consumer, ConsumerEvent, OffsetSpec, Start};
+use protocol::batch::Record;
 use protocol::{Monotonic, Offset, TopicPartition};
 use runtime::Env;
 
 use super::shared::Shared;
+use super::tally::Tally;
 use crate::epochs::epoch_starts;
 use crate::read_back::ends;
 
@@ -26,6 +28,24 @@ struct Reading {
     log: Log,
     /// The offset behind its last acknowledged record.
     acked_end: u64,
+}
+
+type Logs = BTreeMap<TopicPartition, Reading>;
+
+impl Reading {
+    fn of(tally: &Tally, index: usize) -> Self {
+        Self { index, log: tally.seen.logs[index].clone(), acked_end: tally.acked_end(index) }
+    }
+
+    /// Takes the start of the log. Unless it `goes_on`, what was read before is forgotten.
+    fn begin_at(&mut self, start: u64, goes_on: bool, shared: &Shared) {
+        self.log.note_start(start, shared.now(), shared.tally().sent_bytes(self.index));
+        self.log.read.start = start;
+        if !goes_on {
+            self.log.read.end = start;
+            self.log.runs.clear();
+        }
+    }
 }
 
 /// Notes the starts of the logs whose retention may act, so that a record is judged by its age when it was deleted.
@@ -52,79 +72,153 @@ pub(super) async fn read_back(
     indexes: Vec<usize>,
     deadline: Monotonic,
 ) {
-    let mut logs: BTreeMap<TopicPartition, Reading> = BTreeMap::new();
+    let mut logs = Logs::new();
     for index in indexes {
-        let tally = shared.tally();
-        let log = tally.seen.logs[index].clone();
-        logs.insert(log.partition.clone(), Reading { index, log, acked_end: tally.acked_end(index) });
+        let reading = Reading::of(&shared.tally(), index);
+        logs.insert(reading.log.partition.clone(), reading);
     }
-    let partitions: Vec<TopicPartition> = logs.keys().cloned().collect();
-    let admin = Admin::new(&env, config.clone());
-    // The high watermark may still be on its way to the last record that was acknowledged, or was read.
-    let patience = env.mono() + Duration::from_nanos(deadline.0.saturating_sub(env.mono().0) / 4).min(TIMEOUT);
-    let mut known = loop {
-        let known = ends(&admin, &partitions, deadline).await;
-        let has_all = |(partition, Reading { index, acked_end, .. }): (&TopicPartition, &Reading)| {
-            let seen = shared.tally().positions(*index).map(|(_, position)| position).fold(*acked_end, u64::max);
-            known.get(partition).is_some_and(|(_, end)| end.0 >= seen as i64)
+    let count_unread = |index: usize, records: &[Record]| {
+        let mut tally = shared.tally();
+        let closed_at = tally.closed_at.unwrap_or(0);
+        for (reader, position) in tally.positions(index).collect::<Vec<_>>() {
+            let unread = &records[records.partition_point(|record| (record.offset.0 as u64) < position)..];
+            for (load, records) in shared.intended(unread) {
+                tally.arrived(reader, load, records, closed_at, true);
+            }
+        }
+    };
+    read_on(&Admin::new(&env, config), &shared, &mut logs, deadline, &count_unread).await;
+    let mut tally = shared.tally();
+    for Reading { index, log, .. } in logs.into_values() {
+        tally.seen.logs[index] = log;
+    }
+}
+
+/// Reads the logs while the loads go on, each time from where it stopped.
+pub struct ReadAlong {
+    shared: Arc<Shared>,
+    admin: Admin,
+    /// As they were read the last time. Empty before the first time.
+    logs: Vec<Log>,
+}
+
+impl ReadAlong {
+    pub(super) fn new(shared: Arc<Shared>, config: ClientConfig) -> Self {
+        Self { admin: Admin::new(&shared.env, config), shared, logs: Vec::new() }
+    }
+
+    /// Reads what is new, and returns what the checks can judge so far. Records with acks=1 are left out, since they
+    /// need not be committed yet.
+    pub async fn read(&mut self) -> Observed {
+        let mut logs = Logs::new();
+        let mut seen = {
+            let tally = self.shared.tally();
+            for index in 0..tally.seen.logs.len() {
+                let mut reading = Reading::of(&tally, index);
+                if let Some(before) = self.logs.get_mut(index) {
+                    reading.log.read = before.read.clone();
+                    reading.log.runs = std::mem::take(&mut before.runs);
+                }
+                logs.insert(reading.log.partition.clone(), reading);
+            }
+            tally.seen.clone()
         };
-        if logs.iter().all(has_all) || env.mono() >= patience {
-            break known;
+        read_on(&self.admin, &self.shared, &mut logs, self.shared.env.mono() + 2 * TIMEOUT, &|_, _| {}).await;
+        for Reading { index, log, .. } in logs.into_values() {
+            seen.logs[index] = log;
+        }
+        self.logs.clone_from(&seen.logs);
+        // The logs must have what was acknowledged before they were read, and may have what was sent until now.
+        for (writer, now) in seen.writers.iter_mut().zip(&self.shared.tally().seen.writers) {
+            let acked = if writer.is_durable { std::mem::take(&mut writer.acked) } else { Vec::new() };
+            *writer = now.clone();
+            writer.acked = acked;
+        }
+        seen
+    }
+}
+
+/// The starts and ends of the logs that have a leader.
+async fn bounds(
+    admin: &Admin,
+    shared: &Shared,
+    logs: &Logs,
+    deadline: Monotonic,
+) -> BTreeMap<TopicPartition, (Offset, Offset)> {
+    let env = admin.cluster().env();
+    let partitions: Vec<TopicPartition> = logs.keys().cloned().collect();
+    // The high watermark may still be on its way to the last record that was acknowledged, or was read.
+    let mut needed = BTreeMap::new();
+    for (partition, Reading { index, acked_end, .. }) in logs {
+        let read_end = shared.tally().positions(*index).map(|(_, position)| position).max().unwrap_or(0);
+        needed.insert(partition, read_end.max(*acked_end) as i64);
+    }
+    let patience = env.mono() + Duration::from_nanos(deadline.0.saturating_sub(env.mono().0) / 4).min(TIMEOUT);
+    loop {
+        let known = ends(admin, &partitions, deadline).await;
+        let has_all =
+            needed.iter().all(|(partition, least)| known.get(*partition).is_some_and(|(_, end)| end.0 >= *least));
+        if has_all || env.mono() >= patience {
+            return known;
         }
         env.sleep(AGAIN).await;
-    };
-    known.retain(|partition, (start, end)| {
-        let Some(Reading { index, log, .. }) = logs.get_mut(partition) else { return false };
-        if start.0 < 0 {
-            return false;
+    }
+}
+
+/// Reads the logs to their ends. A log goes on behind what was read of it, if that is still a part of it. `each` gets
+/// the index of a log with its next records.
+async fn read_on(
+    admin: &Admin,
+    shared: &Shared,
+    logs: &mut Logs,
+    deadline: Monotonic,
+    each: &(dyn Fn(usize, &[Record]) + Sync),
+) {
+    let env = admin.cluster().env();
+    let mut unread_ends = BTreeMap::new();
+    let mut starts = Vec::new();
+    for (partition, (Offset(start), Offset(end))) in bounds(admin, shared, logs, deadline).await {
+        let (Some(reading), Ok(start), Ok(end)) = (logs.get_mut(&partition), u64::try_from(start), u64::try_from(end))
+        else {
+            continue;
+        };
+        reading.begin_at(start, (start..=end).contains(&reading.log.read.end), shared);
+        reading.log.is_complete = reading.log.read.end >= end;
+        if !reading.log.is_complete {
+            starts.push((partition.clone(), Start::At(Offset(reading.log.read.end as i64))));
+            unread_ends.insert(partition, end);
         }
-        log.note_start(start.0 as u64, shared.now(), shared.tally().sent_bytes(*index));
-        log.read = start.0 as u64..start.0 as u64;
-        log.is_complete = start >= end;
-        !log.is_complete
-    });
-    let mut epochs = epoch_starts(&admin, &partitions, deadline.min(env.mono() + TIMEOUT)).await;
-    let mut consumer =
-        Consumer::new(&env, config, known.iter().map(|(it, (start, _))| (it.clone(), Start::At(*start))));
-    while !known.is_empty()
+    }
+    let partitions: Vec<TopicPartition> = logs.keys().cloned().collect();
+    let mut epochs = epoch_starts(admin, &partitions, deadline.min(env.mono() + TIMEOUT)).await;
+    for (partition, reading) in logs.iter_mut() {
+        // A leader that does not name its epochs gives no excuse for a loss.
+        reading.log.epoch_starts = epochs.remove(partition).unwrap_or_default();
+    }
+    let mut consumer = Consumer::new(env, admin.cluster().config().clone(), starts);
+    while !unread_ends.is_empty()
         && env.mono() < deadline
         && let Ok(event) = env.timeout_at(deadline, consumer.next()).await
     {
         let partition = event.partition();
-        let Some(Reading { index, log, .. }) = logs.get_mut(partition) else { continue };
-        let Some((_, end)) = known.get(partition) else { continue };
+        let (Some(reading), Some(end)) = (logs.get_mut(partition), unread_ends.get(partition)) else { continue };
         match &event {
             ConsumerEvent::Records { records, next, .. } => {
-                shared.verify(records, &mut log.runs);
-                log.read.end = next.0 as u64;
-                let mut tally = shared.tally();
-                let closed_at = tally.closed_at.unwrap_or(0);
-                for (reader, position) in tally.positions(*index).collect::<Vec<_>>() {
-                    let unread = &records[records.partition_point(|record| (record.offset.0 as u64) < position)..];
-                    for (load, records) in shared.intended(unread) {
-                        tally.arrived(reader, load, records, closed_at, true);
-                    }
-                }
+                shared.verify(records, &mut reading.log.runs);
+                reading.log.read.end = next.0 as u64;
+                each(reading.index, records);
             }
             // The log has changed under the reader, which begins anew at its start.
             ConsumerEvent::Truncated { .. } => consumer.seek(partition, Start::Earliest),
-            ConsumerEvent::Positioned { offset: Offset(start), .. } => {
-                log.read = *start as u64..*start as u64;
-                log.runs.clear();
-                log.note_start(*start as u64, shared.now(), shared.tally().sent_bytes(*index));
+            ConsumerEvent::Positioned { offset, .. } if offset.0 as u64 != reading.log.read.end => {
+                reading.begin_at(offset.0 as u64, false, shared);
             }
             _ => {}
         }
-        if log.read.end >= end.0 as u64 {
-            log.is_complete = true;
+        if reading.log.read.end >= *end {
+            reading.log.is_complete = true;
             consumer.unassign(partition);
-            known.remove(partition);
+            unread_ends.remove(partition);
         }
-    }
-    let mut tally = shared.tally();
-    for (partition, Reading { index, mut log, .. }) in logs {
-        // A leader that does not name its epochs gives no excuse for a loss.
-        log.epoch_starts = epochs.remove(&partition).unwrap_or_default();
-        tally.seen.logs[index] = log;
     }
 }

@@ -8,6 +8,7 @@ use history::counts::{BIN_NS, BinCounts, Counts, OUTAGE_NS, PartitionGaps, SpanC
 use protocol::TopicPartition;
 use protocol::run_time::SECOND;
 
+use super::series::{LagSample, LogGaps, Series, add_by_bin, bin_of, second_of};
 use super::stream::Records;
 use super::unanswered::{self, Unanswered};
 use super::unread::never_read;
@@ -67,11 +68,11 @@ struct Place {
 }
 
 pub(super) struct Tally {
+    /// Its lists by time are filled by [`Self::complete_counts`].
     pub counts: Counts,
+    pub series: Series,
     pub seen: Observed,
     partitions: Vec<Partition>,
-    /// By reader and load: the records of each bin that have an end-to-end latency.
-    arrivals: BTreeMap<(usize, usize), Vec<u64>>,
     /// By writer.
     unanswered: BTreeMap<u32, Unanswered>,
     /// The bytes of the values that were given to producers.
@@ -93,7 +94,7 @@ impl Tally {
         seen.logs = partitions.iter().cloned().map(Log::new).collect();
         Self {
             partitions: partitions.iter().map(state).collect(),
-            arrivals: BTreeMap::new(),
+            series: Series::default(),
             unanswered: BTreeMap::new(),
             counts,
             seen,
@@ -113,7 +114,7 @@ impl Tally {
     }
 
     fn in_bin(&mut self, load: usize, time: u64) -> &mut BinCounts {
-        slot(&mut self.counts.loads[load].bins, (time / BIN_NS) as usize)
+        self.series.of(load).bins.entry(bin_of(time)).or_default()
     }
 
     fn partition_of(&mut self, writer: u32) -> &mut Partition {
@@ -222,11 +223,11 @@ impl Tally {
                 None => {}
             }
             if let Some(Outcome::Failed { error: SendError::Code(code) }) = outcome {
-                let by_bin = self.counts.loads[load].refused.entry(code.code()).or_default();
-                *slot(by_bin, (intended / BIN_NS) as usize) += count;
+                let by_bin = self.series.of(load).refused.entry(code.code()).or_default();
+                *by_bin.entry(bin_of(intended)).or_default() += count;
             }
-            let seconds = &mut self.counts.loads[load].latency;
-            slot(seconds, (intended / SECOND) as usize).record(latency, count, outcome.is_none());
+            let second = self.series.of(load).latency.entry(second_of(intended)).or_default();
+            second.record(latency, count, outcome.is_none());
             let bin = self.in_bin(load, intended);
             bin.offered += count;
             bin.unacked += if is_acked { 0 } else { count };
@@ -287,19 +288,21 @@ impl Tally {
         for (intended, count) in records.slices() {
             // No check covers the time in a value, so it may be anything.
             let intended = intended.min(now);
-            *slot(self.arrivals.entry((reader, load)).or_default(), (intended / BIN_NS) as usize) += count;
             slot(&mut self.in_span(load, intended).e2e, reader).record(now - intended, count, is_censored);
-            let seconds = &mut self.counts.loads[load].e2e;
-            slot(seconds, (intended / SECOND) as usize).record(now - intended, count, is_censored);
+            let series = self.series.of(load);
+            *series.arrivals.entry(reader).or_default().entry(bin_of(intended)).or_default() += count;
+            series.e2e.entry(second_of(intended)).or_default().record(now - intended, count, is_censored);
         }
     }
 
     /// Counts the records that neither a reader nor the read-back got, with their age at the end.
     pub(super) fn count_never_read(&mut self) {
+        self.complete_counts();
         for reader in 0..self.counts.readers.len() {
             for load in 0..self.counts.loads.len() {
                 if self.counts.loads[load].topic == self.counts.readers[reader].topic {
-                    let arrivals = self.arrivals.remove(&(reader, load)).unwrap_or_default();
+                    let mut arrivals = Vec::new();
+                    add_by_bin(&mut arrivals, &self.series.of(load).arrivals.remove(&reader).unwrap_or_default());
                     for records in never_read(&self.counts.loads[load].bins, &arrivals) {
                         self.arrived(reader, load, records, self.closed_at.unwrap_or(0), true);
                     }
@@ -339,10 +342,47 @@ impl Tally {
     pub(super) fn note_lag(&mut self, bins: usize) {
         let lags = self.lags();
         for (reader, (acked, lag)) in self.counts.readers.iter_mut().zip(lags) {
-            reader.lag_by_bin.resize(bins.max(reader.lag_by_bin.len()), lag);
             reader.acked = acked;
             reader.lag = lag;
         }
+        self.series.lags.push(LagSample { bins, lags: self.counts.readers.iter().map(|reader| reader.lag).collect() });
+    }
+
+    /// Since when records wait for a partition without an acknowledgement, if they do.
+    pub(super) fn waits_since(&self, log: usize) -> Option<u64> {
+        let partition = &self.partitions[log];
+        let oldest = partition.waiting.first().map(|oldest| oldest.first);
+        let since = oldest.into_iter().chain(partition.failures.map(|(first, _)| first)).min()?;
+        Some(since.max(partition.acked_at))
+    }
+
+    /// Takes out all that has grown with time since the last call.
+    pub(super) fn take_series(&mut self) -> Series {
+        let mut series = std::mem::take(&mut self.series);
+        for (partition, log) in self.partitions.iter_mut().zip(&mut self.seen.logs) {
+            let of_readers = partition.places.iter_mut().map(|place| std::mem::take(&mut place.stalls)).collect();
+            series.gaps.push(LogGaps { of_writers: std::mem::take(&mut partition.gaps), of_readers });
+            log.thin_marks();
+        }
+        series
+    }
+
+    /// Takes back the sum of all that was taken out.
+    pub(super) fn restore_series(&mut self, mut earlier: Series) {
+        earlier.append(self.take_series());
+        for (partition, gaps) in self.partitions.iter_mut().zip(std::mem::take(&mut earlier.gaps)) {
+            partition.gaps = gaps.of_writers;
+            for (place, stalls) in partition.places.iter_mut().zip(gaps.of_readers) {
+                place.stalls = stalls;
+            }
+        }
+        self.series = earlier;
+    }
+
+    /// The counts with all their lists by time.
+    pub(super) fn complete_counts(&mut self) -> &Counts {
+        self.series.move_to(&mut self.counts);
+        &self.counts
     }
 
     /// The loads have ended. Only the first call counts.

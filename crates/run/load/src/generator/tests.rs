@@ -60,7 +60,7 @@ fn run(rules: Rules, is_poisson: bool, answers: fn(u64) -> u64, runs: fn(u64) ->
         tally.ended(0, &batch, None, 0, None, now);
     }
     tally.close(now);
-    assert_each_record_is_counted_once(&tally.counts);
+    assert_each_record_is_counted_once(tally.complete_counts());
     (tally.counts.spans[0].loads[0].clone(), tally.counts)
 }
 

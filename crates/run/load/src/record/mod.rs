@@ -5,9 +5,11 @@ mod exchanges;
 mod groups;
 mod lag;
 mod records;
+mod responses;
 mod state;
 mod topics;
 mod transactions;
 
 pub use records::Outcome;
+pub use responses::JudgedResponses;
 pub use state::Recorder;

@@ -10,6 +10,7 @@ use history::{ClientId, GroupAct, GroupStep, History, LoadInfo, PartitionIndex, 
 use protocol::run_time::Time;
 use protocol::{Offset, Str, TopicPartition};
 use runtime::lock;
+use runtime::surprise::Surprise;
 
 #[derive(Clone, Debug, Default)]
 pub struct Recorder(Arc<Mutex<RecorderState>>);
@@ -69,6 +70,12 @@ pub(super) struct RecorderState {
     pub owned: BTreeSet<Ownership>,
     /// By the name of the load. Its brokers are known by their addresses.
     pub exchanges: BTreeMap<String, Arc<Mutex<LoadExchanges>>>,
+    /// By load: how many responses its unusual clients have judged on the operating system.
+    pub judged_responses: BTreeMap<u16, u64>,
+    /// Whether the brokers are not ours, so that no unusual client expects a limit that only ours have.
+    pub has_other_brokers: bool,
+    /// The responses that their models did not permit, each with the name of its client.
+    pub surprises: Vec<(Str, Arc<Surprise>)>,
 }
 
 /// Tells whether a transactional id has crossed a border, and none is open.

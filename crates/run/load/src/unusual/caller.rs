@@ -211,7 +211,12 @@ impl Caller {
             self.with(|state| state.has_breach = true);
             Arc::new(self.with(|state| state.exchanges.unexpected_response(breach, self.subject.clone())))
         });
-        self.cluster().env().report(Fact::ResponseJudged(unexpected));
+        match self.cluster().env() {
+            Env::Os(_) => {
+                self.client.recorder.note_response(self.client.id.load, &self.cluster().config().client_id, unexpected);
+            }
+            env => env.report(Fact::ResponseJudged(unexpected)),
+        }
         if self.has_breach() { None } else { Some(()) }
     }
 

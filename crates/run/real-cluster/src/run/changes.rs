@@ -10,9 +10,13 @@ use history::History;
 use load::administrator::{TopicRequest, carry_out};
 use load::record::Recorder;
 use load::topics::new_topic;
-use protocol::{NodeId, Str};
+use protocol::{ErrorCode, NodeId, Str};
 use runtime::lock;
 use scenario::{Topic, TopicOrder};
+
+/// How long the creation of a topic waits for brokers, and the time between its attempts.
+const BROKERS_RETURN: Duration = Duration::from_secs(120);
+const AGAIN: Duration = Duration::from_millis(200);
 
 /// A change, or with `is_undone` its reverse.
 pub(super) struct Change {
@@ -41,6 +45,8 @@ pub(super) struct ChangeOutcome {
     /// The index of the fault.
     pub index: usize,
     pub result: Result<(), ChangeError>,
+    /// Whether a topic may be missing if it has failed.
+    pub creates: bool,
 }
 
 #[derive(Default)]
@@ -98,11 +104,29 @@ impl Changes {
             let result = self.make(&change).await;
             let mut state = lock(&self.state);
             if !change.is_undone || result.is_err() {
-                state.finished.push(ChangeOutcome { index: change.index, result });
+                let creates = matches!(change.order, TopicOrder::Delete | TopicOrder::Recreate);
+                state.finished.push(ChangeOutcome { index: change.index, result, creates });
             }
             let queue = state.queues.get_mut(&name).expect("it has this change");
             queue.remove(0);
             next = queue.first().cloned();
+        }
+    }
+
+    /// A topic needs as many brokers as it has replicas. Its creation waits for those that other faults keep away.
+    async fn request(&self, name: &Str, request: TopicRequest) -> Result<(), AdminError> {
+        let TopicRequest::Create(topic) = request else {
+            return carry_out(&self.admin, name, vec![request], &self.recorder).await;
+        };
+        let env = self.admin.cluster().env();
+        let deadline = env.mono() + BROKERS_RETURN;
+        loop {
+            match carry_out(&self.admin, name, vec![TopicRequest::Create(topic.clone())], &self.recorder).await {
+                Err(AdminError::Code { code: ErrorCode::InvalidReplicationFactor, .. }) if env.mono() < deadline => {
+                    env.sleep(AGAIN).await;
+                }
+                result => return result,
+            }
         }
     }
 
@@ -157,7 +181,9 @@ impl Changes {
             TopicOrder::AddPartitions(more) => vec![TopicRequest::Grow(numbers()?.len() as i32 + more.cast_signed())],
         };
         let creates = requests.iter().any(|request| matches!(request, TopicRequest::Create(_)));
-        carry_out(&self.admin, name, requests, &self.recorder).await?;
+        for request in requests {
+            self.request(name, request).await?;
+        }
         if creates {
             // The history numbers the topics of a name in the order in which their ids become known.
             let led = self.admin.wait_for_leaders(std::slice::from_ref(name)).await?;

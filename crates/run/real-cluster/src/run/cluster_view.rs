@@ -6,7 +6,7 @@ use audit::event::Stamped;
 use history::hosts::{host_of, node_id};
 use history::{GroupAct, History, Setup};
 use protocol::run_time::Time;
-use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition, Uuid};
+use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition, Uuid};
 use report::ReachRow;
 use report::controllers::ActiveControllers;
 use report::gauges::{Gauges, PartitionState};
@@ -16,6 +16,9 @@ use runtime::observation::QuorumRole;
 use scenario::reach::is_about;
 use scenario::{Reach, ReachKind, Scenario};
 
+use super::budget::RealBudget;
+use super::kills::StandingConnection;
+use super::partitions::SeenState;
 use player::{Placement, Roles};
 
 /// The goals of `reach` that a client can see.
@@ -50,6 +53,10 @@ pub(super) struct ClusterView {
     pub catching_up: BTreeSet<NodeId>,
     /// When the last request for metadata was sent that got a response.
     pub asked_at: Time,
+    /// By host, in a run whose hooks kill.
+    pub connections: BTreeMap<String, StandingConnection>,
+    /// In a run with drawn faults.
+    pub budget: Option<RealBudget>,
     happened: Vec<Occurrence>,
 }
 
@@ -72,6 +79,9 @@ impl ClusterView {
         let id = self.milestones.len() as u64 + 1;
         let event = Stamped { id, at_ns: at.0, host: host.into(), node: node_id(host), cause: 0, what };
         self.active_controllers.observe(&event);
+        if let Some(budget) = &mut self.budget {
+            budget.observe(&event);
+        }
         self.milestones.push(event);
     }
 
@@ -79,16 +89,17 @@ impl ClusterView {
         for _fenced in self.brokers.difference(&brokers) {
             self.happened.push(Occurrence { kind: ReachKind::Fenced, partition: None, at });
         }
+        if let Some(budget) = &mut self.budget {
+            budget.set_brokers(at, &brokers);
+        }
         self.brokers = brokers;
     }
 
     pub fn set_partition(&mut self, at: Time, partition: TopicPartition, topic_id: Uuid, mut state: PartitionState) {
         let before = self.partitions.get(&partition);
-        state.partition_epoch = before.map_or(0, |before| before.partition_epoch);
-        if before == Some(&state) {
+        if !state.follows(before) {
             return;
         }
-        state.partition_epoch += 1;
         if let Some(before) = before {
             if before.leader_epoch < state.leader_epoch && !state.leader.is_none() {
                 self.new_epochs.entry(partition.clone()).or_default().push(at.0);
@@ -105,18 +116,7 @@ impl ClusterView {
             }
         }
         self.gauges.change(at.0, before, Some(&state));
-        let what = Observation::PartitionCommitted {
-            partition: partition.clone(),
-            topic_id,
-            leader: state.leader,
-            leader_epoch: state.leader_epoch,
-            partition_epoch: PartitionEpoch(state.partition_epoch),
-            isr: state.isr.clone(),
-            elr: Vec::new(),
-            last_known_elr: Vec::new(),
-            replicas: state.replicas.clone(),
-            offset: Offset(self.milestones.len() as i64),
-        };
+        let what = state.committed(&partition, topic_id, Offset(self.milestones.len() as i64));
         self.event(at, "cluster", what);
         self.partitions.insert(partition, state);
     }
@@ -201,6 +201,12 @@ impl ClusterView {
             self.set_group(settled, group, 0, true, number, members);
         }
         self.milestones.sort_by_key(|event| event.at_ns);
+    }
+
+    /// When a broker first left, or a leader or the controller changed, from a time on.
+    pub fn first_change(&self, from: Time) -> Option<Time> {
+        let kinds = [ReachKind::Fenced, ReachKind::LeaderChanged, ReachKind::ControllerChanged];
+        kinds.into_iter().flat_map(|kind| self.since(kind, from)).map(|event| event.at).min()
     }
 
     /// The events of a kind from a time on.

@@ -79,7 +79,7 @@ impl Ending for Recovering<'_, '_> {
             let view = lock(&cluster.view);
             view.asked_at > since && view.brokers.len() >= cluster.plan.cluster.brokers as usize
         };
-        self.cluster.wait_for(TIMEOUT, do_all_serve).await?;
+        self.cluster.wait_for(self.cluster.site.start_timeout(), do_all_serve).await?;
         let at = self.now();
         let bound = timers::progress_bound(self.cluster.plan, self.cluster.recorder.written(at.0));
         Ok(Healed { at, bound: Duration::from_nanos(bound.total_ns) })

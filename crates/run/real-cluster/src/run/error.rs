@@ -1,10 +1,13 @@
 //! Why a run on a real cluster ends early.
 
+use std::collections::BTreeMap;
+use std::io;
 use std::time::Duration;
 
 use client::AdminError;
 use load::topics::CreateError;
 use protocol::run_time::nanos;
+use runtime::Address;
 use scenario::units::show_size;
 
 use super::machines::MachinesError;
@@ -21,13 +24,22 @@ pub enum RunError {
     CreateTopics(CreateError),
     #[error(transparent)]
     NoLeaders(AdminError),
-    #[error("the cluster did not form within 60s")]
-    NotFormed,
+    #[error("the cluster did not form within {}s{}", within.as_secs(), last_words(logs))]
+    NotFormed { within: Duration, logs: BTreeMap<String, String> },
+    #[error("--metrics: cannot listen at {address}: {error}")]
+    Metrics { address: Address, error: io::Error },
+    #[error("failed to keep the figures of the watch in a file: {0}")]
+    Spool(io::Error),
     #[error("the topics were ready {} after --start-at; name a later time", report::duration(nanos(*late)))]
     StartMissed { late: Duration },
     /// It was stopped before its first phase.
     #[error(transparent)]
     Stopped(StopReason),
+}
+
+/// The last line that each node has printed.
+fn last_words(logs: &BTreeMap<String, String>) -> String {
+    logs.iter().map(|(host, log)| format!("\n{host}: {}", log.lines().last().unwrap_or_default())).collect()
 }
 
 /// Why a run is stopped although nothing has failed.
@@ -38,6 +50,9 @@ pub enum StopReason {
     ByteLimit { max_bytes: u64 },
     #[error("interrupted")]
     Interrupted,
+    /// The regular end of a watch.
+    #[error("the watch was ended")]
+    WatchEnded,
     #[error("the phases were ended since the disk is nearly full")]
     DiskFull,
 }

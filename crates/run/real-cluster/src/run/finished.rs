@@ -4,25 +4,30 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use audit::conduct::{self, ClusterChanges};
 use audit::event::Stamped;
 use check::{CHECKS, Findings, Judgement};
 use history::counts::Counts;
 use history::exchanges::Exchanges;
 use history::topics::{is_first_of_its_name, named};
 use history::{History, PartitionRead, ReadBack, Run, SendOutcome};
+use load::record::JudgedResponses;
 use protocol::run_time::{Time, nanos};
 use protocol::{Offset, TopicPartition};
 use report::conclusion::{self, Course};
 use report::measure::Logs;
 use report::{CheckOutcome, CheckRow, EventCount, RunResult, WorkRow, check_rows};
 use runtime::lock;
-use scenario::Scenario;
+use scenario::{Scenario, Unusual};
 
 use super::cluster_view::{ClusterView, VISIBLE_GOALS};
 use super::machines::CpuTime;
 use super::share::Share;
 use super::target::RealCluster;
 use player::{Played, Target};
+
+/// The report says so if the nodes have waited for a core more than so many times as long as they ran.
+const CROWDED: f64 = 5.0;
 
 /// What is known of the records of a run.
 pub(super) enum Records {
@@ -51,8 +56,10 @@ pub struct Finished {
     loads_ended: Time,
     ended: Time,
     cpu_time: CpuTime,
-    /// What the topics have shown of their settings, in words.
-    topics_note: String,
+    /// For the report, each with its name.
+    notes: Vec<(String, String)>,
+    responses: JudgedResponses,
+    node_logs: BTreeMap<String, String>,
     /// Whether records with acks=0 still arrived when the logs were read.
     are_logs_growing: bool,
 }
@@ -71,6 +78,10 @@ pub struct Evidence {
     pub cpu_time: CpuTime,
     /// Why the run is not what its plan says.
     pub inconclusive_reasons: Vec<String>,
+    /// By host: what the nodes on this machine have printed.
+    pub node_logs: BTreeMap<String, String>,
+    /// Each response that an unusual client did not permit, as text.
+    pub surprises: String,
 }
 
 impl Finished {
@@ -91,8 +102,21 @@ impl Finished {
         if let [setup, first, ..] = &mut target.timeline.windows[..] {
             first.start_ns = setup.end_ns;
         }
+        let mut notes = std::mem::take(&mut target.state.notes);
+        notes.push(("topics".to_owned(), target.settings.note(target.plan)));
+        if let Some(ratio) = target.machines.wait_ratio().filter(|ratio| *ratio > CROWDED) {
+            let text = format!(
+                "the nodes waited for a core {ratio:.0} times as long as they ran, so latencies, outages and missed \
+                 time bounds may be this machine's"
+            );
+            notes.push(("busy".to_owned(), text));
+        }
+        notes.retain(|(_, text)| !text.is_empty());
         Self {
             records,
+            notes,
+            responses: target.recorder.judged_responses(),
+            node_logs: target.machines.logs(),
             exchanges: exchanges(&target),
             played: target.timeline.finish(),
             view: std::mem::take(&mut lock(&target.view)),
@@ -103,7 +127,6 @@ impl Finished {
             ended,
             cpu_time: target.state.cpu_time,
             are_logs_growing: target.state.are_logs_growing,
-            topics_note: target.settings.note(target.plan),
         }
     }
 
@@ -115,10 +138,8 @@ impl Finished {
         result.happened = self.view.counts(origin, self.loads_ended).into_iter().map(EventCount::from).collect();
         result.virtual_ns = self.ended.0;
         result.exchanges = Some(self.exchanges);
-        if let Some(real) = &mut result.real
-            && !self.topics_note.is_empty()
-        {
-            real.notes.push(("topics".to_owned(), self.topics_note));
+        if let Some(real) = &mut result.real {
+            real.notes.extend(self.notes);
         }
         for (of, cpu_time) in [("nodes", self.cpu_time.nodes), ("clients", self.cpu_time.clients)] {
             if !cpu_time.is_zero() {
@@ -148,6 +169,7 @@ impl Finished {
         let mut inconclusive_reasons = self.played.inconclusive_reasons.clone();
         let mut evidence = Evidence {
             cpu_time: self.cpu_time,
+            node_logs: self.node_logs,
             inconclusive_reasons: inconclusive_reasons.clone(),
             ..Evidence::default()
         };
@@ -157,6 +179,12 @@ impl Finished {
                 let mut findings = if is_read { check::judge(&run) } else { Findings::default() };
                 if let Some(starts) = &epoch_starts {
                     check::runs::judge_acks_one(&run, starts, &mut findings);
+                }
+                if plan.unusual().next().is_some() {
+                    let JudgedResponses { counts, surprises, .. } = &self.responses;
+                    let changes = cluster_changes(plan, &self.played, &self.view);
+                    evidence.surprises =
+                        conduct::judge_from_outside(counts.iter().sum(), surprises, changes, &mut findings);
                 }
                 add_checks(result, plan, &findings, course.milestones, &mut inconclusive_reasons);
                 let mut logs = logs(&run, &self.view, &self.deleted_ns);
@@ -179,7 +207,7 @@ impl Finished {
                     is_sound: false,
                     ramps: self.played.ramps,
                     recoveries: Vec::new(),
-                    judged_responses: &[],
+                    judged_responses: &self.responses.counts,
                 };
                 course.conclude(result, records, inconclusive_reasons);
                 evidence.judged = Some((*run, findings));
@@ -192,6 +220,21 @@ impl Finished {
         }
         Evidence { milestones: self.view.milestones, ..evidence }
     }
+}
+
+/// What may have happened in the cluster without the unusual clients' knowledge.
+fn cluster_changes(plan: &Scenario, played: &Played, view: &ClusterView) -> ClusterChanges {
+    let origin = Time(played.windows[0].end_ns);
+    // Such an administrator moves replicas and elects leaders.
+    let moves_leaders = plan.cluster.brokers > 1 && plan.unusual().any(|kind| kind == Unusual::Admin);
+    let first_fault = played.faults.iter().map(|fault| Time(fault.span.start_ns)).min();
+    // The observer hears of a change only when it is over.
+    let is_troubled = view.first_change(origin).is_some_and(|at| first_fault.is_none_or(|fault| at < fault));
+    let is_short = |name: &String| name.ends_with("expiration.ms") || name == "offsets.retention.minutes";
+    let mut changes = ClusterChanges::default();
+    changes.from_ns = if moves_leaders || is_troubled { Some(origin.0) } else { first_fault.map(|at| at.0) };
+    changes.has_short_lifetimes = plan.cluster.config.keys().any(is_short);
+    changes
 }
 
 /// Loads and brokers have the names of the scenario. An address that no known broker has stands for itself.

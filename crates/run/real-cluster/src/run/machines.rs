@@ -1,5 +1,6 @@
 //! What a run does to the processes and machines of a real cluster.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::Duration;
 
@@ -83,6 +84,16 @@ pub(crate) trait Machines {
 
     /// Continues the steps. Fails if the run cannot go on, for example because a node has ended by itself.
     fn check(&mut self) -> Result<(), MachinesError>;
+
+    /// How many times as long as they ran the nodes have waited for a core, if that is known.
+    fn wait_ratio(&self) -> Option<f64> {
+        None
+    }
+
+    /// By host: what its processes have printed, if anything.
+    fn logs(&self) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
 
     /// Whether the disk is nearly full, after the loads have offered so many bytes.
     fn is_disk_full(&self, _bytes: u64) -> bool {

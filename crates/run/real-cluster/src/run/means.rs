@@ -39,8 +39,6 @@ pub enum Means {
 pub enum UnsupportedFault {
     #[error("`on` needs the simulation")]
     FollowsEvent,
-    #[error("a fault that the budget decides on needs the simulation")]
-    WithinBudget,
     #[error("a change of the cluster's features needs the simulation")]
     Upgrade,
     #[error("a change of the brokers' properties needs the simulation")]
@@ -69,12 +67,13 @@ pub enum UnsupportedFault {
 pub enum UnsupportedPlan {
     #[error("an echo load needs the simulation")]
     EchoLoad,
-    #[error("an unusual load, which changes more than its own topics, needs the simulation")]
+    #[error(
+        "an unusual load changes more than its own topics, so it needs a cluster of its own: --on local, with --broker \
+         for another broker than ours"
+    )]
     UnusualLoad,
     #[error("[security] needs the simulation; --command-config has the login for a real cluster")]
     Security,
-    #[error("`core_first` needs the simulation")]
-    CoreFirst,
     #[error("no load produces")]
     NoProducer,
 }
@@ -119,9 +118,6 @@ impl Abilities {
     pub fn means(&self, plan: &Scenario, fault: &FaultLine) -> Result<Means, UnsupportedFault> {
         if fault.on.is_some() {
             return Err(UnsupportedFault::FollowsEvent);
-        }
-        if fault.within_budget {
-            return Err(UnsupportedFault::WithinBudget);
         }
         let word = word_of(&fault.action);
         match &fault.action {
@@ -194,16 +190,15 @@ const fn is_for_proxy(action: &NetworkAction) -> bool {
 }
 
 /// Checks all of a plan but its faults.
-pub fn check_plan(plan: &Scenario) -> Result<(), UnsupportedPlan> {
+pub fn check_plan(plan: &Scenario, abilities: &Abilities) -> Result<(), UnsupportedPlan> {
+    let has_unusual = plan.unusual().next().is_some();
     if !plan.needs_cluster() {
         Err(UnsupportedPlan::EchoLoad)
-    } else if plan.unusual().next().is_some() {
+    } else if has_unusual && abilities.takes_hooks {
         Err(UnsupportedPlan::UnusualLoad)
     } else if plan.security.is_some() {
         Err(UnsupportedPlan::Security)
-    } else if plan.core_first {
-        Err(UnsupportedPlan::CoreFirst)
-    } else if plan.loads.iter().all(|load| load.written().is_none()) {
+    } else if !has_unusual && plan.loads.iter().all(|load| load.written().is_none()) {
         Err(UnsupportedPlan::NoProducer)
     } else {
         Ok(())

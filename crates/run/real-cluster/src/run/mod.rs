@@ -5,17 +5,20 @@
 //! themselves, or an administrator (`changes`).
 
 mod arrivals;
+mod budget;
 mod changes;
 mod clients;
 mod cluster_view;
 mod ending;
 mod error;
 mod finished;
+mod kills;
 mod links;
 mod machines;
 mod means;
 mod names;
 mod observer;
+mod partitions;
 mod premises;
 mod proxy;
 mod saved;
@@ -25,6 +28,7 @@ mod site;
 mod stages;
 mod survey;
 mod target;
+mod watch;
 
 pub(crate) use cluster_view::VISIBLE_GOALS;
 pub use error::{RunError, StopReason};
@@ -45,3 +49,4 @@ pub(crate) use site::Site;
 pub(crate) use stages::play;
 pub use survey::{Survey, SurveyError};
 pub(crate) use survey::{admin, connect, survey};
+pub use watch::WatchOptions;

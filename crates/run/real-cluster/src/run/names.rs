@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::Run;
+use load::generator::Interval;
 use protocol::{Str, TopicPartition};
 use scenario::{PhaseRate, RateSource, Rise, Scenario, Work};
 
@@ -195,6 +196,21 @@ impl Names {
         let readers = seen.readings.iter_mut().map(|reading| &mut reading.name);
         for name in seen.writers.iter_mut().map(|writer| &mut writer.name).chain(readers) {
             *name = self.shown(name).to_owned();
+        }
+    }
+
+    /// The same for the figures of a watch.
+    pub(crate) fn show_interval(&self, interval: &mut Interval) {
+        let text = |name: &mut String| *name = self.shown(name).to_owned();
+        for load in &mut interval.loads {
+            text(&mut load.topic);
+        }
+        for reader in &mut interval.readers {
+            text(&mut reader.name);
+            text(&mut reader.topic);
+        }
+        for outage in interval.outages.iter_mut().chain(&mut interval.open_outages) {
+            outage.partition = self.shown_partition(&outage.partition);
         }
     }
 

@@ -5,19 +5,20 @@ use std::time::Duration;
 
 use audit::topics::Topics;
 use client::{Admin, ClientConfig, OffsetSpec};
-use history::hosts::node_id;
+use history::hosts::{is_broker, node_id};
 use history::topics::name_of;
 use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{DescribeQuorumRequest, MetadataRequest};
 use protocol::run_time::Time;
-use protocol::topics::METADATA_TOPIC;
+use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{LeaderEpoch, NodeId, Request, Str, TopicPartition};
 use report::gauges::PartitionState;
 use runtime::{Env, lock};
-use transport::client::Channel;
+use transport::client::{Channel, ClientOptions, Connection};
 
 use super::cluster_view::ClusterView;
+use super::kills::StandingConnection;
 use super::machines::Node;
 use super::names::Names;
 
@@ -32,7 +33,8 @@ const ALL_TOPICS_EVERY: Duration = Duration::from_millis(250);
 
 pub(super) struct Observer {
     pub admin: Admin,
-    pub nodes: Vec<Node>,
+    /// A broker that joins later is added.
+    pub nodes: Mutex<Vec<Node>>,
     pub names: Names,
     /// The names on the cluster.
     pub topics: Vec<Str>,
@@ -43,6 +45,8 @@ pub(super) struct Observer {
     pub ids: Topics,
     /// The time between two requests of a kind.
     pub interval: Duration,
+    /// Whether it keeps a connection to each broker, which shows whether a kill has ended its process.
+    pub follows_processes: bool,
     pub view: Arc<Mutex<ClusterView>>,
 }
 
@@ -69,6 +73,9 @@ impl Observer {
     pub fn start(self) {
         let this = Arc::new(self);
         let env = this.env().clone();
+        for node in lock(&this.nodes).iter().filter(|_| this.follows_processes) {
+            env.spawn_detached("observing a process", Arc::clone(&this).follow_process(node.clone()));
+        }
         let partitions = Arc::clone(&this);
         let roles = Arc::clone(&this);
         let replicas = Arc::clone(&this);
@@ -88,12 +95,23 @@ impl Observer {
 
     /// The id that a node has in the scenario.
     fn shown(&self, id: i32) -> NodeId {
-        self.nodes.iter().find(|node| node.id.0 == id).map_or(NodeId::NONE, |node| node_id(&node.host))
+        lock(&self.nodes).iter().find(|node| node.id.0 == id).map_or(NodeId::NONE, |node| node_id(&node.host))
+    }
+
+    /// Gives the next names to the brokers that have joined, as when a provider replaces its machines.
+    fn add_new_brokers(&self, metadata: &client::Metadata) {
+        let nodes = &mut *lock(&self.nodes);
+        for (id, address) in &metadata.brokers {
+            if nodes.iter().all(|node| node.id != *id) {
+                let host = format!("b{}", nodes.iter().filter(|node| is_broker(&node.host)).count() + 1);
+                nodes.push(Node::new(host, *id, Some(address.clone())));
+            }
+        }
     }
 
     /// The brokers, those without a fault first. Staying with one keeps the view from going back.
     fn channels(&self) -> Vec<Channel> {
-        let mut nodes: Vec<&Node> = self.nodes.iter().collect();
+        let mut nodes = lock(&self.nodes).clone();
         nodes.sort_by_cached_key(|node| lock(&self.view).faulty_hosts.contains(&node.host));
         nodes.iter().filter_map(|node| self.admin.cluster().channel(node.id)).collect()
     }
@@ -111,14 +129,18 @@ impl Observer {
 
     async fn follow_partitions(&self) {
         let topic = |name: &Str| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
-        let topics = Some(self.topics.iter().map(topic).collect());
-        let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
+        let mut topics: Vec<_> = self.topics.iter().map(topic).collect();
+        if lock(&self.view).budget.is_some() {
+            topics.extend([OFFSETS_TOPIC, TRANSACTIONS_TOPIC].map(|name| topic(&name.into())));
+        }
+        let request = MetadataRequest { topics: Some(topics), allow_auto_topic_creation: false, ..Default::default() };
         let nodes = |ids: &[NodeId]| ids.iter().map(|id| self.shown(id.0)).collect();
         let mut known = client::Metadata::default();
         loop {
             let asked_at = self.now();
             if let Some(response) = self.ask(&request).await {
                 known = known.updated(&response);
+                self.add_new_brokers(&known);
                 let now = self.now();
                 let view = &mut *lock(&self.view);
                 view.asked_at = asked_at;
@@ -133,9 +155,33 @@ impl Observer {
                             replicas: nodes(&it.replicas),
                         };
                         let partition = self.names.shown_partition(&TopicPartition::new(name.clone(), *number));
-                        view.set_partition(now, partition, topic.id, state);
+                        if let Some(budget) = &mut view.budget {
+                            budget.set_partition(now, &partition, state.clone());
+                        }
+                        if self.topics.contains(name) {
+                            view.set_partition(now, partition, topic.id, state);
+                        }
                     }
                 }
+            }
+            self.env().sleep(self.interval).await;
+        }
+    }
+
+    async fn follow_process(self: Arc<Self>, node: Node) {
+        let Some(address) = node.address else { return };
+        let options = ClientOptions::new(self.admin.cluster().config().client_id.clone());
+        let request = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
+        loop {
+            if let Ok(connection) = Connection::open(self.env(), address.clone(), &options).await {
+                let opened = self.now();
+                let mut answered = opened;
+                while connection.send(&request).await.is_ok() {
+                    lock(&self.view).connections.insert(node.host.clone(), StandingConnection { opened, answered });
+                    self.env().sleep(self.interval).await;
+                    answered = self.now();
+                }
+                lock(&self.view).connections.remove(&node.host);
             }
             self.env().sleep(self.interval).await;
         }

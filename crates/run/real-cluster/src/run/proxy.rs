@@ -119,8 +119,12 @@ impl Proxy {
 
     /// The host of a client id: a node's own clients have its id in their names.
     fn sender(&self, client_id: &str) -> String {
-        let rest = ["replica-", "broker-", "raft-client-"].into_iter().find_map(|start| client_id.strip_prefix(start));
-        let node = rest.and_then(|rest| rest.split('-').next()?.parse().ok());
+        let starts = ["replica-", "broker-", "raft-client-", "AddPartitionsManager-client-"];
+        let node = match starts.into_iter().find_map(|start| client_id.strip_prefix(start)) {
+            Some(rest) => rest.split('-').next().and_then(|id| id.parse().ok()),
+            // Kafka's requests to the controllers have only the id.
+            None => client_id.parse().ok(),
+        };
         node.map_or_else(|| self.names.shown(client_id).to_owned(), |node| host_of(NodeId(node)))
     }
 

@@ -36,7 +36,7 @@ pub(crate) const NEWEST_LOOKUP_FROM: i16 = 7;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The default is that of our own brokers, which have the settings of the plan.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Settings {
     /// By the name of a topic in the scenario: the values of [`TOPIC_KEYS`] that it has shown.
     pub shown: BTreeMap<String, BTreeMap<String, String>>,

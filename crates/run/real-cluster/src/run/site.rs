@@ -1,6 +1,7 @@
 //! Where and how a plan is played.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use protocol::Timestamp;
@@ -10,6 +11,7 @@ use super::machines::Node;
 use super::means::Abilities;
 use super::names::Names;
 use super::proxy::Proxy;
+use super::watch::WatchOptions;
 
 /// A real cluster, as a run needs to know it.
 #[derive(Default)]
@@ -34,9 +36,19 @@ pub(crate) struct Site {
     pub round_trip: Duration,
     /// The properties that a broker of others has shown. `None` for our own brokers, which have those of the plan.
     pub shown_properties: Option<BTreeMap<String, String>>,
+    /// How long a node may take to start, if that is not the usual minute.
+    pub start_timeout: Option<Duration>,
+    /// If the last phase goes on until the user ends it: how the run shows what happens.
+    pub watch: Option<WatchOptions>,
+    /// Where a watch keeps its series.
+    pub spool: PathBuf,
 }
 
 impl Site {
+    pub(super) fn start_timeout(&self) -> Duration {
+        self.start_timeout.unwrap_or(Duration::from_secs(60))
+    }
+
     pub(super) fn bootstrap(&self) -> Vec<Address> {
         self.nodes.iter().filter_map(|node| node.address.clone()).collect()
     }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use audit::topics::Topics;
-use check::Findings;
+use check::{Finding, Findings};
 use client::{Admin, NewTopic};
 use futures_util::future::{Either, select};
 use history::{Recovery, Retention, Run};
@@ -19,12 +19,13 @@ use load::topics::{create, new_topic};
 use protocol::run_time::{Time, nanos};
 use protocol::{NodeId, Str, TopicPartition};
 use report::measure::Window;
-use runtime::{Env, Observation, lock};
+use runtime::{Env, Listener, Observation, lock};
 use scenario::setup::setup;
 use scenario::timers;
 use scenario::{Action, Scenario, TopicOrder};
 
 use super::arrivals::await_arrivals;
+use super::budget::RealBudget;
 use super::changes::Changes;
 use super::clients::Clients;
 use super::cluster_view::ClusterView;
@@ -37,6 +38,7 @@ use super::premises::Premises;
 use super::settings::Settings;
 use super::site::Site;
 use super::target::{FaultState, RealCluster, TIMEOUT};
+use super::watch::{Watch, Watched};
 use player::Target;
 use player::Timeline;
 use player::ending;
@@ -49,6 +51,9 @@ const SLOWEST_READ: u64 = 10 << 20;
 
 /// The time between two requests of the observer, in a run with faults or with logs that shrink.
 const OBSERVE_OFTEN: Duration = Duration::from_millis(100);
+
+/// The same in a watch, whose faults are those of others.
+const OBSERVE_IN_WATCH: Duration = Duration::from_millis(250);
 
 /// The same in other runs.
 const OBSERVE_RARELY: Duration = Duration::from_secs(1);
@@ -77,8 +82,13 @@ pub(crate) async fn play(
     let real = &site.names.real_plan(plan);
     let ids = Topics::default();
     let recorder = Recorder::new(load_infos(real), setup(real).partitions().collect(), Some(Box::new(ids.clone())));
+    if site.shown_properties.is_some() {
+        recorder.set_other_brokers();
+    }
     let admin = Arc::new(Admin::new(env, config(real, &site.names.real("admin"), site.bootstrap())));
     let offered = recorder.clone();
+    let mut view = ClusterView::default();
+    view.budget = plan.faults.iter().any(|fault| fault.within_budget).then(|| RealBudget::new(plan));
     let mut target = RealCluster {
         env,
         plan,
@@ -89,7 +99,7 @@ pub(crate) async fn play(
         timeline: Timeline::new(plan, recorder.clone()),
         clients: Clients::new(env, real, site.routes.clone()),
         changes: Changes::new(Arc::clone(&admin), recorder.clone(), ids.clone()),
-        view: Arc::new(Mutex::new(ClusterView::default())),
+        view: Arc::new(Mutex::new(view)),
         offered: Box::new(move || offered.bytes_offered()),
         state,
         settings: Settings::default(),
@@ -132,11 +142,17 @@ impl RealCluster<'_> {
         let config = config(self.real, &names.real("observer"), self.site.bootstrap());
         let observer = Observer {
             admin: Admin::new(env, with_short_timeouts(config, self.site.round_trip)),
-            nodes: self.site.nodes.clone(),
+            nodes: Mutex::new(self.site.nodes.clone()),
             names: names.clone(),
             topics: self.real.topics.iter().map(|topic| topic.name.value.as_str().into()).collect(),
             groups: groups.into_iter().collect(),
-            interval: if is_calm { OBSERVE_RARELY } else { OBSERVE_OFTEN },
+            interval: match (is_calm, &self.site.watch) {
+                (false, _) => OBSERVE_OFTEN,
+                (true, Some(_)) => OBSERVE_IN_WATCH,
+                (true, None) => OBSERVE_RARELY,
+            },
+            follows_processes: self.site.abilities.takes_hooks
+                && self.plan.faults.iter().any(|fault| fault.action.word() == "kill"),
             shrinking,
             ids: ids.clone(),
             view: Arc::clone(&self.view),
@@ -210,8 +226,10 @@ impl RealCluster<'_> {
 
     async fn play(&mut self, admin: &Admin, ids: &Topics, is_judged: bool) -> Result<Records, Halt> {
         let env = self.env;
-        let formed = env.timeout(TIMEOUT, self.form(admin, ids)).await;
-        formed.map_err(|_| Halt::Failed(RunError::NotFormed))??;
+        let listener = self.listen_for_metrics().await?;
+        let within = self.site.start_timeout();
+        let formed = env.timeout(within, self.form(admin, ids)).await;
+        formed.map_err(|_| Halt::Failed(RunError::NotFormed { within, logs: self.machines.logs() }))??;
         self.machines.prepare()?;
         self.await_start().await?;
 
@@ -248,13 +266,15 @@ impl RealCluster<'_> {
             loads.start(&mut self.clients);
             None
         };
+        let watch = generator.as_ref().map(|generator| self.start_watch(generator, listener)).transpose()?.flatten();
         let played = phases::play(self).await;
         phases::end_phase(self);
         self.recorder.end(self.now().0);
         self.timeline.cancel();
+        let broken = watch.map(Watch::end).transpose().map_err(|error| Halt::Failed(RunError::Spool(error)))?;
         self.unless_stopped(played)?;
         if let Some(generator) = generator {
-            return self.finish(&generator, admin, is_judged).await;
+            return self.finish(&generator, admin, is_judged, broken.unwrap_or_default()).await;
         }
 
         let mut run = Run::default();
@@ -280,6 +300,32 @@ impl RealCluster<'_> {
         Ok(Records::Each { run: Box::new(run), pending, is_read, epoch_starts })
     }
 
+    async fn listen_for_metrics(&self) -> Result<Option<Listener>, Halt> {
+        let Some(address) = self.site.watch.as_ref().and_then(|watch| watch.metrics.clone()) else { return Ok(None) };
+        match self.env.listen(address.clone()).await {
+            Ok(listener) => Ok(Some(listener)),
+            Err(error) => Err(Halt::Failed(RunError::Metrics { address, error })),
+        }
+    }
+
+    /// `None` unless the run is a watch.
+    fn start_watch(&mut self, generator: &Generator, listener: Option<Listener>) -> Result<Option<Watch>, Halt> {
+        let Some(options) = self.site.watch.clone() else { return Ok(None) };
+        let watched = Watched {
+            env: self.clients.env(READER).expect("no fault ends it").clone(),
+            options,
+            plan: self.plan.clone(),
+            settings: self.settings.clone(),
+            names: self.site.names.clone(),
+            view: Arc::clone(&self.view),
+            generator: generator.clone(),
+        };
+        let watch = Watch::start(watched, &self.site.spool, listener);
+        let watch = watch.map_err(|error| Halt::Failed(RunError::Spool(error)))?;
+        self.state.notes.push(("watch".to_owned(), watch.note()));
+        Ok(Some(watch))
+    }
+
     fn premises(&self) -> Premises {
         Premises::of(self.plan, &self.settings, &lock(&self.view).milestones)
     }
@@ -299,8 +345,14 @@ impl RealCluster<'_> {
         Some(starts.into_iter().map(|(partition, starts)| (shown(partition), starts)).collect())
     }
 
-    /// The end of a run whose loads the generator makes.
-    async fn finish(&mut self, generator: &Generator, admin: &Admin, is_judged: bool) -> Result<Records, Halt> {
+    /// The end of a run whose loads the generator makes. `broken` is what a watch has found on the way.
+    async fn finish(
+        &mut self,
+        generator: &Generator,
+        admin: &Admin,
+        is_judged: bool,
+        broken: Vec<Finding>,
+    ) -> Result<Records, Halt> {
         let timeout = TIMEOUT + Duration::from_secs(generator.bytes_offered() / SLOWEST_READ);
         let is_interrupted = self.site.is_interrupted.unwrap_or(|| false);
         let env = self.env;
@@ -325,7 +377,7 @@ impl RealCluster<'_> {
             None
         };
         let names = &self.site.names;
-        let (mut counts, findings) = match finished {
+        let (mut counts, mut findings) = match finished {
             Some((mut counts, mut runs)) => {
                 names.show_runs(&mut runs);
                 self.premises().add_to_runs(&mut runs);
@@ -339,6 +391,7 @@ impl RealCluster<'_> {
             }
             None => (generator.stop(), Findings::default()),
         };
+        findings.keep_broken(broken);
         // The history has only the steps of the groups' members.
         let mut run = Run::default();
         *run.history.to_mut() = self.recorder.take();
@@ -373,7 +426,7 @@ impl RealCluster<'_> {
 
     fn note_stop(&mut self, reason: &StopReason) {
         let why = reason.to_string();
-        if !self.timeline.inconclusive_reasons.contains(&why) {
+        if !matches!(reason, StopReason::WatchEnded) && !self.timeline.inconclusive_reasons.contains(&why) {
             self.timeline.inconclusive_reasons.push(why);
         }
     }

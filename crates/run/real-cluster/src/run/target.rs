@@ -13,18 +13,21 @@ use rand_chacha::ChaCha8Rng;
 use report::measure::Window;
 use runtime::observation::ProcessEnd;
 use runtime::{Env, Observation, lock};
-use scenario::{Action, ProcessAction, Scenario, TopicOrder};
+use scenario::{Action, ProcessAction, Scenario, TopicOrder, timers};
 
+use super::budget::Situation;
 use super::changes::{Change, ChangeOutcome, Changes};
 use super::clients::Clients;
 use super::cluster_view::ClusterView;
 use super::error::{Halt, RunError, StopReason};
+use super::kills::{BrokerState, Kill};
 use super::links::Rule;
 use super::machines::{CpuTime, Machines, Node, Step};
 use super::means::{Means, word_of};
 use super::settings::Settings;
 use super::site::Site;
 use player::Timeline;
+use player::budget::Impact;
 use player::faults::{self, TICK};
 use player::{Begun, Fault, Roles, SkipReason, Target};
 
@@ -82,6 +85,8 @@ pub(super) struct FaultState {
     /// The step that has taken each host down.
     down: BTreeMap<String, Step>,
     rolls: Vec<Roll>,
+    /// Those of hooks whose effect is not known yet.
+    kills: Vec<Kill>,
     /// Why the run cannot go on.
     pub failure: Arc<Mutex<Option<RunError>>>,
     /// The CPU time when the phase began.
@@ -90,9 +95,11 @@ pub(super) struct FaultState {
     pub cpu_time: CpuTime,
     /// Whether records with acks=0 still arrived when the wait for them ended.
     pub are_logs_growing: bool,
+    /// For the report, each with its name.
+    pub notes: Vec<(String, String)>,
 }
 
-/// How long the cluster may take to form, a node to start, and the topics to be read back.
+/// How long leaders may take to answer, and the topics to be read back.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 impl RealCluster<'_> {
@@ -120,6 +127,8 @@ impl RealCluster<'_> {
             Some(StopReason::ByteLimit { max_bytes })
         } else if self.site.is_interrupted.is_some_and(|is_interrupted| is_interrupted()) {
             Some(StopReason::Interrupted)
+        } else if self.recorder.ended_ns().is_none() && self.site.watch.as_ref().is_some_and(|it| (it.has_ended)()) {
+            Some(StopReason::WatchEnded)
         } else if self.machines.is_disk_full(bytes) {
             Some(StopReason::DiskFull)
         } else {
@@ -182,8 +191,13 @@ impl RealCluster<'_> {
         if !fault.line.action.downs().is_empty() {
             let mut hits = 0;
             for step in steps {
+                let host = step.node.host.clone();
+                let is_checked = step.word == "kill" && self.site.abilities.takes_hooks;
                 if self.take_down(step) {
                     hits += 1;
+                    if is_checked {
+                        self.state.kills.push(self.kill_of(fault.index, host));
+                    }
                 }
             }
             return (Undo::Nothing, hits);
@@ -193,6 +207,61 @@ impl RealCluster<'_> {
         }
         let hits = steps.len() as u64;
         (Undo::Steps(steps), hits)
+    }
+
+    fn kill_of(&self, index: usize, host: String) -> Kill {
+        let began = self.now();
+        let session = Duration::from_nanos(timers::ms(self.plan, "broker.session.timeout.ms"));
+        let was_calm =
+            self.timeline.faults.iter().all(|other| other.ended && Time(other.span.end_ns) + session < began);
+        let is_listed = lock(&self.view).brokers.contains(&node_id(&host));
+        let listed_until = if was_calm && is_listed { began + session / 2 } else { began };
+        Kill { index, host, began, returned: None, listed_until }
+    }
+
+    /// A kill that was none makes the run inconclusive.
+    fn check_kills(&mut self) {
+        let now = self.now();
+        for mut kill in std::mem::take(&mut self.state.kills) {
+            if !self.machines.is_busy(&kill.host) {
+                kill.returned.get_or_insert(now);
+            }
+            let view = lock(&self.view);
+            let broker = BrokerState {
+                connection: view.connections.get(&kill.host).copied(),
+                is_listed: view.brokers.contains(&node_id(&kill.host)),
+                is_down: !self.timeline.faults[kill.index].ended,
+            };
+            match kill.is_open(broker, now) {
+                Ok(true) => self.state.kills.push(kill),
+                Ok(false) => {}
+                Err(why) => {
+                    let label = &self.timeline.faults[kill.index].span.label;
+                    let why = format!("the hook of the fault {label} was no kill: {} {why}", kill.host);
+                    self.timeline.inconclusive_reasons.push(why);
+                }
+            }
+        }
+    }
+
+    /// Asks the budget, if the fault is a drawn one, and tells it of the fault.
+    fn admit(&self, fault: &Fault<'_>) -> Result<(), SkipReason> {
+        let action = &fault.line.action;
+        let is_down = |host: &&String| !action.downs().is_empty() && self.state.down.contains_key(*host);
+        let now = self.now();
+        let situation =
+            Situation { now, down: fault.hosts.iter().find(is_down).cloned(), is_changing: self.is_changing() };
+        let ClusterView { budget: Some(budget), asked_at, .. } = &mut *lock(&self.view) else { return Ok(()) };
+        let impact = Impact::of_action(&action.at_worst(), fault.hosts, fault.sides, &self.plan.cluster);
+        if fault.line.within_budget {
+            budget.admit(fault, &impact, &situation, *asked_at)?;
+        }
+        budget.begin(now, fault, &impact);
+        let goes_on = matches!(action, Action::Process(action) if action.goes_on());
+        if action.downs().is_empty() && !action.has_length() && !goes_on {
+            budget.end(now, fault.index);
+        }
+        Ok(())
     }
 
     fn on_clients(&mut self, fault: &Fault<'_>) -> Undo {
@@ -282,7 +351,8 @@ impl RealCluster<'_> {
 
     /// Whether a fault, or its end, is still under way.
     pub fn is_changing(&self) -> bool {
-        self.changes.are_busy() || self.site.nodes.iter().any(|node| self.machines.is_busy(&node.host))
+        let is_checking = !self.state.kills.is_empty();
+        is_checking || self.changes.are_busy() || self.site.nodes.iter().any(|node| self.machines.is_busy(&node.host))
     }
 }
 
@@ -331,6 +401,7 @@ impl<'a> Target<'a> for RealCluster<'a> {
     }
 
     fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason> {
+        self.admit(fault)?;
         let Fault { index, line, hosts, sides, involved, .. } = *fault;
         let means = self.site.abilities.means(self.plan, line).expect("the plan has only faults that are possible");
         let controller = lock(&self.view).controller();
@@ -380,6 +451,9 @@ impl<'a> Target<'a> for RealCluster<'a> {
 
     fn end(&mut self, index: usize) {
         self.state.rolls.retain(|roll| roll.index != index);
+        if let Some(budget) = &mut lock(&self.view).budget {
+            budget.end(self.now(), index);
+        }
         match std::mem::replace(&mut self.state.undo[index], Undo::Nothing) {
             Undo::Steps(steps) => {
                 for step in steps {
@@ -404,12 +478,15 @@ impl<'a> Target<'a> for RealCluster<'a> {
     }
 
     fn go_on(&mut self) {
+        self.check_kills();
         for mut roll in std::mem::take(&mut self.state.rolls) {
             if self.rolls_on(&mut roll) { self.state.rolls.push(roll) } else { faults::end(self, roll.index) }
         }
-        for ChangeOutcome { index, result } in self.changes.take_finished() {
+        for ChangeOutcome { index, result, creates } in self.changes.take_finished() {
             match result {
                 Ok(()) => self.timeline.faults[index].span.hits += 1,
+                // The seed knew nothing of the other faults that act.
+                Err(_) if self.timeline.faults[index].within_budget && !creates => {}
                 Err(why) => self.timeline.miss(index, format!("was refused: {why}")),
             }
         }

@@ -50,8 +50,15 @@ const NOTICED: u64 = 2 * S;
 impl Scenario {
     /// The plan of `seed`. It is always the same, and every seed has one.
     pub fn plan(&self, seed: u64) -> Plan {
+        self.plan_with(seed, &mut |_| {})
+    }
+
+    /// The same for a target that cannot do everything. `fit` changes the scenario when it has the values of the seed,
+    /// before its faults are drawn.
+    pub fn plan_with(&self, seed: u64, fit: &mut dyn FnMut(&mut Self)) -> Plan {
         let (mut scenario, mut drawn) = self.with_themes_of(seed);
         drawn.extend(swarm::draw(&mut scenario, seed));
+        fit(&mut scenario);
         let mut plan = Plan { scenario, drawn, taken: Vec::new(), left_out: Vec::new(), pace: 1_000 };
         if let Some(chaos) = plan.scenario.chaos.take() {
             strike(&mut plan, &chaos, seed);

@@ -14,11 +14,11 @@ use report::conclusion::blank;
 use report::{RunResult, Whose, command_places};
 use runtime::{Observation, lock};
 use scenario::node::BadConfiguration;
-use scenario::{Scenario, setup, timers};
+use scenario::{Scenario, setup};
 use world::World;
 
 use crate::brokers::{self, Brokers};
-use crate::budget::{self, Budget};
+use crate::budget::{Budget, Config};
 use crate::cluster::{EchoServers, Program, SimulatedCluster};
 use crate::fail_fast::FailFast;
 use crate::outcome::Options;
@@ -65,7 +65,7 @@ impl<'a> Stage<'a> {
         checkers.retain(|it| it.id() != "C-API" || scenario.unusual().next().is_some() || is_named(it.slug()));
         let watch = Arc::new(Mutex::new(Watch::new(
             checkers,
-            budget(scenario, &setup),
+            Budget::new(&Config::of(scenario, setup.clone())),
             &scenario.expect.reach,
             options.trace.clone(),
         )));
@@ -157,15 +157,4 @@ fn follow(world: &World, watch: &Arc<Mutex<Watch>>, fail_fast: &FailFast) {
         let watch = Arc::clone(watch);
         move |fact| lock(&watch).fact(fact)
     }));
-}
-
-/// The fault budget of a run. It waits for changes that have begun: a fencing takes at most a broker's session, and a
-/// change of an ISR a request's timeout; either is committed within the timeout of the quorum's requests.
-fn budget(scenario: &Scenario, setup: &Setup) -> Budget {
-    let ms = |name: &str| timers::ms(scenario, name);
-    let settle_ns = ms("broker.session.timeout.ms")
-        + timers::fencing_delay(scenario)
-        + ms("request.timeout.ms")
-        + ms("controller.quorum.request.timeout.ms");
-    Budget::new(&budget::Config { setup: setup.clone(), settle_ns })
 }

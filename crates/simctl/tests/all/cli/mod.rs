@@ -10,6 +10,7 @@ mod judge;
 mod limits;
 mod nights;
 mod programs;
+mod real_faults;
 mod reports;
 mod secrets;
 mod size;
@@ -19,6 +20,7 @@ mod support;
 mod sweeps;
 mod targets;
 mod waits;
+mod watch;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

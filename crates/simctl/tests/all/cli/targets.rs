@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::support::{Workdir, words};
 
-fn scenario(brokers: u32, more: &str) -> String {
+pub(super) fn scenario(brokers: u32, more: &str) -> String {
     format!(
         r#"schema = 2
 name = "t"
@@ -20,23 +20,23 @@ expect.allow = [{{ what = "quorum-loss", why = "there may be one broker" }}]
     )
 }
 
-const SHORT: &str = r#"timeline.phases = [{ name = "work", for = "2s" }]"#;
-const GROUP: &str = r#"load.r = { consume = "orders", group = "billing", clients = 2 }"#;
+pub(super) const SHORT: &str = r#"timeline.phases = [{ name = "work", for = "2s" }]"#;
+pub(super) const GROUP: &str = r#"load.r = { consume = "orders", group = "billing", clients = 2 }"#;
 
-pub(super) struct Process(Child);
+pub(super) struct Process(pub Child);
 
 impl Process {
-    fn start(workdir: &Workdir, command: &str) -> Self {
+    pub fn start(workdir: &Workdir, command: &str) -> Self {
+        Self::printing_to(workdir, command, Stdio::null())
+    }
+
+    pub fn printing_to(workdir: &Workdir, command: &str, output: Stdio) -> Self {
         let mut simctl = Command::new(env!("CARGO_BIN_EXE_simctl"));
-        simctl
-            .args(command.split_whitespace())
-            .current_dir(workdir.path(""))
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
+        simctl.args(command.split_whitespace()).current_dir(workdir.path("")).stdout(output).stderr(Stdio::null());
         Self(simctl.spawn().unwrap())
     }
 
-    fn signal(&self, name: &str) {
+    pub fn signal(&self, name: &str) {
         assert!(Command::new("kill").args([name, &self.0.id().to_string()]).status().unwrap().success());
     }
 }
@@ -48,7 +48,7 @@ impl Drop for Process {
 }
 
 /// The bound of five minutes only keeps a broken test from stopping all others.
-fn wait_until(holds: impl Fn() -> bool) {
+pub(super) fn wait_until(holds: impl Fn() -> bool) {
     for _ in 0..15_000 {
         if holds() {
             return;
@@ -302,6 +302,11 @@ expect.slo = ["errors <= 0"]"#;
     let group = &whole["measured"]["groups"][0];
     assert!(group["group"] == "billing" && group["stalls"][3]["partition"] == "orders/3", "{group}");
     assert!(group["rebalances"][0].is_object(), "{group}");
+    let mut shard = workdir.json("s2/latest/shard.json");
+    shard["failed_clean_up"] = "a topic is left".into();
+    workdir.write("s2/latest/shard.json", &shard.to_string());
+    let code = if whole["verdict"] == "pass" { 6 } else { 4 };
+    workdir.run("report merge s1 s2 --out left", code, "failed in shard 2: a topic is left");
     workdir.run("report merge s1 s2 data", 2, "data has no shard.json");
     workdir.run("report merge s1 s2 s1", 2, "are the same shard");
 }

@@ -137,6 +137,8 @@ pub async fn update_features(caller: &mut Caller) -> Option<()> {
 /// Sends a request that every cluster refuses which has no authorizer, no SASL and a static quorum.
 pub async fn ask_in_vain(caller: &mut Caller) -> Option<()> {
     use ErrorCode as E;
+    // The voters are fixed, and the requests name no cluster. Either may be noticed first.
+    const OF_VOTERS: &[ErrorCode] = &[E::UnsupportedVersion, E::InconsistentClusterId];
     let to = To::Anybody;
     let first = if caller.scenario().security.is_some() { 5 } else { 0 };
     let (code, error) = match caller.rng.random_range(first..10) {
@@ -164,14 +166,14 @@ pub async fn ask_in_vain(caller: &mut Caller) -> Option<()> {
             E::IllegalSaslState,
         ),
         4 => (caller.ask(to, SaslAuthenticateRequest::default()).await?.error_code, E::IllegalSaslState),
-        5 => (
-            caller.ask(to, AddRaftVoterRequest { voter_id: NO_BROKER, ..default() }).await?.error_code,
-            E::UnsupportedVersion,
-        ),
-        6 => (
-            caller.ask(to, RemoveRaftVoterRequest { voter_id: NO_BROKER, ..default() }).await?.error_code,
-            E::UnsupportedVersion,
-        ),
+        5 => {
+            let code = caller.ask(to, AddRaftVoterRequest { voter_id: NO_BROKER, ..default() }).await?.error_code;
+            return caller.expect(code, OF_VOTERS, CLAIM);
+        }
+        6 => {
+            let code = caller.ask(to, RemoveRaftVoterRequest { voter_id: NO_BROKER, ..default() }).await?.error_code;
+            return caller.expect(code, OF_VOTERS, CLAIM);
+        }
         7 => (
             caller.ask(to, UnregisterBrokerRequest { broker_id: NO_BROKER, ..default() }).await?.error_code,
             E::BrokerIdNotRegistered,

@@ -149,12 +149,13 @@ pub async fn update_features(caller: &mut Caller) -> Outcome {
     let finalized = api_versions(caller, To::Anybody).await?.finalized_features;
     let level = finalized.iter().find(|it| it.name == METADATA_VERSION)?.max_version_level;
     let same_version = (METADATA_VERSION, level, UPGRADE);
+    let has_streams = finalized.iter().any(|it| it.name == "streams.version" && it.max_version_level > 0);
     // The broker may not have heard of an upgrade.
     let (updates, may_pass) = caller.pick(&[
         (vec![same_version, ("share.version", 1, UPGRADE)], true),
         (vec![same_version, ("share.version", 0, DOWNGRADE)], true),
-        (vec![("streams.version", 1, UPGRADE)], false),
-        (vec![same_version, ("streams.version", 1, DOWNGRADE)], false),
+        (vec![("streams.version", 1, UPGRADE)], has_streams),
+        (vec![same_version, ("streams.version", 1, DOWNGRADE)], has_streams),
         (vec![("kraft.version", 1, UPGRADE), ("no.version", 1, UPGRADE)], false),
         (vec![("kraft.version", 0, DOWNGRADE)], true),
     ]);

@@ -65,20 +65,25 @@ pub async fn write(caller: &mut Caller, topic: &Topic) -> Outcome {
 
 pub async fn read(caller: &mut Caller, topic: &Topic) -> Outcome {
     let name = topic.name.clone();
+    let has_own_limits = caller.recorder().0.has_own_limits();
     match caller.rng.random_range(0..5) {
         0 | 1 => {
             let (name, times, error) =
                 caller.pick(&[("a b".into(), 1, E::InvalidTopicException), (name, 20, E::InvalidRequest)]);
             let topics = vec![TopicRequest { name, partition_indexes: vec![0; times], ..default() }];
             let mut response = caller.ask(To::Anybody, DescribeProducersRequest { topics, ..default() }).await?;
-            Some((response.topics.pop()?.partitions.pop()?.error_code, vec![error]))
+            let mut permitted = vec![error];
+            permitted.extend((times > 1 && !has_own_limits).then_some(E::None));
+            Some((response.topics.pop()?.partitions.pop()?.error_code, permitted))
         }
         2 => {
             let endless = Topic { name: "x".repeat(300).into(), id: Uuid::ZERO };
             let topics = vec![fetch_topic(&endless, vec![default()])];
             let request = FetchRequest { session_epoch: 0, topics, ..default() };
             let response = caller.ask_in(To::Anybody, 7..=12, request).await?;
-            caller.judge(same(&response.session_id, &0, "a session keeps a name that no topic can have"))?;
+            if has_own_limits {
+                caller.judge(same(&response.session_id, &0, "a session keeps a name that no topic can have"))?;
+            }
             Some((response.responses.first()?.partitions.first()?.error_code, vec![E::UnknownTopicOrPartition]))
         }
         3 => {

@@ -7,6 +7,7 @@ use history::{Keep, Setup};
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::QuorumRole;
+use scenario::{Scenario, timers};
 
 use crate::budget::impact::{Harm, Impact};
 
@@ -16,6 +17,19 @@ pub struct Config {
     pub setup: Setup,
     /// How long a fencing or a shrink of an ISR may take until it is committed, once it has begun.
     pub settle_ns: u64,
+}
+
+impl Config {
+    /// A fencing takes at most a broker's session, and a change of an ISR a request's timeout; either is committed
+    /// within the timeout of the quorum's requests.
+    pub fn of(scenario: &Scenario, setup: Setup) -> Self {
+        let ms = |name: &str| timers::ms(scenario, name);
+        let settle_ns = ms("broker.session.timeout.ms")
+            + timers::fencing_delay(scenario)
+            + ms("request.timeout.ms")
+            + ms("controller.quorum.request.timeout.ms");
+        Self { setup, settle_ns }
+    }
 }
 
 /// The number that the driver gives to a fault.

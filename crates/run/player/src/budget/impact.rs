@@ -49,7 +49,7 @@ pub struct Impact {
 
 impl Impact {
     /// The effect of `action` on these hosts, or on the link between these sides.
-    pub(crate) fn of_action(
+    pub fn of_action(
         action: &Action,
         hosts: &[String],
         sides: Option<&(Vec<String>, Vec<String>)>,

@@ -1,0 +1,82 @@
+//! Reads a TOML file with a user's commands. No message shows a line of it, since it may have secrets.
+
+use std::io::{self, Read};
+use std::path::Path;
+use std::time::Duration;
+
+use problem::DecodeError;
+use scenario::{Problems, Source, code};
+use toml::de::{DeTable, DeValue};
+
+/// How long a command may take unless the file says otherwise.
+pub const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A larger file is none of commands.
+const SIZE_MAX: u64 = 1 << 20;
+
+/// Why a file of commands cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CommandFileError {
+    #[error("failed to read {path}: {error}")]
+    Read { path: String, error: io::Error },
+    #[error("{path} has more than 1MiB; such a file has a few commands")]
+    TooLarge { path: String },
+    #[error("{path}: {error}")]
+    Decode { path: String, error: DecodeError },
+    /// Each mistake begins with its place.
+    #[error("{}", mistakes.join("\n       "))]
+    Invalid { mistakes: Vec<String> },
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("`timeout` is a time, like \"2min\"")]
+pub struct BadTimeout;
+
+#[expect(clippy::disallowed_types, reason = "the command line reads its own files")]
+pub fn read(path: &Path) -> Result<Source, CommandFileError> {
+    let name = path.display().to_string();
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(SIZE_MAX).read_to_end(&mut bytes));
+    match read {
+        Err(error) => return Err(CommandFileError::Read { path: name, error }),
+        Ok(size) if size as u64 == SIZE_MAX => return Err(CommandFileError::TooLarge { path: name }),
+        Ok(_) => {}
+    }
+    match problem::decode_text(&bytes) {
+        Ok(decoded) => Ok(Source { path: name, sets_from: decoded.text.len(), text: decoded.text }),
+        Err(error) => Err(CommandFileError::Decode { path: name, error }),
+    }
+}
+
+/// Gives the top table to `interpret`, which notes its mistakes.
+pub fn parse<T>(
+    source: &Source,
+    interpret: impl FnOnce(&DeTable<'_>, &mut Problems) -> T,
+) -> Result<T, CommandFileError> {
+    let mut problems = Problems::default();
+    match DeTable::parse(&source.text) {
+        Ok(table) => {
+            let value = interpret(table.get_ref(), &mut problems);
+            if !problems.has_errors() {
+                return Ok(value);
+            }
+        }
+        Err(error) => _ = problems.error(code::SYNTAX, error.span().unwrap_or(0..0), error.message()),
+    }
+    problems.sort();
+    let mut mistakes = Vec::new();
+    for problem in &problems.list {
+        let (line, column) = source.line_and_column(problem.place.as_ref().map_or(0, |place| place.start()));
+        mistakes.push(format!("{}:{line}:{column}: {}", source.path, problem.title));
+    }
+    Err(CommandFileError::Invalid { mistakes })
+}
+
+/// The value of the key `timeout`.
+pub fn timeout(value: &DeValue<'_>) -> Result<Duration, BadTimeout> {
+    match value.as_str().map(scenario::units::duration) {
+        Some(Ok(nanos @ 1..)) => Ok(Duration::from_nanos(nanos)),
+        _ => Err(BadTimeout),
+    }
+}
