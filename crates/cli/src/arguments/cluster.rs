@@ -18,6 +18,9 @@ pub struct ClusterOptions {
     /// The hardware: the name of a profile, or its file
     #[arg(long, value_name = "NAME")]
     pub profile: Option<String>,
+    /// For a workload of the OpenMessaging Benchmark: the file of a Kafka driver
+    #[arg(long, value_name = "FILE", value_parser = typed())]
+    pub driver: Option<PathBuf>,
 }
 
 impl ClusterOptions {
@@ -30,7 +33,8 @@ impl ClusterOptions {
             let value = if is_file { format!("file:{}", absolute(Path::new(name))) } else { name.to_owned() };
             format!("hardware.profile={}", quoted(&value))
         });
-        [config, brokers, profile].into_iter().flatten().collect()
+        let driver = self.driver.as_deref().map(|path| format!("driver={}", absolute(path)));
+        [config, brokers, profile, driver].into_iter().flatten().collect()
     }
 }
 

@@ -132,7 +132,7 @@ Taplo and Even Better TOML use it for a file that begins with: #:schema ./scenar
 }
 
 impl Command {
-    /// Puts the `--set` that `--config`, `--brokers` and `--profile` stand for before the command's own.
+    /// Puts the `--set` that `--config`, `--brokers`, `--profile` and `--driver` stand for before the command's own.
     pub fn expand_options(&mut self) {
         let (cluster, sets) = match self {
             Self::Run(RunArguments { cluster, sets, .. })

@@ -71,6 +71,10 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
     {
         sets.insert(0, format!("cluster.brokers={brokers}"));
     }
+    if are_workloads {
+        // Only the simulator, which keeps all records, ends a search for the rate when it has found it.
+        sets.insert(0, "holdRate=true".to_owned());
+    }
     let Some(readings) = read_all_with(load, &arguments.files, &sets, terminal) else { return Ok(USAGE) };
     if arguments.real.until_interrupted {
         interrupt::listen_for_watch()

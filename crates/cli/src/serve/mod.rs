@@ -59,7 +59,8 @@ impl ServeArguments {
     /// What `--config`, `--brokers` and `--set` change in a scenario.
     pub fn sets(&self) -> Vec<String> {
         let server::Arguments { config, brokers, sets, .. } = &self.node;
-        let cluster = ClusterOptions { config: config.clone(), brokers: brokers.map(u32::from), profile: None };
+        let cluster =
+            ClusterOptions { config: config.clone(), brokers: brokers.map(u32::from), ..ClusterOptions::default() };
         cluster.sets().into_iter().chain(sets.iter().map(|set| server::secret::hide_setting(set))).collect()
     }
 }

@@ -49,6 +49,10 @@ const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9, extra_s: 0.0 };
 const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9, extra_s: 0.0 };
 const PACKED_FROM: f64 = 400e6;
 
+/// A cluster that decides the rate is taken to reach one of these.
+const GUESSED_RECORDS_PER_S: u64 = 1_000_000;
+const GUESSED_BYTES_PER_S: u64 = 500_000_000;
+
 /// A shorter run is not worth the time of a measurement.
 const MEASURED_FROM_S: f64 = 3.0;
 
@@ -84,11 +88,26 @@ struct Stretch<'a> {
     from: u64,
     until: u64,
     rate: u64,
+    /// Whether the rate is the one that the cluster takes.
+    is_guess: bool,
     paused: Vec<&'a str>,
 }
 
 fn seconds(nanos: u64) -> f64 {
     Duration::from_nanos(nanos).as_secs_f64()
+}
+
+/// What a cluster may take of the loads with the rate of the phases, in thousandths of a record a second.
+fn guessed_rate(scenario: &Scenario) -> u64 {
+    let mut rate = GUESSED_RECORDS_PER_S;
+    for load in &scenario.loads {
+        if let Work::Produce(produce) = &load.work
+            && load.options.shape.rate == RateSource::Phases
+        {
+            rate = rate.min(GUESSED_BYTES_PER_S / produce.pace.record.max(1));
+        }
+    }
+    rate * 1_000
 }
 
 fn stretches(scenario: &Scenario, course: Course) -> Vec<Stretch<'_>> {
@@ -97,6 +116,7 @@ fn stretches(scenario: &Scenario, course: Course) -> Vec<Stretch<'_>> {
     let mut at = 0u64;
     let mut rate = 0;
     let mut capacity = 0;
+    let mut is_guess = false;
     for phase in &scenario.phases {
         paused.retain(|load| phase.resume.iter().all(|it| it.value != *load));
         paused.extend(phase.pause.iter().map(|it| it.value.as_str()));
@@ -104,35 +124,42 @@ fn stretches(scenario: &Scenario, course: Course) -> Vec<Stretch<'_>> {
         rate = match phase.pacing.rate.as_ref().map(|rate| rate.value) {
             Some(PhaseRate::Fixed(fixed)) => fixed,
             Some(PhaseRate::OfCapacity(hundredths)) => (capacity as f64 * hundredths as f64 / 1e4) as u64,
+            Some(PhaseRate::Max | PhaseRate::Sustainable) => guessed_rate(scenario),
             _ => ramp.map_or(rate, |ramp| ramp.from),
         };
+        if phase.pacing.rate.is_some() {
+            is_guess = phase.pacing.follows_cluster();
+        }
         let may_end_early = phase.until_no_lag || phase.pacing.follows_program() || phase.pacing.stops_when_saturated;
         let end = at.saturating_add(if may_end_early && course == Course::Shortest { 0 } else { phase.length });
         // The rest of a ramp with very many steps counts with the rate that it has by then.
         for _ in 0..10_000 {
             let Some(ramp) = ramp.filter(|ramp| end - at > ramp.every && rate < ramp.to) else { break };
-            stretches.push(Stretch { from: at, until: at + ramp.every, rate, paused: paused.clone() });
+            stretches.push(Stretch { from: at, until: at + ramp.every, rate, is_guess, paused: paused.clone() });
             at += ramp.every;
             rate = ramp.after(rate);
         }
-        stretches.push(Stretch { from: at, until: end, rate, paused: paused.clone() });
+        stretches.push(Stretch { from: at, until: end, rate, is_guess, paused: paused.clone() });
         at = end;
         capacity = if ramp.is_some() { rate } else { capacity };
     }
     stretches
 }
 
-/// The records that the loads of a plan offer, and the bytes of their values: at least, and at most.
+/// The records that the loads of a plan offer, and the bytes of their values: at least, and at most. Where the
+/// cluster decides the rate, the least is nothing and the most is a guess.
 pub fn offered(plan: &Scenario) -> [(f64, f64); 2] {
     [Course::Shortest, Course::Longest].map(|course| {
         let mut all_records = 0.0;
         let mut all_bytes = 0.0;
         let sharing = plan.loads.iter().filter(|load| load.options.shape.rate == RateSource::Phases).count().max(1);
+        let stretches = stretches(plan, course);
         for load in &plan.loads {
             let Work::Produce(produce) = &load.work else { continue };
-            for stretch in stretches(plan, course).iter().filter(|it| !it.paused.contains(&&*load.name.value)) {
+            for stretch in stretches.iter().filter(|it| !it.paused.contains(&&*load.name.value)) {
                 let step = |rate| vec![RateStep { rate, ..RateStep::default() }];
                 let steps = match &load.options.shape.rate {
+                    RateSource::Phases if stretch.is_guess && course == Course::Shortest => step(0),
                     RateSource::Phases => step(stretch.rate / sharing as u64),
                     RateSource::Steps(steps) => steps.clone(),
                     _ => step(produce.pace.rate),

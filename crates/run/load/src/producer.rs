@@ -1,9 +1,11 @@
-//! Producers that send by a fixed schedule (open loop).
+//! Producers that send by a fixed schedule (open loop), or whenever their buffer has room (closed loop).
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use client::{ClientConfig, Producer, ProducerCounters};
 use history::SendOutcome;
+use instrument::{Timer, TimerKind};
 use protocol::Str;
 use protocol::run_time::Time;
 use runtime::{Env, lock};
@@ -14,6 +16,9 @@ use crate::record::Recorder;
 use crate::records::{Records, code};
 use crate::rhythm::Rhythm;
 use crate::schedule::Schedule;
+
+const ROOM: Timer = Timer::fixed(TimerKind::Repeat, "the next look for room in the producer's buffer");
+const ROOM_CHECK: Duration = Duration::from_millis(1);
 
 /// The producers of a run, which are asked for their counters at the end.
 #[derive(Clone, Default)]
@@ -60,6 +65,7 @@ impl Producing {
         };
         let mut producer = start(&records);
         let place = producers.add(&producer);
+        let largest_record = config.max_request_size.min(config.buffer_memory / 2);
         while let Some(intended) = schedule.due(&env, &recorder, records.load).await {
             for _ in 0..records.options.burst {
                 let sticky = |topic: &Str, size, count| producer.sticky_partition(topic, size, count);
@@ -67,6 +73,10 @@ impl Producing {
                 if let Err(error) = producer.submit(record, id) {
                     recorder.done(id, Time(env.mono().0), SendOutcome::Failed(code(&error)));
                 }
+            }
+            while schedule.is_closed() && !producer.has_room(largest_record) && !recorder.is_ended() {
+                env.sleep(ROOM_CHECK).await;
+                ROOM.ran_out(ROOM_CHECK);
             }
             if rhythm.keep_silence(&env, || recorder.is_ended()).await {
                 schedule.restart(env.mono().0);

@@ -132,6 +132,11 @@ impl Schedule {
         }
     }
 
+    /// Whether the loop is closed now. A send is then always due, and the caller waits for room.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.varying.as_ref().is_some_and(|varying| varying.curve.is_closed())
+    }
+
     /// The next intended send at the fixed rate.
     pub fn next(&mut self) -> u64 {
         match self.arrivals {
@@ -163,6 +168,10 @@ impl Schedule {
             if self.in_a_row == IN_A_ROW {
                 self.in_a_row = 0;
                 let_others_run().await;
+            }
+            if self.is_closed() {
+                self.in_a_row += 1;
+                return Some(Time(env.mono().0));
             }
             let intended = match self.next_varying(Time(env.mono().0)) {
                 None => {

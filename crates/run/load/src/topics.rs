@@ -36,14 +36,15 @@ pub async fn create<E: From<CreateError>>(
     topics: &[NewTopic],
     created: &mut dyn FnMut(&Str, Uuid) -> Result<(), E>,
 ) -> Result<(), E> {
-    // A controller refuses a request that needs more than 10,000 records. Each topic needs a few, and each partition
-    // one.
-    let mut rest = topics;
+    let first_parts: Vec<NewTopic> = topics.iter().map(first_part).collect();
+    let mut rest = &first_parts[..];
     while !rest.is_empty() {
         let mut room = PARTITIONS_PER_REQUEST;
+        let mut records = 0;
         let fitting = |topic: &&NewTopic| {
             room -= topic.partitions;
-            room >= 0
+            records += records_of(topic);
+            room >= 0 && records <= RECORDS_PER_REQUEST
         };
         let (some, others) = rest.split_at(rest.iter().take_while(fitting).count().max(1));
         for (name, result) in admin.create_topics(some).await {
@@ -54,8 +55,43 @@ pub async fn create<E: From<CreateError>>(
         }
         rest = others;
     }
+    for (topic, first) in topics.iter().zip(&first_parts) {
+        if first.partitions < topic.partitions
+            && let Err(error) = admin.grow_topic(&topic.name, topic.partitions).await
+        {
+            return Err(CreateError { topic: topic.name.clone(), error }.into());
+        }
+    }
     Ok(())
 }
 
+/// The topic as it is created. One that is too large for a request gets the rest of its partitions by a second one.
+pub fn first_part(topic: &NewTopic) -> NewTopic {
+    let mut first = topic.clone();
+    if records_of(topic) > RECORDS_PER_REQUEST {
+        first.partitions = topic.partitions.min(PARTITIONS_PER_REQUEST);
+    }
+    first
+}
+
+/// The records that a controller writes: one for the topic, and one for each partition and each property.
+fn records_of(topic: &NewTopic) -> usize {
+    1 + usize::try_from(topic.partitions).unwrap_or(topic.assignments.len()) + topic.configs.len()
+}
+
+/// A controller refuses a request that needs more records.
+const RECORDS_PER_REQUEST: usize = 10_000;
+
 /// The most partitions that one request creates.
 const PARTITIONS_PER_REQUEST: i32 = 5_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_topic_that_no_request_can_create_begins_smaller() {
+        let first = |partitions| first_part(&NewTopic::new("t", partitions, 1).with_config("flush.ms", "0")).partitions;
+        assert_eq!([9_998, 9_999, 10_000].map(first), [9_998, 5_000, 5_000]);
+    }
+}

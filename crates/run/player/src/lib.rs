@@ -13,6 +13,7 @@ mod pacer;
 pub mod phases;
 mod released;
 mod resolve;
+mod sustainable;
 mod target;
 mod timeline;
 

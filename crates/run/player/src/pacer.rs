@@ -12,6 +12,17 @@ use report::ResourceRow;
 use report::measure::RampRow;
 use scenario::{Phase, PhaseRate, RateSource, Scenario};
 
+use crate::sustainable::{self, RateSearch};
+
+/// What decides the rate of the loads.
+enum Control {
+    /// The scenario has it.
+    Given,
+    /// The producers send whenever their buffers have room.
+    ClosedLoop,
+    Search(RateSearch),
+}
+
 pub struct Pacer<'a> {
     scenario: &'a Scenario,
     recorder: Recorder,
@@ -20,7 +31,8 @@ pub struct Pacer<'a> {
     /// The rate of each of them.
     pub curve: Curve,
     rate: u64,
-    /// When the present step began, and when it ends. Outside of a ramp a step is a phase.
+    control: Control,
+    /// When the present step began, and when it ends. Outside of a ramp or a search a step is a phase.
     step: Range<Time>,
     /// Invariant: all sends before this one had their outcome when the step began.
     oldest: usize,
@@ -50,6 +62,7 @@ impl<'a> Pacer<'a> {
             loads: loads.collect(),
             curve: Curve::default(),
             rate: 0,
+            control: Control::Given,
             step: Time::ZERO..Time::ZERO,
             oldest: 0,
             ramps: Vec::new(),
@@ -60,7 +73,15 @@ impl<'a> Pacer<'a> {
     pub fn begin(&mut self, phase: &Phase, now: Time) {
         pause_loads(self.scenario, phase, &self.recorder);
         let length = Duration::from_nanos(phase.length);
-        match phase.pacing.rate.as_ref().map(|rate| rate.value) {
+        let rate = phase.pacing.rate.as_ref().map(|rate| rate.value);
+        match (rate, &self.control) {
+            // A search goes on from one phase to the next.
+            (None, _) | (Some(PhaseRate::Sustainable), Control::Search(_)) => {}
+            (Some(PhaseRate::Sustainable), _) => self.control = Control::Search(RateSearch::new(now, self.backlog())),
+            (Some(PhaseRate::Max), _) => self.control = Control::ClosedLoop,
+            (Some(_), _) => self.control = Control::Given,
+        }
+        match rate {
             Some(PhaseRate::Fixed(rate)) => self.set(now, rate, length),
             Some(PhaseRate::OfCapacity(hundredths)) => {
                 let capacity = self.ramps.last().map_or(0.0, |ramp| ramp.capacity_per_s);
@@ -70,7 +91,14 @@ impl<'a> Pacer<'a> {
                 self.ramps.push(RampRow::of(phase.name.value.clone()));
                 self.set(now, ramp.from, Duration::from_nanos(ramp.every));
             }
-            _ => self.set(now, self.rate, length),
+            _ => match &self.control {
+                Control::Given => self.set(now, self.rate, length),
+                Control::Search(search) => self.set(now, search.rate(), sustainable::STEP),
+                Control::ClosedLoop => {
+                    self.step = now..now + length;
+                    self.curve.close_loop(now.0, self.step.end.0);
+                }
+            },
         }
         self.begin_span(phase, now);
     }
@@ -93,8 +121,36 @@ impl<'a> Pacer<'a> {
         self.step.end
     }
 
-    /// Begins the next step of a ramp if it is due, and returns whether it has.
+    /// Whether the rate depends on the lag.
+    pub(crate) const fn is_searching(&self) -> bool {
+        matches!(self.control, Control::Search(_))
+    }
+
+    /// The records that are due and have no outcome, and those that the slowest readers have still to read.
+    fn backlog(&self) -> u64 {
+        let pending = match &self.generator {
+            Some(generator) => generator.pending(),
+            None => self.recorder.pending(),
+        };
+        pending + self.lag()
+    }
+
+    fn go_on_searching(&mut self, now: Time) {
+        let backlog = self.backlog();
+        let Control::Search(search) = &mut self.control else { return };
+        search.step(now, backlog);
+        let rate = search.rate();
+        self.set(now, rate, sustainable::STEP);
+        if let Some(generator) = &self.generator {
+            generator.follow_phases(now.0);
+        }
+    }
+
+    /// Begins the next step of a ramp or a search if it is due. Returns whether a step of a ramp has ended.
     pub fn go_on(&mut self, phase: &Phase, now: Time) -> bool {
+        if self.is_searching() && now >= self.step.end {
+            self.go_on_searching(now);
+        }
         let Some(ramp) = phase.pacing.ramp() else { return false };
         if now < self.step.end {
             return false;

@@ -54,6 +54,9 @@ async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: Time) -> Re
     loop {
         do_what_is_due(target).await;
         let now = target.now();
+        if target.timeline().pacer.is_searching() {
+            target.update_lag();
+        }
         if target.timeline().pacer.go_on(phase, now)
             && let Some(busiest) = target.step_ends()
         {

@@ -13,7 +13,7 @@ use history::counted;
 use report::{bytes, count};
 use runtime::Env;
 use scenario::units::{show_duration, show_size};
-use scenario::{Action, At, Heal, Scenario, Target, Timers, When};
+use scenario::{Action, At, Heal, PhaseRate, Scenario, Target, Timers, When};
 use server::ClientFileError;
 
 use crate::adapt::{AdaptError, adapt};
@@ -211,6 +211,7 @@ impl Order {
             notes.add("clients", keep_one_producer(&mut whole)?);
         }
         notes.add("not used", unused_properties(options.target.command_config.as_deref())?);
+        notes.add("rate", about_rate(&whole));
         notes.add("left out", left_out.join("; "));
         let unseen = whole.expect.reach.iter().filter(|goal| !VISIBLE_GOALS.contains(&goal.kind));
         let unseen = Vec::from_iter(unseen.map(|goal| format!("{} is not visible to clients", goal.text.value)));
@@ -278,14 +279,12 @@ impl Order {
         let [_, (records, written)] = estimate::offered(plan);
         let length = report::duration(plan.phase_starts().last().copied().unwrap_or(0));
         let limit = self.max_bytes.map_or(String::new(), |most| format!("; the limit is {}", show_size(most)));
-        line(
-            "writes",
-            format!(
-                "at most {} records, {} without replicas, in {length}{limit}",
-                count(records as u64),
-                bytes(written as u64)
-            ),
-        );
+        let amount = if follows_cluster(plan) {
+            "as much as the cluster takes".to_owned()
+        } else {
+            format!("at most {} records, {} without replicas", count(records as u64), bytes(written as u64))
+        };
+        line("writes", format!("{amount}, in {length}{limit}"));
         line("clients", if self.is_generated { "the generator" } else { "keep each record" }.to_owned());
         for fault in &plan.faults {
             let by = match self.abilities.means(plan, fault) {
@@ -422,11 +421,30 @@ fn unused_properties(command_config: Option<&Path>) -> Result<String, OrderError
     ))
 }
 
+fn follows_cluster(plan: &Scenario) -> bool {
+    plan.phases.iter().any(|phase| phase.pacing.follows_cluster())
+}
+
+/// What a rate means that the cluster decides. Empty if there is none.
+fn about_rate(plan: &Scenario) -> String {
+    let has = |wanted| plan.phases.iter().any(|phase| phase.pacing.rate.as_ref().is_some_and(|it| it.value == wanted));
+    let mut parts = Vec::new();
+    if has(PhaseRate::Max) {
+        parts.push("max: full buffers keep the cluster saturated, and latencies include the time in them");
+    }
+    if has(PhaseRate::Sustainable) {
+        parts.push("sustainable: it rises until producers or consumers fall behind, and stays near that");
+    }
+    parts.join("; ")
+}
+
 /// Whether the generator makes the loads. Fails if neither it nor the usual clients can.
 fn is_generated(options: &Options, plan: &Scenario) -> Result<bool, OrderError> {
     let [(least, _), (most, _)] = estimate::offered(plan);
     let seconds = plan.phase_starts().last().map_or(0.0, |ns| *ns as f64 / 1e9);
-    let is_fast = most > RECORDS_USUAL || most > RATE_USUAL * seconds;
+    let is_fast = most > RECORDS_USUAL || most > RATE_USUAL * seconds || follows_cluster(plan);
+    // Nothing ends such a run before its records fill the memory.
+    let least = if follows_cluster(plan) { most } else { least };
     let wanted = if options.shard.is_some() || options.is_watch { Generator::On } else { options.generator };
     match (wanted, load::generator::obstacle(plan)) {
         (Generator::On, Some(obstacle)) => Err(OrderError::NotGenerated { obstacle }),

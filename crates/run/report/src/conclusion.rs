@@ -11,6 +11,7 @@ use crate::circumstances::{AcksRow, Conditions, OverloadRow};
 use crate::controllers::ActiveControllers;
 use crate::decision::{broken, decide};
 use crate::laws::{DrainedPhase, LawInput, SingleRecords, Source};
+use crate::measure::benchmark::BenchmarkFigures;
 use crate::measure::{
     AbortedSends, Consumption, Delivery, Gaps, Gauge, Input, Logs, Measured, OUTAGE_NS, RampRow, Window, counts,
     from_sources, gaps, groups_of, measure_with,
@@ -127,6 +128,7 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         lacks_only_work: false,
         programs: Vec::new(),
         real: None,
+        benchmark: None,
     }
 }
 
@@ -151,6 +153,9 @@ impl Course<'_> {
         let pipelines = Pipelines::of(records.history, end_ns);
         let basis = Basis { history: &history, gaps: &gaps, pipelines: &pipelines, kept: Kept::Records(&losses) };
         self.judge(result, measured, delivery, basis, records.recoveries);
+        if has_benchmark_figures(result) {
+            result.benchmark = BenchmarkFigures::of_history(scenario, &history, &consumption, windows, end_ns);
+        }
 
         let drained = if is_safe(result) { drained(scenario, windows) } else { Vec::new() };
         let source = Source::Records(SingleRecords {
@@ -184,6 +189,9 @@ impl Course<'_> {
         let kept = Kept::Counts { is_read_back: has_held && misses.is_empty() };
         let basis = Basis { history: &History::default(), gaps: &gaps, pipelines: &Pipelines::default(), kept };
         course.judge(result, counted.measured, counted.delivery, basis, Vec::new());
+        if has_benchmark_figures(result) {
+            result.benchmark = BenchmarkFigures::of_counts(self.scenario, counts, self.windows);
+        }
         if let Some(real) = &mut result.real {
             real.notes.push(("generator".to_owned(), counted.sentence));
         }
@@ -294,7 +302,7 @@ impl Course<'_> {
                     outage.causes = vec![cause.to_owned()];
                 }
             }
-            Some(_) if faults.is_empty() => result.overload = overload(&measured, end_ns),
+            Some(_) if faults.is_empty() => result.overload = overload(scenario, &measured, end_ns),
             _ => {}
         }
         result.windows = windows.to_vec();
@@ -304,11 +312,12 @@ impl Course<'_> {
 }
 
 /// Whether real brokers fell behind the loads after their first quarter, by more than a hiccup at the end explains.
-fn overload(measured: &Measured, end_ns: u64) -> Option<OverloadRow> {
+/// A closed loop offers only what fits into its buffers, so its phases do not count.
+fn overload(scenario: &Scenario, measured: &Measured, end_ns: u64) -> Option<OverloadRow> {
     let times = || measured.bins.iter().map(|bin| bin.at_ns);
     let began_ns = times().min()?;
     let from_ns = times().filter(|at_ns| *at_ns >= began_ns + end_ns.saturating_sub(began_ns) / 4).min()?;
-    let bins = measured.bins.iter().filter(|bin| bin.at_ns >= from_ns);
+    let bins = measured.bins.iter().filter(|bin| bin.at_ns >= from_ns && !scenario.is_closed_loop(&bin.phase));
     let (offered, acked) = bins.fold((0, 0), |sum, bin| (sum.0 + bin.offered, sum.1 + bin.acked));
     let row = OverloadRow::of(from_ns, end_ns, offered, acked)?;
     ((offered - acked) as f64 > row.offered_per_s * history::Seconds(OUTAGE_NS).as_f64()).then_some(row)
@@ -323,6 +332,11 @@ fn shortfall(result: &mut RunResult, source: Source<'_>) -> Option<Shortfall> {
     };
     let holds = Holds::of(result.exchanges.as_ref(), &result.measured.bins, &rates);
     Shortfall::of(rates, &outcomes, &holds)
+}
+
+/// A ramp has a capacity instead. The mean of its rates says nothing.
+fn has_benchmark_figures(result: &RunResult) -> bool {
+    scenario::is_workload(&result.path) && result.measured.ramps.is_empty()
 }
 
 fn is_safe(result: &RunResult) -> bool {

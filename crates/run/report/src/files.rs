@@ -4,6 +4,7 @@ use audit::event::{Stamped, describe};
 use history::Seconds;
 use serde::Serialize;
 
+use crate::benchmark_file::benchmark_file;
 use crate::csv::csv;
 use crate::measure::Latency;
 use crate::plot;
@@ -26,6 +27,9 @@ pub fn files(result: &RunResult, resolved: &str) -> Vec<(&'static str, Vec<u8>)>
     ];
     if !result.measured.ramps.is_empty() {
         list.push(("ramp.csv", ramps(result)));
+    }
+    if let Some(figures) = &result.benchmark {
+        list.push(("openmessaging.json", benchmark_file(result, figures)));
     }
     if result.usage.machine.is_some() {
         list.push(("resources.csv", resources(result)));

@@ -7,6 +7,7 @@
 #![doc(hidden)]
 
 pub mod acks;
+mod benchmark_file;
 mod borders;
 mod bound;
 mod circumstances;

@@ -12,6 +12,7 @@ use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::excuse::Excuse;
 use crate::fingerprint::Mark;
 use crate::idle::IdleRow;
+use crate::measure::benchmark::BenchmarkFigures;
 use crate::measure::{Delivery, Measured, Window};
 use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
@@ -108,6 +109,7 @@ struct Unreleased {
     marks: BTreeMap<String, Mark>,
     programs: Vec<ProgramRow>,
     real: Option<RealTarget>,
+    benchmark: Option<BenchmarkFigures>,
 }
 
 impl Usage {
@@ -209,6 +211,7 @@ impl RunResult {
             marks: unreleased.marks,
             programs: unreleased.programs,
             real: unreleased.real,
+            benchmark: unreleased.benchmark,
         }
     }
 }
@@ -235,6 +238,7 @@ impl From<result::RunResult> for RunResult {
             marks: result.marks,
             programs: result.programs,
             real: result.real,
+            benchmark: result.benchmark,
         };
         Self {
             schema_version: result.schema_version,

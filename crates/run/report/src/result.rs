@@ -14,6 +14,7 @@ use crate::command::{command_options, shell_word};
 use crate::excuse::Excuse;
 use crate::fingerprint::Mark;
 use crate::idle::IdleRow;
+use crate::measure::benchmark::BenchmarkFigures;
 use crate::measure::{Delivery, Measured, PhaseDelivery, PhaseRow, Window};
 use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
@@ -411,6 +412,8 @@ pub struct RunResult {
     pub programs: Vec<ProgramRow>,
     /// `None` for a simulated run.
     pub real: Option<RealTarget>,
+    /// Of a workload of the OpenMessaging Benchmark. They have a file of their own.
+    pub(crate) benchmark: Option<BenchmarkFigures>,
 }
 
 impl RunResult {

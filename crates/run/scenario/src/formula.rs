@@ -204,9 +204,14 @@ fn show_rate_or_none(rate: u64) -> String {
     if rate == 0 { "0/s".to_owned() } else { show_rate(rate) }
 }
 
-/// A rate, `70% of capacity`, or a ramp.
+/// A rate, `70% of capacity`, `max`, `sustainable`, or a ramp.
 pub(super) fn phase_rate(text: &str) -> Result<PhaseRate, ParseError> {
     const FORM: &str = "2k/s .. 60k/s step 2k/s every 1s";
+    match text.trim() {
+        "max" => return Ok(PhaseRate::Max),
+        "sustainable" => return Ok(PhaseRate::Sustainable),
+        _ => {}
+    }
     let whole = Part::new(text, 0);
     if let Some((share, of)) = whole.cut(" of ") {
         return match of.text {
@@ -230,6 +235,8 @@ pub(super) fn show_phase_rate(rate: PhaseRate) -> String {
     match rate {
         PhaseRate::Fixed(rate) => show_rate_or_none(rate),
         PhaseRate::OfCapacity(hundredths) => format!("{} of capacity", show_factor(hundredths)),
+        PhaseRate::Max => "max".to_owned(),
+        PhaseRate::Sustainable => "sustainable".to_owned(),
         PhaseRate::Ramp(Ramp { from, to, step, every }) => {
             let step = match step {
                 Rise::Rate(rate) => show_rate(rate),

@@ -84,7 +84,7 @@ pub use scope::Scope;
 pub use slo::{Limit, Metric, Op, Placed, Slo, Statistic, When};
 pub use term::{LinkTerm, NodeTerm, Sides};
 pub use toml_text::{key as toml_key, quoted};
-pub use workload::is_workload;
+pub use workload::{driver_of, is_workload};
 pub use world::Price;
 
 #[cfg(test)]
@@ -172,13 +172,16 @@ fn read_checking(
     }
     let is_workload = workload::is_workload(path);
     let (mut root, changes) = if is_workload {
-        workload::document(&source, &mut problems)
+        workload::document(&source, files, &mut problems)
+            .map_err(|file| Rejection { source: file.0, problems: file.1 })?
     } else {
         let mut root = document::parse(&source, &mut problems);
         include::complete_description(&mut root);
         let changes = set::apply(&mut root, &source, &mut problems);
+        workload::refuse_driver(&changes, &mut problems);
         (root, changes)
     };
+    let of_files = problems.list.len();
     if root.is_empty() && !problems.has_errors() {
         let what_to_do = "`simctl init FILE` writes a first scenario".to_owned();
         return Err(Rejection::unreadable(path, "this file is empty, or all comments", Some(what_to_do)));
@@ -197,7 +200,7 @@ fn read_checking(
         scenario.swarm.extend(themes.into_iter().map(|theme| theme.line));
     }
     if is_workload && !root.is_empty() {
-        workload::without_repeats(&mut problems);
+        workload::without_repeats(&mut problems, of_files);
     }
     problems.sort();
     match scenario {

@@ -195,7 +195,7 @@ impl Accumulator {
         !std::mem::replace(&mut self.woken, true)
     }
 
-    const fn has_room(&self, size: usize) -> bool {
+    pub(super) const fn has_room(&self, size: usize) -> bool {
         self.buffered + size <= self.config.buffer_memory
     }
 

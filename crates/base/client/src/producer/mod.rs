@@ -181,6 +181,11 @@ impl Producer {
         with(&self.0.shared, |accumulator| accumulator.pending)
     }
 
+    /// Whether `buffer.memory` has room for so many bytes, and no record waits for room.
+    pub fn has_room(&self, bytes: usize) -> bool {
+        with(&self.0.shared, |accumulator| accumulator.blocked_until().is_none() && accumulator.has_room(bytes))
+    }
+
     /// The counters so far.
     pub fn counters(&self) -> ProducerCounters {
         with(&self.0.shared, |accumulator| accumulator.counters)

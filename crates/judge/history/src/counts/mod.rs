@@ -51,6 +51,9 @@ pub struct Span {
     pub start_ns: u64,
     /// The rate of a step of a ramp.
     pub rate_per_s: Option<f64>,
+    /// Whether producers sent whenever their buffers had room, and not by a schedule.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_closed: bool,
     /// Of a step that ran to its end.
     pub step: Option<Step>,
     /// By load.

@@ -11,7 +11,9 @@ use history::counts::{Counts, LoadCounts, ReaderCounts};
 use protocol::TopicPartition;
 use protocol::batch::Codec;
 use runtime::{Env, inbox};
-use scenario::{Arrivals, Keys, Load, Produce, RateSource, RateStep, Values, Work, client_host, setup};
+use scenario::{
+    Arrivals, Keys, Load, Phase, Produce, RateSource, RateStep, Scenario, Values, Work, client_host, setup,
+};
 
 use super::pacing::{Pacing, Rules};
 use super::reader::Consuming;
@@ -29,10 +31,24 @@ use crate::start::Loads;
 /// A load has at most so many different keys.
 const KEYS_MAX: u64 = 100_000;
 
+/// The producers of a closed loop keep their buffers full. Together these have at most so many bytes.
+const CLOSED_BUFFERS_MAX: usize = 1 << 30;
+
+/// What the random share of values depends on.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Compressed {
+    ratio_hundredths: u64,
+    codec: Codec,
+    size: usize,
+    batch: usize,
+}
+
 struct Maker<'a> {
     loads: Loads<'a>,
     partitions: Vec<TopicPartition>,
     pool: Pool,
+    /// To find one takes long, and the clock of the phases runs already.
+    random_shares: BTreeMap<Compressed, u64>,
     counts: Counts,
     sources: Vec<Source>,
     writers: Vec<Writer>,
@@ -53,6 +69,7 @@ pub(super) fn make(env: &Env, loads: Loads<'_>) -> Clients {
         loads,
         partitions: setup.partitions().collect(),
         pool: Pool::new(loads.scenario.loads.iter().map(largest_value).max().unwrap_or(0)),
+        random_shares: BTreeMap::new(),
         counts: Counts::default(),
         sources: Vec::new(),
         writers: Vec::new(),
@@ -85,6 +102,17 @@ fn largest_value(load: &Load) -> usize {
     size_of(steps.iter().filter_map(|step| step.record).fold(produce.pace.record, u64::max))
 }
 
+/// The most bytes that a producer of a load may hold, whatever its `buffer.memory` is.
+fn most_buffered(scenario: &Scenario, load: &Load) -> usize {
+    let follows_phases = |load: &Load| load.options.shape.rate == RateSource::Phases;
+    let is_closed = |phase: &Phase| scenario.is_closed_loop(&phase.name.value);
+    if !follows_phases(load) || !scenario.phases.iter().any(is_closed) {
+        return usize::MAX;
+    }
+    let producers: usize = scenario.loads.iter().filter(|it| follows_phases(it)).map(|it| it.clients as usize).sum();
+    CLOSED_BUFFERS_MAX / producers
+}
+
 /// The keys of a load by their partition; nothing if it has none.
 fn keys_by_partition(keys: Keys, partitions: usize) -> Vec<Vec<Bytes>> {
     let count = match keys {
@@ -113,16 +141,18 @@ impl Maker<'_> {
 
     /// The random share of a load's values, and the bytes of a full batch before compression. As with Java's producer,
     /// `batch.size` limits the compressed size, with a margin of 5 %.
-    fn compression(&self, load: &Load, size: usize, config: &ClientConfig) -> (u64, usize) {
+    fn compression(&mut self, load: &Load, size: usize, config: &ClientConfig) -> (u64, usize) {
         let batch = config.batch_size.min(config.max_request_size);
         let Values::Compressible(hundredths) = load.options.shape.content else { return (ALL_RANDOM, batch) };
         let ratio = hundredths as f64 / 100.0;
         let plain = ((batch as f64 * ratio / 1.05) as usize).clamp(batch, config.max_request_size);
-        match config.compression {
+        let (codec, batch) = match config.compression {
             // The topic may still compress what its producers do not.
-            Codec::None => (self.pool.share_for(ratio, Codec::Zstd, size, batch), batch),
-            codec => (self.pool.share_for(ratio, codec, size, plain), plain),
-        }
+            Codec::None => (Codec::Zstd, batch),
+            codec => (codec, plain),
+        };
+        let known = self.random_shares.entry(Compressed { ratio_hundredths: hundredths, codec, size, batch });
+        (*known.or_insert_with(|| self.pool.share_for(ratio, codec, size, batch)), batch)
     }
 
     fn add_producers(&mut self, index: u16, load: &Load, produce: &Produce) {
@@ -144,11 +174,12 @@ impl Maker<'_> {
         };
         let first = self.config(load, 0);
         let (random_share, batch) = self.compression(load, size_of(produce.pace.record), &first);
+        let most_buffered = most_buffered(scenario, load);
         let rules = Rules {
             linger: first.linger.as_nanos() as u64,
             timeout: first.delivery_timeout.as_nanos() as u64,
-            batch,
-            buffer: first.buffer_memory.max(1),
+            batch: batch.min(most_buffered),
+            buffer: first.buffer_memory.min(most_buffered).max(1),
             in_flight: first.max_in_flight_requests_per_connection,
             key: keys.iter().flatten().map(Bytes::len).max().unwrap_or(0),
         };

@@ -109,12 +109,20 @@ impl Generator {
         span.phase = phase.to_owned();
         span.start_ns = now;
         span.rate_per_s = rate_per_s;
+        span.is_closed = self.0.producers.iter().any(|producer| lock(&producer.pacing).rate.curve.is_closed());
         {
             let spans = &mut shared.tally().counts.spans;
             // What was counted before the first phase began belongs to it.
             span.loads = spans.pop_if(|early| early.phase.is_empty()).map(|early| early.loads).unwrap_or_default();
             spans.push(span);
         }
+        self.follow_phases(now_ns);
+    }
+
+    /// Lets the producers follow the pauses and the rate that were just set, at a time of the run's clock.
+    pub fn follow_phases(&self, now_ns: u64) {
+        let shared = &self.0.shared;
+        let now = now_ns.saturating_sub(shared.origin);
         for producer in &self.0.producers {
             let mut pacing = lock(&producer.pacing);
             pacing.set_paused(shared.recorder.is_paused(producer.load.0, 0), now);

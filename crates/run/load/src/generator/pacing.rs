@@ -81,6 +81,8 @@ pub(super) struct Pacing {
     /// One for each partition, or a single one if the producer is sticky. Each with its time in `agenda`.
     streams: Vec<(Stream, u64)>,
     sticky: Option<Sticky>,
+    /// The stream that has had the last batch of a closed loop.
+    turn: usize,
     /// When to look at each stream.
     agenda: BTreeSet<(u64, usize)>,
     /// The batches without an outcome, by their tags.
@@ -114,6 +116,7 @@ impl Pacing {
             agenda: (0..streams.len()).map(|stream| (0, stream)).collect(),
             streams: streams.into_iter().map(|stream| (stream, 0)).collect(),
             outstanding: BTreeMap::new(),
+            turn: first_writer as usize / partitions,
             tags: 0,
             buffered: 0,
             free_since: 0,
@@ -153,6 +156,31 @@ impl Pacing {
     }
 
     pub(super) fn next(&mut self, now: u64) -> Next {
+        let next = self.next_by_schedule(now);
+        if matches!(next, Next::Wait(_))
+            && let Some(send) = self.next_of_closed_loop(now)
+        {
+            return send;
+        }
+        next
+    }
+
+    /// A full batch of records that are intended now, if the loop is closed and the buffer has room. The streams take
+    /// turns.
+    fn next_of_closed_loop(&mut self, now: u64) -> Option<Next> {
+        let size = self.rate.closed_size(now)?;
+        if self.buffered >= self.rules.buffer {
+            return None;
+        }
+        let mut following = (1..=self.streams.len()).map(|ahead| (self.turn + ahead) % self.streams.len());
+        self.turn = following.find(|stream| self.streams[*stream].0.has_share())?;
+        let partition = self.partition_of(self.turn);
+        let records = Records { first: now, last: now, count: self.rules.most(size), size };
+        self.stick(records);
+        Some(self.send(records, partition, now, 0))
+    }
+
+    fn next_by_schedule(&mut self, now: u64) -> Next {
         let rules = self.rules;
         loop {
             let Some(&(at, index)) = self.agenda.first() else { return Next::Wait(u64::MAX) };
@@ -192,17 +220,22 @@ impl Pacing {
                 return Next::Expire(writer, records);
             }
             let lateness = now.saturating_sub(due.max(self.free_since));
-            let bytes =
-                (rules.bytes(records) + records.count as usize * RECORD_MARGIN + BATCH_OVERHEAD + BATCH_MARGIN) as u64;
-            let batch =
-                Batch { records, writer, sequence: lane.sequence, bytes: bytes + bytes / 100, made: now, lateness };
-            self.lanes[partition] =
-                Lane { sequence: lane.sequence + records.count, outstanding: lane.outstanding + 1, ..lane };
-            self.buffered += rules.bytes(records);
-            self.tags += 1;
-            self.outstanding.insert(self.tags, batch);
-            return Next::Send(batch, self.tags, partition);
+            return self.send(records, partition, now, lateness);
         }
+    }
+
+    fn send(&mut self, records: Records, partition: usize, now: u64, lateness: u64) -> Next {
+        let lane = self.lanes[partition];
+        let writer = self.first_writer + partition as u32;
+        let buffered = self.rules.bytes(records);
+        let bytes = (buffered + records.count as usize * RECORD_MARGIN + BATCH_OVERHEAD + BATCH_MARGIN) as u64;
+        let batch = Batch { records, writer, sequence: lane.sequence, bytes: bytes + bytes / 100, made: now, lateness };
+        self.lanes[partition] =
+            Lane { sequence: lane.sequence + records.count, outstanding: lane.outstanding + 1, ..lane };
+        self.buffered += buffered;
+        self.tags += 1;
+        self.outstanding.insert(self.tags, batch);
+        Next::Send(batch, self.tags, partition)
     }
 
     /// After a batch's worth of records, a sticky producer goes to the less busy of two random partitions.

@@ -66,6 +66,12 @@ impl Rate {
         }
     }
 
+    /// In a closed loop that does not pause: the size of values.
+    pub(super) fn closed_size(&self, now: u64) -> Option<usize> {
+        let is_paused = self.pauses.last().is_some_and(|pause| pause.contains(&now));
+        if self.curve.is_closed() && !is_paused { Some(size_of(self.record)) } else { None }
+    }
+
     /// Pauses or resumes the load from now on.
     pub(super) fn set_paused(&mut self, is_paused: bool, now: u64) {
         match self.pauses.last_mut().filter(|pause| pause.end == u64::MAX) {
@@ -101,6 +107,11 @@ impl Stream {
     pub(super) fn new(share: f64, ahead: f64, rng: Option<&mut ChaCha8Rng>) -> Self {
         let intervals = rng.is_some().then(VecDeque::new);
         Self { share, decided: 0, ahead: rng.map_or(ahead, exponential), intervals, open: Records::default() }
+    }
+
+    /// Whether any record comes to it. No key may belong to its partition.
+    pub(super) fn has_share(&self) -> bool {
+        self.share > 0.0
     }
 
     /// Adds the records that have arrived to the open ones, up to `most` of their size.

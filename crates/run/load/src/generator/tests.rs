@@ -106,3 +106,32 @@ fn a_backlog_fails_after_the_delivery_timeout_or_is_unresolved_with_its_age() {
     let (span, _) = run(Rules { timeout: 21 * SECOND, ..RULES }, false, silent, |time| time);
     assert!(span.latency.samples() == 200_000 && span.failed.abs_diff(60_000) < 1_000, "{}", span.failed);
 }
+
+#[test]
+fn a_closed_loop_keeps_its_buffer_full_and_has_no_backlog() {
+    let curve = Curve::default();
+    curve.close_loop(0, u64::MAX);
+    let rate = Rate { curve: curve.clone(), origin: 0, record: 100, pauses: Vec::new() };
+    // No key belongs to the second partition.
+    let streams = [0.5, 0.0, 0.5].map(|share| Stream::new(share, 0.5, None)).into();
+    let mut pacing = Pacing::new(RULES, rate, 0, 3, streams, ChaCha8Rng::seed_from_u64(1));
+    let fill = |pacing: &mut Pacing, now: u64| {
+        let mut partitions = Vec::new();
+        while let Next::Send(batch, _, partition) = pacing.next(now) {
+            assert_eq!((batch.records.first, batch.records.count), (now, 148), "a full batch that is intended now");
+            partitions.push(partition);
+        }
+        partitions
+    };
+    assert_eq!(fill(&mut pacing, 0), [2, 0, 2, 0, 2]);
+    assert!(fill(&mut pacing, 10 * SECOND).is_empty() && pacing.backlog(10 * SECOND).is_empty());
+    pacing.done(1, 11 * SECOND).unwrap();
+    assert_eq!(fill(&mut pacing, 11 * SECOND), [0]);
+
+    pacing.done(2, 12 * SECOND).unwrap();
+    pacing.set_paused(true, 12 * SECOND);
+    assert!(fill(&mut pacing, 12 * SECOND).is_empty());
+    pacing.set_paused(false, 13 * SECOND);
+    curve.set(13 * SECOND, 0, u64::MAX);
+    assert!(fill(&mut pacing, 13 * SECOND).is_empty(), "the loop is open again");
+}

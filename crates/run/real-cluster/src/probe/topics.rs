@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{Admin, AdminError, NewTopic};
-use load::topics::new_topic;
+use load::topics::{first_part, new_topic};
 use protocol::Str;
 use protocol::messages::create_topics_response::CreatableTopicResult;
 use scenario::{Scenario, Topic};
@@ -61,7 +61,7 @@ pub(super) async fn validate(admin: &Admin, real: &Scenario) -> Vec<(Str, Result
     for (index, topic) in real.topics.iter().enumerate() {
         let result = match real.topics[..index].iter().position(|earlier| is_alike(earlier, topic)) {
             Some(earlier) => results[earlier].1.clone(),
-            None => admin.validate_topic(&new_topic(topic)).await.map(|result| values(&result)),
+            None => admin.validate_topic(&first_part(&new_topic(topic))).await.map(|result| values(&result)),
         };
         results.push((topic.name.value.as_str().into(), result));
     }

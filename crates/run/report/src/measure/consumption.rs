@@ -126,7 +126,7 @@ impl Consumption {
 
     /// By send: when its record had arrived at each of these readers that could get it, also after the loads. It is
     /// `u64::MAX` if none got it, or if one never came to it.
-    pub(super) fn arrivals(&self, readers: &[Reader], history: &History) -> Vec<u64> {
+    pub(super) fn arrivals<'a>(&self, readers: impl IntoIterator<Item = &'a Reader>, history: &History) -> Vec<u64> {
         const NEVER: u64 = u64::MAX;
         let mut last = vec![NEVER; history.sends.len()];
         let mut is_awaited = vec![false; history.sends.len()];

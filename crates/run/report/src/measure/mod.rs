@@ -5,6 +5,7 @@
 //! *intended*; acknowledgements are counted when they came.
 
 mod aborted;
+pub(crate) mod benchmark;
 mod consumption;
 pub mod counts;
 mod delivery;

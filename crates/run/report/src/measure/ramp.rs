@@ -29,10 +29,14 @@ pub(super) fn generator_limit(
     if late_us > LATE_US && late_us * 2 > latency.quantile_us(0.99) {
         return Some(format!("the load generator, which was {} late (p99)", duration(late_us * 1_000)));
     }
+    if falls_behind(acked, latency.samples()) { busy_thread(busiest, time) } else { None }
+}
+
+/// The generator as a limit, if a thread of its writers had no time left. That alone limits a closed loop.
+pub(super) fn busy_thread(busiest: &[u64], time: Range<u64>) -> Option<String> {
     let bins = busiest.get((time.start.div_ceil(BIN_NS) as usize)..busiest.len().min((time.end / BIN_NS) as usize))?;
     let busy = bins.iter().sum::<u64>().checked_div(bins.len() as u64)?;
-    (busy >= BUSY && falls_behind(acked, latency.samples()))
-        .then(|| format!("the load generator, one of whose threads took {busy} % of a core"))
+    (busy >= BUSY).then(|| format!("the load generator, one of whose threads took {busy} % of a core"))
 }
 
 const fn falls_behind(acked: u64, due: u64) -> bool {

@@ -4,6 +4,7 @@
 //! [`summary`] is the same for the same seed. [`closing`] holds what differs (wall time, CPU, memory) and the
 //! command.
 
+mod benchmark;
 mod capacity;
 mod checks;
 mod circumstances;
@@ -87,6 +88,7 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     judged::reached(&mut out, result, style);
     notes::warnings(&mut out, &headline.warnings, style);
     out.push('\n');
+    benchmark::benchmark(&mut out, result, style);
     circumstances::conditions(&mut out, result, style);
     timeline(&mut out, result, style);
     let bounds = &LowerBounds::of(result);

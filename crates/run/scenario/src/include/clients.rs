@@ -7,7 +7,7 @@ use crate::document::{Entry, TomlNode, TomlValue};
 use crate::tree::{self, entry};
 
 /// What kind of load it is, by its keys and else by these properties.
-pub(super) struct Kind {
+pub(crate) struct Kind {
     produces: bool,
     consumes: bool,
     is_pipeline: bool,
@@ -34,6 +34,11 @@ impl Kind {
             has_group: is_pipeline || consumes && value("group", "group.id").is_some(),
             is_modern: value("protocol", "group.protocol").is_some_and(|it| it.trim().eq_ignore_ascii_case("consumer")),
         }
+    }
+
+    /// Whether a property has an effect on such a load.
+    pub fn takes(&self, name: &str) -> bool {
+        PROPERTIES.iter().any(|known| known.name == name && self.is(known.of))
     }
 
     pub const fn is(&self, of: Of) -> bool {
@@ -73,7 +78,7 @@ pub(super) fn take_config(load: &mut Vec<Entry>, problems: &mut Problems) -> Vec
 
 /// The entries of a load for these settings, each with the name of its property. A file may have properties of other
 /// programs, too, so an unknown one is an error only in the scenario.
-pub(super) fn translate(
+pub(crate) fn translate(
     kind: &Kind,
     settings: &[Setting],
     is_file: bool,

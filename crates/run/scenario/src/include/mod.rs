@@ -3,10 +3,10 @@
 //! Each file is checked by itself, so that its problems are shown at its own lines. Its values then stand at the place
 //! that names it. The resolved scenario has all of them, and needs no file.
 
-mod clients;
+pub(super) mod clients;
 mod cluster;
 mod files;
-mod placeholders;
+pub(super) mod placeholders;
 mod rates;
 mod records;
 
@@ -14,7 +14,7 @@ use std::ops::Range;
 
 pub use files::{Files, Setting};
 
-use crate::client_properties::{Of, PROPERTIES};
+use crate::client_properties::Of;
 use crate::diagnostic::{Problems, Source, closest, code};
 use crate::document::{self, Entry, TomlNode, TomlValue};
 use crate::model::costs::IDEAL;
@@ -27,10 +27,10 @@ const FILE: &str = "file:";
 /// A file with its errors.
 pub(super) type Refused = Box<(Source, Problems)>;
 
-struct Includer<'a> {
-    files: Option<&'a dyn Files>,
+pub(super) struct Includer<'a> {
+    pub files: Option<&'a dyn Files>,
     /// Those of the scenario.
-    problems: &'a mut Problems,
+    pub problems: &'a mut Problems,
 }
 
 /// What a file that only describes a program need not say.
@@ -107,7 +107,7 @@ fn length_of_phases(root: &mut [Entry]) -> Option<u64> {
 
 impl Includer<'_> {
     /// Reads the file that is named at `span`. Its warnings become those of that place.
-    fn read<T>(
+    pub fn read<T>(
         &mut self,
         name: &str,
         span: &Range<usize>,
@@ -202,9 +202,7 @@ impl Includer<'_> {
             let entries = self.read(&file, &span, |files, source, problems| {
                 let mut settings = files.settings(source, problems);
                 kind = clients::Kind::of(load, &settings);
-                placeholders::drop_unneeded(&mut settings, problems, |name, _| {
-                    PROPERTIES.iter().any(|known| known.name == name && kind.is(known.of))
-                });
+                placeholders::drop_unneeded(&mut settings, problems, |name, _| kind.takes(name));
                 let entries = clients::translate(&kind, &settings, true, problems);
                 placeholders::hide_resolved(&settings, source, problems);
                 entries
@@ -260,7 +258,7 @@ fn source(path: String, text: String) -> Source {
 }
 
 /// Adds the entries that a table lacks, as if they stood at `span`.
-fn put_below(own: &mut Vec<Entry>, below: Vec<Entry>, span: &Range<usize>) {
+pub(super) fn put_below(own: &mut Vec<Entry>, below: Vec<Entry>, span: &Range<usize>) {
     for mut entry in below {
         match (node(own, &entry.key), &mut entry.node.value) {
             (Some(TomlNode { value: TomlValue::Table(own), .. }), TomlValue::Table(below)) => {

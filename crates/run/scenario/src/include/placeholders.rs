@@ -26,7 +26,7 @@ pub(super) fn drop_unresolved(
 }
 
 /// Removes the settings that have no value, and their problems unless `matters` says otherwise of a name.
-pub(super) fn drop_unneeded(
+pub(crate) fn drop_unneeded(
     settings: &mut Vec<Setting>,
     problems: &mut Problems,
     matters: impl Fn(&str, (&str, &mut Severity)) -> bool,
@@ -43,7 +43,7 @@ pub(super) fn drop_unneeded(
 }
 
 /// Takes the values of placeholders, which may be secrets, out of the problems.
-pub(super) fn hide_resolved(settings: &[Setting], source: &Source, problems: &mut Problems) {
+pub(crate) fn hide_resolved(settings: &[Setting], source: &Source, problems: &mut Problems) {
     for (_, value) in settings {
         if source.text.get(value.span.clone()).is_some_and(|written| written.contains("${")) {
             let about = problems

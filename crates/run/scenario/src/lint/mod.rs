@@ -128,13 +128,6 @@ impl Lint<'_> {
                     .notes
                     .extend(note);
             }
-            let most = obstacles::RECORDS_MAX - 1 - topic.config.len() as i64;
-            if i64::from(topic.partitions) > most {
-                let title = format!("topic `{}` has {} partitions", topic.name.value, topic.partitions);
-                self.problems
-                    .error(code::CANNOT_WORK, topic.name.span.clone(), title)
-                    .label(format!("a controller creates at most {most}; see `partitions` and `num.partitions`"));
-            }
             let min_isr = effective.min_isr(topic);
             if min_isr == replicas && brokers > 1 && !self.scenario.is_drawn() {
                 let title = format!(

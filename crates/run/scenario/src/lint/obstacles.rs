@@ -22,7 +22,7 @@ use crate::{hardware, node};
 const AROUND_A_RECORD: u64 = 68;
 
 /// The most records of one request to the controller. A topic needs one, and one for each partition and each value.
-pub(super) const RECORDS_MAX: i64 = 10_000;
+const RECORDS_MAX: i64 = 10_000;
 
 /// The time in which a run expects its cluster to form.
 const FORMING_MS: i64 = 60_000;

@@ -14,6 +14,7 @@ impl Lint<'_> {
                 .error(code::MISSING_KEY, first.name.span.clone(), "the first phase needs a `rate`")
                 .label(label);
         }
+        let has_transactions = self.scenario.transacting().any(|load| load.options.shape.rate == RateSource::Phases);
         for (index, phase) in phases.iter().enumerate() {
             let rate = phase.pacing.rate.as_ref();
             let ramp = phase.pacing.ramp();
@@ -22,6 +23,9 @@ impl Lint<'_> {
                 Some(_) if paced.is_none() => ("no load takes its rate from the phases", "give one `rate = \"phase\"`"),
                 Some(PhaseRate::OfCapacity(_)) if !follows_ramp() => {
                     ("the capacity is not known here", "a ramp must come first")
+                }
+                Some(PhaseRate::Max) if has_transactions => {
+                    ("loads with transactions cannot send as fast as it goes", "give them a rate in records a second")
                 }
                 Some(PhaseRate::Ramp(ramp)) if ramp.every > phase.length => {
                     ("a step is longer than its phase", "raise `for`")

@@ -543,6 +543,20 @@ impl Scenario {
         false
     }
 
+    /// Whether a phase has `rate = "max"`, as its own rate or as that of an earlier phase.
+    pub fn is_closed_loop(&self, phase: &str) -> bool {
+        let mut is_closed = false;
+        for known in &self.phases {
+            if let Some(rate) = &known.pacing.rate {
+                is_closed = rate.value == shape::PhaseRate::Max;
+            }
+            if known.name.value == phase {
+                return is_closed;
+            }
+        }
+        false
+    }
+
     /// When each phase begins, from the start of the first, followed by the end of the last.
     pub fn phase_starts(&self) -> Vec<u64> {
         let mut at = 0u64;

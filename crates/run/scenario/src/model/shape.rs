@@ -139,6 +139,11 @@ impl Pacing {
         self.until_working || self.cases.is_some()
     }
 
+    /// Whether its own `rate` is the one that the cluster takes.
+    pub fn follows_cluster(&self) -> bool {
+        self.rate.as_ref().is_some_and(|rate| matches!(rate.value, PhaseRate::Max | PhaseRate::Sustainable))
+    }
+
     pub fn ramp(&self) -> Option<Ramp> {
         match self.rate.as_ref()?.value {
             PhaseRate::Ramp(ramp) => Some(ramp),
@@ -154,6 +159,10 @@ pub enum PhaseRate {
     Ramp(Ramp),
     /// So many hundredths of a percent of the capacity that the last ramp has found.
     OfCapacity(u64),
+    /// `"max"`, a closed loop: a producer sends whenever its buffer has room.
+    Max,
+    /// `"sustainable"`: the rate follows what is acknowledged and read.
+    Sustainable,
 }
 
 /// `20k/s .. 600k/s step 20k/s every 6s`.

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::keys::Workload;
+use super::keys::{Demand, Workload};
 use crate::diagnostic::Spanned;
 use crate::document::{Entry, TomlNode, TomlValue};
 
@@ -29,7 +29,7 @@ fn table(key: &str, span: &Range<usize>, entries: Vec<Entry>) -> Entry {
 }
 
 /// The topics have no `replicas` yet. `stem` names a workload without a name.
-pub(super) fn document(workload: &Workload, stem: &str) -> Vec<Entry> {
+pub(super) fn document(workload: &Workload, stem: &str, brokers: i64) -> Vec<Entry> {
     let Workload { topics: count, subscriptions, producers, .. } = workload;
     let name = workload.name.clone().unwrap_or_else(|| Spanned::new(stem.to_owned(), count.span.clone()));
     let mut topics = Vec::new();
@@ -53,7 +53,7 @@ pub(super) fn document(workload: &Workload, stem: &str) -> Vec<Entry> {
         entry("schema", at, TomlValue::Integer(2)),
         text("name", at, slug(&name.value)),
         text("about", at, format!("OpenMessaging workload: {}", name.value.trim())),
-        table("cluster", at, vec![entry("brokers", at, TomlValue::Integer(3))]),
+        table("cluster", at, vec![entry("brokers", at, TomlValue::Integer(brokers))]),
         table("topics", &count.span, topics),
         table("load", &producers.span, loads),
         table("timeline", minutes, vec![entry("phases", minutes, TomlValue::List(phases(workload, readers)))]),
@@ -85,7 +85,12 @@ fn producing(workload: &Workload, topic: &str) -> Vec<Entry> {
 
 fn phases(workload: &Workload, readers: Vec<TomlNode>) -> Vec<TomlNode> {
     let Workload { rate, minutes, warmup_minutes: warmup, .. } = workload;
-    let fixed = if rate.value == 0 { FIRST_RATE.to_owned() } else { format!("{}/s", rate.value) };
+    let usual = match workload.demand() {
+        Demand::Fixed => format!("{}/s", rate.value),
+        Demand::Unlimited => "max".to_owned(),
+        Demand::Sustainable => "sustainable".to_owned(),
+        Demand::Ramp => FIRST_RATE.to_owned(),
+    };
     let phase = |name: &str, span: &Range<usize>, seconds: f64, pace: &str, more: Vec<Entry>| {
         let length = format!("{}ms", (seconds * 1e3).round().max(1.0));
         let keys = vec![text("name", span, name), text("for", span, length), text("rate", &rate.span, pace)];
@@ -94,7 +99,7 @@ fn phases(workload: &Workload, readers: Vec<TomlNode>) -> Vec<TomlNode> {
     let mut phases = Vec::new();
     if warmup.value > 0.0 {
         let unmeasured = entry("measure", &warmup.span, TomlValue::Boolean(false));
-        phases.push(phase("warmup", &warmup.span, warmup.value * 60.0, &fixed, vec![unmeasured]));
+        phases.push(phase("warmup", &warmup.span, warmup.value * 60.0, &usual, vec![unmeasured]));
     }
     if let Some(Spanned { value: gib, span }) = &workload.backlog {
         // The benchmark counts a record once for each subscription that has not read it.
@@ -102,12 +107,15 @@ fn phases(workload: &Workload, readers: Vec<TomlNode>) -> Vec<TomlNode> {
         let seconds = records / rate.value as f64;
         let all = |key| entry(key, span, TomlValue::List(readers.clone()));
         let until = text("until", span, format!("lag < {:.0}", DRAINED.max((1.0 - workload.drained) * records)));
-        phases.push(phase("backlog", span, seconds, &fixed, vec![all("pause")]));
-        phases.push(phase("drain", span, 60.0 + 10.0 * seconds, &fixed, vec![all("resume"), until]));
+        phases.push(phase("backlog", span, seconds, &usual, vec![all("pause")]));
+        let pace = if workload.consumer_only.is_some() { "0/s" } else { &usual };
+        phases.push(phase("drain", span, 60.0 + 10.0 * seconds, pace, vec![all("resume"), until]));
     }
-    phases.push(match rate.value {
-        0 => phase("ramp", &minutes.span, minutes.value * 60.0, RAMP, vec![text("stop_when", &rate.span, "saturated")]),
-        _ => phase("test", &minutes.span, minutes.value * 60.0, &fixed, Vec::new()),
-    });
+    let seconds = minutes.value * 60.0;
+    if workload.demand() == Demand::Ramp {
+        phases.push(phase("ramp", &minutes.span, seconds, RAMP, vec![text("stop_when", &rate.span, "saturated")]));
+    } else if workload.consumer_only.is_none() {
+        phases.push(phase("test", &minutes.span, seconds, &usual, Vec::new()));
+    }
     phases
 }

@@ -2,10 +2,11 @@
 
 use std::ops::RangeInclusive;
 
+use super::yaml::TOPIC_LISTS;
 use crate::diagnostic::{Problems, Spanned, code};
 use crate::document::{Entry, Fields, TomlValue};
 
-pub(super) const KEYS: [&str; 17] = [
+pub(super) const KEYS: [&str; 22] = [
     "name",
     "topics",
     "partitionsPerTopic",
@@ -23,12 +24,23 @@ pub(super) const KEYS: [&str; 17] = [
     "backlogDrainRatio",
     "testDurationMinutes",
     "warmupDurationMinutes",
+    // Those of the forks.
+    "consumerOnly",
+    "sampleRateMillis",
+    // Ours.
+    "driver",
+    "replicationFactor",
+    "holdRate",
 ];
 
 /// Both distributors with keys have 10,000 of them.
 const DISTRIBUTORS: [(&str, &str); 3] =
     [("NO_KEY", "none"), ("KEY_ROUND_ROBIN", "uniform(10000)"), ("RANDOM_NANO", "uniform(10000)")];
-const MOST_GROUPS: i64 = 1_000;
+/// One process makes all clients. Each topic and each subscription has at least one, with connections of its own.
+const MOST_TOPICS: i64 = 10_000;
+const MOST_GROUPS: i64 = 10_000;
+/// The benchmark's files ask for this rate when they mean all that the cluster takes.
+const UNLIMITED_RATE: i64 = 10_000_000;
 const MOST_MINUTES: f64 = 10_000.0;
 
 pub(super) struct Workload {
@@ -49,6 +61,25 @@ pub(super) struct Workload {
     pub drained: f64,
     pub minutes: Spanned<f64>,
     pub warmup_minutes: Spanned<f64>,
+    /// The producers stop when the backlog has its size.
+    pub consumer_only: Option<Spanned<bool>>,
+    /// The name of the driver's file.
+    pub driver: Option<Spanned<String>>,
+    /// It wins over the driver's.
+    pub replicas: Option<Spanned<i64>>,
+    holds_rate: bool,
+}
+
+/// What `producerRate` asks for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Demand {
+    Fixed,
+    /// All that the cluster takes.
+    Unlimited,
+    /// The highest rate that producers and consumers keep up with, for the whole test.
+    Sustainable,
+    /// A ramp up to that rate.
+    Ramp,
 }
 
 /// `None` if there are errors.
@@ -57,7 +88,7 @@ pub(super) fn read(entries: &[Entry], problems: &mut Problems) -> Option<Workloa
     if let Some(entry) = entries.iter().find(|entry| entry.key == "driverClass") {
         problems
             .error(code::UNKNOWN_KEY, entry.key_span.clone(), "this is the file of a driver")
-            .label("give a workload, which has `topics` and `producerRate`");
+            .label("give it with --driver, beside a workload, which has `topics` and `producerRate`");
         return None;
     }
     let mut fields = Fields::new("a workload", first.clone(), entries);
@@ -66,7 +97,7 @@ pub(super) fn read(entries: &[Entry], problems: &mut Problems) -> Option<Workloa
         let value = fields.integer(key, range, problems);
         fields.require(key, value, problems)
     };
-    let topics = needed("topics", 1..=1_000);
+    let topics = needed("topics", 1..=i32::MAX.into());
     let partitions = needed("partitionsPerTopic", 1..=i32::MAX.into());
     let size = needed("messageSize", 16..=1 << 20);
     let subscriptions = needed("subscriptionsPerTopic", 0..=MOST_GROUPS);
@@ -83,6 +114,11 @@ pub(super) fn read(entries: &[Entry], problems: &mut Problems) -> Option<Workloa
     let minutes = number(&mut fields, "testDurationMinutes", 0.001..=MOST_MINUTES, problems);
     let minutes = fields.require("testDurationMinutes", minutes, problems);
     let warmup = number(&mut fields, "warmupDurationMinutes", 0.0..=MOST_MINUTES, problems);
+    let consumer_only = fields.boolean("consumerOnly", problems).filter(|it| it.value);
+    let driver = fields.text("driver", problems).map(|it| Spanned::new(it.value.to_owned(), it.span));
+    let replicas = fields.integer("replicationFactor", 1..=99, problems);
+    let holds_rate = fields.boolean("holdRate", problems).is_some_and(|it| it.value);
+    warn_of_idle_keys(&mut fields, problems);
     fields.finish(problems);
     let workload = Workload {
         name,
@@ -99,12 +135,44 @@ pub(super) fn read(entries: &[Entry], problems: &mut Problems) -> Option<Workloa
         drained: drained.map_or(1.0, |it| it.value),
         minutes: minutes?,
         warmup_minutes: warmup.unwrap_or(Spanned::new(1.0, first)),
+        consumer_only,
+        driver,
+        replicas,
+        holds_rate,
     };
     workload.check(problems);
     (!problems.has_errors()).then_some(workload)
 }
 
+/// The keys of Redpanda's fork.
+fn warn_of_idle_keys(fields: &mut Fields<'_>, problems: &mut Problems) {
+    if let Some(millis) = fields.integer("sampleRateMillis", 1..=i32::MAX.into(), problems)
+        && millis.value != 10_000
+    {
+        problems
+            .warning(code::IN_VAIN, millis.span, "`sampleRateMillis` has no effect")
+            .label("openmessaging.json has a sample for each 10s, and timeseries.csv one for each 250ms");
+    }
+    for key in TOPIC_LISTS {
+        if let Some([first, ..]) = fields.list(key, problems) {
+            problems
+                .warning(code::IN_VAIN, first.span.clone(), format!("`{key}` has no effect"))
+                .label("a run makes topics of its own, and needs `topics` and `partitionsPerTopic`");
+        }
+    }
+}
+
 impl Workload {
+    pub const fn demand(&self) -> Demand {
+        match self.rate.value {
+            0 if self.holds_rate => Demand::Sustainable,
+            0 => Demand::Ramp,
+            // The time in which a backlog grows follows from the rate.
+            UNLIMITED_RATE.. if self.backlog.is_none() => Demand::Unlimited,
+            _ => Demand::Fixed,
+        }
+    }
+
     /// The groups that read each topic.
     pub fn groups(&self) -> i64 {
         if self.consumers.value == 0 { 0 } else { self.subscriptions.value }
@@ -112,7 +180,11 @@ impl Workload {
 
     fn check(&self, problems: &mut Problems) {
         let groups = self.topics.value * self.groups();
-        if groups > MOST_GROUPS {
+        if self.topics.value > MOST_TOPICS {
+            problems
+                .error(code::OUT_OF_RANGE, self.topics.span.clone(), format!("these are {} topics", self.topics.value))
+                .label(format!("one process makes the clients of all topics, and takes {MOST_TOPICS} of them"));
+        } else if groups > MOST_GROUPS {
             problems
                 .error(code::OUT_OF_RANGE, self.subscriptions.span.clone(), format!("these are {groups} subscriptions"))
                 .label(format!("all topics together may have {MOST_GROUPS}"));
@@ -123,6 +195,13 @@ impl Workload {
             problems
                 .error(code::NOT_TOGETHER, backlog.span.clone(), "a backlog needs consumers and a fixed rate")
                 .label("`producerRate`, `subscriptionsPerTopic` and `consumerPerSubscription` must be above 0");
+        }
+        if let Some(only) = &self.consumer_only
+            && self.backlog.is_none()
+        {
+            problems
+                .error(code::NOT_TOGETHER, only.span.clone(), "without a backlog these consumers have nothing to read")
+                .label("`consumerBacklogSizeGB` must be above 0");
         }
     }
 }

@@ -3,7 +3,7 @@
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{Scenario, read};
+use crate::{PhaseRate, Scenario, read};
 
 const STEADY: &str = include_str!("../../../../../examples/workloads/steady.yaml");
 const BACKLOG: &str = include_str!("../../../../../examples/workloads/backlog.yaml");
@@ -46,6 +46,41 @@ fn a_backlog_lasts_until_it_has_its_size_and_no_rate_means_a_ramp() {
     let ramp = of(STEADY, &["producerRate=0"]).unwrap();
     assert!(ramp.phases[1].pacing.stops_when_saturated && ramp.phases[1].pacing.ramp().is_some());
     assert!(problems_of(BACKLOG, &["producerRate=0"]).contains("a backlog needs consumers and a fixed rate"));
+}
+
+fn rates(text: &str, sets: &[&str]) -> Vec<PhaseRate> {
+    of(text, sets).unwrap().phases.iter().map(|phase| phase.pacing.rate.as_ref().unwrap().value).collect()
+}
+
+#[test]
+fn some_rates_leave_the_pace_to_the_cluster() {
+    assert_eq!(rates(STEADY, &["producerRate=9999999"]), [PhaseRate::Fixed(9_999_999_000); 2]);
+    assert_eq!(rates(STEADY, &["producerRate=10000000"]), [PhaseRate::Max; 2]);
+    assert_eq!(rates(BACKLOG, &["producerRate=10000000"]), [PhaseRate::Fixed(10_000_000_000); 3]);
+    assert_eq!(rates(STEADY, &["producerRate=0", "holdRate=true"]), [PhaseRate::Sustainable; 2]);
+    for rate in ["producerRate=0", "producerRate=10000000"] {
+        let resolved = of(STEADY, &[rate, "holdRate=true"]).unwrap().resolved();
+        assert_eq!(crate::good(&resolved).resolved(), resolved);
+    }
+    let transacting = problems_of(STEADY, &["producerRate=10000000", "load.producers-0.transaction=2"]);
+    assert!(transacting.contains("loads with transactions cannot send as fast as it goes"), "{transacting}");
+}
+
+#[test]
+fn the_keys_of_the_forks_have_their_meaning_or_a_warning() {
+    assert_eq!(rates(BACKLOG, &["consumerOnly=true"]), [PhaseRate::Fixed(500_000), PhaseRate::Fixed(0)]);
+    assert!(problems_of(STEADY, &["consumerOnly=true"]).contains("`consumerBacklogSizeGB` must be above 0"));
+    let more = "sampleRateMillis: 1000\nexistingTopicList:\n  - orders\n  - bills\nexistingConsumeTopicList: []\n";
+    let reading = read("w.yaml", format!("{more}{STEADY}").as_bytes(), &[]).unwrap();
+    let titles: Vec<&str> = reading.problems.list.iter().map(|problem| problem.title.as_str()).collect();
+    assert_eq!(titles, ["`sampleRateMillis` has no effect", "`existingTopicList` has no effect"]);
+}
+
+#[test]
+fn only_the_size_of_one_process_limits_topics() {
+    assert_eq!(of(STEADY, &["topics=1001", "subscriptionsPerTopic=1"]).unwrap().loads.len(), 2_002);
+    assert_eq!(of(STEADY, &["partitionsPerTopic=10000"]).unwrap().topics[0].partitions, 10_000);
+    assert!(problems_of(STEADY, &["topics=50000"]).contains("one process makes the clients of all topics"));
 }
 
 #[test]

@@ -21,6 +21,7 @@ mod sweeps;
 mod targets;
 mod waits;
 mod watch;
+mod workloads;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

@@ -17,7 +17,7 @@ use crate::measure::gaps::{Gap, UNSERVED_NS, unpaused};
 use crate::measure::groups::{GroupRow, Stall, rebalances};
 use crate::measure::input::BIN_NS;
 use crate::measure::latency::Latency;
-use crate::measure::ramp::{RampRow, generator_limit};
+use crate::measure::ramp::{RampRow, busy_thread, generator_limit};
 use crate::measure::rows::{FaultRow, FaultSpan, Gauge, PhaseRow, Window};
 use crate::measure::series::{Bin, lag_max, phase_at, worst};
 use crate::measure::totals::Totals;
@@ -265,7 +265,9 @@ impl Phases<'_> {
             let of = |sum: &SpanCounts| {
                 generator_limit((&sum.latency, &sum.lateness), sum.acked_within, busiest, time.clone())
             };
-            Some(format!("phase {} was limited by {}", window.name, sums.iter().find_map(of)?))
+            let is_closed = spans.iter().any(|span| span.phase == window.name && span.is_closed);
+            let limit = if is_closed { busy_thread(busiest, time.clone()) } else { sums.iter().find_map(of) };
+            Some(format!("phase {} was limited by {}", window.name, limit?))
         })
     }
 }
