@@ -18,7 +18,7 @@ pub struct ClusterOptions {
     /// The hardware: the name of a profile, or its file
     #[arg(long, value_name = "NAME")]
     pub profile: Option<String>,
-    /// For a workload of the OpenMessaging Benchmark: the file of a Kafka driver
+    /// For an OpenMessaging workload: the file of a Kafka driver
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub driver: Option<PathBuf>,
 }

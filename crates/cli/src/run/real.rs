@@ -1,6 +1,5 @@
 //! `simctl run --on`: runs on real brokers, one after the other, each with the report of a simulated run.
 
-use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
@@ -13,8 +12,8 @@ use explain::played::Played;
 use real_cluster::measure::brokers;
 use real_cluster::options::{OpenCounts, Options};
 use real_cluster::order::{Order, abilities, impossible};
-use real_cluster::play::{How, Outcome, play};
-use real_cluster::run::WatchOptions;
+use real_cluster::play::{How, Outcome, PlayError, play};
+use real_cluster::run::{RunError, StopReason, WatchOptions};
 use report::conclusion::blank;
 use report::{RealTarget, shell_word};
 use scenario::units::show_size;
@@ -173,6 +172,7 @@ fn real_target(real: &RealArguments, order: &Order, clean_up: String) -> RealTar
     target.notes = order.notes.clone();
     target.notes.push(("clean-up".to_owned(), clean_up));
     target.options = options(real);
+    target.is_watch = real.until_interrupted;
     target.is_shard = real.shard.is_some_and(|shard| shard.of > 1);
     if target.is_shard {
         let objectives = "shard 1 has the faults, and `simctl report merge` judges the objectives";
@@ -191,11 +191,6 @@ fn watch_options(arguments: &RunArguments) -> Option<WatchOptions> {
         print: if arguments.quiet { |_| {} } else { |line| drop(writeln!(io::stdout(), "{line}")) },
         has_ended: interrupt::has_watch_ended,
     })
-}
-
-/// What the nodes have printed, as one text.
-fn node_logs(logs: &BTreeMap<String, String>) -> Vec<u8> {
-    logs.iter().map(|(host, log)| format!("== {host}\n{log}\n")).collect::<String>().into_bytes()
 }
 
 fn one(
@@ -242,6 +237,10 @@ fn one(
         terminal.error(&format!("error: {why}"));
     }
     let after = cleaned.as_ref().ok().filter(|done| !done.is_empty()).map(|done| format!("\nclean-up: {done}"));
+    if let Err(PlayError::Run(RunError::Stopped(StopReason::WatchEnded))) = finished {
+        terminal.error(&format!("the watch was ended before its loads began{}", after.unwrap_or_default()));
+        return Ok(INTERRUPTED);
+    }
     let finished = finished.map_err(|why| Unfit(format!("{why}{}", after.unwrap_or_default())))?;
 
     let mut result = blank(&order.plan, &file.display().to_string(), &arguments.sets, seed, &build());
@@ -263,7 +262,7 @@ fn one(
         more.push(("conduct.txt", evidence.surprises.into_bytes()));
     }
     if !evidence.node_logs.is_empty() {
-        more.push(("nodes.log", node_logs(&evidence.node_logs)));
+        more.push(("nodes.log", evidence.node_logs.into_bytes()));
     }
     if let (Some(shard), Some(share), Some(run), Some(start)) = (real.shard, evidence.share, &real.run, real.start_at) {
         name.clone_from(&order.name);

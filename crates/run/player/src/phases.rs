@@ -76,6 +76,7 @@ async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: Time) -> Re
             if phase.until_no_lag || follows_program || target.is_busy() { TICK } else { Duration::from_secs(1) };
         let timeline = target.timeline();
         if now >= end || timeline.pacer.is_over(phase) {
+            timeline.last_looks.insert(phase.name.value.clone(), now.0);
             return Ok(());
         }
         let planned = timeline.todo.first_key_value().map_or(end, |((at, _), _)| *at);

@@ -77,6 +77,8 @@ pub struct Timeline<'a> {
     pub inconclusive_reasons: Vec<String>,
     /// Faults of a random plan that were left out.
     pub skipped: Vec<SkippedRow>,
+    /// By phase: the time just before the player saw that it was over.
+    pub(crate) last_looks: BTreeMap<String, u64>,
 }
 
 /// What a timeline leaves for the result.
@@ -91,6 +93,8 @@ pub struct Played {
     pub inconclusive_reasons: Vec<String>,
     pub skipped: Vec<SkippedRow>,
     pub ramps: Vec<RampRow>,
+    /// By phase: the time just before the player saw that it was over. A real clock goes on until its end.
+    pub last_looks: BTreeMap<String, u64>,
 }
 
 impl<'a> Timeline<'a> {
@@ -103,6 +107,7 @@ impl<'a> Timeline<'a> {
             planned: 0,
             cues: Vec::new(),
             in_phase: false,
+            last_looks: BTreeMap::new(),
             windows: Vec::new(),
             faults: Vec::new(),
             missed_faults: Vec::new(),
@@ -158,6 +163,7 @@ impl<'a> Timeline<'a> {
             inconclusive_reasons: take(&mut self.inconclusive_reasons),
             skipped: take(&mut self.skipped),
             ramps: take(&mut self.pacer.ramps),
+            last_looks: take(&mut self.last_looks),
         }
     }
 }

@@ -44,7 +44,11 @@ pub fn read(path: &Path) -> Result<Source, CommandFileError> {
         Ok(_) => {}
     }
     match problem::decode_text(&bytes) {
-        Ok(decoded) => Ok(Source { path: name, sets_from: decoded.text.len(), text: decoded.text }),
+        Ok(decoded) => {
+            // A shell takes a carriage return for a part of a word.
+            let text = decoded.text.replace("\r\n", "\n");
+            Ok(Source { path: name, sets_from: text.len(), text })
+        }
         Err(error) => Err(CommandFileError::Decode { path: name, error }),
     }
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
-use crate::run::{self, Finished, Proxy, RunError, Site, WatchOptions};
-use computer::interrupt;
+use crate::run::{self, Finished, Machines, Proxy, RunError, Site, WatchOptions};
+use computer::{folder, interrupt};
 use protocol::Timestamp;
 use protocol::run_time::SECOND;
 use runtime::Env;
@@ -51,6 +51,8 @@ pub enum PlayError {
     Processes(io::Error),
     #[error(transparent)]
     Run(#[from] RunError),
+    #[error("{error}\nall that the nodes have printed is in {}", path.display())]
+    Nodes { error: RunError, path: PathBuf },
 }
 
 /// Why the clean-up after a run is not complete.
@@ -167,7 +169,15 @@ async fn on_processes(
     let processes = Processes::new(&order.plan, order.broker.as_ref(), how.warm, dir, site.proxy.as_ref()).await;
     let mut processes = processes.map_err(PlayError::Processes)?;
     site.nodes = processes.nodes();
-    Ok(run::play(env, &played_plan(order, how), how.seed, &site, &mut processes, how.is_judged).await?)
+    let played = run::play(env, &played_plan(order, how), how.seed, &site, &mut processes, how.is_judged).await;
+    played.map_err(|error| {
+        // The run has no folder, and the data of the nodes are about to be removed.
+        let logs = processes.logs();
+        let path = how.out.join("nodes.log");
+        let is_kept =
+            !matches!(error, RunError::Stopped(_)) && !logs.is_empty() && folder::save(&path, logs.as_bytes()).is_ok();
+        if is_kept { PlayError::Nodes { error, path } } else { PlayError::Run(error) }
+    })
 }
 
 async fn on_foreign(

@@ -321,13 +321,13 @@ impl Machines for Processes<'_> {
         (!ran.is_zero()).then(|| waited.div_duration_f64(ran))
     }
 
-    fn logs(&self) -> BTreeMap<String, String> {
-        let mut logs = BTreeMap::new();
+    fn logs(&self) -> String {
+        let mut logs = String::new();
         for host in self.plan.cluster.hosts() {
             let log =
                 computer::folder::read(&self.dir.join(&host).join("log")).unwrap_or_else(|error| error.to_string());
             if !log.is_empty() {
-                logs.insert(host, log);
+                logs += &format!("== {host}\n{log}\n");
             }
         }
         logs

@@ -56,6 +56,8 @@ pub struct Records<'a> {
     /// Whether every record that a consumer missed must have a known reason.
     pub is_sound: bool,
     pub ramps: Vec<RampRow>,
+    /// By phase: the time just before the player saw that it was over. Empty if the clock stood still until its end.
+    pub last_looks: &'a BTreeMap<String, u64>,
     /// One for each objective, or none without programs.
     pub recoveries: Vec<ProgramRecovery>,
     /// By load: the responses that its unusual clients have judged.
@@ -157,7 +159,7 @@ impl Course<'_> {
             result.benchmark = BenchmarkFigures::of_history(scenario, &history, &consumption, windows, end_ns);
         }
 
-        let drained = if is_safe(result) { drained(scenario, windows) } else { Vec::new() };
+        let drained = if is_safe(result) { drained(scenario, windows, records.last_looks) } else { Vec::new() };
         let source = Source::Records(SingleRecords {
             consumption: &consumption,
             history: &history,
@@ -302,7 +304,9 @@ impl Course<'_> {
                     outage.causes = vec![cause.to_owned()];
                 }
             }
-            Some(_) if faults.is_empty() => result.overload = overload(scenario, &measured, end_ns),
+            Some(real) if faults.is_empty() && !real.is_watch => {
+                result.overload = overload(scenario, &measured, end_ns)
+            }
             _ => {}
         }
         result.windows = windows.to_vec();
@@ -344,13 +348,18 @@ fn is_safe(result: &RunResult) -> bool {
 }
 
 /// The phases that `until` has ended.
-fn drained<'a>(scenario: &Scenario, windows: &'a [Window]) -> Vec<DrainedPhase<'a>> {
+fn drained<'a>(
+    scenario: &Scenario,
+    windows: &'a [Window],
+    last_looks: &BTreeMap<String, u64>,
+) -> Vec<DrainedPhase<'a>> {
     let drained = windows.iter().skip(1).zip(&scenario.phases).filter(|(window, phase)| {
         phase.until_no_lag && !phase.pacing.stops_when_saturated && window.end_ns - window.start_ns < phase.length
     });
     drained
         .map(|(window, phase)| DrainedPhase {
             name: &window.name,
+            seen_ns: last_looks.get(&window.name).copied().unwrap_or(window.end_ns),
             end_ns: window.end_ns,
             allowed_lag: phase.pacing.lag_max,
         })

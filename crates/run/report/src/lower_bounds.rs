@@ -72,7 +72,9 @@ pub(crate) struct GroupBounds {
 impl LowerBounds {
     pub fn of(result: &RunResult) -> Self {
         let measured = &result.measured;
-        let end = PhasesEnd::of(&measured.phases, &measured.faults);
+        let mut end = PhasesEnd::of(&measured.phases, &measured.faults);
+        // On real brokers the last record may fail while a fault of others goes on.
+        end.is_abrupt |= result.real.is_some();
         let mut phases = vec![PhaseBounds::default(); measured.phases.len()];
         for (bounds, more) in phases.iter_mut().zip(&result.delivery.phases) {
             bounds.latency_from_us = open_from_us(more.censored_us);

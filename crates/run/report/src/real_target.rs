@@ -12,4 +12,10 @@ pub struct RealTarget {
     pub options: String,
     /// Whether it is one of several shards, whose objectives are judged together.
     pub is_shard: bool,
+    /// Whether it is a watch, in which others may have made faults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_watch: bool,
+    /// Whether a partition with acknowledged records was not read back to its end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_unread: bool,
 }

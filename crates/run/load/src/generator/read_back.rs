@@ -1,13 +1,13 @@
 //! Follows the starts of the logs, and reads them as runs: in the end, and for a watch also on the way.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::runs::{Log, Observed};
 use client::{Admin, ClientConfig, Consumer, ConsumerEvent, OffsetSpec, Start};
 use protocol::batch::Record;
-use protocol::{Monotonic, Offset, TopicPartition};
+use protocol::{ErrorCode, Monotonic, Offset, Str, TopicPartition};
 use runtime::Env;
 
 use super::shared::Shared;
@@ -155,13 +155,38 @@ async fn bounds(
     }
     let patience = env.mono() + Duration::from_nanos(deadline.0.saturating_sub(env.mono().0) / 4).min(TIMEOUT);
     loop {
-        let known = ends(admin, &partitions, deadline).await;
+        let mut known = ends(admin, &partitions, deadline).await;
         let has_all =
             needed.iter().all(|(partition, least)| known.get(*partition).is_some_and(|(_, end)| end.0 >= *least));
-        if has_all || env.mono() >= patience {
+        if has_all {
+            return known;
+        }
+        if env.mono() >= patience {
+            add_vanished(admin, &partitions, &mut known).await;
             return known;
         }
         env.sleep(AGAIN).await;
+    }
+}
+
+/// Gives an empty log to each partition that has had no leader for all the time, and whose topic the cluster does not
+/// know. No run with the generator deletes a topic, so its records are lost.
+async fn add_vanished(
+    admin: &Admin,
+    partitions: &[TopicPartition],
+    known: &mut BTreeMap<TopicPartition, (Offset, Offset)>,
+) {
+    let missing = partitions.iter().filter(|partition| !known.contains_key(partition));
+    let topics: BTreeSet<Str> = missing.map(|partition| partition.topic.clone()).collect();
+    if topics.is_empty() {
+        return;
+    }
+    let topics = Vec::from_iter(topics);
+    let Ok(Ok(metadata)) = admin.cluster().env().timeout(TIMEOUT, admin.metadata(&topics)).await else { return };
+    for partition in partitions {
+        if metadata.topics.get(&partition.topic).is_some_and(|it| it.error == ErrorCode::UnknownTopicOrPartition) {
+            known.entry(partition.clone()).or_insert((Offset::ZERO, Offset::ZERO));
+        }
     }
 }
 

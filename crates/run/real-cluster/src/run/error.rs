@@ -1,6 +1,5 @@
 //! Why a run on a real cluster ends early.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
@@ -24,8 +23,8 @@ pub enum RunError {
     CreateTopics(CreateError),
     #[error(transparent)]
     NoLeaders(AdminError),
-    #[error("the cluster did not form within {}s{}", within.as_secs(), last_words(logs))]
-    NotFormed { within: Duration, logs: BTreeMap<String, String> },
+    #[error("the cluster did not form within {}s: {lack}", within.as_secs())]
+    NotFormed { within: Duration, lack: String },
     #[error("--metrics: cannot listen at {address}: {error}")]
     Metrics { address: Address, error: io::Error },
     #[error("failed to keep the figures of the watch in a file: {0}")]
@@ -35,11 +34,6 @@ pub enum RunError {
     /// It was stopped before its first phase.
     #[error(transparent)]
     Stopped(StopReason),
-}
-
-/// The last line that each node has printed.
-fn last_words(logs: &BTreeMap<String, String>) -> String {
-    logs.iter().map(|(host, log)| format!("\n{host}: {}", log.lines().last().unwrap_or_default())).collect()
 }
 
 /// Why a run is stopped although nothing has failed.

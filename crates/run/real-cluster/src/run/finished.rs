@@ -59,7 +59,7 @@ pub struct Finished {
     /// For the report, each with its name.
     notes: Vec<(String, String)>,
     responses: JudgedResponses,
-    node_logs: BTreeMap<String, String>,
+    node_logs: String,
     /// Whether records with acks=0 still arrived when the logs were read.
     are_logs_growing: bool,
 }
@@ -78,8 +78,8 @@ pub struct Evidence {
     pub cpu_time: CpuTime,
     /// Why the run is not what its plan says.
     pub inconclusive_reasons: Vec<String>,
-    /// By host: what the nodes on this machine have printed.
-    pub node_logs: BTreeMap<String, String>,
+    /// What the nodes on this machine have printed.
+    pub node_logs: String,
     /// Each response that an unusual client did not permit, as text.
     pub surprises: String,
 }
@@ -206,6 +206,7 @@ impl Finished {
                     // Clients do not see every reason for which a consumer passes a record.
                     is_sound: false,
                     ramps: self.played.ramps,
+                    last_looks: &self.played.last_looks,
                     recoveries: Vec::new(),
                     judged_responses: &self.responses.counts,
                 };
@@ -327,6 +328,9 @@ fn add_checks(
     }
     if let Some(partition) = findings.unread.first() {
         inconclusive_reasons.push(format!("{partition} could not be read back"));
+        if let Some(real) = &mut result.real {
+            real.has_unread = true;
+        }
     }
 }
 

@@ -1,6 +1,5 @@
 //! What a run does to the processes and machines of a real cluster.
 
-use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::Duration;
 
@@ -90,9 +89,9 @@ pub(crate) trait Machines {
         None
     }
 
-    /// By host: what its processes have printed, if anything.
-    fn logs(&self) -> BTreeMap<String, String> {
-        BTreeMap::new()
+    /// What the processes of the nodes have printed, one host after the other.
+    fn logs(&self) -> String {
+        String::new()
     }
 
     /// Whether the disk is nearly full, after the loads have offered so many bytes.

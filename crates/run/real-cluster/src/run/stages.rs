@@ -214,6 +214,21 @@ impl RealCluster<'_> {
         self.wait_for(TIMEOUT, |it| lock(&it.view).partitions.len() >= partitions.len()).await
     }
 
+    /// What a cluster that has not formed lacks, as far as its metadata show it.
+    fn lack(&self, admin: &Admin) -> String {
+        let metadata = admin.cluster().metadata();
+        let brokers = self.site.nodes.iter().filter(|node| node.address.is_some());
+        if metadata.brokers.is_empty() {
+            let addresses = Vec::from_iter(self.site.bootstrap().iter().map(ToString::to_string));
+            format!("no broker has answered at {}", addresses.join(", "))
+        } else if let Some(node) = brokers.into_iter().find(|node| !metadata.brokers.contains_key(&node.id)) {
+            let ids = Vec::from_iter(metadata.brokers.keys().map(ToString::to_string));
+            format!("{} must be node {}, and the metadata have only {}", node.host, node.id, ids.join(", "))
+        } else {
+            "all brokers are in the metadata, but not all partitions of the run have a leader that answers".to_owned()
+        }
+    }
+
     async fn await_start(&mut self) -> Result<(), Halt> {
         let Some(at) = self.site.start_at else { return Ok(()) };
         let ahead_ms = at.0 - self.env.now().wall.0;
@@ -229,7 +244,7 @@ impl RealCluster<'_> {
         let listener = self.listen_for_metrics().await?;
         let within = self.site.start_timeout();
         let formed = env.timeout(within, self.form(admin, ids)).await;
-        formed.map_err(|_| Halt::Failed(RunError::NotFormed { within, logs: self.machines.logs() }))??;
+        formed.map_err(|_| Halt::Failed(RunError::NotFormed { within, lack: self.lack(admin) }))??;
         self.machines.prepare()?;
         self.await_start().await?;
 
@@ -271,6 +286,9 @@ impl RealCluster<'_> {
         phases::end_phase(self);
         self.recorder.end(self.now().0);
         self.timeline.cancel();
+        if let Some(watch) = &watch {
+            watch.announce_end();
+        }
         let broken = watch.map(Watch::end).transpose().map_err(|error| Halt::Failed(RunError::Spool(error)))?;
         self.unless_stopped(played)?;
         if let Some(generator) = generator {

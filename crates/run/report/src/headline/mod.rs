@@ -202,7 +202,8 @@ fn lost(result: &RunResult) -> Option<KeyFigure> {
     // A cluster that is broken or stuck may not have been read to its end, and then 0 would claim too much.
     let is_judged = result.checks.iter().any(|row| matches!(row.outcome, CheckOutcome::Held { .. }));
     let is_refused = result.not_judged.iter().any(|row| row.slug == "progress");
-    let has_unread = result.acks.iter().any(|row| row.unread > 0);
+    let has_unread =
+        result.acks.iter().any(|row| row.unread > 0) || result.real.as_ref().is_some_and(|real| real.has_unread);
     let is_read = result.stuck.is_empty() && !is_refused && !has_unread && (is_judged || result.real.is_none());
     let is_known = lost > 0 || result.verdict != Verdict::Safety && is_read;
     let has_logs = result.conditions.timers.is_some();

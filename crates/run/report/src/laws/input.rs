@@ -46,6 +46,8 @@ pub(crate) struct SingleRecords<'a> {
 /// A phase that `until` has ended.
 pub(crate) struct DrainedPhase<'a> {
     pub name: &'a str,
+    /// What was acknowledged from this time on may have come after the player's look at the lag.
+    pub seen_ns: u64,
     pub end_ns: u64,
     pub allowed_lag: u64,
 }

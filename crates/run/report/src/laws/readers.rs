@@ -55,11 +55,11 @@ pub(super) fn records_add_up(input: &LawInput<'_>, records: &SingleRecords<'_>) 
 
 /// During the run `until` follows offsets; the report follows each record afterwards.
 pub(super) fn drained_phases_have_no_lag(_: &LawInput<'_>, records: &SingleRecords<'_>) -> Result<(), Discrepancy> {
-    for &DrainedPhase { name, end_ns, allowed_lag } in records.drained {
+    for &DrainedPhase { name, seen_ns, end_ns, allowed_lag } in records.drained {
         let mut slowest: BTreeMap<&str, u64> = BTreeMap::new();
         for reader in &records.consumption.readers {
             let waits = reader.waits.values().flatten().filter(|wait| wait.shows_in_offsets);
-            let lag = waits.filter(|wait| wait.acked_ns < end_ns && wait.until_ns > end_ns).count() as u64;
+            let lag = waits.filter(|wait| wait.acked_ns < seen_ns && wait.until_ns > end_ns).count() as u64;
             let most = slowest.entry(&reader.topic).or_default();
             *most = lag.max(*most);
         }

@@ -139,7 +139,7 @@ fn a_record_that_is_not_accounted_for_breaks_a_law() {
 #[test]
 fn a_phase_that_ends_before_its_lag_is_gone_breaks_a_law() {
     const fn drained(allowed_lag: u64) -> DrainedPhase<'static> {
-        DrainedPhase { name: "hurt", end_ns: FAULT + 9 * S, allowed_lag }
+        DrainedPhase { name: "hurt", seen_ns: FAULT + 9 * S, end_ns: FAULT + 9 * S, allowed_lag }
     }
     let known = |it: &mut Figures| {
         for wait in it.consumption.readers[0].waits.values_mut().flatten() {
@@ -149,6 +149,8 @@ fn a_phase_that_ends_before_its_lag_is_gone_breaks_a_law() {
     let said = laws(&troubled(), known, |records| records.drained = &const { [drained(9)] });
     assert_breaks("`until`", "hurt ended at a lag of 10, and allows 9", &said);
     assert!(laws(&troubled(), known, |records| records.drained = &const { [drained(10)] }).is_empty());
+    const SEEN_BEFORE_THEM: [DrainedPhase<'static>; 1] = [DrainedPhase { seen_ns: 0, ..drained(0) }];
+    assert!(laws(&troubled(), known, |records| records.drained = &SEEN_BEFORE_THEM).is_empty());
 }
 
 #[test]

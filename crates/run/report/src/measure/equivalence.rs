@@ -163,6 +163,7 @@ fn results_with(run: &SyntheticRun, aborted_on_purpose: &[usize]) -> [RunResult;
         aborted_on_purpose,
         is_sound: true,
         ramps: Vec::new(),
+        last_looks: &std::collections::BTreeMap::new(),
         recoveries: Vec::new(),
         judged_responses: &[],
     };

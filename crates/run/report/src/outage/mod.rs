@@ -270,6 +270,19 @@ impl<'a> RunPast<'a> {
         Some(format!("{count} of {} voters were missing, {majority} are needed: {}", voters.len(), others.join("; ")))
     }
 
+    /// How the leader or the ISR of a partition changed in a gap. Clients see that a moment later.
+    fn change_during(&self, gap: &Gap, partition: &TopicPartition) -> Option<String> {
+        let states = self.states.get(partition)?;
+        let before = states.iter().rfind(|state| state.at_ns <= gap.from_ns)?;
+        let after = states.iter().rfind(|state| state.at_ns <= gap.to_ns + OUTAGE_NS)?;
+        let left: Vec<NodeId> = before.isr.iter().filter(|node| !after.isr.contains(node)).copied().collect();
+        if before.leader != after.leader {
+            Some(format!("the leader changed from {} to {}", node_name(before.leader), node_name(after.leader)))
+        } else {
+            (!left.is_empty()).then(|| format!("{} left the ISR", nodes(&left)))
+        }
+    }
+
     /// What can be said of a gap that no state of the cluster explains.
     fn no_reason(&self, gap: &Gap, partition: &TopicPartition) -> String {
         let during = self.spans().filter(|span| gap.within(span.start_ns, span.end_ns) > 0);
@@ -278,6 +291,11 @@ impl<'a> RunPast<'a> {
             Some(pipeline) => format!("the pipeline {pipeline} had read records and committed no copy"),
             None => "its clients waited".to_owned(),
         };
+        if self.scene.faults.is_empty()
+            && let Some(change) = self.change_during(gap, partition)
+        {
+            return format!("{what} while {change}");
+        }
         if labels.is_empty() {
             // The end of a fault may disturb too: that of `twin` kills a process.
             let ended = self.spans().rfind(|span| span.end_ns.abs_diff(gap.from_ns) < OUTAGE_NS);

@@ -11,6 +11,9 @@ use super::*;
 
 const S: u64 = 1_000_000_000;
 
+/// The kind of fault of a run that has none.
+const NO_FAULT: &str = "";
+
 fn event(at_ns: u64, host: &str, what: Observation) -> Stamped {
     Stamped { id: at_ns, at_ns, host: host.into(), node: hosts::node_id(host), cause: 0, what }
 }
@@ -75,6 +78,9 @@ fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], side
     let mut faults = vec![PlayedFault { span, sides, hit_controller: false }];
     if kind == "kill" {
         faults.insert(0, PlayedFault { span: idle, sides: None, hit_controller: false });
+    }
+    if kind == NO_FAULT {
+        faults.clear();
     }
     let history = crate::measure::tests::history(10 * S..14 * S);
     let gaps = gaps(&history, 20 * S);
@@ -190,4 +196,14 @@ fn a_pause_of_a_throttle_after_the_loads_is_no_outage() {
     assert_eq!(outages(&writers, 9 * S), 0);
     assert_eq!(outages(&writers, 11 * S), 1);
     assert_eq!(outages(&[], 9 * S), 1);
+}
+
+#[test]
+fn without_a_fault_an_outage_has_the_change_that_was_seen_in_it() {
+    let said = |at_ns, isr: &[i32]| {
+        let changes = [0, 1].map(|partition| committed(at_ns, partition, 1, 2, isr));
+        causes(changes.into(), NO_FAULT, &[], None).join("; ")
+    };
+    assert!(said(13 * S, &[1, 2]).contains("while the leader changed from b"), "{}", said(13 * S, &[1, 2]));
+    assert!(said(15 * S, &[1, 2]).contains("no fault was active"), "{}", said(15 * S, &[1, 2]));
 }

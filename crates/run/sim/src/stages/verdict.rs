@@ -84,6 +84,7 @@ impl Unmeasured {
             aborted_on_purpose: &self.aborted_on_purpose,
             is_sound: self.is_sound,
             ramps: played.ramps,
+            last_looks: &std::collections::BTreeMap::new(),
             recoveries: self.recoveries,
             judged_responses: &observed.judged_responses,
         };

@@ -33,6 +33,9 @@ expect.keep = "nothing""#;
 
     workdir.write("broker.toml", "start = 'echo no such option; exit 3'");
     workdir.run("run t.toml --on local --broker broker.toml", 6, "no such option");
+    assert!(workdir.read("results/runs/nodes.log").contains("no such option"));
+    workdir.write("broker.toml", "timeout = '1s'\r\nstart = '''\r\nsleep \\\r\n  60\r\n'''\r\n");
+    workdir.run("run t.toml --on local --broker broker.toml", 6, "did not form within 1s: no broker has answered");
     workdir.run("run t.toml --on kafka:127.0.0.1:1 --broker broker.toml", 2, "--broker is for --on local");
 }
 

@@ -64,7 +64,7 @@ pub(super) fn foreign(workdir: &Workdir) -> (Process, String) {
 }
 
 /// The same with a further line of properties.
-fn foreign_with(workdir: &Workdir, more: &str) -> (Process, String) {
+pub(super) fn foreign_with(workdir: &Workdir, more: &str) -> (Process, String) {
     let free = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let [port, controller] = free.map(|listener| listener.local_addr().unwrap().port());
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");

@@ -4,7 +4,7 @@
 use std::io::{Read, Write};
 
 use super::support::Workdir;
-use super::targets::{GROUP, Process, SHORT, foreign, scenario, wait_until};
+use super::targets::{GROUP, Process, SHORT, foreign, foreign_with, scenario, wait_until};
 
 /// Starts a watch, and waits until records are acknowledged and checked.
 fn watch(workdir: &Workdir, on: &str) -> Process {
@@ -67,6 +67,18 @@ fn a_watch_names_a_loss_before_its_end() {
     assert!(metric(&workdir, r#"wavetank_watch_promise_broken{check="acked-durable"}"#) > 0.0);
     watch.signal("-TERM");
     assert_eq!(watch.0.wait().unwrap().code(), Some(1), "{}", workdir.read("printed"));
+}
+
+#[test]
+fn the_records_of_a_topic_that_is_gone_are_lost() {
+    let workdir = Workdir::new();
+    let (broker, on) = foreign_with(&workdir, "auto.create.topics.enable=false");
+    let watch = watch(&workdir, &on);
+    drop(broker);
+    std::fs::remove_dir_all(workdir.path("data")).unwrap();
+    let _broker = Process::start(&workdir, "serve --config server.properties");
+    wait_until(|| workdir.read("printed").contains("BROKEN    acked-durable"));
+    drop(watch);
 }
 
 #[test]

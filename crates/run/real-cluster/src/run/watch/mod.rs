@@ -91,6 +91,11 @@ impl Watch {
         )
     }
 
+    pub fn announce_end(&self) {
+        let text = "waiting for brokers, replicas and the last records; that takes minutes if the cluster is not whole";
+        self.watched.print(vec![lock(&self.status).line(self.watched.now_ns(), "ending", text)]);
+    }
+
     /// Gives the generator its series back. Returns the promises that were found broken.
     pub fn end(self) -> io::Result<Vec<Finding>> {
         for task in &self.tasks {

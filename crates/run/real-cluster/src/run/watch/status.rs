@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use check::{Finding, Judgement};
 use history::counted;
-use history::counts::Histogram;
+use history::counts::{Histogram, OUTAGE_NS};
 use history::hosts::host_of;
 use load::generator::{Interval, LoadFigures, Outage, ReaderLag};
 use protocol::NodeId;
@@ -99,7 +99,8 @@ impl Status {
                 self.time_of_day(time.start),
                 named(&partitions)
             );
-            lines.push(self.line(end_ns, "outage", &text));
+            let cause = if time.start < OUTAGE_NS { "; these were their first records" } else { "" };
+            lines.push(self.line(end_ns, "outage", &(text + cause)));
         }
         self.unavailable = open_outages.len();
         for Together { time, partitions } in together(open_outages) {
