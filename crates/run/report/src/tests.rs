@@ -72,6 +72,7 @@ pub(crate) fn result() -> RunResult {
         whose: None,
         command_places: None,
         is_served: false,
+        benchmark: None,
         happened: Vec::new(),
         delivery: measure::Delivery::default(),
         excused: Vec::new(),

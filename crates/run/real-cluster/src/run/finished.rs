@@ -137,6 +137,7 @@ impl Finished {
         result.reached = goals.map(|goal| self.view.reached(goal, origin)).collect();
         result.happened = self.view.counts(origin, self.loads_ended).into_iter().map(EventCount::from).collect();
         result.virtual_ns = self.ended.0;
+        result.skipped.clone_from(&self.played.skipped);
         result.exchanges = Some(self.exchanges);
         if let Some(real) = &mut result.real {
             real.notes.extend(self.notes);

@@ -1,5 +1,5 @@
 //! `simctl run --until-interrupted`, on a broker that the test disturbs behind the run's back.
-#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "these tests use real processes")]
+#![expect(clippy::disallowed_types, reason = "these tests use real processes")]
 
 use std::io::{Read, Write};
 
