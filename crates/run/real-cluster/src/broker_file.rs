@@ -107,7 +107,7 @@ impl BrokerFile {
         self.template.contains(&name) || self.start.contains(&name)
     }
 
-    /// The template with each `${NAME}` of a variable replaced. All else stays, and so does a value that has such a name.
+    /// The template with each `${NAME}` of a variable replaced. All else stays, also such a name in a value.
     pub fn properties(&self, variables: &Variables) -> String {
         let mut pieces = self.template.split("${");
         let mut text = pieces.next().unwrap_or_default().to_owned();

@@ -46,7 +46,7 @@ pub(crate) use settings::{
 };
 pub use share::Share;
 pub(crate) use site::Site;
+pub use site::WatchOptions;
 pub(crate) use stages::play;
 pub use survey::{Survey, SurveyError};
 pub(crate) use survey::{admin, connect, survey};
-pub use watch::WatchOptions;

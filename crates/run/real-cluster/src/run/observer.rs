@@ -73,8 +73,10 @@ impl Observer {
     pub fn start(self) {
         let this = Arc::new(self);
         let env = this.env().clone();
-        for node in lock(&this.nodes).iter().filter(|_| this.follows_processes) {
-            env.spawn_detached("observing a process", Arc::clone(&this).follow_process(node.clone()));
+        if this.follows_processes {
+            for node in lock(&this.nodes).iter() {
+                env.spawn_detached("observing a process", Arc::clone(&this).follow_process(node.clone()));
+            }
         }
         let partitions = Arc::clone(&this);
         let roles = Arc::clone(&this);

@@ -11,7 +11,19 @@ use super::machines::Node;
 use super::means::Abilities;
 use super::names::Names;
 use super::proxy::Proxy;
-use super::watch::WatchOptions;
+
+/// How a watch shows what happens, and learns of its end.
+#[derive(Clone)]
+pub struct WatchOptions {
+    /// The time between two lines of figures, and between two runs of the checks.
+    pub every: Duration,
+    /// Where Prometheus gets the figures.
+    pub metrics: Option<Address>,
+    /// Prints a line.
+    pub print: fn(&str),
+    /// Whether the user has ended the watch.
+    pub has_ended: fn() -> bool,
+}
 
 /// A real cluster, as a run needs to know it.
 #[derive(Default)]

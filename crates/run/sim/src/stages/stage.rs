@@ -18,7 +18,6 @@ use scenario::{Scenario, setup};
 use world::World;
 
 use crate::brokers::{self, Brokers};
-use crate::budget::{Budget, Config};
 use crate::cluster::{EchoServers, Program, SimulatedCluster};
 use crate::fail_fast::FailFast;
 use crate::outcome::Options;
@@ -26,6 +25,7 @@ use crate::programs::Programs;
 use crate::timeline::Driver;
 use crate::watch::{Surveyor, Watch};
 use crate::{secure, start};
+use player::budget::{Budget, Config};
 
 pub(super) struct Stage<'a> {
     pub world: World,

@@ -7,7 +7,7 @@ use runtime::Observation;
 use scenario::setup;
 
 use super::*;
-use crate::budget::{Budget, Config, Harm, Impact};
+use player::budget::{Budget, Config, Harm, Impact};
 
 fn scenario(controllers: u32, keep: &str, allow: &str) -> Scenario {
     let text = format!(

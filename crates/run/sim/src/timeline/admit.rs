@@ -5,8 +5,8 @@ use history::hosts::{DEVICE, node_id, partition_of_file};
 use player::SkipReason;
 use scenario::{Action, FaultLine, ProcessAction};
 
-use crate::budget::{BudgetRefusal, Impact};
 use crate::timeline::driver::Driver;
+use player::budget::{BudgetRefusal, Impact};
 
 impl Driver<'_> {
     /// Whether a fault of a random plan may begin.

@@ -8,8 +8,8 @@ use rand::{Rng, RngExt};
 use runtime::{Observation, lock};
 use world::{ClockSetting, Fault, NetworkFault, ProcessFault, Stop};
 
-use crate::budget::{Harm, Impact};
 use crate::timeline::driver::Driver;
+use player::budget::{Harm, Impact};
 
 /// The first budget key of frozen hosts. Faults have lower keys.
 const FROM: usize = 1_000_000;

@@ -12,9 +12,9 @@ use report::meters::Meters;
 use runtime::{Observation, lock};
 use scenario::{Action, Phase};
 
-use crate::budget::Impact;
 use crate::overload::Busy;
 use crate::timeline::driver::Driver;
+use player::budget::Impact;
 
 impl<'a> Target<'a> for Driver<'a> {
     type Error = Infallible;

@@ -14,10 +14,10 @@ use runtime::{Observation, lock};
 use scenario::{good, setup};
 use world::World;
 
-use crate::budget::{Budget, Config, Harm, Impact};
 use crate::cluster::{EchoServers, SimulatedCluster};
 use crate::timeline::driver::Driver;
 use crate::watch::Watch;
+use player::budget::{Budget, Config, Harm, Impact};
 
 /// What the world has reported of a host.
 struct WorldReport {

@@ -26,7 +26,6 @@ use runtime::observation::ProcessEnd;
 use runtime::{Damage, Fact, Observation};
 use scenario::{Reach, ReachKind};
 
-use crate::budget::Budget;
 use crate::control::log::Log;
 use crate::delayed_plants;
 use crate::goals::Goals;
@@ -36,6 +35,7 @@ use crate::twins::{Origin, Twins};
 use changes::Changes;
 use cluster::ClusterState;
 use logs::LogEnds;
+use player::budget::Budget;
 use processes::Processes;
 pub(crate) use surveyor::Surveyor;
 

@@ -46,7 +46,9 @@ fn random_faults_are_those_of_the_target_and_stay_within_the_budget() {
     let chaos = r#"timeline.phases = [{ name = "calm", for = "1s" }, { name = "work", for = "3s" }]
 timeline.faults = [{ at = "calm + 500ms", wipe = "b1", restart_after = "100ms", within_budget = true }]
 chaos = { window = "work", every = "200ms", menu = { pause = 1, bit_rot = 9 }, max_concurrent = 1 }"#;
-    workdir.write("t.toml", &scenario(1, chaos).replace("brokers = 1", "brokers = 1, controllers = 1"));
+    let text = scenario(1, chaos).replace("brokers = 1", "brokers = 1, controllers = 1");
+    workdir
+        .write("t.toml", &text.replace("allow = [", r#"allow = [{ what = "effect(wipe)", why = "it is refused" }, "#));
     let printed = workdir.run("run t.toml --seed 1 --on local", 0, "PASS");
     assert!(words(&printed).contains("drawn without bit_rot"), "{printed}");
     let result = workdir.json("results/runs/latest/result.json");
@@ -65,12 +67,14 @@ fn unusual_clients_judge_real_brokers() {
     let loads = r#"timeline.phases = [{ name = "work", for = "3s" }]
 load.odd = { unusual = "records", clients = 4, rate = "200/s" }"#;
     workdir.write("t.toml", &scenario(1, loads));
-    workdir.run("run t.toml --seed 1 --on local", 0, "api-conduct");
-    // This broker refuses valid batches, which the scenario knows nothing of.
+    workdir.run("run t.toml --seed 1 --on local -v", 0, "expectations of unusual clients");
+    // This broker refuses ordinary sessions, which the scenario knows nothing of.
+    workdir.write("t.toml", &scenario(1, &loads.replace("records", "groups").replace("3s", "8s")));
     write_broker_file(&workdir);
-    let template = "\nproperties = \"${WAVETANK_SCENARIO_PROPERTIES}\\n${WAVETANK_NODE_PROPERTIES}\\nlog.message.timestamp.type=LogAppendTime\"";
+    let template = "\nproperties = \"${WAVETANK_SCENARIO_PROPERTIES}\\n${WAVETANK_NODE_PROPERTIES}\\ngroup.min.session.timeout.ms=60000\"";
     workdir.write("broker.toml", &(workdir.read("broker.toml") + template));
     workdir.run("run t.toml --seed 1 --on local --broker broker.toml", 1, "api-conduct");
+    assert!(workdir.read("results/runs/latest/conduct.txt").contains("not INVALID_SESSION_TIMEOUT"));
     workdir.run("run t.toml --on kafka:127.0.0.1:1", 2, "needs a cluster of its own");
 }
 

@@ -14,31 +14,19 @@ use std::time::Duration;
 
 use check::Finding;
 use load::generator::{Generator, ReadAlong};
-use runtime::{Address, Env, Listener, TaskHandle, lock};
+use runtime::{Env, Listener, TaskHandle, lock};
 use scenario::Scenario;
 
 use super::cluster_view::ClusterView;
 use super::names::Names;
 use super::premises::Premises;
 use super::settings::Settings;
+use super::site::WatchOptions;
 use spool::Spool;
 use status::{ClusterState, Status};
 
 /// The time between two looks at the brokers that the observer knows.
 const LOOK: Duration = Duration::from_millis(100);
-
-/// How a watch shows what happens, and learns of its end.
-#[derive(Clone)]
-pub struct WatchOptions {
-    /// The time between two lines of figures, and between two runs of the checks.
-    pub every: Duration,
-    /// Where Prometheus gets the figures.
-    pub metrics: Option<Address>,
-    /// Prints a line.
-    pub print: fn(&str),
-    /// Whether the user has ended the watch.
-    pub has_ended: fn() -> bool,
-}
 
 /// What a watch needs to know of its run.
 pub(super) struct Watched {
