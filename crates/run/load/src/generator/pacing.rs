@@ -34,15 +34,24 @@ pub(super) struct Rules {
 }
 
 impl Rules {
-    /// The records of a full batch.
-    fn most(self, size: usize) -> u64 {
-        (self.batch.saturating_sub(BATCH_OVERHEAD) / (size + self.key + RECORD_OVERHEAD)).max(1) as u64
+    /// The records of a full batch. It must not exceed `batch`, which may be all that a broker takes.
+    pub(super) fn most(self, size: usize) -> u64 {
+        let room = self.batch.saturating_sub(BATCH_OVERHEAD);
+        let about = size + self.key + RECORD_OVERHEAD;
+        // The lengths of the record, its key and its value, its offset delta, and three fields of one byte.
+        let overhead = [about, self.key, size, room / about].map(varint_bytes).iter().sum::<usize>() + 3;
+        (room / (size + self.key + overhead.max(RECORD_OVERHEAD))).max(1) as u64
     }
 
     /// The bytes that records take in a batch.
     pub(super) const fn bytes(self, records: Records) -> usize {
         records.count as usize * (records.size + self.key + RECORD_OVERHEAD)
     }
+}
+
+/// The bytes of a length in a record: it has a bit for its sign, and seven bits in each byte.
+const fn varint_bytes(length: usize) -> usize {
+    (2 * length + 1).ilog2() as usize / 7 + 1
 }
 
 /// What a producer has to do next.

@@ -135,3 +135,15 @@ fn a_closed_loop_keeps_its_buffer_full_and_has_no_backlog() {
     curve.set(13 * SECOND, 0, u64::MAX);
     assert!(fill(&mut pacing, 13 * SECOND).is_empty(), "the loop is open again");
 }
+
+#[test]
+fn a_full_batch_is_nearly_as_large_as_the_batch_size_and_never_larger() {
+    for (batch, size, key) in [(1 << 20, 100, 0), (1 << 20, 24, 9), (1 << 20, 10_072, 0), (16_384, 100, 70)] {
+        let mut builder = protocol::batch::BatchBuilder::new(protocol::batch::Codec::None);
+        for _ in 0..(Rules { batch, key, ..RULES }).most(size) {
+            builder.append_borrowed(Timestamp(0), (key > 0).then_some(&vec![0; key][..]), &vec![0; size]);
+        }
+        let bytes = builder.build().unwrap().bytes.len();
+        assert!((batch * 9 / 10..=batch).contains(&bytes), "{bytes} bytes of {batch}, with values of {size}");
+    }
+}

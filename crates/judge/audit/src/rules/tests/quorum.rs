@@ -214,7 +214,8 @@ fn a_response_with_an_error_serves_no_snapshot() {
     use protocol::messages::{FetchSnapshotRequest, FetchSnapshotResponse};
     rule("a response of the quorum refuses a request and serves its partition", |lab, wrong| {
         enter(lab, QuorumRole::Follower, -1);
-        let served = TopicSnapshot { partitions: vec![PartitionSnapshot::default()], ..Default::default() };
+        let partition = PartitionSnapshot { unaligned_records: Some(Default::default()), ..Default::default() };
+        let served = TopicSnapshot { partitions: vec![partition], ..Default::default() };
         let response = FetchSnapshotResponse {
             error_code: protocol::ErrorCode::InconsistentClusterId.code(),
             topics: pick(wrong, vec![served], Vec::new()),
