@@ -78,8 +78,11 @@ async fn forward(caller: &mut Caller, to: To<'_>) -> Outcome {
         (header(ApiKey::DescribeQuorum, 0), principal.clone(), E::UnsupportedVersion),
         (header(ApiKey::AlterClientQuotas, 1), principal, E::UnsupportedVersion),
     ]);
+    // Kafka reads the principal before the request.
+    let mut permitted = vec![error];
+    permitted.extend(request_principal.is_none().then_some(E::PrincipalDeserializationFailure));
     let request = EnvelopeRequest { request_data: data.into(), request_principal, ..default() };
-    Some((caller.ask(to, request).await?.error_code, vec![error]))
+    Some((caller.ask(to, request).await?.error_code, permitted))
 }
 
 /// Registers a broker that does not fit the cluster, or one that does and is unregistered at once.
