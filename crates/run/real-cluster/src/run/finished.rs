@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
 use audit::conduct::{self, ClusterChanges};
 use audit::event::Stamped;
@@ -24,6 +25,7 @@ use super::cluster_view::{ClusterView, VISIBLE_GOALS};
 use super::machines::CpuTime;
 use super::share::Share;
 use super::target::RealCluster;
+use player::budget::Config;
 use player::{Played, Target};
 
 /// The report says so if the nodes have waited for a core more than so many times as long as they ran.
@@ -230,13 +232,23 @@ fn cluster_changes(plan: &Scenario, played: &Played, view: &ClusterView) -> Clus
     // Such an administrator moves replicas and elects leaders.
     let moves_leaders = plan.cluster.brokers > 1 && plan.unusual().any(|kind| kind == Unusual::Admin);
     let first_fault = played.faults.iter().map(|fault| Time(fault.span.start_ns)).min();
-    // The observer hears of a change only when it is over.
-    let is_troubled = view.first_change(origin).is_some_and(|at| first_fault.is_none_or(|fault| at < fault));
+    let settle_time = Duration::from_nanos(Config::of(plan, scenario::setup::setup(plan)).settle_ns);
+    let from = changes_from(first_fault, view.first_change(origin), settle_time);
     let is_short = |name: &String| name.ends_with("expiration.ms") || name == "offsets.retention.minutes";
     let mut changes = ClusterChanges::default();
-    changes.from_ns = if moves_leaders || is_troubled { Some(origin.0) } else { first_fault.map(|at| at.0) };
+    changes.from_ns = if moves_leaders { Some(origin.0) } else { from.map(|at| at.0) };
     changes.has_short_lifetimes = plan.cluster.config.keys().any(is_short);
     changes
+}
+
+/// From when on leaders may have changed. A change is seen only after it is committed, which takes up to `settle_time`.
+fn changes_from(first_fault: Option<Time>, first_seen: Option<Time>, settle_time: Duration) -> Option<Time> {
+    let began = |seen: Time| Time(seen.0.saturating_sub(nanos(settle_time)));
+    match (first_fault, first_seen) {
+        (Some(fault), Some(seen)) if seen < fault => Some(began(seen)),
+        (Some(fault), _) => Some(fault),
+        (None, seen) => seen.map(began),
+    }
 }
 
 /// Loads and brokers have the names of the scenario. An address that no known broker has stands for itself.
@@ -351,4 +363,20 @@ pub(crate) fn gaps(history: &History) -> Vec<Range<u64>> {
     gaps.retain(|gap| !gap.is_empty());
     gaps.reverse();
     gaps
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_that_is_seen_late_says_nothing_about_the_time_before_it_can_have_begun() {
+        let from = |fault: Option<u64>, seen: Option<u64>| {
+            changes_from(fault.map(Time), seen.map(Time), Duration::from_nanos(10)).map(|at| at.0)
+        };
+        assert_eq!(from(None, None), None);
+        assert_eq!(from(None, Some(30)), Some(20));
+        assert_eq!(from(Some(31), Some(30)), Some(20));
+        assert_eq!(from(Some(30), Some(30)), Some(30));
+    }
 }
