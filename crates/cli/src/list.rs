@@ -22,9 +22,9 @@ use crate::shared::terminal::Terminal;
   simctl list                    every scenario in scenarios/, else those in the program
   simctl list --show power-loss  print one, as a file to begin with
   simctl list --tag nightly      those with a tag
-  simctl list --plants           historical bugs for `simctl run --plant`
+  simctl list --plants           the bugs that `simctl run --plant` can inject
   simctl list --rules            the names of the rules, as fingerprints have them
-  simctl list --probes           the branches that a scenario's `reach` can name")]
+  simctl list --probes           the rare code paths that a scenario's `reach` can name")]
 pub struct ListArguments {
     /// List only scenarios with this tag
     #[arg(long, value_name = "TAG")]
@@ -35,10 +35,10 @@ pub struct ListArguments {
     /// Print this scenario instead
     #[arg(long, value_name = "NAME", value_parser = typed())]
     pub show: Option<PathBuf>,
-    /// List the bugs that can be planted instead
+    /// List the bugs that can be injected instead
     #[arg(long)]
     pub plants: bool,
-    /// List the branches that `reach` can name instead
+    /// List the rare code paths that `reach` can name instead
     #[arg(long, conflicts_with = "plants")]
     pub probes: bool,
     /// List the rules of all checks instead; `!` marks those of records

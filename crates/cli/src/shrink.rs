@@ -90,7 +90,7 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     let outcome = run_whole(&subject, &child, at_once)?;
     let Some(line) = &outcome.line else { return Ok(Err(nothing_to_shrink(&subject, &outcome.last_line, terminal))) };
     let Some(failure) = failure_of(line) else {
-        return Ok(Err(nothing_to_shrink(&subject, "it breaks no promise and misses no objective", terminal)));
+        return Ok(Err(nothing_to_shrink(&subject, "it violates no invariant and misses no SLO", terminal)));
     };
     let first = Case::first(subject.plan.clone(), failure);
     let symptom = &first.failure.symptom;

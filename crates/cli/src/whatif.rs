@@ -26,7 +26,8 @@ use crate::shared::terminal::Terminal;
 The cases: no fault, a killed leader, a long pause, a slow disk, a stuck follower, a rolling
 restart, a rack that is cut off, the last in-sync replica killed or without power, an outage that
 only an unclean election can shorten, a power cut of all nodes.
-From 40 seeds on, the cases share the seeds. The exit code is 1 if a guarantee was broken.")]
+With 40 seeds or more, they are divided among the cases. The exit code is 1 if an invariant was
+violated.")]
 pub struct WhatifArguments {
     #[command(flatten)]
     pub cluster: ClusterArguments,

@@ -38,7 +38,7 @@ pub enum Error {
     #[error("{0}")]
     Command(String),
     /// A run breaks no promise, and no process crashes in it. It may miss an objective.
-    #[error("there is nothing to explain in seed {seed}: it breaks no promise, and no process crashes")]
+    #[error("there is nothing to explain in seed {seed}: it violates no invariant, and no process crashes")]
     #[non_exhaustive]
     NothingToExplain {
         /// The seed of the run.
@@ -47,7 +47,7 @@ pub enum Error {
         verdict: Verdict,
     },
     /// A run breaks no promise and misses no objective, and no process crashes in it.
-    #[error("there is nothing to shrink in seed {seed}: it breaks no promise and misses no objective")]
+    #[error("there is nothing to shrink in seed {seed}: it violates no invariant and misses no SLO")]
     #[non_exhaustive]
     NothingToShrink {
         /// The seed of the run.

@@ -14,7 +14,7 @@ use crate::arguments::values::time;
 #[command(after_help = "Examples:
   simctl calibrate                              then: [hardware] profile = \"file:hardware.toml\"
   simctl calibrate --dir /data --out big.toml   measure the disk of another folder
-  simctl calibrate --on kafka:localhost:9092    the prices of a Kafka that runs on this machine
+  simctl calibrate --on kafka:localhost:9092    the CPU costs of a Kafka that runs on this machine
 
 It takes about ten minutes and needs Linux, a release build and an idle machine. It saturates the
 brokers. Each run writes a few GB, at most 16 GiB or --max-bytes, in topics that are deleted again.

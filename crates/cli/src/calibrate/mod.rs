@@ -87,7 +87,7 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
     let worst = residuals[residuals.len() - 1] * 100.0;
     let mut text = format!("{HEAD}, {}.\n# {}\n", machine::now_utc(), devices.about);
     text.push_str(&format!(
-        "# The prices miss the CPU time of {} loads by {median:.0} % (median), {worst:.0} % (worst).\n",
+        "# These costs miss the CPU time of {} loads by {median:.0} % (median), {worst:.0} % (worst).\n",
         measured.bursts.len() + measured.ramps.len()
     ));
     text.extend(warnings.iter().map(|warning| format!("# Warning: {warning}.\n")));

@@ -71,7 +71,7 @@ fn about(build: &Build, options: &str, hardware: &str, trust: Option<&str>, whos
         "build {}{options}, hardware {hardware}{}{}",
         token::build_name(build),
         trust.map_or(String::new(), |it| format!("; {it}")),
-        whose.map_or(String::new(), |it| format!("; conduct: {it}"))
+        whose.map_or(String::new(), |it| format!("; compatibility mode: {it}"))
     )
 }
 

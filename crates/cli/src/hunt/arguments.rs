@@ -13,7 +13,7 @@ use crate::arguments::values::{at_least_one, set, time};
 /// `simctl hunt`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  simctl hunt                                   every planted bug, in the scenario swarm
+  simctl hunt                                   every injected bug, in the scenario swarm
   simctl hunt no_dedup_window zombie_commit     these two
   simctl hunt --seeds 300 --finds 1             is each found within 300 seeds?
   simctl hunt --cpu 5m --finds 1                or within five minutes of CPU time?
@@ -21,9 +21,9 @@ use crate::arguments::values::{at_least_one, set, time};
 
 A seed finds a bug if it fails with the bug and not without it. The table is also written to
 results/runs/SCENARIO/hunt.csv, and a plot to hunt.svg. The exit code is 0 if every bug was found,
-4 if one was not, and 1 if a seed fails without a planted bug.")]
+4 if one was not, and 1 if a seed fails without an injected bug.")]
 pub struct HuntArguments {
-    /// Bugs that `simctl list --plants` names; by default all that break a promise
+    /// Bugs that `simctl list --plants` names; by default all that violate an invariant
     #[arg(value_name = "NAME")]
     pub names: Vec<String>,
     /// A scenario file, or a name that `simctl list` shows

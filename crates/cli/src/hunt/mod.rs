@@ -39,7 +39,7 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
     let seeds: Vec<u64> = arguments.seeds.iter().collect();
     let hunter = Hunter { arguments, fails_anyway: seeds.iter().map(|_| OnceLock::new()).collect(), seeds };
     let table = arguments.out.join(name).join(folder::marked("hunt", &arguments.sets, None)).with_extension("csv");
-    let width = plants.iter().map(|plant| plant.name.len()).max().unwrap_or(0).max("plant".len());
+    let width = plants.iter().map(|plant| plant.name.len()).max().unwrap_or(0).max("bug".len());
     let or_cpu = arguments.cpu.map_or(String::new(), |cpu| format!(" or {} of CPU time", output::seconds(cpu)));
     terminal.print_result(&format!("hunt {name}  seeds {}  until {} finds{or_cpu}", arguments.seeds, arguments.finds));
     terminal.print_result(&output::head(width));
@@ -60,7 +60,7 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
         if fails.get() == Some(&true) {
             has_failed_control = true;
             let command = hunter.child(*seed).command();
-            terminal.print_result(&format!("FAIL   without a planted bug, not counted: {command}"));
+            terminal.print_result(&format!("FAIL   without an injected bug, not counted: {command}"));
         }
     }
     terminal.print_result(&format!("table  {}\nplot   {}", table.display(), table.with_extension("svg").display()));

@@ -14,10 +14,7 @@ fn line(width: usize, [plant, found, rate, median, p90, black_box, cpu, speed, f
 
 /// The head of the table. `width` is that of the longest name.
 pub fn head(width: usize) -> String {
-    line(
-        width,
-        ["plant", "found", "rate (95 %)", "median", "p90", "black box", "CPU", "finds/min", "first seed, check"],
-    )
+    line(width, ["bug", "found", "rate (95 %)", "median", "p90", "black box", "CPU", "finds/min", "first seed, check"])
 }
 
 /// A share in percent, with a decimal if it is small.

@@ -18,7 +18,7 @@ const LEFT: i32 = 300;
 const WIDTH: i32 = 640;
 
 pub fn plot(scenario: &str, tallies: &[Tally]) -> String {
-    let title = format!("Seeds of {scenario} that find a planted bug: median and 95 % interval");
+    let title = format!("Seeds of {scenario} that find an injected bug: median and 95 % interval");
     let height = TOP + ROW * (tallies.len() as i32 + 2);
     svg::render((WIDTH.unsigned_abs(), height.unsigned_abs()), &title, &|area| draw(area, tallies))
 }

@@ -26,7 +26,7 @@ use crate::arguments::values::{set, time, trace_prefix, window};
   simctl run FILE --on local                            on real brokers of this machine
   simctl run FILE --on kafka:HOST:9092 --hooks FILE     on your own cluster
   simctl run watch --on kafka:H:P --until-interrupted   watch an upgrade; Ctrl-C gives the verdict
-  simctl run FILE --plant trunc_to_hw                   activate a historical bug
+  simctl run FILE --plant trunc_to_hw                   inject a historical bug
   simctl run FILE --seed 7 --trace=b2,world             also write the events of these hosts
 
 The report is in results/runs/SCENARIO/SEED/: report.html, summary.txt, JSON, CSV files and plots.
@@ -49,7 +49,7 @@ pub struct RunArguments {
     /// The trace hash that the run must have, or its beginning
     #[arg(long, value_name = "trace:HASH", value_parser = trace_prefix)]
     pub expect: Option<String>,
-    /// Activate a historical bug; `simctl list --plants` names them
+    /// Inject a bug into the broker; `simctl list --plants` names them
     #[arg(long, value_name = "NAME")]
     pub plant: Option<String>,
     /// Run each seed twice, and name the first event that differs

@@ -175,7 +175,7 @@ fn real_target(real: &RealArguments, order: &Order, clean_up: String) -> RealTar
     target.is_watch = real.until_interrupted;
     target.is_shard = real.shard.is_some_and(|shard| shard.of > 1);
     if target.is_shard {
-        let objectives = "shard 1 has the faults, and `simctl report merge` judges the objectives";
+        let objectives = "shard 1 has the faults, and `simctl report merge` judges the SLOs";
         target.notes.push(("shard".to_owned(), objectives.to_owned()));
     }
     target

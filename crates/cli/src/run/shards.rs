@@ -148,8 +148,7 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     let mut inconclusive_reasons = Vec::new();
     if !missing.is_empty() {
         plan.expect.slo.clear();
-        inconclusive_reasons
-            .push(format!("no objective was judged, since the shard {} is missing", missing.join(", ")));
+        inconclusive_reasons.push(format!("no SLO was judged, since the shard {} is missing", missing.join(", ")));
     }
     let mut result = blank(&plan, &path, &sets, seed, &build());
     let mut target = RealTarget::default();

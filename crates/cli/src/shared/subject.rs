@@ -32,7 +32,7 @@ pub struct SubjectArguments {
     /// Set a property of all nodes, or a value of the scenario by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
-    /// Activate a historical bug; `simctl list --plants` names them
+    /// Inject a bug into the broker; `simctl list --plants` names them
     #[arg(long, value_name = "NAME")]
     pub plant: Option<String>,
 }

@@ -88,7 +88,7 @@ fn sentence(subject: &Subject, slos: &[Slo], trial: &Trial) -> io::Result<String
                 Some(surge) => pace(surge)?,
                 None => "Whether it keeps up was not judged: no load writes at a lasting rate.".to_owned(),
             };
-            format!("With {size} every objective is met in {runs}{down}. {pace}")
+            format!("With {size} every SLO is met in {runs}{down}. {pace}")
         }
         Outcome::Missed => {
             let is_down = has_down && Outcome::of_all(&trial.runs[..trial.whole]) == Outcome::Met;
@@ -101,7 +101,7 @@ fn sentence(subject: &Subject, slos: &[Slo], trial: &Trial) -> io::Result<String
                     missed.push(format!("{} (one has {})", worst.objective.text, worst.shown()));
                 }
             }
-            format!("With {size} an objective is missed in {runs}{down}: {}.", missed.join("; "))
+            format!("With {size} an SLO is missed in {runs}{down}: {}.", missed.join("; "))
         }
         _ => format!(
             "With {size} the result is inconclusive in {runs}, which does not mean too few: {}. See {}",
@@ -179,7 +179,7 @@ fn other_readers(subject: &Subject) -> Option<String> {
     }
     Some(format!(
         "Lag and e2e are those of the slowest reader, which may be another load: {}. Give it enough consumers first, \
-         with --set load.NAME.clients=N, or name the load in the objective: lag({load}).",
+         with --set load.NAME.clients=N, or name the load in the SLO: lag({load}).",
         others.join(", ")
     ))
 }
@@ -195,7 +195,7 @@ fn partitions(subject: &Subject, below: &[Trial], enough: Option<&Trial>) -> Opt
     let mut text = format!("More consumers than partitions do not help: {rule}.");
     // The last of them has a sentence of its own.
     if let Some(spare) = below.iter().rev().skip(1).find(is_spare).filter(|it| it.outcome() == Outcome::Missed) {
-        text.push_str(&format!(" With {} an objective is still missed.", subject.show(spare.size)));
+        text.push_str(&format!(" With {} an SLO is still missed.", subject.show(spare.size)));
     }
     match enough {
         Some(it) if it.size.adds_partitions => {

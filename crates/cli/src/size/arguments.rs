@@ -26,10 +26,10 @@ pub enum Resource {
   simctl size mine.toml --of partitions --topic clicks
   simctl size mine.toml --of brokers --broker-down     also while any one of them is down
 
-A size is enough if every run meets the objectives in `slo` of [expect], and the lag does not grow.
-Exit codes: 0 a size is enough, 1 a guarantee was broken, 3 none is enough, 4 inconclusive.")]
+A size is enough if every run meets the SLOs in `slo` of [expect], and the lag does not grow.
+Exit codes: 0 a size is enough, 1 an invariant was violated, 3 none is enough, 4 inconclusive.")]
 pub struct SizeArguments {
-    /// A scenario with objectives, or a name that `simctl list` shows
+    /// A scenario with SLOs, or a name that `simctl list` shows
     #[arg(value_name = "FILE", value_parser = typed())]
     pub file: PathBuf,
     /// What to size: consumers (the default), partitions or brokers
@@ -41,7 +41,7 @@ pub struct SizeArguments {
     /// The topic whose partitions are sized, if there are several
     #[arg(long, value_name = "NAME")]
     pub topic: Option<String>,
-    /// The objectives must also be met while one broker is down
+    /// The SLOs must also be met while one broker is down
     #[arg(long)]
     pub broker_down: bool,
     /// The largest number to try; by default 64, or 12 brokers

@@ -63,7 +63,7 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
 
     let objectives: Vec<&str> = scenario.expect.slo.iter().map(|slo| slo.text.value.as_str()).collect();
     let mut notes = vec![
-        format!("objectives: {}", objectives.join("; ")),
+        format!("SLOs: {}", objectives.join("; ")),
         format!("as written: {}", describe(&scenario)),
         batch::conditions(&scenario),
     ];
@@ -93,10 +93,10 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
 /// Refuses a scenario that no size can fail, or whose size is not its own.
 fn refuse_unfit(scenario: &Scenario) -> Result<(), CommandError> {
     let why = if scenario.expect.slo.is_empty() {
-        "this scenario has no objectives, so any size would do\n  \
+        "this scenario has no SLOs, so any size would do\n  \
          say what is enough in [expect], like: slo = [\"e2e.p99 <= 1s\", \"lag <= 1000\"]"
     } else if scenario.allows("slo") {
-        "this scenario allows its objectives to be missed, so any size would do\n  take `slo` out of `allow`"
+        "this scenario allows its SLOs to be missed, so any size would do\n  take `slo` out of `allow`"
     } else if !scenario.swarm.is_empty() {
         "each seed of this scenario draws another cluster\n  `simctl explain FILE --seed N -o plan.toml` writes one"
     } else {

@@ -40,14 +40,14 @@ pub fn add(sheet: &mut Sheet, subject: &Subject, slos: &[Slo], trials: &[Trial])
     }
     columns.push(("cluster", "Whether all brokers are up, or one is down"));
     columns.push(("result", "Of the worst run; a click shows its command"));
-    columns.push(("passed", "The runs that met every objective, of all"));
+    columns.push(("passed", "The runs that met every SLO, of all"));
     let texts = columns.len();
     for slo in slos {
         let text = slo.text.value.as_str();
         columns.push((text.split(['<', '>', '=']).next().unwrap_or(text).trim(), text));
     }
     columns.push(("command", "Repeats the worst run"));
-    columns.push(("lower bounds", "The objectives whose figure is only a lower bound"));
+    columns.push(("lower bounds", "The SLOs whose figure is only a lower bound"));
     columns.push(("not recovered", "The runs that did not recover from a fault"));
     let mut table =
         Table { hidden: 3, ..Table::new("sizes", "What was tried, with the worst run's figures", texts, &columns) };

@@ -24,7 +24,7 @@ use answer::{Attempt, Case};
   simctl survive --config server.properties --brokers 5   with the file's defaults for a topic
   simctl survive mine.toml --fault isolate                only this way to fail
 
-The exit code is 1 if a guarantee was broken. A cluster that stops serving breaks none.")]
+The exit code is 1 if an invariant was violated. A cluster that stops serving violates none.")]
 pub struct SurviveArguments {
     #[command(flatten)]
     pub cluster: ClusterArguments,

@@ -17,7 +17,7 @@ use crate::arguments::values::{AtMost, at_least_one, at_most, set, share, time};
   simctl sweep scenarios/swarm.toml --seeds 3000             three thousand seeds, on all cores
   simctl sweep scenarios/*.toml --seeds 1..51 --max-fail all fifty of each, whatever fails
   simctl sweep FILE --seeds 1..201 --double-run 100%         is it deterministic?
-  simctl sweep FILE --seeds 1..51 --plant trunc_to_hw        how many seeds find a historical bug?
+  simctl sweep FILE --seeds 1..51 --plant trunc_to_hw        how many seeds find an injected bug?
   simctl sweep FILE --seeds 10000 --shard 2/8 --budget 30m   a part; `simctl report merge` joins
   simctl sweep FILE --seeds 10000 --resume --shrink 2m       go on, and shrink what fails
   simctl sweep FILE --seeds 10000 --known FILE.known.toml    fail only for what is new
@@ -26,7 +26,7 @@ use crate::arguments::values::{AtMost, at_least_one, at_most, set, share, time};
 Each seed that does not pass is printed at once, with the command that repeats it. Its report is in
 results/runs/SCENARIO/SEED/. All seeds are rows of results/runs/SCENARIO/sweep.csv, and also in
 sweep.json and junit.xml beside it. The summary and report.html show the failures grouped by
-their cause, the faults that had an effect, and the branches that were never reached.")]
+their cause, the faults that had an effect, and the rare code paths that were never reached.")]
 pub struct SweepArguments {
     /// Scenario files, or names of those that `simctl list` shows
     #[arg(required = true, value_name = "FILE", value_parser = typed())]
@@ -46,7 +46,7 @@ pub struct SweepArguments {
     /// The share of seeds that run twice, to compare traces
     #[arg(long, value_name = "SHARE", value_parser = share, default_value = "0%")]
     pub double_run: u32,
-    /// Activate a historical bug; `simctl list --plants` names them
+    /// Inject a bug into the broker; `simctl list --plants` names them
     #[arg(long, value_name = "NAME")]
     pub plant: Option<String>,
     #[command(flatten)]

@@ -91,7 +91,7 @@ impl Conclusion<'_> {
 
         let mut lines = totals.verdicts();
         if let Some(whose) = Part::whose(parts) {
-            lines.extend(wrap("  conduct  ", &words_of(&whose), " ", WIDTH));
+            lines.extend(wrap("  mode     ", &words_of(&whose), " ", WIDTH));
         }
         lines.extend(failures(self.out, self.verbose));
         lines.extend(totals.details(self.verbose));

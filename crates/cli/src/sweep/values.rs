@@ -234,7 +234,7 @@ fn add_further(sheet: &mut Sheet, values: &[&str], runs: &[&[FinishedRun]]) {
     let amounts: Vec<Vec<Amounts>> =
         runs.iter().map(|own| own.iter().map(|run| run.line.amounts()).collect()).collect();
     let columns = [
-        ("figure", "Of the run, of a load or group, or of an objective"),
+        ("figure", "Of the run, of a load or group, or of an SLO"),
         ("value", "Of the key"),
         ("median", "Of its seeds; > marks a lower bound"),
         ("worst", "Of its seeds"),

@@ -31,7 +31,7 @@ impl Drawn {
         }
         if self.was_unlimited {
             parts.push(
-                "nothing may be lost and no election is unclean, since clients cannot see what excuses a loss"
+                "nothing may be lost and no election is unclean, since clients cannot see whether a loss is exempted"
                     .to_owned(),
             );
         }

@@ -46,7 +46,7 @@ fn without_objectives(result: &RunResult) -> Option<String> {
         remarks.push(format!("partitions {what} for up to {}", duration(longest)));
     }
     let remarks = if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join(", ")) };
-    Some(format!("promises only: no objective was set, so no figure was judged{remarks}"))
+    Some(format!("invariants only: no SLO was set, so no figure was judged{remarks}"))
 }
 
 /// The work and the effects that are missing without an excuse.
@@ -65,8 +65,8 @@ fn unjudged_objectives(result: &RunResult) -> Option<String> {
     let mut rows = result.slo.iter().filter(|row| row.verdict == SloVerdict::NoSamples);
     let first = &rows.next()?.expr;
     Some(match rows.count() {
-        0 => format!("1 objective could not be judged: `{first}`"),
-        more => format!("{} objectives could not be judged: `{first}` and {more} more", more + 1),
+        0 => format!("1 SLO could not be judged: `{first}`"),
+        more => format!("{} SLOs could not be judged: `{first}` and {more} more", more + 1),
     })
 }
 
@@ -88,7 +88,7 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>, shortfall: Opt
     let overload = shortfall.map(ToString::to_string);
     let plural = |number: usize, one: &str, many: &str| format!("{number} {}", if number == 1 { one } else { many });
     if broken > 0 {
-        why.push(plural(broken, "promise broken", "promises broken"));
+        why.push(plural(broken, "invariant violated", "invariants violated"));
     }
     if !result.crashes.is_empty() {
         why.push(plural(result.crashes.len(), "process crashed", "processes crashed"));
@@ -96,7 +96,7 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>, shortfall: Opt
     if !why.is_empty() {
         result.verdict = Verdict::Safety;
     } else if missed > 0 {
-        why.push(plural(missed, "objective missed", "objectives missed"));
+        why.push(plural(missed, "SLO missed", "SLOs missed"));
         why.extend(overload);
         result.verdict = Verdict::Slo;
     } else {

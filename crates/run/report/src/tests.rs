@@ -263,8 +263,8 @@ fn what_kafka_does_by_design_is_listed_apart_from_excuses() {
     let mut result = result();
     result.set_aside("acked-durable", 40, check::Reason::by_design("it was compacted"));
     result.set_aside("acked-durable", 2, "it was late".into());
-    assert!(said(&result, false).contains("excused 2, by design 40;"), "{}", said(&result, false));
-    assert!(said(&result, false).contains("excused acked-durable 2 of"), "{}", said(&result, false));
+    assert!(said(&result, false).contains("exempted 2, by design 40;"), "{}", said(&result, false));
+    assert!(said(&result, false).contains("exempted acked-durable 2 of"), "{}", said(&result, false));
     assert!(said(&result, true).contains("design acked-durable: 40, as it was compacted"), "{}", said(&result, true));
 }
 
@@ -277,7 +277,8 @@ fn what_was_not_judged_is_listed_with_its_reason() {
     result.set_aside("timestamps", 2, reason);
     result.checks[1].outcome = CheckOutcome::NotJudged { why: "the scenario does not ask for it".into() };
     let said = |verbose| said(&result, verbose);
-    for words in ["excused 0; 1 had nothing to judge; 1 not judged", &format!("unjudged timestamps: 7 items, as {why}")]
+    for words in
+        ["exempted 0; 1 had nothing to judge; 1 not judged", &format!("unjudged timestamps: 7 items, as {why}")]
     {
         assert!(said(false).contains(words), "{}", said(false));
     }
@@ -292,14 +293,14 @@ fn a_check_that_excused_every_item_has_not_held_and_did_have_items() {
         vec![Excuse::new("acked-durable", 24, "of an election"), Excuse::new("one-value-per-offset", 7, "of damage")];
     let short = said(&result, false);
     for words in [
-        "checks 2/2 held, items judged 32.3k, excused 31; 1 excused every item; 1 had nothing to judge",
-        "excused acked-durable 24 of 20.0k · one-value-per-offset all 7",
+        "checks 2/2 held, items judged 32.3k, exempted 31; 1 exempted every item; 1 had nothing to judge",
+        "exempted acked-durable 24 of 20.0k · one-value-per-offset all 7",
     ] {
         assert!(short.contains(words), "no `{words}` in {short}");
     }
     assert!(!short.contains("high-watermark-safe"), "{short}");
     let long = said(&result, true);
-    for words in ["high-watermark-safe advances 12.3k", "24, as of an election", "offset: every item was excused"] {
+    for words in ["high-watermark-safe advances 12.3k", "24, as of an election", "offset: every item was exempted"] {
         assert!(long.contains(words), "no `{words}` in {long}");
     }
 }

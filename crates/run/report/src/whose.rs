@@ -30,9 +30,9 @@ fn behaviour(scenario: &Scenario) -> String {
     let given = scenario.cluster.config.get(REQUESTS_MAX).and_then(|text| text.trim().parse::<i64>().ok());
     let requests = given.unwrap_or(config::Numbers::default().connection_requests_max);
     match (scenario.cluster.conduct(), given) {
-        (Conduct::Kafka, None | Some(1)) => "that of Apache Kafka 4.3 and its Java clients".to_owned(),
+        (Conduct::Kafka, None | Some(1)) => "like Apache Kafka 4.3 and its Java clients".to_owned(),
         (Conduct::Kafka, _) => {
-            format!("that of Apache Kafka 4.3 and its Java clients, but {REQUESTS_MAX} is {requests}")
+            format!("like Apache Kafka 4.3 and its Java clients, but {REQUESTS_MAX} is {requests}")
         }
         _ => format!("Wavetank's own, with {REQUESTS_MAX} {requests} (--set cluster.conduct=kafka gives Kafka's)"),
     }
@@ -41,10 +41,10 @@ fn behaviour(scenario: &Scenario) -> String {
 fn prices(scenario: &Scenario) -> &'static str {
     let has_prices = scenario.cluster.hosts().iter().any(|host| machine_of(scenario, host).cpu.is_some());
     match scenario.hardware.costs.preset {
-        _ if !has_prices => "no CPU prices",
-        _ if scenario.hardware.costs.are_kafkas => "CPU prices of the nodes are fitted to Apache Kafka",
-        Some(_) if scenario.cluster.conduct().is_kafka() => "CPU prices are Wavetank's (--profile kafka has Kafka's)",
-        Some(_) => "CPU prices are Wavetank's, not Kafka's",
-        None => "CPU prices are the scenario's (simctl calibrate measures Wavetank's, and with --on Kafka's)",
+        _ if !has_prices => "no CPU costs",
+        _ if scenario.hardware.costs.are_kafkas => "CPU costs of the nodes are fitted to Apache Kafka",
+        Some(_) if scenario.cluster.conduct().is_kafka() => "CPU costs are Wavetank's (--profile kafka has Kafka's)",
+        Some(_) => "CPU costs are Wavetank's, not Kafka's",
+        None => "CPU costs are the scenario's (simctl calibrate measures Wavetank's, and with --on Kafka's)",
     }
 }

@@ -172,7 +172,7 @@ pub(super) fn price(text: &str) -> Result<Price, ParseError> {
             Some((time, unit)) if unit.text == "record" => (time, &mut price.per_record),
             Some((time, unit)) if unit.text.eq_ignore_ascii_case("KiB") => (time, &mut price.per_kib),
             Some((_, unit)) => {
-                return Err(unit.refuse("a price is by `record` or by `KiB`", "2us + 40ns/record + 90ns/KiB"));
+                return Err(unit.refuse("a cost is per `record` or per `KiB`", "2us + 40ns/record + 90ns/KiB"));
             }
         };
         *sum += time.read(short_time)?;

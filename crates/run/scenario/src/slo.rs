@@ -233,7 +233,7 @@ pub fn read(text: &str) -> Result<Slo, ParseError> {
     };
     let mut words = Words { text: &text[..symbol_at], at: 0 };
     let Some(head) = words.next() else {
-        return Err(refuse(0..text.len(), "an objective needs a metric".to_owned()).suggest("", "metrics", METRICS));
+        return Err(refuse(0..text.len(), "an SLO needs a metric".to_owned()).suggest("", "metrics", METRICS));
     };
     let (name, scope) = match head.value.split_once('(') {
         Some((name, rest)) => {

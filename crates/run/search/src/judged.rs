@@ -104,13 +104,13 @@ impl JudgedItems {
     pub fn lines(&self, in_full: bool, width: usize) -> Vec<String> {
         if !in_full {
             let mut lines = self.shares("  unjudged ", |items| &items.unjudged, width);
-            lines.extend(self.shares("  excused  ", |items| &items.excused, width));
+            lines.extend(self.shares("  exempted ", |items| &items.excused, width));
             return lines;
         }
         let mut lines = Vec::new();
         for (index, (slug, items)) in self.0.iter().enumerate() {
             lines.push(format!("  {:<8} {slug}: {}", if index == 0 { "judged" } else { "" }, count(items.judged)));
-            let kinds = [("by design", &items.by_design), ("excused", &items.excused), ("unjudged", &items.unjudged)];
+            let kinds = [("by design", &items.by_design), ("exempted", &items.excused), ("unjudged", &items.unjudged)];
             for (kind, by_reason) in kinds {
                 for (why, number) in by_reason {
                     let text = format!("{} {kind}, as {why}", count(*number));
@@ -161,7 +161,7 @@ mod tests {
         let run = |text: &str| serde_json::from_str::<JudgedItems>(text).unwrap();
         let mut all = run(r#"{"a": {"judged": 5, "excused": {"it was late": 1}}, "b": {"judged": 2}}"#);
         all.add(&run(r#"{"a": {"judged": 0, "excused": {"it was late": 2, "it was gone": 4}}}"#));
-        assert_eq!(all.lines(false, 100), ["  excused  a 7 of 12 · (-v says why)"]);
+        assert_eq!(all.lines(false, 100), ["  exempted a 7 of 12 · (-v says why)"]);
         assert_eq!(all.json()[0]["excused"][1], json!({ "why": "it was late", "items": 3 }));
         assert_eq!(all.lines(true, 100).len(), 4);
     }

@@ -22,7 +22,7 @@ fn run_with(scenario: &str, seed: &str, plant: Option<&str>, sets: &[&str]) -> O
 /// The checks that a run reports as broken.
 fn broken(output: &Output) -> Vec<String> {
     let text = String::from_utf8_lossy(&output.stdout);
-    let line = |line: &str| line.trim_start().strip_prefix("broken").map(|rest| rest.trim().to_owned());
+    let line = |line: &str| line.trim_start().strip_prefix("violated").map(|rest| rest.trim().to_owned());
     text.lines().filter_map(line).collect()
 }
 
@@ -276,7 +276,7 @@ fn a_bug_that_waits_for_damage_acts_only_on_the_damaged_node() {
         let sets = [&faults, phases, "topics.orders.partitions=1", "expect.slo=[]", "expect.reach=[]"];
         let output = run_with("fenced-fetcher", "1", Some("dirty_visible_after_damage"), &sets);
         let report = String::from_utf8_lossy(&output.stdout);
-        assert!(report.contains("planted dirty_visible_after_damage"), "{host}: {report}");
+        assert!(report.contains("injected bug dirty_visible_after_damage"), "{host}: {report}");
         assert_eq!(report.contains("dirty_visible_after_damage never ran"), !acts, "{host}: {report}");
     }
 }

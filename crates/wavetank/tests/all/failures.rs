@@ -89,7 +89,7 @@ fn a_run_that_passes_has_nothing_to_explain_or_to_shrink() {
     let scenario = one_replica(&[SHORT_PAUSE]);
     let error = scenario.shrink(3, 20).unwrap_err();
     assert!(matches!(error, Error::NothingToShrink { seed: 3, verdict: Verdict::Pass, .. }), "{error}");
-    assert_eq!(error.to_string(), "there is nothing to shrink in seed 3: it breaks no promise and misses no objective");
+    assert_eq!(error.to_string(), "there is nothing to shrink in seed 3: it violates no invariant and misses no SLO");
     let error = scenario.explain(3).unwrap_err();
     assert!(matches!(error, Error::NothingToExplain { seed: 3, verdict: Verdict::Pass, .. }), "{error}");
 }

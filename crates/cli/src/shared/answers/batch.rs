@@ -124,7 +124,7 @@ pub fn publish(
         let why = &first.line.why;
         let command = first.keep()?;
         sheet.set_verdict("FAIL", "bad");
-        sheet.answer.insert(0, format!("A guarantee was broken in {count} of the runs, first {why}: {command}"));
+        sheet.answer.insert(0, format!("An invariant was violated in {count} of the runs, first {why}: {command}"));
     }
     publish_sheet(&sheet, out, terminal)?;
     Ok(if broken.is_empty() { 0 } else { Verdict::Safety.exit_code() })
@@ -160,7 +160,8 @@ pub fn conditions(scenario: &Scenario) -> String {
     let timers = scenario.cluster.timers.word();
     let hardware = scenario.hardware.costs.title();
     let usage = Usage::of(scenario);
-    let whose = report::Whose::of(scenario).map_or(String::new(), |whose| format!("conduct: {}; ", whose.sentence));
+    let whose =
+        report::Whose::of(scenario).map_or(String::new(), |whose| format!("compatibility mode: {}; ", whose.sentence));
     format!("{whose}timeouts {timers}, hardware {hardware}; {}", usage.trust)
 }
 

@@ -165,7 +165,10 @@ fn notes(calm: &Calm, queue: &Queue) -> Vec<String> {
         }
     }
     if !crashed.is_empty() {
-        lines.push(format!("note   it ended with an error, and broke no promise, in the runs {}", crashed.join(", ")));
+        lines.push(format!(
+            "note   it ended with an error, and violated no invariant, in the runs {}",
+            crashed.join(", ")
+        ));
     }
     lines.extend(calm.warnings.iter().map(|warning| format!("note   in the calm run: {warning}")));
     for allowed in &calm.scenario.expect.allow {

@@ -6,52 +6,52 @@ use crate::plants::row::Plant;
 pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "diverging_fetch_counts_after_wipe",
-        source: "the excuse for members that lost their disk",
+        source: "the exemption for members that lost their disk",
         about: "`diverging_fetch_counts`, on each node whose disk was wiped",
     },
     Plant {
         name: "vote_not_persisted_after_wipe",
-        source: "the excuse for lost votes",
+        source: "the exemption for lost votes",
         about: "`vote_not_persisted`, on each node whose disk was wiped",
     },
     Plant {
         name: "trunc_to_hw_after_damage",
-        source: "the excuse for replicas on damaged files",
+        source: "the exemption for replicas on damaged files",
         about: "`trunc_to_hw`, on each node with a file that a fault has damaged",
     },
     Plant {
         name: "idle_follower_leaves_isr_after_damage",
-        source: "the excuse for partitions with a damaged disk",
+        source: "the exemption for partitions with a damaged disk",
         about: "`idle_follower_leaves_isr`, on each node with a file that a fault has damaged",
     },
     Plant {
         name: "snapshot_lacks_last_change_after_damage",
-        source: "the excuse for damaged metadata logs",
+        source: "the exemption for damaged metadata logs",
         about: "`snapshot_lacks_last_change`, on each node with a file that a fault has damaged",
     },
     Plant {
         name: "load_keeps_first_group_after_damage",
-        source: "the excuse for a coordinator's damaged log",
+        source: "the exemption for a coordinator's damaged log",
         about: "`load_keeps_first_group`, on each node with a file that a fault has damaged",
     },
     Plant {
         name: "dirty_visible_after_twin",
-        source: "the excuse for twins",
-        about: "`dirty_visible`, in a twin and its original, from the start of the twin",
+        source: "the exemption for duplicate brokers",
+        about: "`dirty_visible`, in a duplicate broker and its original, from the start of the duplicate",
     },
     Plant {
         name: "aborted_offsets_kept_after_deletion",
-        source: "the excuse for the offsets of a deleted topic",
+        source: "the exemption for the offsets of a deleted topic",
         about: "`aborted_offsets_kept`, for each topic with the name of one that was deleted",
     },
     Plant {
         name: "fence_abort_no_bump_after_cut",
-        source: "the excuse for lost producer epochs",
+        source: "the exemption for lost producer epochs",
         about: "`fence_abort_no_bump`, on each node that has cut a log of transactions",
     },
     Plant {
         name: "no_prevote_after_naming",
-        source: "the excuse for naming the voters",
+        source: "the exemption for naming the voters",
         about: "`no_prevote`, on the leader that was ordered to name the voters",
     },
 ];

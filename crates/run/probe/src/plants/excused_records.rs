@@ -5,82 +5,82 @@ use crate::plants::row::Plant;
 pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "repeats_stored_with_short_expiry",
-        source: "the excuse for producers that expire",
+        source: "the exemption for producers that expire",
         about: "a leader stores a repeated batch again if producer.id.expiration.ms is short",
     },
     Plant {
         name: "producer_expires_early",
-        source: "the excuse for producers that expire",
+        source: "the exemption for producers that expire",
         about: "a replica forgets a producer after a quarter of producer.id.expiration.ms",
     },
     Plant {
         name: "producers_expire_at_start",
-        source: "the excuse for producers that expire",
+        source: "the exemption for producers that expire",
         about: "a start forgets the producers that have been silent for three seconds",
     },
     Plant {
         name: "retention_early",
-        source: "the excuse for records that expire",
+        source: "the exemption for records that expire",
         about: "retention removes records 1.5 s before their time",
     },
     Plant {
         name: "wrong_offset_with_short_retention",
-        source: "the excuse for records that expire",
+        source: "the exemption for records that expire",
         about: "a repeated batch is acknowledged one offset too low if retention.ms is short",
     },
     Plant {
         name: "retention_early_after_clock_step",
-        source: "the excuse for wrong clocks",
+        source: "the exemption for wrong clocks",
         about: "a broker whose wall clock was moved removes records 1.5 s before their time by that clock",
     },
     Plant {
         name: "tombstones_early_after_clock_step",
-        source: "the excuse for wrong clocks",
+        source: "the exemption for wrong clocks",
         about: "a broker whose wall clock was moved keeps tombstones only until the next cleaning",
     },
     Plant {
         name: "unclean_before_isr",
-        source: "the excuse for unclean elections",
+        source: "the exemption for unclean elections",
         about: "where unclean elections are allowed, the first live replica is elected although another is in sync",
     },
     Plant {
         name: "unclean_start_commits_all",
-        source: "the excuse for power failures",
+        source: "the exemption for power failures",
         about: "after an unclean stop a replica takes the end of its log for the high watermark",
     },
     Plant {
         name: "log_start_not_stored",
-        source: "the excuse for forgotten log starts",
+        source: "the exemption for forgotten log starts",
         about: "a replica confirms DeleteRecords before its new log start is in the checkpoint",
     },
     Plant {
         name: "repeats_stored_after_retention",
-        source: "the excuse for batches below the log start",
+        source: "the exemption for batches below the log start",
         about: "a leader stores a repeated batch again once the start of its log has moved",
     },
     Plant {
         name: "wrong_offset_after_removal",
-        source: "the excuse for deleted topics and removed replicas",
+        source: "the exemption for deleted topics and removed replicas",
         about: "once a shard has removed a replica, it acknowledges batches one offset too low",
     },
     Plant {
         name: "wrong_offset_with_acks_one",
-        source: "the excuse for uncommitted records",
+        source: "the exemption for uncommitted records",
         about: "a batch with acks=1 is acknowledged one offset too low",
     },
     Plant {
         name: "lookup_late_with_transactions",
-        source: "the excuse for lookups that find a marker",
+        source: "the exemption for lookups that find a marker",
         about: "a lookup by time skips a millisecond in a log with an aborted transaction",
     },
     Plant {
         name: "lookup_late_when_compacted",
-        source: "the excuse for lookups in compacted logs",
+        source: "the exemption for lookups in compacted logs",
         about: "a lookup by time skips a millisecond in a compacted log",
     },
     Plant {
         name: "producers_lost_with_cut",
-        source: "the excuse for damaged logs",
+        source: "the exemption for damaged logs",
         about: "a start forgets the producers of a log whose end it has to cut",
     },
     Plant {
@@ -95,7 +95,7 @@ pub(super) const PLANTS: &[Plant] = &[
     },
     Plant {
         name: "throttle_holds_isr",
-        source: "the excuse for a throttled follower",
+        source: "the exemption for a throttled follower",
         about: "a throttle of replication also withholds records from members of the ISR",
     },
     Plant {

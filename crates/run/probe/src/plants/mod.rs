@@ -30,7 +30,7 @@ use table::row_named;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PlantError {
-    #[error("this build cannot plant bugs (feature `planted` is off)")]
+    #[error("this build cannot inject bugs (feature `planted` is off)")]
     FeatureOff,
     #[error("unknown bug `{name}`; known: {}", PLANTS.iter().map(|plant| plant.name).collect::<Vec<_>>().join(", "))]
     Unknown { name: String },

@@ -61,7 +61,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "reserve_ends_broker",
         source: "this broker, seed 1200907",
-        about: "with Kafka's conduct the reserve ends a broker whose disk has room",
+        about: "in Kafka's compatibility mode the reserve ends a broker whose disk has room",
     },
     Plant {
         name: "low_watermark_read_again",

@@ -94,13 +94,13 @@ fn reason(result: &RunResult) -> String {
     let checks = result.checks.iter().filter(|row| names.is_empty() || row.is_of_programs());
     let held = counted(checks.filter(|row| matches!(row.outcome, CheckOutcome::Held { .. })).count(), "check");
     if programs.is_empty() {
-        return format!("{held} held, {} met", counted(met, "objective"));
+        return format!("{held} held, {} met", counted(met, "SLO"));
     }
     let warnings: usize = programs.iter().map(|program| program.warnings.len()).sum();
     let subject = if names.is_empty() { "the cluster".to_owned() } else { names.join(", ") };
     let mut parts = vec![format!("{subject}: {held} held")];
     if met > 0 {
-        parts.push(format!("{} met", counted(met, "objective")));
+        parts.push(format!("{} met", counted(met, "SLO")));
     }
     if warnings > 0 {
         parts.push(counted(warnings, "warning"));
@@ -207,6 +207,6 @@ fn lost(result: &RunResult) -> Option<KeyFigure> {
     let is_read = result.stuck.is_empty() && !is_refused && !has_unread && (is_judged || result.real.is_none());
     let is_known = lost > 0 || result.verdict != Verdict::Safety && is_read;
     let has_logs = result.conditions.timers.is_some();
-    let note = "acknowledged records, compacted topics aside".to_owned();
+    let note = "acknowledged records, not counting compacted topics".to_owned();
     (is_known && has_logs && has_records).then(|| KeyFigure::harm("lost", lost, note))
 }

@@ -19,7 +19,7 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
     if result.is_plant_unreached
         && let Some(plant) = &result.plant
     {
-        warnings.push(format!("the code of the planted bug {plant} never ran, so this run says nothing about it"));
+        warnings.push(format!("the code of the injected bug {plant} never ran, so this run says nothing about it"));
     }
     warnings.extend(of_idle(result));
     warnings.extend(left_out(result));

@@ -28,7 +28,7 @@ const LAWS: [(&str, Law); 7] = [
     ("sent = acknowledged + failed + open", Law::Always(sums::sends_add_up)),
     ("series add up to phases", Law::Always(sums::series_add_up)),
     ("percentiles are ordered", Law::Always(tables::percentiles_are_ordered)),
-    ("an objective has the value of the tables", Law::Always(tables::objectives_match)),
+    ("an SLO has the value of the tables", Law::Always(tables::objectives_match)),
     ("acknowledged = read + expired + lag", Law::NeedsRecords(readers::records_add_up)),
     ("`until` ends a phase only at its lag", Law::NeedsRecords(readers::drained_phases_have_no_lag)),
     ("nothing has recovered while it is stalled", Law::Always(recovery::nothing_is_stalled)),

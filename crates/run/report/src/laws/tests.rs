@@ -115,7 +115,7 @@ fn an_objective_that_differs_from_its_table_breaks_a_law() {
         it.measured.phases[2].acked -= 1;
         it.measured.phases[2].failed += 1;
     });
-    assert_breaks("an objective has", "`errors in hurt == 0` has 0, the tables have 1", &said);
+    assert_breaks("an SLO has", "`errors in hurt == 0` has 0, the tables have 1", &said);
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn each_law_of_counts_breaks_if_one_figure_is_changed() {
         it.phases[2].acked -= 1;
         it.phases[2].failed += 1;
     });
-    assert_breaks("an objective has", "has 0, the tables have 1", &said);
+    assert_breaks("an SLO has", "has 0, the tables have 1", &said);
     assert_breaks("nothing has recovered", "a standstill of 9.90s", &changed(|it| it.faults[0].recover_ns = Some(0)));
 }
 

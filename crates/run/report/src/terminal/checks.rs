@@ -6,7 +6,7 @@ use crate::excuse::Excuse;
 use crate::format::{count, words_of, wrap};
 use crate::not_judged::NotJudged;
 use crate::result::{CheckOutcome, CheckRow};
-use crate::terminal::page::{Style, WIDTH, push, table};
+use crate::terminal::page::{Style, WIDTH, printed, push, table};
 
 /// Up to so many reasons for unjudged items stand in a brief report. Of more, it has the share of each check.
 const REASONS_IN_BRIEF: usize = 4;
@@ -77,12 +77,12 @@ impl Checks<'_> {
             0 => "none judged".to_owned(),
             all => format!("{held}/{all} held, items judged {}", count(self.held().map(|held| held.judged).sum())),
         };
-        text.push_str(&format!(", excused {}", count(self.excused.iter().map(|excuse| excuse.items).sum())));
+        text.push_str(&format!(", exempted {}", count(self.excused.iter().map(|excuse| excuse.items).sum())));
         if !self.by_design.is_empty() {
             text.push_str(&format!(", by design {}", count(self.by_design.iter().map(|row| row.items).sum())));
         }
         let (all_excused, empty) = self.idle();
-        for (checks, what) in [(&all_excused, "excused every item"), (&empty, "had nothing to judge")] {
+        for (checks, what) in [(&all_excused, "exempted every item"), (&empty, "had nothing to judge")] {
             if !checks.is_empty() {
                 text.push_str(&format!("; {} {what}", checks.len()));
             }
@@ -97,7 +97,7 @@ impl Checks<'_> {
         }
         for (slug, violation) in violations {
             let allowed = if violation.allowed { " (allowed)" } else { "" };
-            for line in wrap("  broken   ", &words_of(&format!("{slug} — {}{allowed}", violation.claim)), " ", WIDTH)
+            for line in wrap("  violated ", &words_of(&format!("{slug} — {}{allowed}", violation.claim)), " ", WIDTH)
             {
                 push(out, &style.bad(&line));
             }
@@ -111,7 +111,7 @@ impl Checks<'_> {
         } else {
             self.shares(out, "  unjudged ", self.not_judged.iter().map(|row| (row.slug.as_str(), row.items)));
         }
-        self.shares(out, "  excused  ", self.excused.iter().map(|row| (row.slug.as_str(), row.items)));
+        self.shares(out, "  exempted ", self.excused.iter().map(|row| (row.slug.as_str(), row.items)));
     }
 
     /// A line with the share that these items have in each check.
@@ -143,7 +143,7 @@ impl Checks<'_> {
         if !rows.is_empty() {
             table(out, &["held", "items", "judged"], &rows, 2);
         }
-        for (label, rows) in [("  design   ", self.by_design), ("  excused  ", self.excused)] {
+        for (label, rows) in [("  design   ", self.by_design), ("  exempted ", self.excused)] {
             for Excuse { slug, items, why } in rows {
                 for line in wrap(label, &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
                     push(out, &line);
@@ -166,7 +166,7 @@ impl Checks<'_> {
             let slugs: Vec<&str> = empty.iter().map(|(slug, _)| *slug).collect();
             last = Some(format!("{} had nothing to judge (-v says why)", slugs.join(", ")));
         }
-        for text in told.iter().map(|(slug, why)| format!("{slug}: {why}")).chain(last) {
+        for text in told.iter().map(|(slug, why)| format!("{slug}: {}", printed(why))).chain(last) {
             for line in wrap("  idle     ", &words_of(&text), " ", WIDTH) {
                 push(out, &style.dim(&line));
             }

@@ -18,7 +18,7 @@ pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
         }
     } else {
         if let Some(whose) = &result.whose {
-            line("conduct", &whose.sentence);
+            line("mode", &whose.sentence);
         }
         if let Some(timeouts) = result.conditions.timeouts() {
             line("timeouts", &timeouts);

@@ -31,6 +31,9 @@ pub(super) fn faults(out: &mut String, result: &RunResult, bounds: &LowerBounds,
     }
     head.extend(["recovered", "dip", "late records"]);
     table(out, &head, &rows.collect::<Vec<_>>(), 3);
+    let has_leaders = result.measured.faults.iter().any(|row| row.span.what.contains("(led "));
+    let led = if has_leaders { "; led = partitions led, of all" } else { "" };
+    push(out, &style.dim(&format!("  hits = times it took effect; dip = worst fall in throughput{led}")));
     for row in &result.measured.faults {
         if row.span.what.width() > WHAT_WIDTH {
             for line in wrap(&format!("  {} = ", row.span.label), &words_of(&row.span.what), " ", WIDTH) {

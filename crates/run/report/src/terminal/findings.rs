@@ -47,8 +47,8 @@ impl Judged {
         }
         let doubts = obstacles(&not_judged, &[]);
         let (verdict, why) = match findings.broken().count() {
-            1 => (Verdict::Safety, "1 promise broken".to_owned()),
-            broken @ 2.. => (Verdict::Safety, format!("{broken} promises broken")),
+            1 => (Verdict::Safety, "1 invariant violated".to_owned()),
+            broken @ 2.. => (Verdict::Safety, format!("{broken} invariants violated")),
             _ if findings.passed() => (Verdict::Pass, "black-box checks only".to_owned()),
             _ if !doubts.is_empty() => (Verdict::Inconclusive, doubts.join("; ")),
             _ if unread.is_empty() => (Verdict::Inconclusive, "nothing was judged".to_owned()),

@@ -4,13 +4,14 @@ use history::grouped;
 
 use crate::format::{count, duration, words_of, wrap};
 use crate::result::{RunResult, SloVerdict, Verdict, ViolationRow};
-use crate::terminal::page::{Style, WIDTH, push, story_time};
+use crate::terminal::page::{Style, WIDTH, printed, push, story_time};
 
 pub(super) fn failure(out: &mut String, slug: &str, violation: &ViolationRow, style: Style) {
     for line in wrap("FAIL  ", &words_of(&format!("{slug} — {}", violation.claim)), " ", WIDTH) {
         push(out, &line.strip_prefix("FAIL").map_or_else(|| line.clone(), |rest| style.bad("FAIL") + rest));
     }
     for (label, text) in &violation.evidence {
+        let label = printed(label);
         for line in wrap(&format!("  {label:<8} "), &words_of(text), " ", WIDTH) {
             push(out, &line);
         }

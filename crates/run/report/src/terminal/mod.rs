@@ -178,12 +178,12 @@ fn head(out: &mut String, result: &RunResult, style: Style) {
     ];
     words.extend(result.conditions.timers.as_ref().map(|timers| format!("timeouts {timers}")));
     words.push(format!("hardware {}", result.hardware));
-    words.extend(result.plant.as_ref().map(|plant| format!("planted {plant}")));
+    words.extend(result.plant.as_ref().map(|plant| format!("injected bug {plant}")));
     for (index, line) in wrap("", &words, "  ", WIDTH - 2).into_iter().enumerate() {
         let indent = if index > 0 { "  " } else { "" };
         let mut line = line.replacen(&name, &format!("  {}  ", style.bold(&result.scenario)), 1);
         if let Some(plant) = &result.plant {
-            line = line.replacen(&format!("planted {plant}"), &format!("planted {}", style.bad(plant)), 1);
+            line = line.replacen(&format!("injected bug {plant}"), &format!("injected bug {}", style.bad(plant)), 1);
         }
         push(out, &format!("{indent}{line}"));
     }
@@ -214,7 +214,7 @@ fn timeline(out: &mut String, result: &RunResult, style: Style) {
         })
         .collect();
     if let Some(last) = words.last_mut() {
-        let kind = if result.real.is_some() { "in all" } else { "virtual" };
+        let kind = if result.real.is_some() { "in all" } else { "simulated, with the final checks" };
         let _ = write!(last, "   {} {kind}", seconds(result.virtual_ns));
     }
     // Colour codes would count as columns, so the text is wrapped before it is painted.

@@ -38,6 +38,16 @@ impl Style {
 
 pub(super) const WIDTH: usize = 100;
 
+/// How a label or a reason of `result.json` is printed. The stored words stay, because programs match on them.
+pub(super) fn printed(stored: &str) -> &str {
+    match stored {
+        "cure" => "fix",
+        "class" => "reason",
+        "every item was excused" => "every item was exempted",
+        other => other,
+    }
+}
+
 pub(super) fn push(out: &mut String, line: &str) {
     out.push_str(line.trim_end());
     out.push('\n');

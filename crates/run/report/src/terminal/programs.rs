@@ -7,7 +7,7 @@ use crate::headline::Headline;
 use crate::programs::{Activity, Commits, GroupProtocol, ProgramRow};
 use crate::result::{CheckOutcome, RunResult, ViolationRow};
 use crate::terminal::notes::say;
-use crate::terminal::page::{Style, WIDTH, push, seconds, story_time};
+use crate::terminal::page::{Style, WIDTH, printed, push, seconds, story_time};
 
 /// How many warnings, things that were not judged, and faults are shown without `-v`.
 const SHOWN: usize = 4;
@@ -51,6 +51,7 @@ fn evidence(out: &mut String, violation: &ViolationRow, with_story: bool, style:
         }
     }
     for (label, text) in &violation.evidence {
+        let label = printed(label);
         for line in wrap(&format!("  {label:>9}  "), &words_of(text), " ", WIDTH) {
             push(out, &style.bold(&line));
         }

@@ -151,7 +151,7 @@ const fn of_process(action: &ProcessAction) -> &'static str {
         ProcessAction::Pause(_) => "no process was running",
         ProcessAction::Roll { .. } => "it restarted no process",
         ProcessAction::Wipe(_) => "it erased nothing",
-        ProcessAction::Twin(_) => "no twin started",
+        ProcessAction::Twin(_) => "no duplicate broker started",
     }
 }
 

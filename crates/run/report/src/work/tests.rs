@@ -200,7 +200,7 @@ fn a_writer_needs_the_right_for_a_tenth_of_its_records() {
 #[test]
 fn an_objective_that_could_not_be_judged_is_named() {
     let result = judged(&scenario(""), ALL_DONE, |it| it.slo[0].verdict = SloVerdict::NoSamples);
-    assert_eq!(result.why, [format!("1 objective could not be judged: `{}`", result.slo[0].expr)]);
+    assert_eq!(result.why, [format!("1 SLO could not be judged: `{}`", result.slo[0].expr)]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ impl Lint<'_> {
     pub(super) fn identity(&mut self, fault: &FaultLine) {
         let (what, why) = match &fault.action {
             Action::Process(ProcessAction::Twin(_)) => {
-                ("has a twin", "two voters of one id may each vote in an epoch, so that it gets two leaders")
+                ("gets a duplicate", "two voters of one id may each vote in an epoch, so that it gets two leaders")
             }
             Action::Process(ProcessAction::Wipe(_)) if self.scenario.expect.keep != Keep::Nothing => (
                 "loses its disk",

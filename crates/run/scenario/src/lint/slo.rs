@@ -79,7 +79,7 @@ impl Lint<'_> {
                     Metric::Capacity => "it needs a phase whose `rate` is a ramp",
                     Metric::DrainTime => "it needs a phase with `until`",
                     metric if metric.is_of_groups() => "it needs a load that consumes with a `group`",
-                    _ => "an objective without samples is never met",
+                    _ => "an SLO without samples is never met",
                 });
         }
     }
@@ -95,7 +95,7 @@ impl Lint<'_> {
     pub(super) fn slo_phase(&mut self, slo: &Slo, phase: &Placed<String>) {
         let place = self.place(slo, &phase.at);
         match self.scenario.phases.iter().find(|known| known.name.value == phase.value) {
-            None => self.no_such_phase(&phase.value, place, "objective"),
+            None => self.no_such_phase(&phase.value, place, "SLO"),
             Some(known) if !known.measure => {
                 self.problems
                     .error(code::VACUOUS_SLO, place, format!("phase `{}` is not measured", phase.value))

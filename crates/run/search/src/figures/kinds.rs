@@ -74,7 +74,7 @@ impl Kind {
             (None, _) => Unit::Micros,
         };
         let family = whole.map_or(OBJECTIVES, |whole| whole.key).to_owned();
-        Some(Self { key: key.to_owned(), unit, meaning: "The figure that an objective judges".to_owned(), family })
+        Some(Self { key: key.to_owned(), unit, meaning: "The figure that an SLO judges".to_owned(), family })
     }
 
     pub fn is_of_run(&self) -> bool {

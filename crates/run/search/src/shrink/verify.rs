@@ -36,9 +36,9 @@ pub fn twice(case: &Case, child: &ChildRun) -> io::Result<Option<Verified>> {
     if child.plant.is_some() {
         let control = ChildRun { plant: None, ..child.clone() }.run()?;
         facts.push(match control.line {
-            _ if control.code == 0 => "it passes without the planted bug".to_owned(),
-            Some(line) if line.lacks_only_work => format!("it does not fail without the planted bug ({})", line.why),
-            _ => "it does NOT pass without the planted bug".to_owned(),
+            _ if control.code == 0 => "it passes without the injected bug".to_owned(),
+            Some(line) if line.lacks_only_work => format!("it does not fail without the injected bug ({})", line.why),
+            _ => "it does NOT pass without the injected bug".to_owned(),
         });
     }
     if second.cpu() < Duration::from_secs(1) && !interrupt::is_requested() {

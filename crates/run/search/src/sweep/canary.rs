@@ -62,10 +62,10 @@ impl Canary {
     /// The result in a sentence.
     pub fn sentence(&self) -> String {
         match self {
-            Self::Fired(seed) => format!("last fired in this sweep: {CHECK} found {PLANT} with seed {seed}"),
+            Self::Fired(seed) => format!("self-test passed: {CHECK} found the injected bug {PLANT} (seed {seed})"),
             Self::Silent(last) => format!(
-                "SILENT: {SEEDS} seeds of `simctl run {SCENARIO} --plant {PLANT}` did not break {CHECK}, so a run that \
-                 passes proves nothing; last fired: {}",
+                "SILENT: the self-test failed. In {SEEDS} seeds of `simctl run {SCENARIO} --plant {PLANT}`, {CHECK} \
+                 did not find the injected bug, so a run that passes proves nothing; last found: {}",
                 last.as_deref().unwrap_or("never in this folder")
             ),
         }

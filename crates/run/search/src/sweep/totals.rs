@@ -205,7 +205,7 @@ impl Totals {
         let mut words = vec![
             format!("{} passed", self.count(SweepVerdict::Pass)),
             format!("{} failed", self.count(SweepVerdict::Fail)),
-            format!("{} missed an objective", self.count(SweepVerdict::Slo)),
+            format!("{} missed an SLO", self.count(SweepVerdict::Slo)),
             format!("{} inconclusive", self.count(SweepVerdict::Inconclusive)),
             format!("{} nondeterministic", self.count(SweepVerdict::Nondeterministic)),
             format!("{} hung", self.count(SweepVerdict::Hung)),
@@ -326,7 +326,7 @@ impl Totals {
             return;
         }
         let rest = if with_never || never.is_empty() { "" } else { " (-v names the others)" };
-        lines.push(format!("  reached  {} of {all} branches worth reaching{rest}", all - never.len()));
+        lines.push(format!("  reached  {} of {all} rare code paths{rest}", all - never.len()));
         if !with_never {
             return;
         }

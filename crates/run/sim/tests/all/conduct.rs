@@ -92,7 +92,7 @@ fn a_report_says_whose_figures_it_has() {
     let [own, kafkas] =
         both(&["hardware.profile=nvme-plp"], |result| result.whose.clone().expect("a cluster").sentence);
     assert!(own.contains("wavetank.connection.requests.max 100") && own.contains("cluster.conduct=kafka"), "{own}");
-    assert!(kafkas.contains("Apache Kafka") && kafkas.contains("CPU prices are Wavetank's"), "{kafkas}");
+    assert!(kafkas.contains("Apache Kafka") && kafkas.contains("CPU costs are Wavetank's"), "{kafkas}");
 }
 
 #[test]

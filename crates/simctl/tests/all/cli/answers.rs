@@ -159,21 +159,22 @@ fn whatif_has_kafkas_conduct_unless_one_is_named() {
     let slows_the_roll =
         |printed: &str| printed.split(". ").any(|it| it.contains("Worse: ") && it.contains("roll-time"));
     let printed = ask("small.toml");
-    assert!(printed.contains("conduct: that of Apache Kafka") && slows_the_roll(&printed), "{printed}");
+    assert!(printed.contains("compatibility mode: like Apache Kafka") && slows_the_roll(&printed), "{printed}");
     workdir
         .write("own.toml", &workdir.read("small.toml").replace("brokers = 3", "brokers = 3, conduct = \"wavetank\""));
     let printed = ask("own.toml");
-    assert!(printed.contains("conduct: Wavetank's own") && !slows_the_roll(&printed), "{printed}");
+    assert!(printed.contains("compatibility mode: Wavetank's own") && !slows_the_roll(&printed), "{printed}");
 }
 
 #[test]
 fn sweeps_and_their_comparison_say_whose_conduct_they_have() {
     let workdir = workdir();
     workdir.run("sweep small.toml --seeds 1 --out a", 0, "Wavetank's own");
-    workdir.run("sweep small.toml --seeds 1 --out b --set cluster.conduct=kafka", 0, "that of Apache Kafka");
+    workdir.run("sweep small.toml --seeds 1 --out b --set cluster.conduct=kafka", 0, "like Apache Kafka");
     let printed = words(&workdir.run("compare a b --no-event", 0, ""));
     assert!(
-        printed.contains("conduct: Wavetank's own") && printed.contains("conduct: that of Apache Kafka"),
+        printed.contains("compatibility mode: Wavetank's own")
+            && printed.contains("compatibility mode: like Apache Kafka"),
         "{printed}"
     );
 }

@@ -267,7 +267,7 @@ fn results_are_printed_even_if_standard_output_fails() {
         let child = command.stdout(stdout).stderr(std::process::Stdio::piped()).spawn().unwrap();
         let output = child.wait_with_output().unwrap();
         assert_eq!(output.status.code(), Some(3), "{}", text(&output.stderr));
-        assert!(text(&output.stderr).contains("FAIL   1 objective missed"), "{}", text(&output.stderr));
+        assert!(text(&output.stderr).contains("FAIL   1 SLO missed"), "{}", text(&output.stderr));
         assert!(out.path().join("echo/7/summary.txt").exists());
     };
     run(std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap().into());

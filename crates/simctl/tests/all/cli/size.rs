@@ -34,8 +34,8 @@ fn three_consumers_take_1200_records_a_second_at_2_ms_each() {
     let workdir = workdir();
     let printed = workdir.run("size clicks.toml --seeds 2", 0, "\n3 CONSUMERS\n");
     for claim in [
-        "With 3 consumers every objective is met in 2 of 2 runs.",
-        "With 2 consumers an objective is missed in 2 of 2 runs: e2e.p99 <= 500ms",
+        "With 3 consumers every SLO is met in 2 of 2 runs.",
+        "With 2 consumers an SLO is missed in 2 of 2 runs: e2e.p99 <= 500ms",
         "More consumers than partitions do not help",
     ] {
         assert!(words(&printed).contains(claim), "{claim}\n{printed}");
@@ -48,7 +48,7 @@ fn three_consumers_take_1200_records_a_second_at_2_ms_each() {
 fn consumers_beyond_the_partitions_do_not_help_but_partitions_do() {
     let command = "size clicks.toml --seeds 1 --set topics.clicks.partitions=2";
     let printed = words(&workdir().run(command, 0, "3 CONSUMERS AND 3 PARTITIONS"));
-    assert!(printed.contains("With 3 consumers (1 idle) an objective is missed"), "{printed}");
+    assert!(printed.contains("With 3 consumers (1 idle) an SLO is missed"), "{printed}");
     workdir().run(&format!("{command} --max 2"), 3, "NO NUMBER OF CONSUMERS THAT WAS TRIED IS ENOUGH");
 }
 
@@ -143,8 +143,8 @@ fn a_question_without_an_answer_is_refused() {
     let workdir = workdir();
     let second = r#"--set load.audit.consume=clicks"#;
     for (options, why) in [
-        ("--set expect.slo=[]", "has no objectives"),
-        (r#"--set expect.allow=[{what="slo",why="test"}]"#, "allows its objectives to be missed"),
+        ("--set expect.slo=[]", "has no SLOs"),
+        (r#"--set expect.allow=[{what="slo",why="test"}]"#, "allows its SLOs to be missed"),
         (second, "say which with --load NAME: dashboard, audit"),
         ("--set load.dashboard.members=steps(0s:1,2s:2)", "`members` changes the number"),
         ("--load dashbord", "did you mean `dashboard`?"),

@@ -120,7 +120,7 @@ fn a_panic_comes_before_the_promises_that_broke_after_it() {
 fn a_shrunk_cluster_is_smaller_and_needs_the_planted_bug() {
     let workdir = Workdir::new();
     let run = "canary --seed 1 --plant hw_under_min_isr --set cluster.brokers=4 --set load.writers.clients=2";
-    workdir.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "it passes without the planted bug");
+    workdir.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "it passes without the injected bug");
     let small = workdir.read("small.toml");
     assert!(!small.contains("brokers = 4") && small.matches("{ at").count() == 1, "{small}");
     assert!(!small.contains("clients = ") && !small.contains("\"7s\""), "{small}");
@@ -150,7 +150,7 @@ fn fail_fast_stops_at_the_first_wrong_step_and_leaves_a_sound_run_alone() {
     assert_eq!(step(&stopped), step(&whole));
     assert_eq!(stopped["virtual_ns"], step(&whole));
     assert!(stopped["usage"]["requests"].as_u64() > Some(0), "its only phase has used something");
-    assert!(workdir.read("latest/summary.txt").contains("1 promise broken"));
+    assert!(workdir.read("latest/summary.txt").contains("1 invariant violated"));
 
     let allowed = "--set expect.allow=[{what='high-watermark-safe',why='test'}]";
     let later = result(&format!("--plant hw_under_min_isr {fast} {allowed}"), 1);

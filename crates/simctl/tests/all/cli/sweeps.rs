@@ -19,7 +19,7 @@ fn files(workdir: &Workdir, folder: &str) -> Vec<(String, String)> {
 fn merged_shards_and_a_resumed_sweep_equal_the_whole() {
     let workdir = Workdir::new();
     let sweep = format!("sweep canary --seeds 3 --plant {PLANT} --double-run 40% --no-cost --jobs 1");
-    workdir.run(&format!("{sweep} --out whole"), 1, "last fired in this sweep");
+    workdir.run(&format!("{sweep} --out whole"), 1, "self-test passed");
     workdir.run(&format!("{sweep} --shard 1/2 --out one --budget 1ns"), 1, "out of time after 1 of 2");
     workdir.run(&format!("{sweep} --shard 1/2 --out one --resume"), 1, "1 of 2 done before");
     workdir.run("report merge one --out half", 1, "only 2 of 3 runs are there: no journal of shard 2/2");

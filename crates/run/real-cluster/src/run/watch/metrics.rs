@@ -45,7 +45,7 @@ pub(super) fn of(status: &Status) -> Lines {
     out.counter("wavetank_watch_outage_seconds_total", "Their time", status.outage_ns as f64 / 1e9);
     out.counter("wavetank_watch_check_rounds_total", "How often the checks have judged", status.rounds);
     let name = "wavetank_watch_promise_broken";
-    out.head(name, "gauge", "1 once a check has found its promise broken");
+    out.head(name, "gauge", "1 once a check has found its invariant violated");
     for slug in status.last_round.keys() {
         out.labelled(name, &[("check", slug)], u8::from(status.broken.contains_key(slug)));
     }
