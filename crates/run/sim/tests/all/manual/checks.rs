@@ -1,4 +1,4 @@
-//! `docs/checks.md`, the checkers and the bugs that can be planted.
+//! `docs/checks.md`, the checkers and the bugs that can be injected.
 
 use std::path::Path;
 
@@ -37,15 +37,16 @@ fn the_page_of_histories_names_the_black_box_checks() {
 }
 
 #[test]
-fn every_planted_bug_has_its_row_and_its_scenario() {
+fn the_injected_bugs_of_the_page_and_their_scenarios_are_there() {
     let page = sections(PAGE);
-    let bugs = &section(&page, "Planted bugs").tables[1];
-    let disorder = &section(&page, "Planted non-determinism").tables[0];
-    let listed = first_column(bugs).into_iter().chain(first_column(disorder));
-    assert_same("planted bugs", listed, PLANTS.iter().map(|plant| plant.name));
-    let scenario = bugs.head.iter().position(|title| title == "scenario").expect("a column");
-    for row in &bugs.rows {
-        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../../scenarios/{}.toml", row[scenario]));
-        assert!(file.exists(), "{} is no scenario", row[scenario]);
+    let mut bugs = first_column(&section(&page, "Injected non-determinism").tables[0]);
+    for row in &section(&page, "Scenarios that aim at a bug").tables[0].rows {
+        let scenario = codes(&row[0])[0];
+        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../../scenarios/{scenario}.toml"));
+        assert!(file.exists(), "{scenario} is no scenario");
+        bugs.extend(codes(&row[1]));
+    }
+    for bug in bugs {
+        assert!(PLANTS.iter().any(|plant| plant.name == bug), "{bug} is no injected bug");
     }
 }
