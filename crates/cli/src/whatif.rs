@@ -63,13 +63,14 @@ const FIGURES: &[&str] = &[
     "expired",
     "evicted",
     "repeated",
+    "crashes",
     "fencings",
     "leader-changes",
     "isr-shrinks",
     "elections",
 ];
 /// What a setting costs shows best without faults.
-const COSTS: &[&str] = &["syncs", "requests", "network-bytes", "cpu"];
+const COSTS: &[&str] = &["syncs", "requests", "network-bytes", "cpu", "cross-rack-gb", "cross-rack-cost"];
 /// An operator does not notice a smaller difference.
 const NOTICED: f64 = 0.05;
 /// Cases share the seeds as far as each keeps this many.
@@ -178,7 +179,10 @@ impl FaultTimes {
             }
             Case::Roll => (format!(r#"roll = {:?}, pause = "2s""#, side.cluster.hosts()), self.roll_ms),
             Case::Rack => {
-                let mut racks: Vec<Vec<String>> = side.cluster.racks().into_values().collect();
+                let mut racks = Vec::new();
+                for (rack, nodes) in side.cluster.racks() {
+                    racks.push([nodes, side.clients_in(&rack)].concat());
+                }
                 if racks.is_empty() {
                     racks = side.cluster.broker_hosts().into_iter().map(|host| vec![host]).collect();
                 }

@@ -1,7 +1,8 @@
 //! Reads scenarios into the released types.
 
 pub use ::scenario::released::{
-    Action, Chaos, ChaosWord, Costs, Expect, FaultLine, Hardware, Load, Metric, Plan, Reading, Scenario, Slo, Work,
+    Action, Chaos, ChaosWord, Costs, Expect, FaultLine, Group, GroupAssignor, Hardware, Load, Metric, Plan, Reading,
+    Scenario, Slo, Work,
 };
 pub use ::scenario::{LoadOptions as Habits, *};
 

@@ -36,7 +36,7 @@ pub use config::{
     Acks, Assignor, AutoOffsetReset, ClientConfig, ConfigError, GroupProtocol, IsolationLevel, Partitioner,
 };
 pub use consumer::{Consumer, ConsumerCounters, ConsumerEvent, Start};
-pub use group::{Commit, CommitOutcome, GroupConsumer, GroupEvent, Membership};
+pub use group::{ClassicAssignor, Commit, CommitOutcome, GroupConsumer, GroupEvent, Membership};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use murmur2::{murmur2, partition_of_key};
 pub use producer::{

@@ -14,6 +14,8 @@ use crate::executor::{KEEPS_BACKTRACES, LAST_BACKTRACE, RUNNING};
 use crate::ids::HostId;
 use crate::inner::{Counters, Inner};
 use crate::kernel::Kernel;
+use crate::net::buffers::{HostBuffers, SocketBuffers};
+use crate::net::carried::Carried;
 use crate::net::link::LinkProfile;
 use crate::tape::{SentFrame, Tape};
 use crate::trace::{Checkpoint, Recorded, TraceHash};
@@ -90,6 +92,16 @@ impl World {
     /// Sets the speed of the link from one host to another, in this direction only.
     pub fn set_link(&self, from: HostId, to: HostId, profile: LinkProfile) {
         self.with(|inner| inner.set_link(from, to, profile));
+    }
+
+    /// Gives a host's later connections these buffers: those that it opens, and those that it accepts.
+    pub fn set_socket_buffers(&self, host: HostId, connecting: SocketBuffers, accepted: SocketBuffers) {
+        self.with(|inner| inner.net.buffers.insert(host, HostBuffers { connecting, accepted }));
+    }
+
+    /// What has arrived since the first call of this function, by sender and receiver.
+    pub fn carried(&self) -> BTreeMap<(HostId, HostId), Carried> {
+        self.with(|inner| inner.net.carried.get_or_insert_default().clone())
     }
 
     /// How long each link of limited width has been sending so far, in ns, without the time in which faults slowed it.

@@ -75,7 +75,7 @@ pub use crate::{
     ids::{FaultId, HostId},
     inner::Counters,
     kernel::Kernel,
-    net::{link::LinkProfile, state::TcpProfile},
+    net::{buffers::SocketBuffers, carried::Carried, link::LinkProfile, state::TcpProfile},
     outside::PortState,
     released::{Fault, FaultReport},
     streams::{below, stream},

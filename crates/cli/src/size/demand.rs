@@ -91,6 +91,7 @@ impl HandlingTime {
 pub fn make_instant(load: &mut Load) {
     load.options.shape.handling.time = None;
     load.options.shape.handling.slow = None;
+    load.options.shape.handling.poison = None;
 }
 
 #[cfg(test)]

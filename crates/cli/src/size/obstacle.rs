@@ -276,6 +276,11 @@ fn record_time(scenario: &Scenario, slo: &Slo, load: &Load) -> Option<Obstacle> 
 }
 
 fn too_few(scenario: &Scenario, subject: &Subject, load: &Load) -> Option<Obstacle> {
+    let shape = &load.options.shape;
+    // Arithmetic says too little about these.
+    if shape.handling.threads.is_some() || !shape.more_topics.is_empty() {
+        return None;
+    }
     let topic = scenario.topic(&load.consumed()?.value)?;
     let working = match subject {
         Subject::Consumers { .. } => return None,

@@ -1,7 +1,7 @@
 //! What `simctl size` varies in a scenario.
 
 use history::counted;
-use scenario::{Action, Scenario, TopicOrder, closest, quoted};
+use scenario::{Action, GroupAssignor, Scenario, TopicOrder, closest, quoted};
 
 use super::arguments::{Resource, SizeArguments};
 use crate::shared::answers::batch::CommandError;
@@ -76,7 +76,14 @@ impl Subject {
                     let why = format!("`members` changes the number of `{name}` over time; take it out to size them");
                     return Err(CommandError::Usage(why));
                 }
-                let partitions = most_partitions(scenario, &topic.value);
+                if load.options.shape.handling.autoscale.is_some() {
+                    let why = format!("`autoscale` decides the number of `{name}`; take it out to size them");
+                    return Err(CommandError::Usage(why));
+                }
+                // `range` shares out each topic by itself, and so does a load without a group.
+                let each = load.consumed_topics().map(|topic| most_partitions(scenario, &topic.value));
+                let is_by_topic = load.group().is_none_or(|group| group.assignor == GroupAssignor::Range);
+                let partitions = if is_by_topic { each.max().unwrap_or(1) } else { each.sum() };
                 let others = names.iter().filter(|it| **it != name).map(|it| (*it).to_owned()).collect();
                 Ok((
                     Self::Consumers { load: name.to_owned(), topic: topic.value.clone(), partitions, others },

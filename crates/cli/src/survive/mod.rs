@@ -193,6 +193,19 @@ fn try_whole(
     )))
 }
 
+/// The probes stand in no rack, so the answer is about the cluster alone. Says how to ask about the clients.
+fn about_clients(scenario: &Scenario) -> Option<String> {
+    let rack = scenario.racks_of_clients().into_values().next()?;
+    let phase = &scenario.phases.iter().find(|phase| phase.measure)?.name.value;
+    let fault =
+        format!("timeline.faults=[{{ at = {}, power_off = {} }}]", quoted(phase), quoted(&format!("rack({rack})")));
+    Some(format!(
+        "a lost rack also takes its clients; for the lag and the errors that follow, give `simctl run` the same file \
+         and --set {}",
+        report::shell_word(&fault)
+    ))
+}
+
 pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let SurviveArguments { cluster, sets, fault, seeds, batch } = arguments;
     refuse_staged(sets, is_replaced)?;
@@ -235,11 +248,12 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
         [fault] => format!("by {fault}"),
         _ => "by kill, which closes their connections, or by power_off, which leaves them silent,".to_owned(),
     };
-    let notes = vec![
+    let mut notes = vec![
         describe(&scenario),
         batch::conditions(&scenario),
         format!("hosts fail {how} and stay away; every partition is written to"),
     ];
+    notes.extend(about_clients(&scenario));
     let mut sheet = Sheet { title: format!("what {} survives", scenario.name), notes, ..Sheet::default() };
     answer::add(&mut sheet, &scenario, &cases)?;
     batch::publish(sheet, &runs, &out, terminal)

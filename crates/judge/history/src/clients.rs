@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use protocol::{CommitOutcome, LeaderEpoch, Offset, Str, TopicPartition};
 
+use crate::applications::{Incident, Reset};
 use crate::ids::{ClientId, PartitionIndex};
 use crate::reads::{Read, Reads};
 use crate::sends::{SendOutcome, SendRef, Sends, Value};
@@ -175,6 +176,10 @@ pub struct History {
     pub deletions: Vec<Deletion>,
     /// In order of time.
     pub groups: Vec<GroupStep>,
+    /// In order of time.
+    pub resets: Vec<Reset>,
+    /// In order of time. A file does not have them.
+    pub incidents: Vec<Incident>,
     /// In the order in which they began.
     pub transactions: Vec<Transaction>,
     /// In order of time.

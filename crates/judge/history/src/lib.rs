@@ -7,6 +7,7 @@
 
 #![doc(hidden)]
 
+mod applications;
 mod clients;
 mod coordinators;
 pub mod counts;
@@ -28,6 +29,7 @@ mod table;
 mod text;
 pub mod topics;
 
+pub use applications::{Incident, IncidentKind, Reset};
 pub use clients::{
     Bookmark, Deletion, GroupAct, GroupInfo, GroupStep, History, Input, Latest, LoadInfo, SEND_HEADER, Takeover,
     Transaction,

@@ -53,6 +53,8 @@ impl History {
             latest: self.latest.clone(),
             deletions: self.deletions.clone(),
             groups: self.groups.clone(),
+            resets: Vec::new(),
+            incidents: Vec::new(),
             transactions: self.transactions.clone(),
             takeovers: self.takeovers.clone(),
             reading_committed: self.reading_committed.clone(),

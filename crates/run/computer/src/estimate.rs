@@ -269,9 +269,7 @@ impl Estimate {
 
 /// The loads that read a topic.
 fn readers<'a>(plan: &'a Scenario, name: Option<&'a str>) -> impl Iterator<Item = &'a Load> {
-    plan.loads
-        .iter()
-        .filter(move |load| matches!(&load.work, Work::Consume { topic, .. } if Some(&*topic.value) == name))
+    plan.loads.iter().filter(move |load| name.is_some_and(|name| load.consumes(name)))
 }
 
 /// How many copies pipelines make of a record of this topic, in so many steps.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use client::{Acks, AutoOffsetReset, ClientConfig, IsolationLevel, ProducerLimits};
 use runtime::Address;
 use scenario::timers::client_config;
-use scenario::{Effective, Load, Scenario, Shape, Work};
+use scenario::{Effective, Load, OffsetReset, Scenario, Shape, Work, client_host};
 
 /// The configuration of a client.
 pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> ClientConfig {
@@ -20,7 +20,14 @@ pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> Clien
     config
 }
 
-/// The configuration of a load's client.
+/// The configuration of a load's client, which is counted from 0.
+pub(crate) fn config_of_client(scenario: &Scenario, load: &Load, client: u32, bootstrap: &[Address]) -> ClientConfig {
+    let mut config = config_of(load, config(scenario, &client_host(&load.name.value, client), bootstrap.to_vec()));
+    config.client_rack = scenario.client_rack(load, client).into();
+    config
+}
+
+/// What all clients of a load have in common.
 pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
     if let Work::Produce(produce) = &load.work {
         config.acks = match produce.acks {
@@ -36,7 +43,9 @@ pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
     }
     let options = &load.options;
     config.compression = options.compression;
-    config.client_rack = options.rack.as_str().into();
+    if options.shape.handling.reset == OffsetReset::Latest {
+        config.auto_offset_reset = AutoOffsetReset::Latest;
+    }
     config.max_partition_fetch_bytes = i32::try_from(options.fetch).unwrap_or(i32::MAX);
     config.epoch_per_transaction = options.version >= 2;
     config.enable_auto_commit = !options.transacts() && options.shape.handling.commit.is_none();

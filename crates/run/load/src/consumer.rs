@@ -1,15 +1,17 @@
 //! Consumers of assigned partitions.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use client::{ClientConfig, Consumer, ConsumerEvent, Start};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
-use runtime::Env;
+use runtime::{Env, lock};
 use scenario::{Conduct, LoadOptions};
 
+use crate::read_partitions::Place;
 use crate::record::Recorder;
 use crate::rhythm::Rhythm;
 use crate::schedule::PAUSED;
@@ -27,6 +29,7 @@ pub(crate) fn charge_for(env: &Env, event: &ConsumerEvent) {
 }
 
 /// One consuming client.
+#[derive(Clone)]
 pub struct Consuming {
     /// The index of the load.
     pub load: u16,
@@ -34,8 +37,9 @@ pub struct Consuming {
     pub client: u16,
     /// How many clients the load has.
     pub clients: u16,
-    /// The client's partitions with their indexes in the history.
-    pub partitions: Vec<(TopicPartition, u32)>,
+    pub partitions: BTreeMap<TopicPartition, Place>,
+    /// The last number in the history under which a process of this client has read.
+    pub last_number: Arc<Mutex<Option<u16>>>,
     pub config: ClientConfig,
     pub conduct: Conduct,
     pub options: LoadOptions,
@@ -43,10 +47,17 @@ pub struct Consuming {
 }
 
 impl Consuming {
+    /// A number that no client of the load has had. The first one is its own.
+    fn new_number(&self) -> u16 {
+        let mut last = lock(&self.last_number);
+        let next = last.map_or(self.client, |last| last.saturating_add(self.clients));
+        *last.insert(next)
+    }
+
     /// Reads until the process ends. If a consumer is reset, because its offset or the log behind it is gone, it
     /// counts as a new client of that partition from then on. So what it reads again is no step back.
     pub async fn run(self, env: Env, recorder: Recorder) {
-        let start = self.partitions.iter().map(|(partition, _)| (partition.clone(), Start::Earliest));
+        let start = self.partitions.keys().map(|partition| (partition.clone(), Start::Earliest));
         let new = |version| {
             let consumer = Consumer::new(&env, self.config.clone(), start.clone());
             consumer.like_java(self.conduct.is_kafka()).with_fetch_version(version)
@@ -55,12 +66,11 @@ impl Consuming {
         let mut consumer = new(version);
         let mut rhythm = Rhythm::new(&env, &self.options);
         let is_draining =
-            || self.partitions.first().is_none_or(|(partition, _)| recorder.is_draining(&partition.topic));
+            || self.partitions.keys().next().is_none_or(|partition| recorder.is_draining(&partition.topic));
         let mut rng = env.rng(&format!("work {}", self.config.client_id));
-        let mut client = self.client;
-        // By partition: the number under which it reads since a reset there, and the last of such numbers.
+        let mut client = self.new_number();
+        // By partition: the number under which it reads since a reset there.
         let mut reset: BTreeMap<TopicPartition, u16> = BTreeMap::new();
-        let mut last = client;
         loop {
             if recorder.is_paused(self.load, self.client) {
                 env.sleep(PAUSED_LOOK).await;
@@ -68,21 +78,17 @@ impl Consuming {
                 continue;
             }
             rhythm.keep_silence(&env, is_draining).await;
-            if rhythm.is_replaced(&env)
-                && !is_draining()
-                && let Some(next) = last.checked_add(self.clients)
-            {
-                client = next;
-                last = next;
+            let has_numbers = || lock(&self.last_number).is_none_or(|last| last.checked_add(self.clients).is_some());
+            if rhythm.is_replaced(&env) && !is_draining() && has_numbers() {
+                client = self.new_number();
                 reset.clear();
                 consumer = new(version);
             }
             let event = consumer.next().await;
             // Old versions do not say from which topic of a name the records are, so a new client takes over.
-            if version.is_some() && self.partitions.iter().any(|(_, index)| recorder.is_gone(*index)) {
+            if version.is_some() && self.partitions.values().any(|place| recorder.is_gone(place.index)) {
                 version = None;
-                last = last.saturating_add(self.clients);
-                client = last;
+                client = self.new_number();
                 reset.clear();
                 consumer = new(version);
                 continue;
@@ -90,28 +96,25 @@ impl Consuming {
             charge_for(&env, &event);
             match event {
                 ConsumerEvent::Records { partition, topic_id, records, .. } => {
-                    let Some((_, index)) = self.partitions.iter().find(|(known, _)| *known == partition) else {
-                        continue;
-                    };
-                    let index = recorder.index_of(*index, topic_id);
+                    let Some(place) = self.partitions.get(&partition) else { continue };
+                    let index = recorder.index_of(place.index, topic_id);
                     let mut now = env.mono();
                     let mut done_at = now;
                     let client = reset.get(&partition).copied().unwrap_or(client);
                     for record in records {
                         if self.worker.handling.works() {
                             // A timer that is late adds nothing to the time of the next record.
-                            let planned = self.worker.time(&partition, record.offset, done_at, &mut rng);
+                            let planned = self.worker.effort(&partition, record.offset, done_at, &mut rng).takes;
                             done_at = done_at + planned;
                             env.sleep_until(done_at).await;
                             self.worker.report(planned, env.mono().since(now));
                             now = env.mono();
                         }
-                        recorder.read_record(self.load, client, index, &record, Time(now.0));
+                        recorder.read_record(place.load, client, index, &record, Time(now.0));
                     }
                 }
                 ConsumerEvent::OutOfRange { partition, .. } | ConsumerEvent::Truncated { partition, .. } => {
-                    last = last.saturating_add(self.clients);
-                    reset.insert(partition, last);
+                    reset.insert(partition, self.new_number());
                 }
                 ConsumerEvent::Positioned { .. } | ConsumerEvent::Failed { .. } | ConsumerEvent::Corrupt { .. } => {}
             }

@@ -45,10 +45,10 @@ impl RunningProducers {
 }
 
 /// One producing client without transactions.
+#[derive(Clone)]
 pub struct Producing {
-    pub records: Records,
-    /// How many clients the load has.
-    pub clients: u16,
+    /// Its processes share them.
+    pub records: Arc<Mutex<Records>>,
     pub config: ClientConfig,
     pub conduct: Conduct,
 }
@@ -56,20 +56,23 @@ pub struct Producing {
 impl Producing {
     /// Sends by the schedule until the loads end. The recorder gets the outcomes.
     pub async fn run(self, env: Env, recorder: Recorder, mut schedule: Schedule, producers: RunningProducers) {
-        let Self { mut records, clients, config, conduct } = self;
-        let mut rhythm = Rhythm::new(&env, &records.options);
+        let Self { records, config, conduct } = self;
+        lock(&records).begin_process(&recorder, Time(env.mono().0));
+        let load = lock(&records).load;
+        let mut rhythm = Rhythm::new(&env, &lock(&records).options);
         let start = |records: &Records| {
             let producer = Producer::with_sink(&env, config.clone(), records.sink(&recorder));
             let shape = &records.options.shape;
             producer.like_java(conduct.is_kafka()).with_limits(limits_of(shape)).with_produce_version(shape.api_version)
         };
-        let mut producer = start(&records);
+        let mut producer = start(&lock(&records));
         let place = producers.add(&producer);
         let largest_record = config.max_request_size.min(config.buffer_memory / 2);
-        while let Some(intended) = schedule.due(&env, &recorder, records.load).await {
-            for _ in 0..records.options.burst {
+        while let Some(intended) = schedule.due(&env, &recorder, load).await {
+            let burst = lock(&records).options.burst;
+            for _ in 0..burst {
                 let sticky = |topic: &Str, size, count| producer.sticky_partition(topic, size, count);
-                let (record, id) = records.next(&env, &recorder, intended, sticky);
+                let (record, id) = lock(&records).next(&env, &recorder, intended, sticky);
                 if let Err(error) = producer.submit(record, id) {
                     recorder.done(id, Time(env.mono().0), SendOutcome::Failed(code(&error)));
                 }
@@ -82,11 +85,8 @@ impl Producing {
                 schedule.restart(env.mono().0);
             }
             // The new producer is a new client in the history, since its records may overtake those of the old one.
-            if rhythm.is_replaced(&env)
-                && let Some(next) = records.client.checked_add(clients)
-            {
-                records.client = next;
-                producer = start(&records);
+            if rhythm.is_replaced(&env) && lock(&records).become_new_client() {
+                producer = start(&lock(&records));
                 let old = std::mem::replace(&mut lock(&producers.0).0[place], producer.clone());
                 let producers = producers.clone();
                 env.spawn_detached("closing a producer", async move {

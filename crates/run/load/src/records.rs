@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use client::{Delivered, ProducerRecord, SendError, partition_of_key};
-use history::{SEND_HEADER, Send, SendOutcome};
+use history::{ClientId, SEND_HEADER, Send, SendOutcome};
 use protocol::batch::{BatchBuilder, Codec, RecordHeader};
 use protocol::run_time::Time;
 use protocol::{Str, Timestamp, TopicPartition};
@@ -41,6 +41,8 @@ pub struct Records {
     curve: Option<Curve>,
     tombstones: u32,
     size: usize,
+    /// A size that is drawn, or that a step has, is cut to this.
+    size_drawn_max: usize,
     contents: Contents,
     acks: i16,
     /// The number of records so far.
@@ -53,6 +55,8 @@ pub struct Records {
     has_plain_texts: bool,
     /// Where ids and keys begin.
     first_id: u64,
+    /// Whether a process has made records with this.
+    has_begun: bool,
 }
 
 impl Records {
@@ -78,6 +82,7 @@ impl Records {
             clients: load.clients,
             has_plain_texts: false,
             first_id: 0,
+            has_begun: false,
             topic: Str::interned(&topic.name.value),
             options: load.options.clone(),
             partitions: topic.partitions.min(used.unwrap_or(u32::MAX)),
@@ -90,6 +95,10 @@ impl Records {
             curve,
             tombstones: if is_compacted { tombstones } else { 0 },
             size: usize::try_from(size).unwrap_or(value::SIZE_MIN),
+            size_drawn_max: match load.options.shape.number("max.request.size") {
+                Some(request) if request > 1 << 20 => request as usize - REQUEST_FRAME,
+                _ => SIZE_DRAWN_MAX,
+            },
             contents: Contents::new(&load.options.shape, client, load.clients),
             acks,
             is_sticky: false,
@@ -106,6 +115,26 @@ impl Records {
     /// The same with values that a program can parse, if the scenario has one.
     pub(crate) fn beside(self, programs: &[Program]) -> Self {
         Self { has_plain_texts: !programs.is_empty(), ..self }
+    }
+
+    /// A process begins to send. If there was one before, its sends end, and this one is a new client in the history.
+    pub(crate) fn begin_process(&mut self, recorder: &Recorder, now: Time) {
+        if std::mem::replace(&mut self.has_begun, true) {
+            recorder.producer_ended(ClientId::new(self.load, self.client), self.clients, now);
+            self.become_new_client();
+        }
+    }
+
+    /// Takes the next number that no client of the load has had. Returns `false` if there is none.
+    pub(crate) fn become_new_client(&mut self) -> bool {
+        let Some(next) = self.client.checked_add(self.clients as u16) else { return false };
+        self.client = next;
+        true
+    }
+
+    /// The size of the next values, unless the load draws them.
+    pub(crate) fn set_size(&mut self, size: usize) {
+        self.size = size.max(value::SIZE_MIN);
     }
 
     /// Finds how the load's values compress in full batches of this size, with this codec.
@@ -223,7 +252,7 @@ impl Records {
     fn size(&mut self, intended: Time) -> usize {
         let of_step = self.curve.as_ref().and_then(|curve| curve.at(intended.0).0.record);
         let size = of_step.or_else(|| Some(self.options.shape.sizes.as_ref()?.draw(&mut self.rng)));
-        size.map_or(self.size, |size| (size as usize).clamp(value::SIZE_MIN, SIZE_DRAWN_MAX))
+        size.map_or(self.size, |size| (size as usize).clamp(value::SIZE_MIN, self.size_drawn_max))
     }
 
     /// The next record, and the id of its send. `sticky` is [`Producer::sticky_partition`].
@@ -322,6 +351,8 @@ const SAMPLE_TIME: i64 = 1 << 40;
 
 /// The largest size that is drawn. A record of this size fits into a request of Kafka's default size.
 const SIZE_DRAWN_MAX: usize = 1_000_000;
+/// With a larger `max.request.size`, so many of its bytes are left for what surrounds the value.
+const REQUEST_FRAME: usize = 100;
 
 /// With `ids = "per-run"` a run takes one of so many ranges of so many ids. All fit into a signed number of 32 bits.
 const ID_RANGES: u64 = 19_997;

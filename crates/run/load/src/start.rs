@@ -1,6 +1,6 @@
 //! Starts the loads of a scenario on the hosts of their clients.
 
-use std::collections::BTreeMap;
+use std::cell::Cell;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -8,19 +8,24 @@ use client::ClientConfig;
 use history::{ClientId, LoadInfo};
 use protocol::TopicPartition;
 use protocol::batch::Codec;
+use protocol::run_time::Time;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Env};
-use scenario::{Conduct, Effective, Group, Load, Produce, RateSource, Scenario, Work, client_host, setup};
+use scenario::{Conduct, Effective, Load, Produce, RateSource, Scenario, Work, client_host, setup};
 use transport::client::{Meters, install_meters};
 
+use crate::autoscaler::Autoscaler;
 use crate::consumer::Consuming;
 use crate::curve::Curve;
+use crate::dead_letters::{self, DeadLetters};
+use crate::member::{self, Member};
 use crate::producer::{Producing, RunningProducers};
+use crate::read_partitions::ReadPartitions;
 use crate::record::Recorder;
 use crate::records::{Compression, Records};
 use crate::transactor::Transacting;
 use crate::worker::Worker;
-use crate::{config, echo, ends, member, schedule, unusual};
+use crate::{config, echo, ends, schedule, unusual};
 
 /// The host of the admin client at the beginning and of the consumer that reads everything at the end.
 pub const READER: &str = "reader";
@@ -87,7 +92,7 @@ pub fn load_infos(scenario: &Scenario) -> Vec<LoadInfo> {
         let to = load.options.copies_to.as_ref()?;
         Some(LoadInfo { idempotent: true, ..info(&load.name.value, &to.value, true, 5) })
     });
-    scenario
+    let mut infos: Vec<LoadInfo> = scenario
         .loads
         .iter()
         .map(|load| {
@@ -107,7 +112,38 @@ pub fn load_infos(scenario: &Scenario) -> Vec<LoadInfo> {
         })
         .chain(core)
         .chain(copies)
-        .collect()
+        .collect();
+    // An entry has one topic, so a load has another entry for each further one.
+    for (index, load) in scenario.loads.iter().enumerate() {
+        for topic in &load.options.shape.more_topics {
+            infos.push(LoadInfo { topic: topic.value.clone(), ..infos[index].clone() });
+        }
+        if let Some(topic) = load.dead_letter_topic() {
+            let name = dead_letters::writer_of(&load.name.value);
+            infos.push(LoadInfo { idempotent: true, ..info(&name, &topic.value, true, 5) });
+        }
+    }
+    infos
+}
+
+/// Ends the sends of a producer whose process has ended. Those in transactions end when it starts again.
+pub fn client_ended(scenario: &Scenario, recorder: &Recorder, host: &str, at: Time) {
+    let Some((index, client)) = scenario.client_on(host) else { return };
+    let load = &scenario.loads[usize::from(index)];
+    let writes_as = match load.work {
+        Work::Produce(_) if !load.options.transacts() => Some(index),
+        _ => dead_letters_as(load, &load_infos(scenario)),
+    };
+    if let Some(writes_as) = writes_as {
+        recorder.producer_ended(ClientId::new(writes_as, client), load.clients, at);
+    }
+}
+
+/// The index in the history of the dead letters of a load.
+fn dead_letters_as(load: &Load, entries: &[LoadInfo]) -> Option<u16> {
+    load.dead_letter_topic()?;
+    let name = dead_letters::writer_of(&load.name.value);
+    u16::try_from(entries.iter().rposition(|entry| entry.name == name)?).ok()
 }
 
 /// The index in the history of what a load writes. A pipeline reads under its own index, and writes under one behind
@@ -163,25 +199,30 @@ impl Loads<'_> {
         let partitions: Vec<TopicPartition> = setup::setup(scenario).partitions().collect();
         self.start_ends(hosts, &partitions);
         let effective = Effective::of(scenario);
+        let entries = load_infos(scenario);
         let hosts = &mut MeteredHosts { hosts, meters: self.recorder.meters(scenario) };
         for (index, load) in scenario.loads.iter().enumerate() {
             let index = u16::try_from(index).expect("fewer loads than that");
             let clients = u16::try_from(load.clients).expect("at most 1,000");
-            if load.options.reads_committed {
-                self.recorder.reads_committed(index);
+            for (entry, own) in entries.iter().zip(0..) {
+                if load.options.reads_committed && !entry.produces && entry.name == load.name.value {
+                    self.recorder.reads_committed(own);
+                }
             }
+            let input = ReadPartitions::of(load, &partitions, &entries);
             let curve = match &load.options.shape.rate {
                 RateSource::Phases => Some(self.of_phases.clone()),
                 RateSource::Steps(steps) => Some(Curve::of(self.origin, steps)),
                 _ => None,
             };
             let worker = Worker::new(&load.options.shape, self.origin);
+            self.start_autoscaler(hosts, index, &input, &worker);
             let mut compression = None;
             for number in 0..clients {
                 let host = client_host(&load.name.value, u32::from(number));
                 let Some(env) = hosts.env(&host).cloned() else { continue };
                 install_meters(&env, Arc::clone(&hosts.meters));
-                let config = config::config_of(load, config::config(scenario, &host, bootstrap.to_vec()));
+                let config = config::config_of_client(scenario, load, number.into(), bootstrap);
                 let id = ClientId::new(index, number);
                 let mut client =
                     Client { id, load, clients, host, env, config, curve: curve.clone(), worker: worker.clone() };
@@ -193,12 +234,13 @@ impl Loads<'_> {
                         unusual::start(&client.env, scenario, self.recorder, id, client.config, rng);
                     }
                     Work::Produce(produce) => self.start_producer(hosts, client, produce, records),
-                    Work::Consume { topic, group: Some(group) } => {
-                        self.start_member(hosts, client, group, of_topic(&partitions, &topic.value), records);
+                    Work::Consume { group: Some(group), .. } => {
+                        let mut member = Member::new(id, group, input.clone(), client.config.clone(), worker.clone());
+                        member.conduct = self.conduct_of_fetches(load);
+                        member.dead_letters = self.dead_letters(&client, &entries, &effective);
+                        self.start_member(hosts, &client, member, records.as_ref());
                     }
-                    Work::Consume { topic, group: None } => {
-                        self.start_consumer(client, of_topic(&partitions, &topic.value));
-                    }
+                    Work::Consume { group: None, .. } => self.start_consumer(hosts, client, &input),
                     Work::Echo { .. } => {}
                 }
             }
@@ -215,6 +257,30 @@ impl Loads<'_> {
             let ends = ends::EndsClient::new(env, config, self.recorder.clone(), partitions);
             env.spawn_detached("asking for ends", ends.run());
         }
+    }
+
+    fn start_autoscaler(self, hosts: &dyn ClientHosts, load: u16, input: &ReadPartitions, worker: &Worker) {
+        let (Some(settings), Some(env)) = (worker.handling.autoscale, hosts.env(READER)) else { return };
+        let autoscaler = Autoscaler {
+            load,
+            settings,
+            startup: Duration::from_nanos(worker.handling.startup_time()),
+            reset: worker.handling.reset,
+            partitions: input.partitions.values().map(|place| place.index).collect(),
+            replicas: worker.replicas.clone(),
+        };
+        let rng = (self.stream)(&format!("load/{}/autoscaler", self.scenario.loads[usize::from(load)].name.value));
+        env.spawn_detached("autoscaling", autoscaler.run(env.clone(), self.recorder.clone(), rng));
+    }
+
+    /// The producer of a member's dead letters, if it writes any. It has the member's `client.id` and limits.
+    fn dead_letters(self, client: &Client<'_>, entries: &[LoadInfo], effective: &Effective) -> Option<DeadLetters> {
+        let Client { id, load, .. } = *client;
+        let topic = self.scenario.topic(&load.dead_letter_topic()?.value)?;
+        let rng = self.rng(client, "dead letters");
+        let records = Records::new(dead_letters_as(load, entries)?, id.client, load, topic, effective, None, rng);
+        let conduct = self.scenario.cluster.conduct();
+        Some(DeadLetters::new(records.under(conduct), client.config.clone(), conduct))
     }
 
     /// One of a client's random streams.
@@ -281,26 +347,22 @@ impl Loads<'_> {
             };
             hosts.run_client(&client.host, Box::new(run));
         } else if let Some(records) = records {
-            let schedule = schedule(self.origin, self.rng(&client, "arrivals"));
+            let first_schedule = Cell::new(Some(schedule(self.origin, self.rng(&client, "arrivals"))));
             let conduct = self.scenario.cluster.conduct();
-            let producing = Producing { records, clients, config: client.config, conduct };
-            let run = producing.run(client.env.clone(), self.recorder.clone(), schedule, self.producers.clone());
-            client.env.spawn_detached("producing", run);
+            let producing = Producing { records: Arc::new(Mutex::new(records)), config: client.config, conduct };
+            let recorder = self.recorder.clone();
+            let producers = self.producers.clone();
+            let run = move |env: &Env| {
+                let schedule = first_schedule.take().unwrap_or_else(|| schedule(env.mono().0, env.rng("arrivals")));
+                let run = producing.clone().run(env.clone(), recorder.clone(), schedule, producers.clone());
+                env.spawn_detached("producing", run);
+            };
+            hosts.run_client(&client.host, Box::new(run));
         }
     }
 
-    fn start_member(
-        self,
-        hosts: &mut dyn ClientHosts,
-        client: Client<'_>,
-        group: &Group,
-        partitions: BTreeMap<TopicPartition, u32>,
-        records: Option<Records>,
-    ) {
-        let transacting = self.transacting(&client, records.as_ref());
-        let conduct = self.conduct_of_fetches(client.load);
-        let Client { id, config, worker, .. } = client;
-        let member = member::Member::new(id.load, id.client, group, partitions, config, conduct, worker);
+    fn start_member(self, hosts: &mut dyn ClientHosts, client: &Client<'_>, member: Member, records: Option<&Records>) {
+        let transacting = self.transacting(client, records);
         let recorder = self.recorder.clone();
         let run = move |env: &Env| {
             let pipeline = transacting.as_ref().map(|transacting| transacting.start(env));
@@ -310,20 +372,26 @@ impl Loads<'_> {
     }
 
     /// Starts a consumer without a group. The clients of its load share the partitions by their numbers.
-    fn start_consumer(self, client: Client<'_>, mut partitions: Vec<(TopicPartition, u32)>) {
-        let Client { id, load, clients, env, config, worker, .. } = client;
-        partitions.retain(|(partition, _)| partition.partition % i32::from(clients) == i32::from(id.client));
+    fn start_consumer(self, hosts: &mut dyn ClientHosts, client: Client<'_>, input: &ReadPartitions) {
+        let Client { id, load, clients, host, config, worker, .. } = client;
+        let mut partitions = input.partitions.clone();
+        partitions.retain(|partition, _| partition.partition % i32::from(clients) == i32::from(id.client));
         let consuming = Consuming {
             load: id.load,
             client: id.client,
             clients,
             partitions,
+            last_number: Arc::default(),
             config,
             conduct: self.conduct_of_fetches(load),
             options: load.options.clone(),
             worker,
         };
-        env.spawn_detached("consuming", consuming.run(env.clone(), self.recorder.clone()));
+        let recorder = self.recorder.clone();
+        let run = move |env: &Env| {
+            env.spawn_detached("consuming", consuming.clone().run(env.clone(), recorder.clone()));
+        };
+        hosts.run_client(&host, Box::new(run));
     }
 }
 
@@ -352,9 +420,4 @@ fn compressed(records: Records, config: &mut ClientConfig, known: &mut Option<Co
         config.batch_size = plain.min(config.max_request_size).max(config.batch_size);
     }
     records.with(compression)
-}
-
-/// The partitions of a topic, with their indexes in the history.
-fn of_topic<C: FromIterator<(TopicPartition, u32)>>(partitions: &[TopicPartition], topic: &str) -> C {
-    partitions.iter().cloned().zip(0u32..).filter(|(partition, _)| partition.topic == topic).collect()
 }

@@ -9,6 +9,8 @@ use protocol::{Monotonic, Offset, TopicPartition};
 use rand_chacha::ChaCha8Rng;
 use scenario::{Handling, Shape, SlowRecord};
 
+use crate::autoscaler::Replicas;
+
 const WORK: Timer = Timer::of(TimerKind::Delay, "process", "the work on records");
 const SLOW_WORK: Timer = Timer::of(TimerKind::Delay, "slow_record", "the work on a slow record");
 
@@ -23,29 +25,60 @@ pub struct Worker {
     pub poll_records: usize,
     /// When the first phase begins.
     origin: u64,
-    /// The record of [`SlowRecord::At`], once a client has come to it.
-    slow: Arc<OnceLock<(TopicPartition, Offset)>>,
+    slow: ChosenRecord,
+    poisonous: ChosenRecord,
+    /// What the autoscaler has decided, if there is one.
+    pub(crate) replicas: Replicas,
+}
+
+/// The record of [`SlowRecord::At`], once a client has come to it.
+type ChosenRecord = Arc<OnceLock<(TopicPartition, Offset)>>;
+
+/// The work on one record.
+#[derive(Clone, Copy)]
+pub(crate) struct Effort {
+    /// With all attempts, and the pauses between them.
+    pub takes: Duration,
+    /// Whether the last attempt fails.
+    pub fails: bool,
 }
 
 impl Worker {
     pub fn new(shape: &Shape, origin: u64) -> Self {
+        let handling = shape.handling.clone();
         let most = shape.number("max.poll.records").unwrap_or(POLL_RECORDS);
-        let poll_records = if shape.handling.works() { most as usize } else { usize::MAX };
-        Self { handling: shape.handling.clone(), poll_records, origin, slow: Arc::default() }
+        let poll_records = if handling.works() { most as usize } else { usize::MAX };
+        let replicas = Replicas::default();
+        replicas.resize(handling.autoscale.map_or(0, |autoscale| autoscale.initial), Time::ZERO);
+        Self { handling, poll_records, origin, slow: Arc::default(), poisonous: Arc::default(), replicas }
     }
 
-    /// The time for a record that a client begins now.
-    pub fn time(&self, partition: &TopicPartition, offset: Offset, now: Monotonic, rng: &mut ChaCha8Rng) -> Duration {
-        let slow = self.handling.slow.filter(|(which, _)| match *which {
+    /// The work on a record that a client begins now.
+    pub(crate) fn effort(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+        now: Monotonic,
+        rng: &mut ChaCha8Rng,
+    ) -> Effort {
+        let is_meant = |which: SlowRecord, chosen: &ChosenRecord| match which {
             SlowRecord::At(at) if now.0 >= self.origin + at => {
-                let (of, at) = self.slow.get_or_init(|| (partition.clone(), offset));
+                let (of, at) = chosen.get_or_init(|| (partition.clone(), offset));
                 (of, *at) == (partition, offset)
             }
             SlowRecord::Every(every) => (offset.0.cast_unsigned() + 1).is_multiple_of(every),
             _ => false,
+        };
+        let once = Duration::from_nanos(match self.handling.slow {
+            Some((which, takes)) if is_meant(which, &self.slow) => takes,
+            _ => self.handling.time.as_ref().map_or(0, |time| time.draw(rng)),
         });
-        let usual = || self.handling.time.as_ref().map_or(0, |time| time.draw(rng));
-        Duration::from_nanos(slow.map_or_else(usual, |(_, takes)| takes))
+        match &self.handling.poison {
+            Some(poison) if is_meant(poison.which, &self.poisonous) => {
+                Effort { takes: once + (Duration::from_nanos(poison.backoff) + once) * poison.retries, fails: true }
+            }
+            _ => Effort { takes: once, fails: false },
+        }
     }
 
     /// Reports the end of the work on a record, which was to take `planned` and has made the client wait for `waited`.
@@ -57,8 +90,16 @@ impl Worker {
         }
     }
 
-    /// Whether `members` has a client at this time.
+    /// Whether the number of members changes.
+    pub fn is_scaled(&self) -> bool {
+        !self.handling.members.is_empty() || self.handling.autoscale.is_some()
+    }
+
+    /// Whether `members` or the autoscaler has a client at this time.
     pub fn has_member(&self, client: u16, at: Time) -> bool {
-        self.handling.has_member(client, nanos(at - Time(self.origin)))
+        match self.handling.autoscale {
+            Some(_) => self.replicas.has_member(client, at),
+            None => self.handling.has_member(client, nanos(at - Time(self.origin))),
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! Begins and ends faults on a target.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use history::Seconds;
@@ -52,10 +53,12 @@ pub(crate) async fn begin<'a>(
         Some(Cue { before: before @ 1.., .. }) => target.rng(&format!("fault/{}/{before}", line.label)),
         _ => target.rng(&format!("fault/{}", line.label)),
     };
-    let cluster = &target.timeline().scenario.cluster;
+    let scenario = target.timeline().scenario;
+    let cluster = &scenario.cluster;
     let action = &line.action.at_worst();
+    let clients = if target.has_client_hosts() { scenario.racks_hit_by(action) } else { BTreeMap::new() };
     let there = cue.and_then(|cue| cue.there.as_deref());
-    let resolve = |roles: &dyn Roles| (Resolver { cluster, roles, rng, there }.of(action), roles.leaders());
+    let resolve = |roles: &dyn Roles| (Resolver { cluster, roles, rng, there, clients }.of(action), roles.leaders());
     let (Resolved { hosts, sides }, leaders) = target.with_roles(resolve).await;
     let start = target.now();
 

@@ -57,6 +57,11 @@ pub trait Target<'a> {
         false
     }
 
+    /// Whether each client has a host of its own, which fails with its rack.
+    fn has_client_hosts(&self) -> bool {
+        false
+    }
+
     /// Continues the faults that take several steps, and gives the timeline the events that faults have waited for.
     fn go_on(&mut self) {}
 

@@ -50,6 +50,12 @@ pub fn adapt(
             differences.push(format!("{}, not {wanted}", counted(has, what)));
         }
     }
+    if !plan.racks_of_clients().is_empty() || !plan.hardware.costs.between_racks.is_empty() {
+        differences.push("all clients run on this computer, and no link between racks is modelled".to_owned());
+    }
+    if plan.loads.iter().any(scenario::buffers::are_set) {
+        differences.push("the clients leave send.buffer.bytes and receive.buffer.bytes to the kernel".to_owned());
+    }
     let mut plain = plan.clone();
     plain.cluster.host_config.clear();
     differences.extend(take_counts(&mut plain, defaults, open));

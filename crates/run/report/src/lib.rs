@@ -35,6 +35,7 @@ pub mod outage;
 pub mod played;
 mod plot;
 mod programs;
+pub mod racks;
 mod real_target;
 pub mod released;
 pub mod removals;

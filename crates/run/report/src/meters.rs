@@ -1,11 +1,12 @@
 //! Reads the accounts of the world. The difference of two readings is what was used between them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use runtime::Work;
 use scenario::Scenario;
-use world::{Account, Counters, Totals, WorkDone, World};
+use world::{Account, Carried, Counters, Totals, WorkDone, World};
 
+use crate::racks::HostLink;
 use crate::usage::{ResourceRow, Usage, WorkRow};
 
 /// The most resources of a phase in a report. The busiest ones are kept.
@@ -21,6 +22,36 @@ pub struct Meters {
     tasks: Vec<TaskAccount>,
     /// That of each node, and that of each client.
     work: [Vec<[WorkDone; Work::WORDS.len()]>; 2],
+}
+
+/// What each link has carried. A world counts that only from the first reading on.
+#[derive(Debug, Clone, Default)]
+pub struct LinkMeters {
+    at_ns: u64,
+    /// By the names of sender and receiver.
+    carried: BTreeMap<(String, String), Carried>,
+}
+
+impl LinkMeters {
+    pub fn read(world: &World) -> Self {
+        let mut carried = BTreeMap::new();
+        for ((from, to), bytes) in world.carried() {
+            carried.insert((world.name(from).to_string(), world.name(to).to_string()), bytes);
+        }
+        Self { at_ns: world.now().0, carried }
+    }
+
+    /// Adds the traffic of a phase that began at `before`.
+    pub fn add_to(self, usage: &mut Usage, scenario: &Scenario, before: &Self) {
+        let Some(traffic) = &mut usage.racks else { return };
+        let mut links = Vec::new();
+        for (hosts, now) in self.carried {
+            let before = before.carried.get(&hosts).copied().unwrap_or_default();
+            let (from, to) = hosts;
+            links.push(HostLink { from, to, now, before });
+        }
+        traffic.add_phase(scenario, self.at_ns - before.at_ns, &links);
+    }
 }
 
 /// The account of a part of a machine.

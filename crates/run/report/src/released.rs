@@ -16,6 +16,7 @@ use crate::measure::benchmark::BenchmarkFigures;
 use crate::measure::{Delivery, Measured, Window};
 use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
+use crate::racks::RackTraffic;
 use crate::real_target::RealTarget;
 use crate::result::{
     self, Build, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, SkippedRow, SloRow, StuckRow, Verdict,
@@ -92,6 +93,7 @@ pub struct Usage {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 struct Unreleased {
     errors: Vec<PredictionError>,
+    racks: Option<RackTraffic>,
     whose: Option<Whose>,
     command_places: Option<String>,
     is_served: bool,
@@ -192,6 +194,7 @@ impl RunResult {
                 events: usage.events,
                 work: usage.work,
                 resources: usage.resources,
+                racks: unreleased.racks,
             },
             happened: usage.happened.into_iter().map(EventCount::from).collect(),
             whose: unreleased.whose,
@@ -221,6 +224,7 @@ impl From<result::RunResult> for RunResult {
         let usage = result.usage;
         let unreleased = Unreleased {
             errors: usage.errors,
+            racks: usage.racks,
             whose: result.whose,
             command_places: result.command_places,
             is_served: result.is_served,

@@ -7,6 +7,7 @@ use scenario::hardware::machine_of;
 use serde::{Deserialize, Serialize};
 
 use crate::format::duration;
+use crate::racks::RackTraffic;
 
 /// The hardware of a run, and counts and times of its use that are exact for a seed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -26,6 +27,8 @@ pub struct Usage {
     pub events: u64,
     pub work: Vec<WorkRow>,
     pub resources: Vec<ResourceRow>,
+    /// `None` unless hosts stand in two racks or more.
+    pub racks: Option<RackTraffic>,
 }
 
 /// By how many percent real values of a figure were above those that a hardware profile predicted.
@@ -74,6 +77,7 @@ impl Usage {
             machine: (!costs.are_none()).then(|| parts.join(", ")),
             trust,
             errors: costs.errors.iter().map(|&(figure, percent)| (figure.to_owned(), percent).into()).collect(),
+            racks: RackTraffic::of(scenario),
             ..Self::default()
         }
     }

@@ -56,8 +56,24 @@ const CODECS: Form =
 const ASSIGNORS: Form = Form::Words(&[
     ("RangeAssignor", "range"),
     ("CooperativeStickyAssignor", "cooperative-sticky"),
+    ("RoundRobinAssignor", "round-robin"),
+    ("StickyAssignor", "sticky"),
     ("range", "range"),
     ("cooperative-sticky", "cooperative-sticky"),
+    ("roundrobin", "round-robin"),
+    ("sticky", "sticky"),
+]);
+/// With the words of librdkafka. A run is shorter than any duration, so that means the start of the log.
+const RESETS: Form = Form::Words(&[
+    ("earliest", "earliest"),
+    ("latest", "latest"),
+    ("none", "none"),
+    ("by_duration", "earliest"),
+    ("smallest", "earliest"),
+    ("beginning", "earliest"),
+    ("largest", "latest"),
+    ("end", "latest"),
+    ("error", "none"),
 ]);
 const PARTITIONERS: Form = Form::Words(&[
     ("RoundRobinPartitioner", "round-robin"),
@@ -75,6 +91,8 @@ pub const PROPERTIES: &[ClientProperty] = &[
     property("retry.backoff.ms", Of::All, "", Form::Count(1)),
     property("retry.backoff.max.ms", Of::All, "", Form::Count(1)),
     property("metadata.max.age.ms", Of::All, "", Form::Count(1)),
+    property("send.buffer.bytes", Of::All, "", Form::Count(-1)),
+    property("receive.buffer.bytes", Of::All, "", Form::Count(-1)),
     property("acks", Of::Producers, "acks", Form::Words(&[("all", "all"), ("-1", "all"), ("0", "0"), ("1", "1")])),
     property("batch.size", Of::Producers, "batch", Form::Bytes),
     property("batch.size", Of::Pipelines, "", Form::Count(0)),
@@ -117,6 +135,7 @@ pub const PROPERTIES: &[ClientProperty] = &[
         "assignor",
         Form::Words(&[("uniform", "uniform"), ("range", "range")]),
     ),
+    property("auto.offset.reset", Of::Committers, "reset", RESETS),
     property("enable.auto.commit", Of::Committers, "commit", Form::Words(&[("true", ""), ("false", "after work")])),
     property("auto.commit.interval.ms", Of::Committers, "commit", Form::Interval),
 ];
@@ -124,7 +143,6 @@ pub const PROPERTIES: &[ClientProperty] = &[
 /// Kafka's other properties of clients, by how their names begin.
 const IDLE: &[&str] = &[
     "allow.auto.create.topics",
-    "auto.offset.reset",
     "bootstrap.servers",
     "client.dns.lookup",
     "client.id",
@@ -139,10 +157,8 @@ const IDLE: &[&str] = &[
     "metric.reporters",
     "metrics.",
     "partitioner.",
-    "receive.buffer.bytes",
     "sasl.",
     "security.",
-    "send.buffer.bytes",
     "socket.",
     "ssl.",
     "transactional.id",
@@ -188,7 +204,7 @@ impl Form {
             Self::Interval => TomlValue::Text(format!("every {}ms", number(1)?)),
             Self::Words(words) => {
                 // The first of a list counts, and a class needs no package.
-                let first = text.split(',').next().and_then(|first| first.trim().rsplit('.').next());
+                let first = text.split([',', ':']).next().and_then(|first| first.trim().rsplit('.').next());
                 let found = words.iter().find(|(word, _)| first.is_some_and(|it| word.eq_ignore_ascii_case(it)));
                 let Some((_, meant)) = found else {
                     return Err(WrongForm::Word { allowed: words.iter().map(|(word, _)| *word).collect() });

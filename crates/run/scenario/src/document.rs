@@ -198,6 +198,22 @@ impl<'a> Fields<'a> {
         self.entries.iter().filter(|entry| !self.taken.contains(&entry.key.as_str()) && take(&entry.key)).collect()
     }
 
+    /// The place of a key's value, without asking for it.
+    pub fn place_of(&self, key: &str) -> Option<Range<usize>> {
+        self.entries.iter().find(|entry| entry.key == key).map(|entry| entry.node.span.clone())
+    }
+
+    /// The text of a key, or its list of texts.
+    pub fn one_or_more(&mut self, key: &'static str, problems: &mut Problems) -> Vec<Spanned<&'a str>> {
+        let Some(entry) = self.get(key) else { return Vec::new() };
+        let nodes =
+            if let TomlValue::List(nodes) = &entry.node.value { nodes } else { std::slice::from_ref(&entry.node) };
+        if nodes.is_empty() {
+            problems.error(code::OUT_OF_RANGE, entry.node.span.clone(), format!("`{key}` is an empty list"));
+        }
+        nodes.iter().filter_map(|node| text(node, key, problems)).collect()
+    }
+
     /// The text of a key.
     pub fn text(&mut self, key: &'static str, problems: &mut Problems) -> Option<Spanned<&'a str>> {
         let entry = self.expecting(key, Expected::Text)?;

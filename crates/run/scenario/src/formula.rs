@@ -65,9 +65,9 @@ impl<'a> Part<'a> {
 /// The size of a record's value. It holds the number of its send, and enough other bytes to detect foreign ones.
 pub(super) fn record_size(text: &str) -> Result<u64, ParseError> {
     match units::size(text)? {
-        bytes @ 16..=0x10_0000 => Ok(bytes),
+        bytes @ 16..=0x400_0000 => Ok(bytes),
         bytes => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("a record of {bytes} bytes"))
-            .label("from 16B to 1MiB")),
+            .label("from 16B to 64MiB")),
     }
 }
 

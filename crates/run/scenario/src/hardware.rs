@@ -6,6 +6,7 @@ use runtime::Work;
 use world::{CpuProfile, DiskProfile, DriveProfile, LinkProfile, MachineProfile, Price, Quantiles};
 
 use crate::model::costs::{Figure, Figures, NamedFigure};
+use crate::model::rack_links::RackLink;
 use crate::model::{DiskSpec, LinkSpec, Scenario};
 
 /// The profile of a link. Values that the scenario does not set are those of `over`.
@@ -15,6 +16,17 @@ pub fn link(spec: &LinkSpec, over: LinkProfile) -> LinkProfile {
         jitter: spec.jitter.map_or(over.jitter, Duration::from_nanos),
         bytes_per_second: spec.mbit_s.map(|mbit_s| mbit_s * 125_000).or(over.bytes_per_second),
     }
+}
+
+/// The profile of the link between two hosts with their racks. What a host has as its own wins over the racks.
+pub fn link_between_racks(scenario: &Scenario, hosts: [&str; 2], racks: [&str; 2]) -> LinkProfile {
+    let hardware = &scenario.hardware;
+    let RackLink { latency, jitter, mbit_s, .. } = hardware.costs.between_racks.between(racks[0], racks[1]);
+    let mut profile = link(&LinkSpec { latency, jitter, mbit_s }, link(&hardware.link, LinkProfile::default()));
+    for (own, _) in hosts.iter().filter_map(|host| hardware.hosts.get(*host)) {
+        profile = link(own, profile);
+    }
+    profile
 }
 
 /// The profile of a disk. Values that the scenario does not set are those of `over`.

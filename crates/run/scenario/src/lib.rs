@@ -9,6 +9,7 @@
 #![doc(hidden)]
 
 mod asked;
+pub mod buffers;
 mod chaos;
 mod client_properties;
 mod configs;
@@ -17,6 +18,7 @@ mod document;
 mod effective;
 mod fault;
 mod formula;
+mod handling_text;
 pub mod hardware;
 mod include;
 mod interpret;
@@ -28,6 +30,7 @@ mod owed;
 mod precedence;
 mod presets;
 mod property;
+mod racks;
 pub mod reach;
 mod reader;
 pub mod released;
@@ -60,15 +63,17 @@ pub use fault::{
 pub use formula::{show_distribution, show_price};
 pub use hardware::prices;
 pub use include::{Files, Setting};
+pub use model::autoscale::Autoscale;
 pub use model::avro::{Avro, AvroError};
 pub use model::case::{Case, Cases, Incident, ProgramState, RequestFault};
 pub use model::chaos::{Chaos, ChaosWord};
 pub use model::content::{Template, TemplateFields, Values};
 pub use model::costs::Costs;
-pub use model::handling::{CommitAt, Handling, SlowRecord};
+pub use model::handling::{CommitAt, GiveUp, Handling, OffsetReset, Poison, SlowRecord, ThreadOrder, Threads};
 pub use model::load_options::LoadOptions;
 pub use model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
 pub use model::program_checks::{PROGRAM_CHECKS, ProgramCheck};
+pub use model::rack_links::{RackLink, RackLinks};
 pub use model::security::{Right, Security};
 pub use model::shape::{Pacing, PhaseRate, Ramp, RateSource, RateStep, Rise, Shape, Unusual};
 pub use model::swarm::SwarmLine;

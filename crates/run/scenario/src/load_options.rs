@@ -3,9 +3,9 @@
 use protocol::batch::Codec;
 
 use crate::formula::show_distribution;
+use crate::handling_text;
 use crate::model::avro::Avro;
 use crate::model::content::Values;
-use crate::model::handling::{Handling, SlowRecord};
 use crate::model::load_options::{LoadOption, LoadOptions};
 use crate::model::swarm::{Choice, Drawn, Key, Kind, PLACES, SwarmLine};
 use crate::model::{Load, Work};
@@ -110,22 +110,14 @@ pub(super) fn lines(load: &Load) -> String {
         }
     }
     let shape = &load.options.shape;
-    let Handling { time, slow, members, .. } = &shape.handling;
-    let slow = slow.map(|(which, takes)| {
-        let which = match which {
-            SlowRecord::At(at) => format!("at = \"{}\"", show_duration(at)),
-            SlowRecord::Every(every) => format!("every = {every}"),
-        };
-        table(&[format!("takes = \"{}\"", show_duration(takes)), which])
-    });
-    let members: Vec<_> = members.iter().map(|(from, count)| format!("{}: {count}", show_duration(*from))).collect();
+    for line in handling_text::lines(&shape.handling) {
+        lines.extend([&line, "\n"]);
+    }
     let headers: Vec<_> =
         shape.headers.iter().map(|(name, it)| format!("{} = {}", key(name), quoted(&it.text))).collect();
     let copies = if load.options.copies_to.is_some() { shape.sizes.as_ref() } else { None };
     let others = [
-        ("process", time.as_ref().map(|time| quoted(&show_distribution(time, show_duration)))),
-        ("slow_record", slow),
-        ("members", (!members.is_empty()).then(|| format!("\"steps({})\"", members.join(", ")))),
+        ("racks", (!shape.racks.is_empty()).then(|| list(shape.racks.iter().map(|rack| quoted(rack))))),
         ("record", copies.map(|sizes| quoted(&show_distribution(sizes, show_size)))),
         match &shape.content {
             Values::Random => ("", None),

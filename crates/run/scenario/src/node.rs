@@ -8,6 +8,7 @@ use probe::Scale;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::Address;
 
+use crate::buffers;
 use crate::model::shape::Unusual;
 use crate::model::{Scenario, Timers};
 use crate::property::range_in_worlds;
@@ -85,7 +86,7 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     }
     properties.extend(scenario.cluster.config.clone());
     properties.extend(scenario.cluster.host_config.get(host).cloned().unwrap_or_default());
-    properties.retain(|name, _| range_in_worlds(name).is_none());
+    properties.retain(|name, _| range_in_worlds(name).is_none() && !buffers::is_of_nodes(name));
     properties
 }
 

@@ -7,6 +7,8 @@ use config::names::{self, Standing};
 use config::validation;
 use probe::Scale;
 
+use crate::buffers;
+
 /// Properties that the simulator sets.
 pub(super) const OURS: &[&str] = &[
     "advertised.listeners",
@@ -70,6 +72,7 @@ pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
         PropertyOf::Node => {
             let of_worlds = Scale::ALL.iter().map(|it| it.name);
             let of_security = OF_SECURITY.iter().map(|(name, ..)| *name).chain([ALLOWS_UNLISTED]);
+            let of_worlds = of_worlds.chain(buffers::OF_NODES.map(|(name, _)| name));
             names::acted_of_node().filter(|name| !OURS.contains(name)).chain(of_worlds).chain(of_security).collect()
         }
         PropertyOf::Topic => names::acted_of_topic().chain([SMALL_SEGMENTS]).collect(),
@@ -112,6 +115,10 @@ pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), Prope
         if let Some((_, range)) = OF_SECURITY.iter().find(|(known, _)| *known == name) {
             let is_valid = value.trim().parse().is_ok_and(|value| range.contains(&value));
             return wants(is_valid, format!("a whole number from {} to {}", range.start(), range.end()));
+        }
+        if buffers::is_of_nodes(name) {
+            let is_valid = value.trim().parse::<i32>().is_ok_and(|bytes| bytes >= -1);
+            return wants(is_valid, "a number of bytes, or -1 for the kernel's own".to_owned());
         }
         if name == ALLOWS_UNLISTED {
             return wants(value.trim().to_lowercase().parse::<bool>().is_ok(), "true or false".to_owned());

@@ -11,6 +11,7 @@ use crate::model::case::Cases;
 use crate::model::chaos::Chaos;
 use crate::model::costs::{Figure, IDEAL, NamedFigure};
 use crate::model::program::{Copies, Life, Program};
+use crate::model::rack_links::{RackLink, RackLinks};
 use crate::model::security::{NEEDED, Security};
 use crate::model::shape::{RateSource, Shape};
 use crate::model::{
@@ -111,12 +112,31 @@ fn write_hardware(out: &mut String, hardware: &Hardware) -> std::fmt::Result {
             .map(|(name, hosts)| format!("{} = {}", key(name), list(hosts.iter().map(|host| quoted(&host.value)))));
         writeln!(out, "hosts = {}", table(&machines.collect::<Vec<_>>()))?;
     }
+    if !costs.between_racks.is_empty() {
+        writeln!(out, "between_racks = {}", rack_links(&costs.between_racks))?;
+    }
     write_devices(out, &hardware.link, &hardware.disk, &costs.all)?;
     for (host, (link, disk)) in &hardware.hosts {
         writeln!(out, "\n[hardware.{host}]")?;
         write_devices(out, link, disk, costs.hosts.get(host).map_or(&[], Vec::as_slice))?;
     }
     Ok(())
+}
+
+fn rack_links(links: &RackLinks) -> String {
+    let fields_of = |link: RackLink| {
+        let mut fields = link_fields(&LinkSpec { latency: link.latency, jitter: link.jitter, mbit_s: link.mbit_s });
+        if let Some(millionths) = link.price_per_gb {
+            let price = format!("{}{}/GB", links.currency, millionths as f64 / 1e6);
+            fields.push(format!("price = {}", quoted(&price)));
+        }
+        fields
+    };
+    let mut fields = fields_of(links.all);
+    for pair in &links.pairs {
+        fields.push(format!("{} = {}", quoted(&pair.racks.value.join(" | ")), table(&fields_of(pair.link))));
+    }
+    table(&fields)
 }
 
 fn write_timeline(out: &mut String, scenario: &Scenario) -> std::fmt::Result {
@@ -196,6 +216,9 @@ fn write_security(out: &mut String, security: &Security) -> std::fmt::Result {
 fn write_program(out: &mut String, program: &Program) -> std::fmt::Result {
     writeln!(out, "\n[program.{}]", key(&program.name.value))?;
     writeln!(out, "instances = {}", program.instances)?;
+    if !program.racks.is_empty() {
+        writeln!(out, "racks = {}", list(program.racks.iter().map(|rack| quoted(rack))))?;
+    }
     match program.life {
         Life::Service => {}
         Life::Once => writeln!(out, "once = true")?,
@@ -231,13 +254,17 @@ fn write_program(out: &mut String, program: &Program) -> std::fmt::Result {
     writeln!(out, "patience = \"{}\"", show_duration(program.patience))
 }
 
-fn write_devices(out: &mut String, link: &LinkSpec, disk: &DiskSpec, figures: &[NamedFigure]) -> std::fmt::Result {
+fn link_fields(link: &LinkSpec) -> Vec<String> {
     let mut fields = Vec::new();
     for (key, value) in [("latency", link.latency), ("jitter", link.jitter)] {
         fields.extend(value.map(|nanos| format!("{key} = \"{}\"", show_duration(nanos))));
     }
     fields.extend(link.mbit_s.map(|mbit_s| format!("mbit_s = {mbit_s}")));
-    writeln!(out, "link = {}", table(&fields))?;
+    fields
+}
+
+fn write_devices(out: &mut String, link: &LinkSpec, disk: &DiskSpec, figures: &[NamedFigure]) -> std::fmt::Result {
+    writeln!(out, "link = {}", table(&link_fields(link)))?;
     let mut fields = Vec::new();
     for (key, value) in [("read", disk.read), ("write", disk.write), ("fsync", disk.fsync)] {
         fields.extend(value.map(|nanos| format!("{key} = \"{}\"", show_duration(nanos))));
@@ -296,7 +323,8 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
             let topic = quoted(&topic.value);
             match load.written() {
                 Some(to) => writeln!(out, "transact = {{ from = {topic}, to = {} }}", quoted(&to.value))?,
-                None => writeln!(out, "consume = {topic}")?,
+                None if load.options.shape.more_topics.is_empty() => writeln!(out, "consume = {topic}")?,
+                None => writeln!(out, "consume = {}", list(load.consumed_topics().map(|it| quoted(&it.value))))?,
             }
             if let Some(group) = group {
                 let protocol = GROUP_PROTOCOLS.iter().find(|(_, known)| *known == group.protocol);

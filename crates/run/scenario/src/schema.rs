@@ -138,6 +138,9 @@ fn of_names(path: &[&str]) -> Option<Value> {
         ["cluster", "config"] => properties(PropertyOf::Node),
         ["topics", ANY, "config"] => properties(PropertyOf::Topic),
         ["timeline", "faults", ANY, "config"] => any_of([PropertyOf::Topic, PropertyOf::Node].map(properties).into()),
+        ["load", ANY, "consume"] | ["load" | "program", ANY, "racks"] => {
+            json!({ "type": ["string", "array"], "items": { "type": "string" } })
+        }
         ["load", ANY, "config"] => closed(PROPERTIES.iter().map(|property| (property.name, json!({})))),
         ["chaos", "menu"] => closed(reader::chaos::words().map(|word| (word, json!({ "type": "integer" })))),
         ["swarm"] => of_draws(PLACES),

@@ -46,10 +46,10 @@ impl Security {
             return own.chain([Alter, AlterConfigs].map(|operation| right(operation, Cluster, ""))).collect();
         }
         let mut rights = Vec::new();
-        if let Some(topic) = load.written() {
+        if let Some(topic) = load.written().or_else(|| load.dead_letter_topic()) {
             rights.push(right(Write, Topic, &topic.value));
         }
-        if let Some(topic) = load.consumed() {
+        for topic in load.consumed_topics() {
             rights.push(right(Read, Topic, &topic.value));
         }
         if let Some(group) = load.group() {

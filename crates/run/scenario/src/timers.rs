@@ -9,6 +9,7 @@ use client::{ClientConfig, GroupProtocol};
 use runtime::Address;
 use serde::Serialize;
 
+use crate::buffers;
 use crate::fault::{Action, FaultLine, NetworkAction};
 use crate::hardware::{machine_of, world_config};
 use crate::model::{Group, Load, Scenario, Timers, Work};
@@ -207,6 +208,7 @@ pub fn bound(scenario: &Scenario, controller_lost: bool) -> Bound {
     term("append linger", ms(scenario, "controller.quorum.append.linger.ms"));
     // The metadata fetches of brokers wait at the controller. The response to the next one carries the high watermark.
     let latency = scenario.hardware.link.latency.unwrap_or(100_000) + scenario.hardware.link.jitter.unwrap_or(0);
+    let latency = latency.max(scenario.hardware.costs.between_racks.longest_flight());
     term("metadata fetch", ms(scenario, "controller.quorum.retry.backoff.ms") + 4 * latency);
     term("client request timeout", request_timeout(scenario));
     let backoff = |it: &ClientConfig| {
@@ -318,11 +320,15 @@ fn copy(scenario: &Scenario, written: Written) -> Vec<(String, u64)> {
     let config = world_config(scenario);
     let fetches =
         partitions(scenario, written) + records.min((2 * bytes).div_ceil(size(scenario, "replica.fetch.max.bytes")));
-    let fetch = 2 * nanos(config.link.latency + config.link.jitter) + nanos(config.disk.read + config.disk.write);
+    let flight = nanos(config.link.latency + config.link.jitter);
+    let round_trip = 2 * flight.max(scenario.hardware.costs.between_racks.longest_flight());
+    let fetch = round_trip + nanos(config.disk.read + config.disk.write);
+    // A response that is larger than the socket buffers takes further round trips.
+    let windows = buffers::window_of_followers(scenario).map_or(0, |window| bytes / window);
     let flushes = records / size(scenario, "log.flush.interval.messages");
     let segments = segments(scenario, written);
     vec![
-        (format!("copy in {fetches} fetches"), fetches * fetch),
+        (format!("copy in {fetches} fetches"), fetches * fetch + windows * round_trip),
         (format!("{flushes} flushes in it"), flushes * nanos(config.disk.sync)),
         (format!("{segments} rolls in it"), segments * 2 * nanos(config.disk.sync)),
     ]

@@ -104,8 +104,7 @@ fn idle_readers(plan: &Scenario) -> usize {
 }
 
 fn uses(load: &Load, name: &str) -> bool {
-    load.written().is_some_and(|topic| topic.value == name)
-        || matches!(&load.work, Work::Consume { topic, .. } if topic.value == name)
+    load.writes_to(name) || load.consumes(name)
 }
 
 pub(crate) fn fewer_partitions(case: &Case) -> Vec<Scenario> {

@@ -13,10 +13,10 @@ use load::start::ClientHosts;
 use program_host::Instance;
 use protocol::NodeId;
 use runtime::Env;
-use scenario::Scenario;
-use scenario::hardware::{client_threads, disk_of, link, machine_of, pauses_of, stalls_of};
+use scenario::hardware::{client_threads, disk_of, link, link_between_racks, machine_of, pauses_of, stalls_of};
+use scenario::{Scenario, buffers, client_host};
 use tokio::sync::Notify;
-use world::{HostId, LinkProfile, World};
+use world::{HostId, LinkProfile, SocketBuffers, World};
 
 use crate::secure::Secure;
 
@@ -151,6 +151,21 @@ impl SimulatedCluster {
                 self.world.set_disk(*host, DEVICE, disk_of(scenario, name));
             }
         }
+        for (name, host) in &self.nodes {
+            self.world.set_socket_buffers(
+                *host,
+                buffers::of_follower(scenario, name),
+                buffers::of_listener(scenario, name),
+            );
+        }
+        for load in scenario.loads.iter().filter(|load| load.unusual().is_none()) {
+            let own = buffers::of_load(scenario, load);
+            for host in (0..load.clients).filter_map(|client| self.clients.get(&client_host(&load.name.value, client)))
+            {
+                self.world.set_socket_buffers(*host, own, SocketBuffers::default());
+            }
+        }
+        self.join_racks(scenario);
         if costs.shared.is_empty() {
             return;
         }
@@ -162,6 +177,22 @@ impl SimulatedCluster {
                 .filter(|(other, _)| costs.machine_of(other) == costs.machine_of(name));
             for (_, other) in beside {
                 self.join(*host, *other, WITHIN_MACHINE);
+            }
+        }
+    }
+
+    /// Gives the links between each node and the hosts of other racks their profile.
+    fn join_racks(&self, scenario: &Scenario) {
+        if scenario.hardware.costs.between_racks.is_empty() {
+            return;
+        }
+        let racks = scenario.racks_of_hosts();
+        for (name, node) in &self.nodes {
+            let Some(own) = racks.get(name) else { continue };
+            for (other, rack) in racks.iter().filter(|(_, rack)| *rack != own) {
+                if let Some(host) = self.id(other) {
+                    self.join(*node, host, link_between_racks(scenario, [name, other], [own, rack]));
+                }
             }
         }
     }

@@ -1,6 +1,6 @@
 //! How the leader of a classic group shares out partitions.
 //!
-//! Both assignors depend only on what the members say and on the numbers of partitions, so every leader that knows
+//! All assignors depend only on what the members say and on the numbers of partitions, so every leader that knows
 //! these assigns the same.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,6 +8,41 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::{Str, TopicPartition};
 
 use crate::config::Assignor;
+
+/// The assignors of Java's consumer. [`Assignor`] has only two of them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum ClassicAssignor {
+    /// Each member gets a range of each topic's partitions.
+    Range,
+    /// The partitions of all topics are dealt out to the members in turn.
+    RoundRobin,
+    /// Members give up everything in a rebalance, and get back what they had as far as that is fair.
+    Sticky,
+    /// Members keep what they have as far as that is fair, and only give up what another one gets (KIP-429).
+    CooperativeSticky,
+}
+
+impl ClassicAssignor {
+    /// The name that members send.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Range => "range",
+            Self::RoundRobin => "roundrobin",
+            Self::Sticky => "sticky",
+            Self::CooperativeSticky => "cooperative-sticky",
+        }
+    }
+}
+
+impl From<Assignor> for ClassicAssignor {
+    fn from(assignor: Assignor) -> Self {
+        match assignor {
+            Assignor::Range => Self::Range,
+            Assignor::CooperativeSticky => Self::CooperativeSticky,
+        }
+    }
+}
 
 /// A member, as it describes itself to the leader.
 #[derive(Clone, Debug, Default)]
@@ -26,14 +61,16 @@ pub(super) struct Subscriber {
 pub(super) type Assignment = BTreeMap<Str, BTreeSet<TopicPartition>>;
 
 /// Assigns all partitions of the topics that exist. `counts` has the number of partitions of each.
-pub(super) fn assign(assignor: Assignor, members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Assignment {
+pub(super) fn assign(assignor: ClassicAssignor, members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Assignment {
     let mut assignment = Assignment::new();
     for member in members {
         assignment.insert(member.id.clone(), BTreeSet::new());
     }
     let owners = match assignor {
-        Assignor::Range => range(members, counts),
-        Assignor::CooperativeSticky => cooperative_sticky(members, counts),
+        ClassicAssignor::Range => range(members, counts),
+        ClassicAssignor::RoundRobin => round_robin(members, counts),
+        ClassicAssignor::Sticky => sticky(members, counts),
+        ClassicAssignor::CooperativeSticky => without_moving(members, sticky(members, counts)),
     };
     for (partition, owner) in owners {
         assignment.get_mut(&members[owner].id).expect("every member is there").insert(partition);
@@ -44,14 +81,34 @@ pub(super) fn assign(assignor: Assignor, members: &[Subscriber], counts: &BTreeM
 /// The index of each partition's owner.
 type Owners = BTreeMap<TopicPartition, usize>;
 
-/// Gives the subscribers of a topic ranges of its partitions. Static members come first, by their names, so that they
-/// get the same partitions again under another id.
-fn range(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
+/// The indexes of the members. Static members come first, by their names, so that they get the same partitions again
+/// under another id.
+fn in_order(members: &[Subscriber]) -> Vec<usize> {
     let mut order: Vec<usize> = (0..members.len()).collect();
     order.sort_by_key(|index| {
         let member = &members[*index];
         (member.instance.is_none(), member.instance.clone().unwrap_or_else(|| member.id.clone()))
     });
+    order
+}
+
+/// Gives each partition to the next member that subscribes to its topic.
+fn round_robin(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
+    let mut turns = in_order(members).into_iter().cycle();
+    let mut owners = Owners::new();
+    for (topic, count) in counts {
+        for index in 0..*count {
+            if let Some(owner) = turns.by_ref().take(members.len()).find(|it| members[*it].topics.contains(topic)) {
+                owners.insert(TopicPartition::new(topic.clone(), index), owner);
+            }
+        }
+    }
+    owners
+}
+
+/// Gives the subscribers of a topic ranges of its partitions.
+fn range(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
+    let order = in_order(members);
     let mut owners = Owners::new();
     for (topic, count) in counts {
         let readers: Vec<usize> =
@@ -102,9 +159,8 @@ impl<'a> Loads<'a> {
     }
 }
 
-/// Members keep what they have unless another subscriber has at least two partitions fewer. A partition that moves is
-/// withheld until its old owner has given it up and joins again.
-fn cooperative_sticky(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
+/// Members keep what they have unless another subscriber has at least two partitions fewer.
+fn sticky(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
     let mut loads = Loads::new(members);
     let mut owners = Owners::new();
     let exists = |partition: &TopicPartition| counts.get(&partition.topic).is_some_and(|it| partition.partition < *it);
@@ -142,6 +198,11 @@ fn cooperative_sticky(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Ow
             }
         }
     }
+    owners
+}
+
+/// Withholds a partition that moves until its old owner has given it up and joins again.
+fn without_moving(members: &[Subscriber], mut owners: Owners) -> Owners {
     let claims: BTreeSet<(&TopicPartition, usize)> =
         members.iter().enumerate().flat_map(|(index, member)| member.owned.iter().map(move |it| (it, index))).collect();
     owners.retain(|partition, owner| {
@@ -181,7 +242,7 @@ mod tests {
     fn ranges_are_contiguous_and_static_members_come_first() {
         let mut members = vec![member("a", &["t", "u"], &[]), member("b", &["t"], &[]), member("z", &["t", "u"], &[])];
         members[2].instance = Some("one".into());
-        let assignment = assign(Assignor::Range, &members, &counts(&[("t", 5), ("u", 3)]));
+        let assignment = assign(ClassicAssignor::Range, &members, &counts(&[("t", 5), ("u", 3)]));
         assert_eq!(shown(&assignment), ["a: t/2 t/3 u/2", "b: t/4", "z: t/0 t/1 u/0 u/1"]);
     }
 
@@ -190,18 +251,32 @@ mod tests {
         let owned = [("t", 0), ("t", 1), ("t", 2), ("t", 3)];
         let members = [member("a", &["t"], &owned), member("b", &["t"], &[])];
         let counts = counts(&[("t", 4)]);
-        let first = assign(Assignor::CooperativeSticky, &members, &counts);
+        let first = assign(ClassicAssignor::CooperativeSticky, &members, &counts);
         assert_eq!(shown(&first), ["a: t/2 t/3", "b: "]);
         let members = [member("a", &["t"], &owned[2..]), member("b", &["t"], &[])];
-        let second = assign(Assignor::CooperativeSticky, &members, &counts);
+        let second = assign(ClassicAssignor::CooperativeSticky, &members, &counts);
         assert_eq!(shown(&second), ["a: t/2 t/3", "b: t/0 t/1"]);
+    }
+
+    #[test]
+    fn round_robin_goes_on_with_the_next_member_in_the_next_topic() {
+        let members = [member("a", &["t"], &[]), member("b", &["t", "u"], &[]), member("c", &["t", "u", "v"], &[])];
+        let assignment = assign(ClassicAssignor::RoundRobin, &members, &counts(&[("t", 1), ("u", 2), ("v", 3)]));
+        assert_eq!(shown(&assignment), ["a: t/0", "b: u/0", "c: u/1 v/0 v/1 v/2"]);
+    }
+
+    #[test]
+    fn sticky_moves_a_partition_at_once() {
+        let members = [member("a", &["t"], &[("t", 0), ("t", 1), ("t", 2), ("t", 3)]), member("b", &["t"], &[])];
+        let assignment = assign(ClassicAssignor::Sticky, &members, &counts(&[("t", 4)]));
+        assert_eq!(shown(&assignment), ["a: t/2 t/3", "b: t/0 t/1"]);
     }
 
     #[test]
     fn the_newer_claim_counts() {
         let mut members = [member("a", &["t"], &[("t", 0)]), member("b", &["t"], &[("t", 0)])];
         members[1].generation = 2;
-        let assignment = assign(Assignor::CooperativeSticky, &members, &counts(&[("t", 1)]));
+        let assignment = assign(ClassicAssignor::CooperativeSticky, &members, &counts(&[("t", 1)]));
         assert_eq!(shown(&assignment), ["a: ", "b: "], "withheld until the older claim is given up");
     }
 
@@ -225,7 +300,7 @@ mod tests {
                 members[owner % number].owned.push(TopicPartition::new(topics[topic], index));
             }
             for _ in 0..5 {
-                let assignment = assign(Assignor::CooperativeSticky, &members, &counts);
+                let assignment = assign(ClassicAssignor::CooperativeSticky, &members, &counts);
                 for member in &mut members {
                     member.owned = assignment[&member.id].iter().cloned().collect();
                 }

@@ -14,8 +14,8 @@ use protocol::messages::{
 use protocol::{ErrorCode, Monotonic, Request, Str};
 use transport::client::RpcError;
 
-use super::assignor::{Assignment, assign};
-use super::subscription::{assigned, assignment, subscriber, subscription};
+use super::assignor::{Assignment, ClassicAssignor, assign};
+use super::subscription::{assigned, assignment, sticky_subscription, subscriber, subscription};
 use super::{Event, GroupConsumer, GroupEvent, NONE, Phase, RpcResult, milliseconds};
 use crate::config::GroupProtocol;
 use crate::metadata::Metadata;
@@ -60,8 +60,11 @@ impl GroupConsumer {
             Err(wake_at) => return wake_at,
         };
         let config = self.config();
-        let assignor = config.partition_assignment_strategy;
-        let metadata = subscription(&self.topics, &self.held(), self.epoch);
+        let assignor = self.assignor;
+        let metadata = match assignor {
+            ClassicAssignor::Sticky => sticky_subscription(&self.topics, &self.last_assignment, self.epoch),
+            _ => subscription(&self.topics, &self.held(), self.epoch),
+        };
         let request = JoinGroupRequest {
             group_id: config.group_id.clone(),
             session_timeout_ms: milliseconds(config.session_timeout),
@@ -151,7 +154,7 @@ impl GroupConsumer {
         let counts: BTreeMap<Str, i32> = self.subscribed().into_iter().filter_map(count).collect();
         match self.phase {
             Phase::Syncing if !self.in_flight && !self.led.is_empty() => {
-                let assignment = assign(self.config().partition_assignment_strategy, &self.led, &counts);
+                let assignment = assign(self.assignor, &self.led, &counts);
                 self.assigned_by = counts;
                 self.sync(assignment);
             }
@@ -193,7 +196,7 @@ impl GroupConsumer {
             member_id: self.id.clone(),
             group_instance_id: self.config().group_instance_id.clone(),
             protocol_type: Some(Str::from_static(CONSUMER)),
-            protocol_name: Some(Str::from_static(self.config().partition_assignment_strategy.name())),
+            protocol_name: Some(Str::from_static(self.assignor.name())),
             assignments: assignments.collect(),
             ..Default::default()
         };
@@ -220,6 +223,7 @@ impl GroupConsumer {
         }
         let Some(target) = assigned(&response.assignment) else { return self.fail(E::InconsistentGroupProtocol) };
         self.phase = Phase::Member;
+        self.last_assignment.clone_from(&target);
         self.heard = sent;
         self.heartbeat_at = Wake::after(self.now(), self.config().heartbeat_interval, &HEARTBEAT);
         if !self.leaving {

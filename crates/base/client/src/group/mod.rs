@@ -40,10 +40,11 @@ use transport::client::{Channel, RpcError};
 
 use crate::backoff::Attempts;
 use crate::cluster::{Cluster, ClusterError};
-use crate::config::{Assignor, ClientConfig, GroupProtocol};
+use crate::config::{ClientConfig, GroupProtocol};
 use crate::consumer::{Consumer, ConsumerEvent};
 use crate::metadata::Metadata;
 use crate::wake::Wake;
+pub use assignor::ClassicAssignor;
 use assignor::Subscriber;
 pub use event::{Commit, CommitOutcome, GroupEvent, Membership};
 
@@ -149,6 +150,9 @@ pub struct GroupConsumer {
     leaving: bool,
     /// While the user works on records: since when.
     polled_at: Option<Monotonic>,
+    assignor: ClassicAssignor,
+    /// Classic: what the last generation gave this member.
+    last_assignment: BTreeSet<TopicPartition>,
     /// Classic: the members of the present generation, if this one leads.
     led: Vec<Subscriber>,
     /// Classic: the numbers of partitions by which this member assigned as the leader.
@@ -201,6 +205,8 @@ impl GroupConsumer {
             }
         };
         Self {
+            assignor: config.partition_assignment_strategy.into(),
+            last_assignment: BTreeSet::new(),
             consumer: Consumer::new(env, config, []),
             topics: topics.into_iter().collect(),
             events,
@@ -285,6 +291,12 @@ impl GroupConsumer {
         Self { consumer: self.consumer.like_java(is_like_java), ..self }
     }
 
+    /// The same member with this assignor in place of that of its configuration.
+    #[must_use]
+    pub fn with_assignor(self, assignor: ClassicAssignor) -> Self {
+        Self { assignor, ..self }
+    }
+
     /// The same member, which shows each commit to `sink` before it sends it. Its process may end before the outcome
     /// is known.
     #[must_use]
@@ -352,8 +364,7 @@ impl GroupConsumer {
 
     /// Whether all members give up all partitions before they join again.
     fn is_eager(&self) -> bool {
-        let config = self.config();
-        config.group_protocol == GroupProtocol::Classic && config.partition_assignment_strategy == Assignor::Range
+        self.config().group_protocol == GroupProtocol::Classic && self.assignor != ClassicAssignor::CooperativeSticky
     }
 
     /// What the member has or is about to have.

@@ -7,6 +7,7 @@ use crate::causes::Harm;
 use crate::heap::Scheduled;
 use crate::inner::Inner;
 use crate::net::aim::Blow;
+use crate::net::carried::Carried;
 use crate::net::ids::{ConnId, PipeId};
 use crate::net::pipe::{Fin, Flight, Hold, Recovery};
 use crate::net::state::Net;
@@ -176,6 +177,7 @@ impl Inner {
         let Some(conn) = self.net.get(id.conn) else { return };
         let pipe = &mut conn.pipes[id.side];
         let mut bytes = 0;
+        let mut carried = Carried::default();
         let mut resets = false;
         while let Some(first) = pipe.flights.front()
             && first.arrive <= now
@@ -185,11 +187,12 @@ impl Inner {
             if resets {
                 break;
             }
-            let piece = pipe.flights.pop_front().expect("there is a first flight").bytes;
+            let Flight { bytes: piece, api, .. } = pipe.flights.pop_front().expect("there is a first flight");
             if piece.is_empty() {
                 pipe.eof = true;
             } else {
                 bytes += piece.len();
+                carried.add(api, piece.len());
                 pipe.received.push_back(piece);
             }
         }
@@ -197,6 +200,9 @@ impl Inner {
             pipe.deliver = Some(self.heap.push(next.arrive.max(now), Scheduled::Deliver(id)));
         }
         let reader = pipe.reader.take();
+        if let Some(by_link) = &mut self.net.carried {
+            by_link.entry((from, to)).or_default().add_all(carried);
+        }
         self.counters.deliveries += 1;
         self.counters.bytes_delivered += bytes as u64;
         self.begin(Some(to), Kind::Deliver, bytes as u64);

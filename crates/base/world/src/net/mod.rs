@@ -10,6 +10,8 @@
 //! TCP.
 
 pub(crate) mod aim;
+pub(crate) mod buffers;
+pub(crate) mod carried;
 pub(crate) mod conn;
 pub(crate) mod connect;
 mod flow;

@@ -97,6 +97,8 @@ pub(crate) struct Pipe {
     pub eof: bool,
     pub reader: Option<Waker>,
     pub writer: Option<Waker>,
+    /// How many bytes the writer may be ahead of the reader.
+    pub window: usize,
     pub used: usize,
     /// The bytes that return to the window, each with its time, in order.
     pub credits: VecDeque<(u64, usize)>,
@@ -130,6 +132,7 @@ impl Pipe {
             eof: false,
             reader: None,
             writer: None,
+            window: 0,
             used: 0,
             credits: VecDeque::new(),
             credit: None,
@@ -162,7 +165,7 @@ impl Pipe {
     }
 
     /// Takes pieces from `list` as far as the window has room, and returns the number of bytes.
-    pub fn accept(&mut self, now: u64, window: usize, list: &mut VecDeque<Bytes>) -> usize {
+    pub fn accept(&mut self, now: u64, list: &mut VecDeque<Bytes>) -> usize {
         self.swap(list);
         while let Some(&(at, bytes)) = self.credits.front()
             && at <= now
@@ -170,7 +173,7 @@ impl Pipe {
             self.used -= bytes;
             self.credits.pop_front();
         }
-        let mut room = window.saturating_sub(self.used);
+        let mut room = self.window.saturating_sub(self.used);
         let before = room;
         while let Some(first) = list.front_mut() {
             if first.len() <= room {

@@ -23,7 +23,6 @@ fn no_connection() -> io::Error {
 impl Inner {
     pub fn poll_write(&mut self, id: PipeId, cx: &mut Context<'_>, list: &mut VecDeque<Bytes>) -> Poll<io::Result<()>> {
         let now = self.now;
-        let window = self.net.tcp.window;
         let Some(conn) = self.net.get(id.conn) else { return Poll::Ready(Err(no_connection())) };
         let end = &mut conn.ends[id.side];
         if let Some(error) = end.error.take() {
@@ -33,7 +32,7 @@ impl Inner {
         if end.state != SocketState::Open || pipe.fin != Fin::No {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
-        let accepted = pipe.accept(now, window, list);
+        let accepted = pipe.accept(now, list);
         let result = if list.is_empty() {
             Poll::Ready(Ok(()))
         } else {

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use crate::ids::HostId;
 use crate::net::aim::Aim;
+use crate::net::buffers::HostBuffers;
+use crate::net::carried::Carried;
 use crate::net::conn::Conn;
 use crate::net::ids::ConnId;
 use crate::net::link::{LinkProfile, Links};
@@ -13,7 +15,7 @@ use crate::net::ports::Attempt;
 /// The settings of TCP. The defaults are Linux's.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TcpProfile {
-    /// How many bytes a writer may be ahead of the reader: send and receive buffer together.
+    /// How many bytes a writer may be ahead of the reader, unless the sockets ask for buffers of their own.
     pub window: usize,
     /// The least time before the first retransmission. Twice the round trip applies if that is longer.
     pub rto_min: Duration,
@@ -57,6 +59,10 @@ pub(crate) struct Net {
     pub attempts: BTreeMap<u64, Attempt>,
     pub next_attempt: u64,
     pub tcp: TcpProfile,
+    /// Of the hosts that do not leave them to the kernel.
+    pub buffers: BTreeMap<HostId, HostBuffers>,
+    /// By sender and receiver, once somebody has asked for it.
+    pub carried: Option<BTreeMap<(HostId, HostId), Carried>>,
 }
 
 /// A place for connections, one after the other.
@@ -81,10 +87,17 @@ impl Net {
             attempts: BTreeMap::new(),
             next_attempt: 0,
             tcp,
+            buffers: BTreeMap::new(),
+            carried: None,
         }
     }
 
-    pub fn insert(&mut self, conn: Conn) -> ConnId {
+    /// Adds a new connection, with the windows that the buffers of its two hosts give it.
+    pub fn insert(&mut self, mut conn: Conn) -> ConnId {
+        let client = self.buffers.get(&conn.ends[0].host).copied().unwrap_or_default().connecting;
+        let server = self.buffers.get(&conn.ends[1].host).copied().unwrap_or_default().accepted;
+        conn.pipes[0].window = client.window_to(server, self.tcp.window);
+        conn.pipes[1].window = server.window_to(client, self.tcp.window);
         let index = self.free.pop().unwrap_or_else(|| {
             self.conns.push(Slot { generation: 0, conn: None });
             self.conns.len() as u32 - 1

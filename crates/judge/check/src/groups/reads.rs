@@ -19,6 +19,8 @@ use crate::tally::Tally;
 /// The reason for a record that has taken the place of a lost one.
 pub(crate) const REPLACED: Reason = Reason::excuse("the log had lost the records at this offset");
 
+const RESET: Reason = Reason::by_design("auto.offset.reset=latest had moved the group past the record");
+
 /// An offset that a member has committed or read.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Position {
@@ -150,6 +152,8 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             };
             let inherited = inherited(run, &all, partition, progress);
             let deleted_first = deleted_first(run, group, index);
+            let resets = history.resets.iter().filter(|it| it.partition == index && is_of_group(it.member.load));
+            let resets = Vec::from_iter(resets);
             let records = view.get(partition).into_iter().flat_map(|back| &back.records);
             for (offset, value) in records.take_while(|(offset, _)| *offset < progress.end.max(inherited)) {
                 if progress.read.binary_search(offset).is_ok() {
@@ -163,6 +167,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 };
                 let excuse = (*offset < inherited)
                     .then_some(Reason::by_design("the group went on at its offset in a former topic of this name"))
+                    .or_else(|| resets.iter().any(|reset| reset.passed.contains(offset)).then_some(RESET))
                     .or_else(|| keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                     .or_else(|| legally_lost(run, partition, *offset, history.sent_ns(*value)).then_some(REPLACED))
                     .or(upset.map(upset_reason))

@@ -74,7 +74,9 @@ pub(crate) fn of_readers(
     let mut why = None;
     for (member, refused) in members {
         let load = &run.history.loads[usize::from(member.load)];
-        if load.topic == topic && load.group.as_ref().is_some_and(|it| it.name == group) {
+        // A load has an entry for each of its topics.
+        let reads_topic = run.history.loads.iter().any(|it| it.name == load.name && !it.produces && it.topic == topic);
+        if reads_topic && load.group.as_ref().is_some_and(|it| it.name == group) {
             why = Some((*refused)?);
         }
     }

@@ -203,6 +203,11 @@ impl Writer<'_> {
                 .maybe("generation", (step.epoch != GroupStep::NO_EPOCH).then_some(step.epoch));
             self.field("heard_ns", step.heard_ns).field("at_ns", step.at_ns).done()?;
         }
+        for reset in &history.resets {
+            self.begin("reset").client(reset.member).partition(&history.partitions[reset.partition as usize]);
+            self.field("from", reset.passed.start.0).field("to", reset.passed.end.0);
+            self.field("at_ns", reset.at_ns).done()?;
+        }
         for (group, offsets) in groups.iter().filter_map(|group| Some((group, group.offsets.as_ref()?))) {
             let rows: Vec<_> = offsets.iter().map(|(it, (offset, _))| (&*it.topic, it.partition, offset.0)).collect();
             self.begin("group_offsets").field("group", group.name.as_str());

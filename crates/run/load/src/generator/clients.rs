@@ -5,15 +5,13 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use check::runs::Writer;
-use client::{Acks, ClientConfig, partition_of_key};
+use client::{Acks, ClassicAssignor, ClientConfig, partition_of_key};
 use history::ClientId;
 use history::counts::{Counts, LoadCounts, ReaderCounts};
 use protocol::TopicPartition;
 use protocol::batch::Codec;
 use runtime::{Env, inbox};
-use scenario::{
-    Arrivals, Keys, Load, Phase, Produce, RateSource, RateStep, Scenario, Values, Work, client_host, setup,
-};
+use scenario::{Arrivals, Keys, Load, Phase, Produce, RateSource, RateStep, Scenario, Values, Work, setup};
 
 use super::pacing::{Pacing, Rules};
 use super::reader::Consuming;
@@ -22,9 +20,9 @@ use super::stream::{Rate, Stream};
 use super::tally::Tally;
 use super::values::{ALL_RANDOM, Pool, size_of};
 use super::writer::{Handle, Writing};
-use crate::config::{config, config_of, limits_of};
+use crate::config::{config_of_client, limits_of};
 use crate::curve::Curve;
-use crate::member::in_group;
+use crate::member::{classic_assignor, in_group};
 use crate::records::key;
 use crate::start::Loads;
 
@@ -129,10 +127,7 @@ fn keys_by_partition(keys: Keys, partitions: usize) -> Vec<Vec<Bytes>> {
 
 impl Maker<'_> {
     fn config(&self, load: &Load, client: u32) -> ClientConfig {
-        config_of(
-            load,
-            config(self.loads.scenario, &client_host(&load.name.value, client), self.loads.bootstrap.to_vec()),
-        )
+        config_of_client(self.loads.scenario, load, client, self.loads.bootstrap)
     }
 
     fn logs_of(&self, topic: &str) -> Vec<usize> {
@@ -253,6 +248,7 @@ impl Maker<'_> {
                 config,
                 is_like_java: shape.has_fetch_session.unwrap_or(self.loads.scenario.cluster.conduct().is_kafka()),
                 version: shape.api_version,
+                assignor: load.group().map_or(ClassicAssignor::Range, classic_assignor),
                 handling: shape.handling.clone(),
                 readings: BTreeMap::new(),
             });

@@ -1,6 +1,6 @@
 //! Which scenarios the generator takes.
 
-use scenario::{Action, Effective, Load, Scenario, Values, Work};
+use scenario::{Action, Effective, Load, OffsetReset, Scenario, Values, Work};
 
 use super::values::WRITERS_MAX;
 
@@ -44,6 +44,10 @@ fn key_of(load: &Load) -> Option<&'static str> {
         (shape.handling.time.is_some(), "process"),
         (shape.handling.slow.is_some(), "slow_record"),
         (shape.handling.commit.is_some(), "commit"),
+        (shape.handling.autoscale.is_some(), "autoscale"),
+        (shape.handling.poison.is_some(), "poison"),
+        (shape.handling.reset != OffsetReset::Earliest, "reset"),
+        (!shape.more_topics.is_empty(), "consume"),
     ];
     keys.into_iter().find_map(|(is_set, key)| is_set.then_some(key))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use check::runs::Reading;
-use client::{ClientConfig, Consumer, ConsumerEvent, GroupConsumer, GroupEvent, Start};
+use client::{ClassicAssignor, ClientConfig, Consumer, ConsumerEvent, GroupConsumer, GroupEvent, Start};
 use history::{ClientId, GroupAct, GroupStep};
 use protocol::{Str, TopicPartition};
 use runtime::Env;
@@ -27,6 +27,7 @@ pub(super) struct Consuming {
     pub config: ClientConfig,
     pub is_like_java: bool,
     pub version: Option<i16>,
+    pub assignor: ClassicAssignor,
     pub handling: Handling,
     /// By log: the index of the reading that its next records continue.
     pub readings: BTreeMap<usize, usize>,
@@ -67,7 +68,8 @@ impl Consuming {
     async fn read_in_group(mut self, env: &Env, shared: &Shared) {
         for earlier in 0.. {
             self.wait_out_pause(env, shared).await;
-            let member = GroupConsumer::new(env, self.config.clone(), [self.topic.clone()]);
+            let member =
+                GroupConsumer::new(env, self.config.clone(), [self.topic.clone()]).with_assignor(self.assignor);
             let mut member = member.like_java(self.is_like_java).after_members(earlier);
             let mut leaves = false;
             self.note(GroupAct::Started, 0, shared);

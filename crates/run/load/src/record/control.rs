@@ -8,9 +8,16 @@ use protocol::run_time::Time;
 use crate::record::state::Recorder;
 
 impl Recorder {
-    /// Pauses or resumes a load.
+    /// Pauses or resumes a load, with its entries for further topics.
     pub fn set_paused(&self, load: usize, paused: bool) {
-        self.with(|state| state.paused[load] = paused);
+        self.with(|state| {
+            let loads = &state.history.loads;
+            for (index, other) in loads.iter().enumerate() {
+                if index == load || !other.produces && other.name == loads[load].name {
+                    state.paused[index] = paused;
+                }
+            }
+        });
     }
 
     /// Makes exactly these clients rest.

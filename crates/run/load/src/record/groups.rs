@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use check::Reason;
-use history::{ClientId, GroupAct, GroupStep, History, PartitionIndex};
+use history::{ClientId, CommitOutcome, GroupAct, GroupStep, History, PartitionIndex};
 use protocol::ErrorCode;
 use protocol::run_time::Time;
 
@@ -21,9 +21,19 @@ impl Recorder {
     /// A member of a group heard from its coordinator.
     pub fn step(&self, step: GroupStep) {
         self.with(|state| {
-            let group = state.reads_as[usize::from(step.load)];
+            let group = state.group_of[usize::from(step.load)];
             let own =
                 |partition: &u32| Ownership { group, partition: PartitionIndex(*partition), owner: step.client_id() };
+            match &step.what {
+                GroupAct::Assigned { .. } => _ = state.in_groups.insert(step.client_id()),
+                GroupAct::Started | GroupAct::Left | GroupAct::Failed(_) => {
+                    _ = state.in_groups.remove(&step.client_id())
+                }
+                GroupAct::Committed { offsets, outcome: CommitOutcome::Done, .. } => {
+                    state.committed.extend(offsets.iter().map(|(partition, offset)| ((group, *partition), *offset)));
+                }
+                _ => {}
+            }
             match &step.what {
                 GroupAct::Left => state.owned.retain(|it| it.owner != step.client_id()),
                 GroupAct::Started => {
@@ -107,13 +117,15 @@ impl Recorder {
                 }
             }
             for (index, load) in loads.iter().enumerate() {
-                if load.group.is_none() || state.paused[index] || has_refused[index] && !has_admitted[index] {
+                // Members are known by the entry of their load for its first topic.
+                let first = loads.iter().position(|other| other.name == load.name).unwrap_or(index);
+                if load.group.is_none() || state.paused[index] || has_refused[first] && !has_admitted[first] {
                     continue;
                 }
                 for ((number, partition), gone) in (0u32..).zip(partitions).zip(&state.gone) {
                     if gone.is_none()
                         && partition.topic == load.topic.as_str()
-                        && !state.has_owner(state.reads_as[index], PartitionIndex(number))
+                        && !state.has_owner(state.group_of[index], PartitionIndex(number))
                     {
                         return false;
                     }

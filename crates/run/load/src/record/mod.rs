@@ -1,5 +1,6 @@
 //! Records the history. The clients of all loads share the recorder; they run on one thread.
 
+mod applications;
 mod control;
 mod exchanges;
 mod groups;

@@ -41,6 +41,12 @@ pub(super) struct RecorderState {
     pub has_acks_0: Vec<bool>,
     /// By load: the load that has its positions.
     pub reads_as: Vec<usize>,
+    /// By load: the first load of its group, which stands for the group.
+    pub group_of: Vec<usize>,
+    /// By the load that stands for a group, and by partition index.
+    pub committed: BTreeMap<(usize, u32), Offset>,
+    /// The members that have had an assignment since they last started, left or were refused.
+    pub in_groups: BTreeSet<ClientId>,
     /// By load.
     pub paused: Vec<bool>,
     /// Clients that rest.
@@ -137,6 +143,9 @@ impl Recorder {
             loads.iter().position(same).unwrap_or(index)
         });
         let reads_as = reads_as.collect();
+        let group_name = |load: &LoadInfo| load.group.as_ref().map(|group| group.name.clone());
+        let names = Vec::from_iter(loads.iter().map(group_name));
+        let group_of = names.iter().map(|name| names.iter().position(|other| other == name).unwrap_or(0)).collect();
         Self(Arc::new(Mutex::new(RecorderState {
             history: History { loads, partitions, ..History::default() },
             topics,
@@ -144,6 +153,7 @@ impl Recorder {
             acked_end: vec![0; width],
             positions: vec![vec![0; width]; count],
             reads_as,
+            group_of,
             has_acks_0: vec![false; count],
             paused: vec![false; count],
             resting: BTreeSet::new(),

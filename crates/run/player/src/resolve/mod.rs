@@ -1,5 +1,7 @@
 //! Resolves host terms when a fault fires, by the leaders observed then and with the fault's own random stream.
 
+use std::collections::BTreeMap;
+
 use history::hosts::host_of;
 use protocol::TopicPartition;
 use rand::RngExt;
@@ -19,6 +21,8 @@ pub struct Resolver<'a> {
     pub rng: ChaCha8Rng,
     /// The host of the event that the fault follows.
     pub there: Option<&'a str>,
+    /// By host: the racks of the clients that the fault hits with their rack.
+    pub clients: BTreeMap<String, String>,
 }
 
 /// Whom a fault hits.
@@ -76,7 +80,10 @@ impl Resolver<'_> {
                 let count = voters.len() / 2 + 1;
                 self.draw(voters, count)
             }
-            NodeTerm::Rack(rack) => self.cluster.rack(rack),
+            NodeTerm::Rack(rack) => {
+                let clients = self.clients.iter().filter(|(_, own)| *own == rack).map(|(host, _)| host.clone());
+                self.cluster.rack(rack).into_iter().chain(clients).collect()
+            }
             NodeTerm::There => self.there.map(str::to_owned).into_iter().collect(),
             NodeTerm::Except(inner) => {
                 let not = self.hosts(inner);

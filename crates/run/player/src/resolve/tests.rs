@@ -28,8 +28,10 @@ fn cluster(controllers: u32) -> Cluster {
 
 /// The hosts that a hundred seeds draw.
 fn meant(roles: &Metadata, cluster: &Cluster, term: &NodeTerm) -> BTreeSet<Vec<String>> {
-    let resolve =
-        |seed| Resolver { cluster, roles, rng: ChaCha8Rng::seed_from_u64(seed), there: Some("b4") }.hosts(term);
+    let resolve = |seed| {
+        Resolver { cluster, roles, rng: ChaCha8Rng::seed_from_u64(seed), there: Some("b4"), clients: BTreeMap::new() }
+            .hosts(term)
+    };
     (0..100).map(resolve).collect()
 }
 
@@ -94,7 +96,13 @@ fn except_means_all_brokers_but_those() {
 fn several_terms_name_each_host_once() {
     let roles = roles(&[2]);
     let cluster = cluster(0);
-    let mut resolver = Resolver { cluster: &cluster, roles: &roles, rng: ChaCha8Rng::seed_from_u64(1), there: None };
+    let mut resolver = Resolver {
+        cluster: &cluster,
+        roles: &roles,
+        rng: ChaCha8Rng::seed_from_u64(1),
+        there: None,
+        clients: BTreeMap::new(),
+    };
     let terms = [
         NodeTerm::Host("b4".to_owned()),
         NodeTerm::Leader("orders".to_owned(), 0),

@@ -203,10 +203,10 @@ impl ClusterView {
         self.milestones.sort_by_key(|event| event.at_ns);
     }
 
-    /// When a broker first left, or a leader or the controller changed, from a time on.
-    pub fn first_change(&self, from: Time) -> Option<Time> {
+    /// When a broker left, or a leader or the controller changed, from a time on.
+    pub fn changes(&self, from: Time) -> Vec<Time> {
         let kinds = [ReachKind::Fenced, ReachKind::LeaderChanged, ReachKind::ControllerChanged];
-        kinds.into_iter().flat_map(|kind| self.since(kind, from)).map(|event| event.at).min()
+        kinds.into_iter().flat_map(|kind| self.since(kind, from)).map(|event| event.at).collect()
     }
 
     /// The events of a kind from a time on.

@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::time::Duration;
 
 use audit::conduct::{self, ClusterChanges};
 use audit::event::Stamped;
@@ -11,7 +10,7 @@ use check::{CHECKS, Findings, Judgement};
 use history::counts::Counts;
 use history::exchanges::Exchanges;
 use history::topics::{is_first_of_its_name, named};
-use history::{History, PartitionRead, ReadBack, Run, SendOutcome};
+use history::{History, Keep, PartitionRead, ReadBack, Run, SendOutcome};
 use load::record::JudgedResponses;
 use protocol::run_time::{Time, nanos};
 use protocol::{Offset, TopicPartition};
@@ -187,7 +186,7 @@ impl Finished {
                     let JudgedResponses { counts, surprises, .. } = &self.responses;
                     let changes = cluster_changes(plan, &self.played, &self.view);
                     evidence.surprises =
-                        conduct::judge_from_outside(counts.iter().sum(), surprises, changes, &mut findings);
+                        conduct::judge_from_outside(counts.iter().sum(), surprises, &changes, &mut findings);
                 }
                 add_checks(result, plan, &findings, course.milestones, &mut inconclusive_reasons);
                 let mut logs = logs(&run, &self.view, &self.deleted_ns);
@@ -231,25 +230,30 @@ fn cluster_changes(plan: &Scenario, played: &Played, view: &ClusterView) -> Clus
     let origin = Time(played.windows[0].end_ns);
     // Such an administrator moves replicas and elects leaders.
     let moves_leaders = plan.cluster.brokers > 1 && plan.unusual().any(|kind| kind == Unusual::Admin);
-    let first_fault = played.faults.iter().map(|fault| Time(fault.span.start_ns)).min();
-    let settle_time = Duration::from_nanos(Config::of(plan, scenario::setup::setup(plan)).settle_ns);
-    let from = changes_from(first_fault, view.first_change(origin), settle_time);
+    let settle_ns = Config::of(plan, scenario::setup::setup(plan)).settle_ns;
     let is_short = |name: &String| name.ends_with("expiration.ms") || name == "offsets.retention.minutes";
     let mut changes = ClusterChanges::default();
-    changes.from_ns = if moves_leaders { Some(origin.0) } else { from.map(|at| at.0) };
     changes.has_short_lifetimes = plan.cluster.config.keys().any(is_short);
+    // A change is seen only after it is committed, and the other brokers hear of it later still.
+    for seen in view.changes(origin) {
+        changes.unsettled_ns.push(seen.0.saturating_sub(settle_ns)..=seen.0.saturating_add(settle_ns));
+    }
+    if moves_leaders {
+        changes.unsettled_ns.push(origin.0..=u64::MAX);
+    }
+    let may_elect_uncleanly = moves_leaders || !scenario::setup::unclean_topics(plan).is_empty();
+    for span in played.faults.iter().map(|fault| &fault.span) {
+        changes.unsettled_ns.push(span.start_ns..=span.end_ns.saturating_add(settle_ns));
+        if may_elect_uncleanly || plan.expect.keep == Keep::Nothing || !KEEP_DATA.contains(&span.kind.as_str()) {
+            changes.lossy_from_ns.get_or_insert(span.start_ns);
+        }
+    }
     changes
 }
 
-/// From when on leaders may have changed. A change is seen only after it is committed, which takes up to `settle_time`.
-fn changes_from(first_fault: Option<Time>, first_seen: Option<Time>, settle_time: Duration) -> Option<Time> {
-    let began = |seen: Time| Time(seen.0.saturating_sub(nanos(settle_time)));
-    match (first_fault, first_seen) {
-        (Some(fault), Some(seen)) if seen < fault => Some(began(seen)),
-        (Some(fault), _) => Some(fault),
-        (None, seen) => seen.map(began),
-    }
-}
+/// The faults after which a broker has all that it has written.
+const KEEP_DATA: [&str; 10] =
+    ["kill", "stop", "roll", "pause", "isolate", "cut", "flap", "slow_link", "loss", "reset_connections"];
 
 /// Loads and brokers have the names of the scenario. An address that no known broker has stands for itself.
 fn exchanges(target: &RealCluster<'_>) -> Exchanges {
@@ -363,20 +367,4 @@ pub(crate) fn gaps(history: &History) -> Vec<Range<u64>> {
     gaps.retain(|gap| !gap.is_empty());
     gaps.reverse();
     gaps
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_change_that_is_seen_late_says_nothing_about_the_time_before_it_can_have_begun() {
-        let from = |fault: Option<u64>, seen: Option<u64>| {
-            changes_from(fault.map(Time), seen.map(Time), Duration::from_nanos(10)).map(|at| at.0)
-        };
-        assert_eq!(from(None, None), None);
-        assert_eq!(from(None, Some(30)), Some(20));
-        assert_eq!(from(Some(31), Some(30)), Some(20));
-        assert_eq!(from(Some(30), Some(30)), Some(30));
-    }
 }

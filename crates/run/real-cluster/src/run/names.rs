@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use history::Run;
 use load::generator::Interval;
 use protocol::{Str, TopicPartition};
-use scenario::{PhaseRate, RateSource, Rise, Scenario, Work};
+use scenario::{GiveUp, PhaseRate, Poison, RateSource, Rise, Scenario, Work};
 
 /// What stands before the name of a run in its prefix.
 pub(crate) const PREFIX: &str = "wavetank-";
@@ -131,6 +131,12 @@ impl Names {
         for load in &mut real.loads {
             rename(&mut load.name.value);
             if let Some(topic) = &mut load.options.copies_to {
+                rename(&mut topic.value);
+            }
+            for topic in &mut load.options.shape.more_topics {
+                rename(&mut topic.value);
+            }
+            if let Some(Poison { then: GiveUp::DeadLetter(topic), .. }) = &mut load.options.shape.handling.poison {
                 rename(&mut topic.value);
             }
             match &mut load.work {

@@ -1,6 +1,7 @@
 //! The top of a run's report, in the terminal and on its page: the reason of the verdict, the key figures, and
 //! warnings.
 
+mod loops;
 pub(crate) mod warnings;
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use scenario::{Owed, Statistic};
 
 use crate::decision::MISSING_SHOWN;
 use crate::format::{count, duration};
+use crate::headline::loops;
 use crate::measure::{FaultRow, GroupRow, OUTAGE_NS, PhaseRow, Spill, Window, late_after};
 use crate::result::{RunResult, Verdict};
 use crate::work::OWES_ONE_IN;
@@ -21,6 +22,7 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
     {
         warnings.push(format!("the code of the injected bug {plant} never ran, so this run says nothing about it"));
     }
+    warnings.extend(result.delivery.applications.iter().flat_map(loops::of));
     warnings.extend(of_idle(result));
     warnings.extend(left_out(result));
     warnings.extend(late_readers(result));

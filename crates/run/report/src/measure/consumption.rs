@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use history::{History, Read, Reads, SendOutcome, SendRef, Value};
+use history::{History, Read, Reads, Reset, SendOutcome, SendRef, Value};
 use protocol::Offset;
 
 use crate::measure::gaps::{Gap, Step, gaps_of};
@@ -31,6 +31,8 @@ pub(crate) enum RecordOutcome {
     LostInElection,
     /// The reader's position came from a log that was truncated, or from an earlier topic of the name.
     Skipped,
+    /// `auto.offset.reset=latest` moved the reader past it.
+    Reset,
     /// The reader passed a record that is still in the log, and no event explains that.
     Unexplained,
 }
@@ -192,6 +194,8 @@ struct Progress<'a> {
     read_ns: Vec<u64>,
     /// By partition: the reads that had a higher offset than all before them.
     advances: Vec<Vec<Advance>>,
+    /// By partition, in order of time.
+    resets: Vec<Vec<&'a Reset>>,
 }
 
 /// Reads that follow each other, and so do their offsets.
@@ -221,7 +225,20 @@ impl<'a> Progress<'a> {
                 _ => advances.push(Advance { offsets: read.offset..read.offset.plus(1), read: index }),
             }
         }
-        Self { reads: &history.reads, read_ns: first_reads(history, loads, end_ns), advances }
+        let mut resets = vec![Vec::new(); history.partitions.len()];
+        for reset in history.resets.iter().filter(|reset| reset.at_ns <= end_ns) {
+            // A member is known by the entry of its load for its first topic.
+            let load = &history.loads[usize::from(reset.member.load)];
+            if loads.iter().any(|own| history.loads[*own].name == load.name) {
+                resets[reset.partition as usize].push(reset);
+            }
+        }
+        Self { reads: &history.reads, read_ns: first_reads(history, loads, end_ns), advances, resets }
+    }
+
+    /// When a reset first moved the reader past an offset.
+    fn reset_ns(&self, place: u32, offset: Offset) -> Option<u64> {
+        self.resets[place as usize].iter().find(|reset| reset.passed.contains(&offset)).map(|reset| reset.at_ns)
     }
 
     /// The first read at or behind an offset.
@@ -285,7 +302,9 @@ impl Record<'_> {
         // An unclean election may bring it back.
         let lost_ns = dropped_ns.filter(|at| *at <= end_ns && read_ns.is_none() && logs.kept(self.id).is_none());
 
-        let first = [read_ns, passed_ns, expired_ns, deleted_ns, lost_ns].into_iter().flatten().min();
+        let reset_ns = progress.reset_ns(self.place, offset);
+
+        let first = [read_ns, passed_ns, expired_ns, deleted_ns, lost_ns, reset_ns].into_iter().flatten().min();
         wait.until_ns = first.map_or(u64::MAX, |at| at.max(acked_ns));
         wait.outcome = match first {
             None => RecordOutcome::Waiting,
@@ -293,6 +312,7 @@ impl Record<'_> {
             Some(_) if first == lost_ns => RecordOutcome::LostInElection,
             Some(_) if first == expired_ns => RecordOutcome::Expired,
             Some(_) if first == deleted_ns => RecordOutcome::Deleted,
+            Some(_) if first == reset_ns => RecordOutcome::Reset,
             Some(at) => {
                 // The reader had the log of a leader that lacked the record.
                 let was_away = dropped_ns.is_some_and(|dropped_ns| dropped_ns <= at);

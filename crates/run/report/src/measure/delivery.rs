@@ -8,6 +8,7 @@ use protocol::run_time::Time;
 use scenario::Statistic;
 use serde::{Deserialize, Serialize};
 
+use crate::measure::applications::ApplicationRow;
 use crate::measure::consumption::{Reader, RecordOutcome};
 use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::input::Input;
@@ -27,6 +28,8 @@ pub struct Delivery {
     pub readers: Vec<ReaderRow>,
     /// The hot partitions, then the busiest of the others; at most 24.
     pub partitions: Vec<PartitionRow>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub applications: Vec<ApplicationRow>,
 }
 
 impl Delivery {
@@ -123,6 +126,9 @@ pub struct ReaderRow {
     pub lost: u64,
     /// They were written below the reader's position, after a truncation or in a new topic of the name.
     pub skipped: u64,
+    /// `auto.offset.reset=latest` moved the reader past them.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub reset: u64,
     /// They were still to be read.
     pub lag: u64,
     /// Of a group: how often a member had a record that the group had read before.
@@ -165,6 +171,7 @@ impl ReaderRow {
                 RecordOutcome::Compacted => row.compacted += 1,
                 RecordOutcome::Lost | RecordOutcome::LostInElection => row.lost += 1,
                 RecordOutcome::Skipped => row.skipped += 1,
+                RecordOutcome::Reset => row.reset += 1,
                 RecordOutcome::Unexplained => {}
             }
         }
@@ -177,13 +184,14 @@ impl ReaderRow {
     }
 
     /// The records that the reader will never get, by the reason.
-    pub(crate) const fn unread(&self) -> [(u64, &'static str); 5] {
+    pub(crate) const fn unread(&self) -> [(u64, &'static str); 6] {
         [
             (self.expired, "expired unread"),
             (self.deleted, "deleted with their topic"),
             (self.compacted, "compacted unread"),
             (self.lost, "lost unread"),
             (self.skipped, "written below its position"),
+            (self.reset, "passed over by auto.offset.reset=latest"),
         ]
     }
 }

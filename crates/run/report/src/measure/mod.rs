@@ -5,6 +5,7 @@
 //! *intended*; acknowledgements are counted when they came.
 
 mod aborted;
+mod applications;
 pub(crate) mod benchmark;
 mod consumption;
 pub mod counts;
@@ -37,6 +38,7 @@ use latency::{LatencyHistogram, ended};
 use phase_row::PhaseContext;
 use sends::SortedSends;
 
+pub use applications::{ApplicationRow, Loop, LoopCause, Scaling};
 pub use delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow, Spill};
 pub use gaps::{Gap, Gaps, OUTAGE_NS, gaps};
 pub use groups::{GroupRow, Rebalance, Stall, groups};
@@ -112,9 +114,10 @@ pub fn measure_with(input: &Input<'_>, consumption: &Consumption, aborted: &Abor
     });
     let readers = readers.collect();
     let partitions = partitions::busiest(input, arrived);
+    let applications = applications::applications(input.history, input.end_ns);
     (
         Measured { phases, faults, bins, overall: overall(input), unserved: unserved(input), ..Measured::default() },
-        Delivery { phases: of_phases, faults: of_faults, readers, partitions },
+        Delivery { phases: of_phases, faults: of_faults, readers, partitions, applications },
     )
 }
 

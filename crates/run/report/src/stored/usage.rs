@@ -7,6 +7,7 @@ use crate::idle::IdleRow;
 use crate::measure::Delivery;
 use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
+use crate::racks::RackTraffic;
 use crate::real_target::RealTarget;
 use crate::result::RunResult;
 use crate::usage::{PredictionError, ResourceRow, WorkRow};
@@ -53,6 +54,8 @@ pub struct StoredUsage {
     pub real: Option<RealTarget>,
     pub work: Vec<StoredWork>,
     pub resources: Vec<ResourceRow>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub racks: Option<RackTraffic>,
 }
 
 impl StoredUsage {
@@ -90,6 +93,7 @@ impl From<&RunResult> for StoredUsage {
             real: result.real.clone(),
             work: usage.work.iter().map(StoredWork::from).collect(),
             resources: usage.resources.clone(),
+            racks: usage.racks.clone(),
         }
     }
 }

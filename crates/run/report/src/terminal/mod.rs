@@ -4,6 +4,7 @@
 //! [`summary`] is the same for the same seed. [`closing`] holds what differs (wall time, CPU, memory) and the
 //! command.
 
+mod applications;
 mod benchmark;
 mod capacity;
 mod checks;
@@ -14,6 +15,7 @@ mod judged;
 mod notes;
 mod page;
 mod programs;
+mod racks;
 mod responses;
 mod sparklines;
 
@@ -98,6 +100,8 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     capacity::resources(&mut out, result);
     faults::faults(&mut out, result, bounds, style);
     groups(&mut out, result, bounds);
+    applications::applications(&mut out, result, style);
+    racks::racks(&mut out, result);
     responses::responses(&mut out, result, style, true);
     circumstances::outages(&mut out, result, bounds, style);
     faults::skipped(&mut out, result, style);

@@ -69,9 +69,9 @@ fn lack(input: &WorkInput<'_>, result: &RunResult, index: usize) -> Option<Lack>
             }
         }
         Work::Echo { .. } => Writing::of(load, input.loads, result).lack_of_echoes(load),
-        Work::Consume { topic, .. } => {
+        Work::Consume { .. } => {
             let reading = Reading::of(input.scenario, load, input.loads, result);
-            match reading.lack(load, &topic.value) {
+            match reading.lack(load) {
                 None if load.options.copies_to.is_some() => Writing::of(load, input.loads, result).lack(load),
                 lack => lack,
             }

@@ -24,11 +24,22 @@ pub(super) struct Reading {
 }
 
 impl Reading {
+    /// Of all its topics together.
     pub(super) fn of(scenario: &Scenario, load: &Load, source: LoadSource<'_>, result: &RunResult) -> Self {
+        let mut all = Self::default();
+        for topic in load.consumed_topics() {
+            let one = Self::of_topic(scenario, load, &topic.value, source, result);
+            all.read += one.read;
+            all.readable += one.readable;
+            all.is_slow_and_steady |= one.is_slow_and_steady;
+            all.has_writer |= one.has_writer;
+        }
+        all
+    }
+
+    fn of_topic(scenario: &Scenario, load: &Load, topic: &str, source: LoadSource<'_>, result: &RunResult) -> Self {
         let name = reader_of(load);
-        let topic = load.consumed().map_or("", |topic| &topic.value);
-        let writes = |other: &Load| other.written().is_some_and(|written| written.value == topic);
-        let has_writer = !scenario.programs.is_empty() || scenario.loads.iter().any(writes);
+        let has_writer = !scenario.programs.is_empty() || scenario.loads.iter().any(|other| other.writes_to(topic));
         let mut reading = Self { has_writer, ..Self::default() };
 
         // The first window is that of the setup.
@@ -47,7 +58,7 @@ impl Reading {
 
         match source {
             LoadSource::Records { history, .. } => {
-                let last = reading.add_reads(scenario, history, name, topic);
+                let last = reading.add_reads(history, name, topic);
                 let options = &load.options;
                 let has_quota = result.users.iter().any(|user| user.throttled > 0);
                 let is_slow = options.shape.handling.works() || options.silence > 0 || has_quota;
@@ -62,12 +73,12 @@ impl Reading {
     }
 
     /// Returns when the reader last got a new record.
-    fn add_reads(&mut self, scenario: &Scenario, history: &History, name: &str, topic: &str) -> Time {
+    fn add_reads(&mut self, history: &History, name: &str, topic: &str) -> Time {
         let mut is_own = Vec::new();
         // The run writes records of its own to see that the cluster has recovered. Reading those is no work.
         let mut is_of_scenario = Vec::new();
         for load in &history.loads {
-            is_of_scenario.push(scenario.loads.iter().any(|known| known.name.value == load.name));
+            is_of_scenario.push(load.produces);
             let reader = load.group.as_ref().map_or(&load.name, |group| &group.name);
             is_own.push(!load.produces && reader == name && load.topic == topic);
         }
@@ -88,7 +99,8 @@ impl Reading {
         last
     }
 
-    pub(super) fn lack(&self, load: &Load, topic: &str) -> Option<Lack> {
+    pub(super) fn lack(&self, load: &Load) -> Option<Lack> {
+        let topic = Vec::from_iter(load.consumed_topics().map(|topic| topic.value.as_str())).join(", ");
         let name = &load.name.value;
         if self.read > 0 && (self.read * OWES_ONE_IN >= self.readable || self.is_slow_and_steady) {
             return None;

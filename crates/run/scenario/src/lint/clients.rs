@@ -1,18 +1,23 @@
 //! Settings of a load's clients that cannot work, or do not do what they seem to.
 
-use client::GroupProtocol;
+use client::{ClientConfig, GroupProtocol};
 use protocol::batch::Codec;
+use world::Quantiles;
 
 use super::context::Lint;
 use crate::diagnostic::code;
 use crate::model::content::Values;
 use crate::model::handling::CommitAt;
+use crate::model::shape::RateSource;
 use crate::model::{Load, Work};
 use crate::timers::client_of;
 use crate::units::show_size;
 
 /// What a record keeps at least when it is compressed: its number, its offset and its lengths.
 const COMPRESSED_MIN: u64 = 16;
+
+/// The bytes of a batch around one record.
+const RECORD_FRAME: u64 = 100;
 
 impl Lint<'_> {
     pub(super) fn clients(&mut self, load: &Load) {
@@ -25,6 +30,12 @@ impl Lint<'_> {
                 .error(code::CANNOT_WORK, name.span.clone(), format!("members of `{}` lose their sessions", name.value))
                 .label(format!("`heartbeat.interval.ms` is {beat}, and must be below `session.timeout.ms`, {session}"));
         }
+        if let Some(topic) = load.dead_letter_topic().filter(|topic| load.consumes(&topic.value)) {
+            self.problems
+                .error(code::NOT_TOGETHER, topic.span.clone(), "this load would read its own dead letters")
+                .label("name another topic");
+        }
+        self.large_records(load, &client);
         let mut warn = |title: String, label: &str| {
             self.problems.warning(code::IN_VAIN, name.span.clone(), title).label(label);
         };
@@ -43,6 +54,29 @@ impl Lint<'_> {
                 warn(title, "each keeps about 16 bytes");
             }
             _ => {}
+        }
+    }
+
+    /// A producer refuses a record above its own limits, which a record of more than 1 MiB is by default.
+    fn large_records(&mut self, load: &Load, client: &ClientConfig) {
+        let shape = &load.options.shape;
+        let mut largest = shape.sizes.as_ref().map_or(0, Quantiles::median);
+        if let Work::Produce(produce) = &load.work {
+            largest = largest.max(produce.pace.record);
+        }
+        if let RateSource::Steps(steps) = &shape.rate {
+            largest = steps.iter().filter_map(|step| step.record).fold(largest, u64::max);
+        }
+        for (property, limit) in
+            [("max.request.size", client.max_request_size), ("buffer.memory", client.buffer_memory)]
+        {
+            if largest > 1 << 20 && largest + RECORD_FRAME > limit as u64 {
+                let title = format!("`{}` cannot send a record of {}", load.name.value, show_size(largest));
+                let wanted = (largest + RECORD_FRAME).next_multiple_of(1 << 20);
+                self.problems
+                    .error(code::CANNOT_WORK, load.name.span.clone(), title)
+                    .label(format!("`{property}` is {limit}; raise it: `config = {{ \"{property}\" = {wanted} }}`"));
+            }
         }
     }
 }

@@ -27,6 +27,8 @@ impl Lint<'_> {
         let hosts = self.scenario.cluster.hosts();
         let title = if self.scenario.program_on(host).is_some() {
             format!("`{host}` is the host of a program, which cannot be named here")
+        } else if self.scenario.client_hosts().iter().any(|client| client == host) {
+            format!("`{host}` is the host of a client, which cannot be named here; `kill` and `rest` take one")
         } else {
             format!("there is no host `{host}`")
         };

@@ -61,8 +61,10 @@ impl Lint<'_> {
                 Action::Network(_) | Action::ForceError(_) | Action::Process(ProcessAction::Pause(_)) => {
                     self.scenario.client_hosts()
                 }
-                // Other clients cannot begin anew.
-                Action::Process(ProcessAction::Kill(_)) => self.scenario.member_hosts(),
+                Action::Process(ProcessAction::Kill(_) | ProcessAction::PowerOff { .. }) => {
+                    self.scenario.mortal_hosts()
+                }
+                Action::Process(ProcessAction::Roll { .. }) => self.scenario.rollable_hosts(),
                 Action::Process(ProcessAction::Stop(_)) => self.scenario.service_hosts(),
                 Action::Process(_)
                 | Action::Disk(_)
@@ -192,6 +194,8 @@ impl Lint<'_> {
     /// Checks a host term. `clients`: the hosts of clients that it may name.
     pub(super) fn term(&mut self, term: &NodeTerm, span: Range<usize>, clients: Vec<String>) {
         let mut hosts = self.scenario.cluster.hosts();
+        let has_clients = |rack: &str| self.scenario.clients_in(rack).iter().any(|host| clients.contains(host));
+        let empty_rack = term.rack().filter(|rack| self.scenario.cluster.rack(rack).is_empty() && !has_clients(rack));
         hosts.extend(clients);
         for host in term.hosts() {
             if !hosts.iter().any(|known| known == host) {
@@ -203,7 +207,7 @@ impl Lint<'_> {
             let place = self.inside(&span, topic);
             self.partition(topic, Some(partition), place);
         }
-        if let Some(rack) = term.rack().filter(|rack| self.scenario.cluster.rack(rack).is_empty()) {
+        if let Some(rack) = empty_rack {
             let place = self.inside(&span, rack);
             let known = self.scenario.cluster.racks();
             self.problems

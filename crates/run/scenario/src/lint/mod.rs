@@ -13,6 +13,7 @@ mod pacing;
 mod programs;
 mod properties;
 mod quorum;
+mod racks;
 mod security;
 mod seeded;
 mod slo;
@@ -23,7 +24,7 @@ use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
 use crate::document::Entry;
 use crate::effective::Effective;
 use crate::fault::TriggerEvent;
-use crate::model::{Load, Scenario, Work};
+use crate::model::{Scenario, Work};
 use context::Lint;
 
 /// Reports everything that makes no sense for at least one seed.
@@ -70,6 +71,7 @@ fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {
     for load in &scenario.loads {
         lint.clients(load);
     }
+    lint.racks();
     lint.programs();
     lint.security();
     lint.nothing_to_read();
@@ -175,10 +177,9 @@ impl Lint<'_> {
                     }
                 }
                 Work::Consume { .. } => {
-                    for topic in load.consumed().into_iter().chain(load.written()) {
+                    for topic in load.consumed_topics().chain(load.written()).chain(load.dead_letter_topic()) {
                         self.topic_of_load(topic);
                     }
-                    self.rack_of_load(load);
                 }
                 Work::Unusual { .. } => {}
                 Work::Echo { from, to, .. } => {
@@ -194,21 +195,6 @@ impl Lint<'_> {
                     .error(code::NOT_TOGETHER, load.name.span.clone(), "an echo load needs no cluster, this one does")
                     .label("put them into two scenarios");
             }
-        }
-    }
-
-    /// Reports a rack without a broker. A broker's rack is the name of its host unless `broker.rack` is set.
-    fn rack_of_load(&mut self, load: &Load) {
-        let cluster = &self.scenario.cluster;
-        let rack = load.options.rack.as_str();
-        let hosts = cluster.broker_hosts();
-        let set = |host: &String| {
-            cluster.host_config.get(host).into_iter().chain([&cluster.config]).find_map(|it| it.get("broker.rack"))
-        };
-        let racks: Vec<&str> = hosts.iter().map(|host| set(host).unwrap_or(host).as_str()).collect();
-        if !rack.is_empty() && !racks.contains(&rack) {
-            let title = format!("no broker is in the rack `{rack}`, so this load reads from leaders");
-            self.problems.warning(code::IN_VAIN, load.name.span.clone(), title).suggest(rack, "racks", racks);
         }
     }
 

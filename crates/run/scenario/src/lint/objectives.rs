@@ -1,7 +1,7 @@
 //! Objectives and loads that are valid but have no meaning: latencies of hardware that takes no time, objectives that
 //! cannot be met, topics without producers.
 
-use crate::diagnostic::code;
+use crate::diagnostic::{Spanned, code};
 use crate::fault::Action;
 use crate::lint::context::Lint;
 use crate::model::shape::RateSource;
@@ -102,14 +102,12 @@ impl Lint<'_> {
 
     /// Reports consumers of topics without producers.
     pub(super) fn nothing_to_read(&mut self) {
-        let written = |topic: &str| {
-            self.scenario.loads.iter().any(|load| load.written().is_some_and(|written| written.value == topic))
-        };
+        let written = |topic: &Spanned<String>| self.scenario.loads.iter().any(|load| load.writes_to(&topic.value));
         let mut found = Vec::new();
         for load in &self.scenario.loads {
             if let Work::Consume { topic, .. } = &load.work
                 && self.scenario.topic(&topic.value).is_some()
-                && !written(&topic.value)
+                && !load.consumed_topics().any(written)
                 && self.scenario.programs.is_empty()
                 && self.scenario.why_not_owed(Owed::Work(&load.name.value)).is_none()
             {

@@ -61,7 +61,7 @@ impl Lint<'_> {
     /// A quota of bytes needs a client that moves them in its direction.
     fn quota(&mut self, security: &Security, user: &Spanned<String>, key: Key) {
         let is_apart = |load: &Load| match key {
-            Key::Produce => load.consumed().is_some() && load.written().is_none(),
+            Key::Produce => load.consumed().is_some() && load.written().or(load.dead_letter_topic()).is_none(),
             Key::Fetch => load.written().is_some() && load.consumed().is_none(),
             _ => false,
         };

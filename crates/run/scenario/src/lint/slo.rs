@@ -50,7 +50,7 @@ impl Lint<'_> {
             written.filter(|(load, topic)| scope.has_writer(&load.name.value, &topic.value)).map(|(_, topic)| topic)
         };
         let is_produced = written().next().is_some();
-        let mut consumed = loads.iter().filter(|load| scope.has_reader(load)).filter_map(Load::consumed);
+        let mut consumed = loads.iter().filter(|load| scope.has_reader(load)).flat_map(Load::consumed_topics);
         let echoes = !self.scenario.needs_cluster();
         let mut phases = self.scenario.phases.iter().filter(|it| phase.is_none_or(|name| it.name.value == name));
         let fed = match slo.metric {
@@ -59,7 +59,7 @@ impl Lint<'_> {
             Metric::Lag => consumed.next().is_some(),
             Metric::Produce(_) | Metric::Lost => is_produced,
             Metric::Evicted | Metric::Repeated | Metric::Rebalances => loads.iter().any(|load| {
-                let reads = load.consumed().is_some_and(|read| scope.topic.is_none_or(|topic| topic == read.value));
+                let reads = scope.topic.is_none_or(|topic| load.consumes(topic));
                 reads && load.group().is_some() && scope.has_reader(load)
             }),
             Metric::EndToEnd(_) => consumed.any(|topic| written().any(|written| written.value == topic.value)),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use world::{Kernel, Price, Quantiles};
 
 use crate::diagnostic::Spanned;
+use crate::model::rack_links::RackLinks;
 
 /// The profile without costs.
 pub const IDEAL: &str = "ideal";
@@ -31,6 +32,7 @@ pub struct Costs {
     pub(crate) hosts: BTreeMap<String, Figures>,
     /// `sendfile` and `open_files`.
     pub kernel: Kernel,
+    pub between_racks: RackLinks,
 }
 
 /// The figures that are set.

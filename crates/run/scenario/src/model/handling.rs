@@ -2,6 +2,9 @@
 
 use world::Quantiles;
 
+use crate::diagnostic::Spanned;
+use crate::model::autoscale::Autoscale;
+
 /// The default is clients that are always there, take no time, and commit by the clock.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
@@ -15,12 +18,31 @@ pub struct Handling {
     /// `members`: from which time on, counted from the first phase, the group has so many. Invariant: the times rise
     /// from 0.
     pub members: Vec<(u64, u32)>,
+    /// `autoscale`. Invariant: a load has this or `members`, not both.
+    pub autoscale: Option<Autoscale>,
+    /// `threads`, if there are several.
+    pub threads: Option<Threads>,
+    pub poison: Option<Poison>,
+    /// `startup`, if it is set: see [`Self::startup_time`].
+    pub startup: Option<u64>,
+    /// `reset`.
+    pub reset: OffsetReset,
 }
 
 impl Handling {
+    /// How long a process takes until it joins its group, if an autoscaler, a roll or a crash has started it.
+    pub fn startup_time(&self) -> u64 {
+        self.startup.unwrap_or(5_000_000_000)
+    }
+
+    /// How many records a member works on at a time.
+    pub fn thread_count(&self) -> u32 {
+        self.threads.map_or(1, |threads| threads.count)
+    }
+
     /// Whether anything happens between two polls.
     pub const fn works(&self) -> bool {
-        self.time.is_some() || self.slow.is_some() || self.commit.is_some()
+        self.time.is_some() || self.slow.is_some() || self.poison.is_some() || self.commit.is_some()
     }
 
     /// Whether a client, counted from 0, is a member at this time.
@@ -30,7 +52,7 @@ impl Handling {
     }
 }
 
-/// A record is slow each time that it is read.
+/// Which records are slow, or poisonous. They are so each time that they are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SlowRecord {
@@ -51,6 +73,77 @@ pub enum CommitAt {
 impl CommitAt {
     pub(crate) const WORDS: [(&'static str, Self); 2] =
         [("before work", Self::BeforeWork), ("after work", Self::AfterWork)];
+
+    pub(crate) const fn word(self) -> &'static str {
+        Self::WORDS[self as usize].0
+    }
+}
+
+/// A member gives the records of a poll to a pool of threads, and polls again when all are done.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Threads {
+    pub count: u32,
+    pub order: ThreadOrder,
+}
+
+/// `order`: which records wait for each other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ThreadOrder {
+    None,
+    Key,
+    Partition,
+}
+
+impl ThreadOrder {
+    pub(crate) const WORDS: [(&'static str, Self); 3] =
+        [("none", Self::None), ("key", Self::Key), ("partition", Self::Partition)];
+
+    pub(crate) const fn word(self) -> &'static str {
+        Self::WORDS[self as usize].0
+    }
+}
+
+/// `poison`: records at which every attempt fails, after the time for a record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Poison {
+    pub which: SlowRecord,
+    /// Further attempts.
+    pub retries: u32,
+    /// The pause before each of them.
+    pub backoff: u64,
+    pub then: GiveUp,
+    /// `restart_after`; `None` means the back-off of Kubernetes.
+    pub restart_after: Option<u64>,
+}
+
+/// What a member does when the last attempt has failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum GiveUp {
+    /// Its process ends without a word to the group.
+    Crash,
+    Skip,
+    /// It writes the record to this topic, and waits for the acknowledgement.
+    DeadLetter(Spanned<String>),
+}
+
+/// Kafka's `auto.offset.reset`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub enum OffsetReset {
+    #[default]
+    Earliest,
+    Latest,
+    /// The group begins at the start of the log. A position that is out of range crashes its member.
+    None,
+}
+
+impl OffsetReset {
+    pub(crate) const WORDS: [(&'static str, Self); 3] =
+        [("earliest", Self::Earliest), ("latest", Self::Latest), ("none", Self::None)];
 
     pub(crate) const fn word(self) -> &'static str {
         Self::WORDS[self as usize].0

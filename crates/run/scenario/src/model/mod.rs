@@ -3,6 +3,7 @@
 //! Times are in ns, rates in thousandths of an operation per second, sizes in bytes. Values that a problem may refer
 //! to keep their place ([`Spanned`]).
 
+pub mod autoscale;
 pub mod avro;
 pub mod case;
 pub mod chaos;
@@ -12,6 +13,7 @@ pub mod handling;
 pub mod load_options;
 pub mod program;
 pub mod program_checks;
+pub mod rack_links;
 pub mod security;
 pub mod shape;
 pub mod swarm;
@@ -28,6 +30,7 @@ use crate::fault::FaultLine;
 use crate::reach::ReachKind;
 use crate::slo::Slo;
 use chaos::Chaos;
+use handling::GiveUp;
 use load_options::LoadOptions;
 use program::{Life, Program};
 use shape::Unusual;
@@ -242,7 +245,30 @@ impl Load {
         }
     }
 
-    /// The topic that it reads.
+    /// All topics that it reads.
+    pub fn consumed_topics(&self) -> impl Iterator<Item = &Spanned<String>> {
+        self.consumed().into_iter().chain(&self.options.shape.more_topics)
+    }
+
+    /// Whether it reads this topic.
+    pub fn consumes(&self, topic: &str) -> bool {
+        self.consumed_topics().any(|own| own.value == topic)
+    }
+
+    /// The topic to which it writes the records that it cannot process.
+    pub fn dead_letter_topic(&self) -> Option<&Spanned<String>> {
+        match &self.options.shape.handling.poison.as_ref()?.then {
+            GiveUp::DeadLetter(topic) => Some(topic),
+            GiveUp::Crash | GiveUp::Skip => None,
+        }
+    }
+
+    /// Whether any record of it may go to this topic.
+    pub fn writes_to(&self, topic: &str) -> bool {
+        self.written().into_iter().chain(self.dead_letter_topic()).any(|own| own.value == topic)
+    }
+
+    /// The topic that it reads, or the first of them.
     pub const fn consumed(&self) -> Option<&Spanned<String>> {
         match &self.work {
             Work::Consume { topic, .. } => Some(topic),
@@ -351,23 +377,33 @@ impl Group {
 
 /// How a group shares out partitions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
 pub enum GroupAssignor {
     Range,
     CooperativeSticky,
     Uniform,
+    RoundRobin,
+    Sticky,
 }
 
 impl GroupAssignor {
     /// Each assignor with its word.
-    pub const WORDS: &'static [(&'static str, Self)] =
-        &[("range", Self::Range), ("cooperative-sticky", Self::CooperativeSticky), ("uniform", Self::Uniform)];
+    pub const WORDS: &'static [(&'static str, Self)] = &[
+        ("range", Self::Range),
+        ("cooperative-sticky", Self::CooperativeSticky),
+        ("uniform", Self::Uniform),
+        ("round-robin", Self::RoundRobin),
+        ("sticky", Self::Sticky),
+    ];
 
-    /// The word in a scenario file, which is also Kafka's.
+    /// The word in a scenario file. Those of the protocol `consumer` are also Kafka's.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Range => "range",
             Self::CooperativeSticky => "cooperative-sticky",
             Self::Uniform => "uniform",
+            Self::RoundRobin => "round-robin",
+            Self::Sticky => "sticky",
         }
     }
 
@@ -383,7 +419,7 @@ impl GroupAssignor {
     pub const fn fits(self, protocol: GroupProtocol) -> bool {
         match self {
             Self::Range => true,
-            Self::CooperativeSticky => matches!(protocol, GroupProtocol::Classic),
+            Self::CooperativeSticky | Self::RoundRobin | Self::Sticky => matches!(protocol, GroupProtocol::Classic),
             Self::Uniform => matches!(protocol, GroupProtocol::Consumer),
         }
     }
@@ -496,7 +532,18 @@ impl Scenario {
         Some((u16::try_from(index).ok()?, client.parse::<u16>().ok()?.checked_sub(1)?))
     }
 
-    /// The hosts of clients that can begin anew: members of groups, transactional producers, and services.
+    /// The hosts of the clients that can be killed and started again.
+    pub fn mortal_hosts(&self) -> Vec<String> {
+        let of_loads = self.hosts_of(|load| matches!(load.work, Work::Produce(_) | Work::Consume { .. }));
+        [of_loads, self.service_hosts()].concat()
+    }
+
+    /// The hosts of the clients that a rolling deployment can replace: members of groups, and services.
+    pub fn rollable_hosts(&self) -> Vec<String> {
+        [self.hosts_of(|load| load.group().is_some()), self.service_hosts()].concat()
+    }
+
+    /// The hosts of the clients that seeds kill: members of groups, transactional producers, and services.
     pub fn member_hosts(&self) -> Vec<String> {
         [self.hosts_of(|load| load.group().is_some() || load.options.transacts()), self.service_hosts()].concat()
     }

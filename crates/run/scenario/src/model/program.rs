@@ -17,6 +17,8 @@ pub struct Program {
     pub name: Spanned<String>,
     /// `instances`: the hosts NAME-1 to NAME-n.
     pub instances: u32,
+    /// `racks`: the instances stand in these in turn. An empty name is no rack.
+    pub racks: Vec<String>,
     pub life: Life,
     /// `env`. In a value, `{bootstrap}`, `{instance}` and `{dir}` stand for those of the instance.
     pub env: BTreeMap<String, String>,

@@ -38,6 +38,10 @@ pub struct Shape {
     pub fetch_min: Option<u64>,
     /// `fetch_max`, in bytes.
     pub fetch_max: Option<u64>,
+    /// The topics of `consume` behind the first one.
+    pub more_topics: Vec<Spanned<String>>,
+    /// `racks`: the clients stand in these in turn. An empty name is no rack.
+    pub racks: Vec<String>,
     pub handling: Handling,
     pub content: Values,
     /// `headers`, each with its name.

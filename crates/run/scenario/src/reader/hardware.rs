@@ -10,6 +10,7 @@ use crate::model::costs::{Figure, Figures, IDEAL, NamedFigure};
 use crate::model::{DiskSpec, Hardware, LinkSpec};
 use crate::presets::PRESETS;
 use crate::reader::context::{Context, host_lists};
+use crate::reader::racks;
 use crate::units::{self, ParseError};
 use crate::{formula, term};
 
@@ -38,6 +39,7 @@ pub(crate) fn read(span: Range<usize>, entries: &[Entry], problems: &mut Problem
     costs.kernel.sendfile = fields.read("sendfile", cx.problems, source, units::size).map(|found| found.value);
     let open_files = fields.integer("open_files", 64..=1 << 20, cx.problems);
     costs.kernel.open_files = open_files.and_then(|found| found.value.try_into().ok());
+    costs.between_racks = racks::links(&mut fields, cx);
     let of_all = parts(&mut fields, cx);
     hardware.link = of_all.link;
     hardware.disk = of_all.disk;

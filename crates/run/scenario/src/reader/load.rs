@@ -15,7 +15,7 @@ use crate::model::{
     Arrivals, GROUP_PROTOCOLS, Group, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Keys, Load, Pace, Produce, Work,
 };
 use crate::reader::context::Context;
-use crate::reader::{content, handling, swarm};
+use crate::reader::{content, handling, racks, swarm};
 use crate::units::{self, ParseError};
 use crate::{formula, term};
 
@@ -51,13 +51,14 @@ pub(super) fn load(entry: &Entry, all: &[Entry], conduct: Conduct, cx: &mut Cont
     if matches!(kind, Some("produce" | "consume" | "transact")) {
         // Both were checked when the file was included.
         fields.text("properties", cx.problems);
+        options.shape.racks = racks::of_clients(&mut fields, cx);
         let config = fields.table("config", cx.problems).map_or(&[][..], |(_, entries)| entries).iter();
         options.shape.config = config.filter_map(|it| Some((it.key.clone(), it.node.value.as_property()?))).collect();
     }
     let work = match kind {
         Some("produce") => produce(&mut fields, &mut options.shape, conduct, cx).map(Work::Produce),
         Some("consume") => {
-            let topic = fields.text("consume", cx.problems);
+            let topic = topics(&mut fields, &mut options.shape, cx);
             consume(&mut fields, topic, None, &mut options.shape, cx)
         }
         Some("transact") => {
@@ -285,6 +286,20 @@ fn keys(text: &str, shape: &mut Shape) -> Result<Keys, ParseError> {
                     .label("`none`, `seq`, `uniform(1000)` or `zipf(1000, 1.1)`")
             }),
     }
+}
+
+/// Returns the first topic of `consume`. The others go into the shape.
+fn topics<'a>(fields: &mut Fields<'a>, shape: &mut Shape, cx: &mut Context<'_>) -> Option<Spanned<&'a str>> {
+    let mut topics = fields.one_or_more("consume", cx.problems).into_iter();
+    let first = topics.next()?;
+    for Spanned { value, span } in topics {
+        if value == first.value || shape.more_topics.iter().any(|known| known.value == value) {
+            cx.problems.error(code::NAMED_TWICE, span, format!("this load reads `{value}` already"));
+        } else {
+            shape.more_topics.push(Spanned::new(value.to_owned(), span));
+        }
+    }
+    Some(first)
 }
 
 /// The topics of `transact = { from = "orders", to = "ledger" }`.

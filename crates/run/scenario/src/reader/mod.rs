@@ -9,6 +9,7 @@ mod handling;
 pub(super) mod hardware;
 mod load;
 mod program;
+mod racks;
 mod security;
 mod swarm;
 mod timeline;
@@ -48,7 +49,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     let tags = top.texts("tags", cx.problems);
 
     let cluster = top.table("cluster", cx.problems).map(|(entry, entries)| cluster(entry, entries, timers, &mut cx));
-    let cluster = top.require("cluster", cluster, cx.problems);
+    let mut cluster = top.require("cluster", cluster, cx.problems);
     let hardware = match top.table("hardware", cx.problems) {
         Some((entry, entries)) => hardware::read(entry.key_span.clone(), entries, cx.problems, source),
         None => Hardware::default(),
@@ -64,10 +65,13 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         Some((_, entries)) => entries.iter().filter_map(|entry| load(entry, entries, conduct, &mut cx)).collect(),
         None => Vec::new(),
     };
-    let programs = match top.table("program", cx.problems) {
+    let mut programs: Vec<_> = match top.table("program", cx.problems) {
         Some((_, entries)) => entries.iter().filter_map(|entry| program::read(entry, &mut cx)).collect(),
         None => Vec::new(),
     };
+    if let Some(cluster) = &mut cluster {
+        racks::place_clients(cluster, &mut loads, &mut programs, &mut cx);
+    }
     let timeline = top.table("timeline", cx.problems).map(|(entry, entries)| timeline(entry, entries, &mut cx));
     let timeline = top.require("timeline", timeline, cx.problems);
     let (chaos, chaos_keep) = match top.table("chaos", cx.problems) {

@@ -7,8 +7,8 @@ use regex_lite::Regex;
 use crate::diagnostic::{Spanned, Suggest, code};
 use crate::document::{Entry, Fields, duration, read_at, table};
 use crate::model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
-use crate::reader::avro;
 use crate::reader::context::{Context, file_name};
+use crate::reader::{avro, racks};
 use crate::units::ParseError;
 
 const STARTUP: u64 = 30_000_000_000;
@@ -26,6 +26,7 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
     fields.hint("clients", "instances");
     fields.hint("replicas", "instances");
     let instances = fields.integer("instances", 1..=64, cx.problems);
+    let racks = racks::of_clients(&mut fields, cx);
     let life = life(&mut fields, cx);
     let env = env(&mut fields, cx);
     let group = fields.text("group", cx.problems);
@@ -54,6 +55,7 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
     Some(Program {
         name: name?,
         instances: instances.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(1),
+        racks,
         life,
         env,
         group: group.map(|found| found.value.to_owned()),

@@ -2,7 +2,8 @@
 
 use crate::diagnostic::Spanned;
 use crate::model::load_options::LoadOptions;
-use crate::model::{self as current, Group, Pace, Produce};
+use crate::model::{self as current, Pace, Produce};
+use crate::released::group::Group;
 
 /// `[load.NAME]`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -22,11 +23,14 @@ pub enum Work {
 }
 
 impl Load {
-    /// `None` for a newer kind of work.
+    /// `None` for a newer kind of work, or a newer assignor.
     pub(super) fn of(load: current::Load) -> Option<Self> {
         let work = match load.work {
             current::Work::Produce(produce) => Work::Produce(produce),
-            current::Work::Consume { topic, group } => Work::Consume { topic, group },
+            current::Work::Consume { topic, group: None } => Work::Consume { topic, group: None },
+            current::Work::Consume { topic, group: Some(group) } => {
+                Work::Consume { topic, group: Some(Group::of(group)?) }
+            }
             current::Work::Echo { from, to, pace, timeout } => Work::Echo { from, to, pace, timeout },
             _ => return None,
         };
@@ -36,7 +40,7 @@ impl Load {
     pub(super) fn current(self) -> current::Load {
         let work = match self.work {
             Work::Produce(produce) => current::Work::Produce(produce),
-            Work::Consume { topic, group } => current::Work::Consume { topic, group },
+            Work::Consume { topic, group } => current::Work::Consume { topic, group: group.map(Group::current) },
             Work::Echo { from, to, pace, timeout } => current::Work::Echo { from, to, pace, timeout },
         };
         current::Load { name: self.name, clients: self.clients, work, options: self.habits }

@@ -7,6 +7,7 @@
 mod chaos;
 mod expect;
 mod fault;
+mod group;
 mod hardware;
 mod load;
 mod newer;
@@ -18,5 +19,6 @@ pub use self::scenario::{Plan, Reading, Scenario};
 pub use chaos::{Chaos, ChaosWord};
 pub use expect::{Expect, Metric, Slo};
 pub use fault::{Action, FaultLine};
+pub use group::{Group, GroupAssignor};
 pub use hardware::{Costs, Hardware};
 pub use load::{Load, Work};

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use crate::diagnostic::{Problems, Source};
 use crate::model::swarm::SwarmLine;
-use crate::model::{self as current, Cluster, Group, Phase, Topic};
+use crate::model::{self as current, Cluster, Phase, Topic};
 use crate::released::chaos::{Chaos, ChaosWord};
 use crate::released::expect::Expect;
 use crate::released::fault::FaultLine;
+use crate::released::group::Group;
 use crate::released::hardware::Hardware;
 use crate::released::load::Load;
 use crate::released::newer::with_newer;

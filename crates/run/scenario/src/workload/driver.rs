@@ -194,6 +194,8 @@ impl Unused {
             match (name.value.as_str(), value.value.trim().to_ascii_lowercase().as_str()) {
                 // A run does the same.
                 ("auto.offset.reset", "earliest") | ("security.protocol", "plaintext") => {}
+                ("auto.offset.reset", _) => self.add(name, "consumers read every record, from the first one on"),
+                ("send.buffer.bytes" | "receive.buffer.bytes", _) => self.add(name, "these clients do not act on it"),
                 ("bootstrap.servers", _) => self.add(name, "`--on kafka:HOST:PORT` names the cluster"),
                 ("group.id" | "group.instance.id", _) => self.add(name, "each subscription has a group of its own"),
                 ("enable.auto.commit", "false") | ("auto.commit.interval.ms", "0") => {

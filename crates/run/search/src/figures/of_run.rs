@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::run_time::Time;
 use report::measure::{Delivery, FaultRow, Latency, OUTAGE_NS, PhaseRow, Totals};
+use report::racks::TrafficKind;
 use report::{OutageRow, PhasesEnd, SloRow, StoredMeasured, StoredResult, StoredUsage};
 
 use super::kinds::{Kind, Unit, load_key, objective_key};
@@ -83,6 +84,7 @@ impl<'a> Taken<'a> {
             taken.add_readers(usage);
             taken.add_events(usage);
             taken.add_costs(usage);
+            taken.add_racks(usage);
         }
         taken
     }
@@ -259,6 +261,9 @@ impl<'a> Taken<'a> {
             if let Some(expired) = phases.map(|(_, delivered)| delivered.expired).reduce(u64::saturating_add) {
                 self.add_count("expired", expired);
             }
+            if self.measured.groups.as_ref().is_some_and(|groups| !groups.is_empty()) {
+                self.add_count("crashes", delivery.applications.iter().map(|row| row.crashes).sum());
+            }
         }
         for (key, event) in [
             ("fencings", "fenced"),
@@ -290,6 +295,18 @@ impl<'a> Taken<'a> {
         }
         for row in usage.work.iter().filter(|row| row.of == "nodes") {
             self.add_ratio(&format!("service-{}", row.kind), row.cpu_ns, row.times as f64 * 1e3);
+        }
+    }
+
+    /// In all, and for each kind of traffic that has records.
+    fn add_racks(&mut self, usage: &StoredUsage) {
+        let Some(traffic) = usage.racks.as_ref().filter(|traffic| traffic.measured_ns > 0) else { return };
+        self.add("cross-rack-gb", Amount::exact(traffic.month_gb(traffic.crossing_bytes())));
+        if let Some(micros) = traffic.month_cost_micros() {
+            self.add_ratio("cross-rack-cost", micros, 1e6);
+        }
+        for row in traffic.kinds.iter().filter(|row| row.kind != TrafficKind::Other) {
+            self.add(&load_key("cross-rack-gb", row.kind.word()), Amount::exact(traffic.month_gb(row.crossing_bytes)));
         }
     }
 

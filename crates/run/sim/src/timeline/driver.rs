@@ -8,7 +8,7 @@ use futures_util::future::select;
 use load::record::Recorder;
 use player::Timeline;
 use report::Usage;
-use report::meters::Meters;
+use report::meters::{LinkMeters, Meters};
 use runtime::lock;
 use scenario::Scenario;
 use world::{FaultId, Time, World};
@@ -38,6 +38,8 @@ pub struct Driver<'a> {
     pub usage: Usage,
     /// The accounts at the beginning of the phase that is running.
     pub(super) phase_began: Option<Meters>,
+    /// The same of the links, if hosts stand in racks.
+    pub(super) links_began: Option<LinkMeters>,
     /// The same for the step of a ramp.
     pub(super) step_began: Option<Meters>,
     /// How busy the hardware was when the first fault began.
@@ -74,6 +76,7 @@ impl<'a> Driver<'a> {
             topics: state::TopicJobs::default(),
             frozen: Vec::new(),
             phase_began: None,
+            links_began: None,
             step_began: None,
             busy_before: None,
             cases: None,

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use history::ClientId;
 use history::hosts::{is_broker, node_id, twin_of};
 use world::{FaultId, Stop};
 
@@ -98,12 +99,24 @@ impl Driver<'_> {
                 let host = host.clone();
                 self.cluster.start(&host);
                 self.timeline.faults[roll.index].down.clear();
-                let ids = self.applied[roll.index].ids.clone();
-                for id in ids {
-                    self.world.count_hits(id, 1);
-                }
+                self.count_restart(roll.index);
                 roll.step = RollStep::Starting(host, now);
             }
+            RollStep::Leaving(member) if !self.recorder.is_in_group(*member) => {
+                let startup = self.scenario.loads[usize::from(member.load)].options.shape.handling.startup_time();
+                self.count_restart(roll.index);
+                roll.step = RollStep::Replaced(*member, now + Duration::from_nanos(startup));
+            }
+            RollStep::Replaced(member, ready_at) if *ready_at <= now => {
+                self.applied[roll.index].resting.clear();
+                self.update_resting();
+                roll.step = RollStep::Joining(*member);
+            }
+            RollStep::Joining(member) if self.recorder.is_in_group(*member) || self.recorder.is_absent(*member) => {
+                roll.step = RollStep::Resting(now + roll.pause);
+            }
+            // Nothing tells when a program is ready.
+            RollStep::Starting(host, _) if node_id(host).is_none() => roll.step = RollStep::Resting(now + roll.pause),
             // The process crashed, or another fault stopped it, which is not the concern of this one.
             RollStep::Starting(host, _) if !self.cluster.is_up(host) => roll.step = RollStep::Resting(now),
             RollStep::Starting(host, since) => {
@@ -116,18 +129,40 @@ impl Driver<'_> {
                     match roll.rest.pop_front() {
                         // A host that is already down is skipped.
                         Some(host) if !self.cluster.is_up(&host) => {}
+                        Some(host) if self.member_on(&host).is_some_and(|it| self.recorder.is_absent(it)) => {}
                         other => break other,
                     }
                 };
                 let Some(host) = next else { return false };
+                if let Some(member) = self.member_on(&host) {
+                    self.applied[roll.index].resting = vec![member];
+                    self.update_resting();
+                    roll.step = RollStep::Leaving(member);
+                    return true;
+                }
                 self.cluster.ask_to_stop(&host);
                 self.stopping.push((host.clone(), roll.index));
                 self.timeline.faults[roll.index].down = vec![host.clone()];
                 roll.step = RollStep::Stopping(host);
             }
-            RollStep::Stopping(_) | RollStep::Resting(_) => {}
+            RollStep::Stopping(_)
+            | RollStep::Leaving(_)
+            | RollStep::Replaced(..)
+            | RollStep::Joining(_)
+            | RollStep::Resting(_) => {}
         }
         true
+    }
+
+    fn member_on(&self, host: &str) -> Option<ClientId> {
+        self.scenario.client_on(host).map(|(load, client)| ClientId::new(load, client))
+    }
+
+    /// A rolling restart has had an effect.
+    fn count_restart(&self, index: usize) {
+        for id in &self.applied[index].ids {
+            self.world.count_hits(*id, 1);
+        }
     }
 
     /// The time of `for` is over, so crashes that have not happened are cancelled. Returns `true` if the fault goes

@@ -56,6 +56,12 @@ pub(super) enum RollStep {
     Stopping(String),
     /// This host was started again at this time.
     Starting(String, Time),
+    /// This member of a load leaves its group.
+    Leaving(ClientId),
+    /// The process that takes its place is ready at this time.
+    Replaced(ClientId, Time),
+    /// That process waits for its first assignment.
+    Joining(ClientId),
     /// The next host is due at this time.
     Resting(Time),
 }

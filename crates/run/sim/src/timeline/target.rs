@@ -8,7 +8,7 @@ use protocol::run_time::Time;
 use rand_chacha::ChaCha8Rng;
 use report::ResourceRow;
 use report::measure::Window;
-use report::meters::Meters;
+use report::meters::{LinkMeters, Meters};
 use runtime::{Observation, lock};
 use scenario::{Action, Phase};
 
@@ -67,6 +67,9 @@ impl<'a> Target<'a> for Driver<'a> {
         // The budget must know the fault first, since events that it causes are reported while it is applied.
         self.with_watch(|watch| watch.budget.begin(start, index, &impact));
         let (mut applied, down) = self.apply(line, hosts, sides, index);
+        for host in &down {
+            load::start::client_ended(self.scenario, &self.recorder, host, Time(start));
+        }
         // A fault without a duration ends at once.
         let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
         let instant = down.is_empty() && !line.action.has_length() && !goes_on;
@@ -121,6 +124,10 @@ impl<'a> Target<'a> for Driver<'a> {
 
     fn outlasts(&mut self, index: usize) -> bool {
         self.cancel_crashes(index)
+    }
+
+    fn has_client_hosts(&self) -> bool {
+        true
     }
 
     fn go_on(&mut self) {
@@ -181,6 +188,7 @@ impl<'a> Target<'a> for Driver<'a> {
         let meters = Meters::read(&self.world, self.scenario);
         self.step_began = Some(meters.clone());
         self.phase_began = Some(meters);
+        self.links_began = self.usage.racks.as_ref().map(|_| LinkMeters::read(&self.world));
     }
 
     fn step_ends(&mut self) -> Option<ResourceRow> {
@@ -195,6 +203,9 @@ impl<'a> Target<'a> for Driver<'a> {
             && window.measured
         {
             Meters::read(&self.world, self.scenario).add_to(&mut self.usage, &window.name, &first);
+            if let Some(first) = self.links_began.take() {
+                LinkMeters::read(&self.world).add_to(&mut self.usage, self.scenario, &first);
+            }
         }
     }
 

@@ -3,6 +3,7 @@
 use protocol::{CommitOutcome, ErrorCode, LeaderEpoch};
 
 use super::state::{Reader, any_partition};
+use crate::applications::Reset;
 use crate::clients::{GroupAct, GroupStep};
 use crate::ending::{GroupAnswer, GroupEnd};
 use crate::file::fields::{Field, Fields, Read};
@@ -27,6 +28,21 @@ fn step(reader: &mut Reader, fields: &Fields<'_>, what: GroupAct, heard_ns: u64)
         what,
     };
     reader.history.groups.push(step);
+    Ok(())
+}
+
+pub fn reset(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let member = reader.client(fields)?;
+    if reader.history.group_of(member.load).is_none() {
+        return Err(fields.need("load")?.error("the line of this load names no `group`"));
+    }
+    let reset = Reset {
+        member,
+        partition: reader.partition(fields)?,
+        passed: fields.need("from")?.offset()?..fields.need("to")?.offset()?,
+        at_ns: reader.time(fields.need("at_ns")?)?,
+    };
+    reader.history.resets.push(reset);
     Ok(())
 }
 

@@ -41,6 +41,7 @@ pub(super) const TYPES: &[(&str, Line)] = &[
     ("revoked", groups::revoked),
     ("lost", groups::lost),
     ("commit", groups::commit),
+    ("reset", groups::reset),
     ("group_offsets", groups::offsets),
     ("transaction", transactions::transaction),
     ("input", transactions::input),

@@ -74,6 +74,7 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
     }
     logs::order(facts);
     history.latest.sort_by_key(|latest| latest.at_ns);
+    history.resets.sort_by_key(|reset| reset.at_ns);
     history.takeovers.sort_by_key(|takeover| takeover.at_ns);
     order_steps(&mut history);
     run.seeks = order_reads(&mut history, reads, seeks);

@@ -84,6 +84,9 @@ fn of_clients(history: &mut History, visit: Visit<'_>) {
             visit(at_ns);
         }
     }
+    for reset in &mut history.resets {
+        visit(&mut reset.at_ns);
+    }
     for latest in &mut history.latest {
         visit(&mut latest.asked_ns);
         visit(&mut latest.at_ns);

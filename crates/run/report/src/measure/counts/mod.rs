@@ -75,7 +75,7 @@ pub(crate) fn measure_with(
             unserved,
             lost: counts.lost,
         },
-        delivery: Delivery { phases: of_phases, faults: of_faults, readers, partitions: Vec::new() },
+        delivery: Delivery { phases: of_phases, faults: of_faults, readers, ..Delivery::default() },
         gaps,
         sentence: sentence(counts),
         limited,

@@ -1,9 +1,11 @@
 //! Loads that are like applications: their figures obey arithmetic.
 
+mod applications;
 mod consumers;
 mod properties;
 mod responses;
 mod values;
+mod zones;
 
 use report::measure::PhaseRow;
 use report::{Build, RunResult, Verdict};

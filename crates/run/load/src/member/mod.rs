@@ -2,24 +2,28 @@
 //!
 //! The members of a pipeline copy what they read in transactions, which commit the group's offsets, too (KIP-447).
 
+mod work;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Assignor, ClientConfig, CommitOutcome, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
-use history::{ClientId, GroupAct, GroupInfo, GroupStep, Input};
+use client::{ClassicAssignor, ClientConfig, CommitOutcome, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
+use history::{ClientId, GroupAct, GroupInfo, GroupStep, IncidentKind, Input, Reset};
 use instrument::{Timer, TimerKind};
 use protocol::batch::Record;
 use protocol::run_time::Time;
-use protocol::{ErrorCode, Monotonic, Offset, Str, TopicPartition, Uuid};
-use rand_chacha::ChaCha8Rng;
+use protocol::{ErrorCode, Monotonic, Offset, TopicPartition, Uuid};
 use runtime::Env;
-use scenario::{CommitAt, Conduct, Group, GroupAssignor, Scenario, timers};
+use scenario::{Conduct, Group, GroupAssignor, OffsetReset, Scenario, timers};
 
 use crate::consumer::charge_for;
+use crate::dead_letters::DeadLetters;
+use crate::read_partitions::ReadPartitions;
 use crate::record::Recorder;
 use crate::schedule::PAUSED;
 use crate::transactor::{InputEnd, Transactor};
 use crate::worker::Worker;
+use work::{Crash, Restarts, Working};
 
 const NEXT_COPY: Timer = Timer::of(TimerKind::Repeat, "commit", "a pipeline's next transaction");
 const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "a member to look whether it is to join or leave");
@@ -50,13 +54,19 @@ pub(crate) fn in_group(config: ClientConfig, group: &Group) -> ClientConfig {
         group_id: group.name.as_str().into(),
         group_instance_id: group.is_static.then(|| config.client_id.clone()),
         group_protocol: group.protocol,
-        partition_assignment_strategy: match group.assignor {
-            GroupAssignor::CooperativeSticky => Assignor::CooperativeSticky,
-            GroupAssignor::Range | GroupAssignor::Uniform => Assignor::Range,
-        },
         group_remote_assignor: Some(group.assignor.word().into()),
         auto_commit_interval: Duration::from_nanos(group.commit),
         ..config
+    }
+}
+
+/// What a member assigns by if its group has the classic protocol.
+pub(crate) const fn classic_assignor(group: &Group) -> ClassicAssignor {
+    match group.assignor {
+        GroupAssignor::CooperativeSticky => ClassicAssignor::CooperativeSticky,
+        GroupAssignor::RoundRobin => ClassicAssignor::RoundRobin,
+        GroupAssignor::Sticky => ClassicAssignor::Sticky,
+        _ => ClassicAssignor::Range,
     }
 }
 
@@ -65,12 +75,13 @@ pub(crate) fn in_group(config: ClientConfig, group: &Group) -> ClientConfig {
 pub struct Member {
     load: u16,
     client: u16,
-    topic: Str,
-    /// The topic's partitions with their indexes in the history.
-    partitions: BTreeMap<TopicPartition, u32>,
+    input: ReadPartitions,
     config: ClientConfig,
-    conduct: Conduct,
+    assignor: ClassicAssignor,
+    /// That of its fetches.
+    pub conduct: Conduct,
     worker: Worker,
+    pub dead_letters: Option<DeadLetters>,
     is_pipeline: bool,
     /// When the history last got the time at which the member was heard.
     noted: Monotonic,
@@ -79,39 +90,35 @@ pub struct Member {
     reads_as: BTreeMap<TopicPartition, u16>,
     /// In a pipeline: the records that are not copied yet.
     uncopied: Vec<Uncopied>,
-    /// In a pipeline: the positions that were out of range. A broker that has forgotten the start of its log resets a
-    /// consumer to records that are copied already.
+    /// The positions that were out of range. A broker that has forgotten the start of its log resets a pipeline to
+    /// records that are copied already.
     reset_at: BTreeMap<TopicPartition, Offset>,
 }
 
 const DENIALS: [ErrorCode; 2] = [ErrorCode::GroupAuthorizationFailed, ErrorCode::TopicAuthorizationFailed];
 
 impl Member {
-    pub fn new(
-        load: u16,
-        client: u16,
-        group: &Group,
-        partitions: BTreeMap<TopicPartition, u32>,
-        config: ClientConfig,
-        conduct: Conduct,
-        worker: Worker,
-    ) -> Self {
-        let topic = partitions.keys().next().map_or(Str::EMPTY, |partition| partition.topic.clone());
-        let config = in_group(config, group);
+    pub fn new(id: ClientId, group: &Group, input: ReadPartitions, config: ClientConfig, worker: Worker) -> Self {
         Self {
-            load,
-            client,
-            topic,
-            partitions,
-            config,
-            conduct,
+            load: id.load,
+            client: id.client,
+            input,
+            config: in_group(config, group),
+            assignor: classic_assignor(group),
+            conduct: Conduct::default(),
             worker,
+            dead_letters: None,
             is_pipeline: false,
             noted: Monotonic::default(),
             reads_as: BTreeMap::new(),
             uncopied: Vec::new(),
             reset_at: BTreeMap::new(),
         }
+    }
+
+    /// The index of a partition of its topics in the history.
+    fn index_of(&self, partition: &TopicPartition) -> u32 {
+        self.input.partitions.get(partition).map_or(0, |place| place.index)
     }
 
     /// Reads until the process ends. While the load pauses, the client rests or `members` lacks it, it is not in the
@@ -123,6 +130,7 @@ impl Member {
         }
         self.is_pipeline = pipeline.is_some();
         let mut rng = env.rng(&format!("work {}", self.config.client_id));
+        let mut restarts = Restarts { started_at: env.mono(), back_off: Duration::ZERO };
         loop {
             while self.is_absent(&env, &recorder) || recorder.is_paused(self.load, self.client) {
                 if recorder.is_ended()
@@ -142,7 +150,7 @@ impl Member {
             let mut leaves = false;
             self.noted = env.mono();
             let mut copy_at = self.noted;
-            loop {
+            let crash = loop {
                 if pipeline.is_some()
                     && recorder.is_ended()
                     && let Some(pipeline) = pipeline.take()
@@ -170,7 +178,17 @@ impl Member {
                 }
                 match env.timeout_at(until, member.next()).await {
                     Ok(GroupEvent::Read(first @ ConsumerEvent::Records { .. })) if works => {
-                        self.work(first, &mut member, &env, &recorder, &mut rng).await;
+                        let working =
+                            Working { member: &mut self, consumer: &mut member, env: &env, recorder: &recorder };
+                        if let Err(crash) = working.poll(first, &mut rng).await {
+                            break Some(crash);
+                        }
+                    }
+                    Ok(GroupEvent::Read(ConsumerEvent::OutOfRange { partition, position }))
+                        if self.worker.handling.reset == OffsetReset::None && !recorder.is_ended() =>
+                    {
+                        let partition = self.index_of(&partition);
+                        break Some(Crash(IncidentKind::OutOfRange { partition, offset: position }));
                     }
                     Ok(event) => {
                         // A group that refuses a member at once is likely to refuse the next one, too.
@@ -181,7 +199,7 @@ impl Member {
                             if is_refused {
                                 env.sleep(self.config.retry_backoff).await;
                             }
-                            break;
+                            break None;
                         }
                     }
                     Err(_) if until == copy_at => NEXT_COPY.ran_out(self.config.auto_commit_interval),
@@ -195,67 +213,25 @@ impl Member {
                     leaves = true;
                     member.leave();
                 }
+            };
+            if let Some(crash) = crash {
+                drop(member);
+                self.restart(crash, &mut restarts, &env, &recorder).await;
             }
         }
     }
 
-    /// Whether `members` lacks this client. After the loads their last number holds.
+    /// Whether `members` or the autoscaler lacks this client. After the loads their last number holds, but at least one.
     fn is_absent(&self, env: &Env, recorder: &Recorder) -> bool {
-        if self.worker.handling.members.is_empty() {
+        if !self.worker.is_scaled() {
             return false;
         }
-        let is_absent = !self.worker.has_member(self.client, recorder.ended_at().unwrap_or(Time(env.mono().0)));
+        let is_absent = match recorder.ended_at() {
+            Some(ended_at) => self.client > 0 && !self.worker.has_member(self.client, ended_at),
+            None => !self.worker.has_member(self.client, Time(env.mono().0)),
+        };
         recorder.set_absent(ClientId::new(self.load, self.client), is_absent);
         is_absent
-    }
-
-    /// Works on the records of one poll. Each counts as read when it is done, also after an eviction.
-    async fn work(
-        &mut self,
-        first: ConsumerEvent,
-        member: &mut GroupConsumer,
-        env: &Env,
-        recorder: &Recorder,
-        rng: &mut ChaCha8Rng,
-    ) {
-        let polled = member.poll(first);
-        self.commit_if(CommitAt::BeforeWork, member, env, recorder).await;
-        let mut done_at = env.mono();
-        for event in polled {
-            charge_for(env, &event);
-            let ConsumerEvent::Records { partition, topic_id, records, .. } = &event else { continue };
-            for record in records {
-                let began = env.mono();
-                let planned = self.worker.time(partition, record.offset, done_at, rng);
-                done_at = done_at + planned;
-                while env.mono() < done_at && !recorder.is_work_stopped() {
-                    let stays = member.keep_alive(done_at.min(env.mono() + LOOK)).await;
-                    self.note_stays(stays, member, env, recorder);
-                }
-                self.worker.report(planned, env.mono().since(began));
-                self.read_records((partition, *topic_id), std::slice::from_ref(record), env.mono(), recorder);
-            }
-        }
-        self.commit_if(CommitAt::AfterWork, member, env, recorder).await;
-    }
-
-    /// Commits and waits for the outcome, if the load does that at this point.
-    async fn commit_if(&mut self, at: CommitAt, member: &mut GroupConsumer, env: &Env, recorder: &Recorder) {
-        if self.worker.handling.commit == Some(at) {
-            member.commit();
-            while member.is_committing() && !recorder.is_work_stopped() {
-                let stays = member.await_commit(env.mono() + LOOK).await;
-                self.note_stays(stays, member, env, recorder);
-            }
-        }
-    }
-
-    /// A member that is evicted leaves with its partitions.
-    fn note_stays(&mut self, stays: bool, member: &GroupConsumer, env: &Env, recorder: &Recorder) {
-        if !stays {
-            self.note(GroupAct::Left, 0, member.heard(), env.mono(), recorder);
-        }
-        self.note_heard(member, env, recorder);
     }
 
     fn note_heard(&mut self, member: &GroupConsumer, env: &Env, recorder: &Recorder) {
@@ -268,7 +244,8 @@ impl Member {
     fn new_member(&self, env: &Env, recorder: &Recorder) -> GroupConsumer {
         let own = self.clone();
         let recorder = recorder.clone();
-        GroupConsumer::new(env, self.config.clone(), [self.topic.clone()])
+        GroupConsumer::new(env, self.config.clone(), self.input.topics.clone())
+            .with_assignor(self.assignor)
             .like_java(self.conduct.is_kafka())
             .with_max_poll_records(self.worker.poll_records)
             .with_commit_sink(move |commit| {
@@ -321,8 +298,9 @@ impl Member {
         outcome: CommitOutcome,
         recorder: &Recorder,
     ) -> GroupAct {
-        let offsets =
-            offsets.iter().filter_map(|(partition, offset)| Some((*self.partitions.get(partition)?, *offset)));
+        let offsets = offsets
+            .iter()
+            .filter_map(|(partition, offset)| Some((self.input.partitions.get(partition)?.index, *offset)));
         let offsets = offsets.filter(|(index, _)| !recorder.was_gone(*index, Time(sent.0))).collect();
         GroupAct::Committed { offsets, sent_ns: sent.0, outcome }
     }
@@ -335,10 +313,11 @@ impl Member {
         }
         // Once a topic's name may belong to another topic, nothing is certain about its offsets.
         let index = |partition: &TopicPartition| {
-            let index = self.partitions.get(partition).copied();
+            let index = self.input.partitions.get(partition).map(|place| place.index);
             index.filter(|index| !recorder.is_gone(*index))
         };
-        let indexes = |list: &[TopicPartition]| list.iter().filter_map(|it| self.partitions.get(it).copied()).collect();
+        let indexes =
+            |list: &[TopicPartition]| list.iter().filter_map(|it| Some(self.input.partitions.get(it)?.index)).collect();
         let (act, epoch) = match event {
             GroupEvent::Read(event) => {
                 charge_for(env, &event);
@@ -380,13 +359,13 @@ impl Member {
 
     fn read_records(&mut self, of: (&TopicPartition, Uuid), records: &[Record], now: Monotonic, recorder: &Recorder) {
         let (partition, topic_id) = of;
-        let (Some(first), Some(client)) = (self.partitions.get(partition), self.reads_as.get(partition)) else {
+        let (Some(place), Some(client)) = (self.input.partitions.get(partition), self.reads_as.get(partition)) else {
             return;
         };
-        let index = recorder.index_of(*first, topic_id);
-        let copied_below = if index == *first { self.reset_at.get(partition).copied() } else { None };
+        let index = recorder.index_of(place.index, topic_id);
+        let copied_below = if index == place.index { self.reset_at.get(partition).copied() } else { None };
         for record in records {
-            recorder.read_record(self.load, *client, index, record, Time(now.0));
+            recorder.read_record(place.load, *client, index, record, Time(now.0));
             if self.is_pipeline && copied_below <= Some(record.offset) {
                 let value = recorder.value_of_record(record);
                 let input = Input { partition: index, offset: record.offset, value };
@@ -406,6 +385,13 @@ impl Member {
                 self.begin(partition, recorder);
             }
             ConsumerEvent::Truncated { partition, .. } => self.begin(partition, recorder),
+            ConsumerEvent::Positioned { partition, offset } if self.worker.handling.reset == OffsetReset::Latest => {
+                let Some(place) = self.input.partitions.get(&partition) else { return };
+                let from = self.reset_at.get(&partition).copied().unwrap_or(Offset::ZERO);
+                let member = ClientId::new(self.load, self.client);
+                recorder
+                    .reset(place.load, Reset { member, partition: place.index, passed: from..offset, at_ns: now.0 });
+            }
             ConsumerEvent::Positioned { .. } | ConsumerEvent::Failed { .. } | ConsumerEvent::Corrupt { .. } => {}
         }
     }

@@ -1,0 +1,172 @@
+//! The bytes between racks in the measured phases, and what they cost in a month.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use scenario::Scenario;
+use serde::{Deserialize, Serialize};
+use world::Carried;
+
+/// 730 hours, as providers count.
+const MONTH_NS: f64 = 730.0 * 3_600e9;
+
+/// What the bytes of a link are for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum TrafficKind {
+    /// Produce requests and their responses.
+    Producing,
+    /// Fetches between nodes.
+    Replicating,
+    /// Fetches of clients.
+    Consuming,
+    /// Heartbeats, metadata, commits and all else.
+    Other,
+}
+
+impl TrafficKind {
+    const ALL: [Self; 4] = [Self::Producing, Self::Replicating, Self::Consuming, Self::Other];
+
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Producing => "producing",
+            Self::Replicating => "replicating",
+            Self::Consuming => "consuming",
+            Self::Other => "other",
+        }
+    }
+}
+
+/// The traffic between hosts that stand in racks.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RackTraffic {
+    /// The length of the measured phases.
+    pub measured_ns: u64,
+    /// That of the prices; it may be empty.
+    pub currency: String,
+    /// One for each kind, in the order of [`TrafficKind`].
+    pub kinds: Vec<KindTraffic>,
+    /// One for each direction between two racks that has carried bytes.
+    pub links: Vec<LinkTraffic>,
+    /// The loads, programs and nodes with hosts that stand in no rack. Their bytes are not counted.
+    pub without_rack: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct KindTraffic {
+    pub kind: TrafficKind,
+    /// Within racks and between them.
+    pub bytes: u64,
+    /// Between racks.
+    pub crossing_bytes: u64,
+    /// What these cost in a month at their rate, in millionths of the currency. `None` without a price.
+    pub month_cost_micros: Option<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LinkTraffic {
+    pub from: String,
+    pub to: String,
+    /// In millionths of the currency.
+    pub price_per_gb_micros: Option<u64>,
+    pub bytes: BTreeMap<TrafficKind, u64>,
+}
+
+impl RackTraffic {
+    /// Nothing is counted yet. `None` unless hosts stand in two racks or more.
+    pub(crate) fn of(scenario: &Scenario) -> Option<Self> {
+        let racks = scenario.racks_of_hosts();
+        if racks.values().collect::<BTreeSet<_>>().len() < 2 {
+            return None;
+        }
+        let mut without_rack = scenario.cluster.hosts();
+        without_rack.retain(|host| !racks.contains_key(host));
+        for host in scenario.client_hosts().into_iter().filter(|host| !racks.contains_key(host)) {
+            without_rack.extend(host.rsplit_once('-').map(|(load, _)| load.to_owned()));
+        }
+        without_rack.dedup();
+        let of_kind = |kind| KindTraffic { kind, bytes: 0, crossing_bytes: 0, month_cost_micros: None };
+        Some(Self {
+            currency: scenario.hardware.costs.between_racks.currency.clone(),
+            kinds: TrafficKind::ALL.map(of_kind).into(),
+            without_rack,
+            ..Self::default()
+        })
+    }
+
+    /// Adds what the links between hosts have carried in a phase of this length, by sender and receiver.
+    pub(crate) fn add_phase(&mut self, scenario: &Scenario, length_ns: u64, links: &[HostLink]) {
+        self.measured_ns += length_ns;
+        let racks = scenario.racks_of_hosts();
+        let nodes = scenario.cluster.hosts();
+        for HostLink { from, to, now, before } in links {
+            let (Some(from_rack), Some(to_rack)) = (racks.get(from), racks.get(to)) else { continue };
+            if from == to {
+                continue;
+            }
+            let is_of_nodes = nodes.contains(from) && nodes.contains(to);
+            for (kind, bytes) in [
+                (TrafficKind::Producing, now.produce - before.produce),
+                (if is_of_nodes { TrafficKind::Replicating } else { TrafficKind::Consuming }, now.fetch - before.fetch),
+                (TrafficKind::Other, now.other - before.other),
+            ] {
+                self.kinds[kind as usize].bytes += bytes;
+                if from_rack != to_rack && bytes > 0 {
+                    self.kinds[kind as usize].crossing_bytes += bytes;
+                    *self.link(scenario, from_rack, to_rack).bytes.entry(kind).or_default() += bytes;
+                }
+            }
+        }
+        self.links.sort_by(|one, other| (&one.from, &one.to).cmp(&(&other.from, &other.to)));
+        self.add_up_costs();
+    }
+
+    fn link(&mut self, scenario: &Scenario, from: &str, to: &str) -> &mut LinkTraffic {
+        let index = self.links.iter().position(|link| link.from == from && link.to == to).unwrap_or_else(|| {
+            let price_per_gb_micros = scenario.hardware.costs.between_racks.between(from, to).price_per_gb;
+            let bytes = BTreeMap::new();
+            self.links.push(LinkTraffic { from: from.to_owned(), to: to.to_owned(), price_per_gb_micros, bytes });
+            self.links.len() - 1
+        });
+        &mut self.links[index]
+    }
+
+    fn add_up_costs(&mut self) {
+        for kind in TrafficKind::ALL {
+            let mut cost = None;
+            for link in &self.links {
+                if let Some(price) = link.price_per_gb_micros {
+                    let bytes = link.bytes.get(&kind).copied().unwrap_or(0);
+                    *cost.get_or_insert(0.0) += self.month_gb(bytes) * price as f64;
+                }
+            }
+            self.kinds[kind as usize].month_cost_micros = cost.map(|micros: f64| micros.round() as u64);
+        }
+    }
+
+    /// The GB of a month at the rate of so many bytes in the measured phases.
+    pub fn month_gb(&self, bytes: u64) -> f64 {
+        bytes as f64 / 1e9 * MONTH_NS / self.measured_ns.max(1) as f64
+    }
+
+    /// Of all kinds together.
+    pub fn crossing_bytes(&self) -> u64 {
+        self.kinds.iter().map(|row| row.crossing_bytes).sum()
+    }
+
+    /// Of all kinds together, in millionths of the currency.
+    pub fn month_cost_micros(&self) -> Option<u64> {
+        self.kinds.iter().filter_map(|row| row.month_cost_micros).reduce(u64::saturating_add)
+    }
+}
+
+/// Two readings of the link from one host to another.
+pub(crate) struct HostLink {
+    pub from: String,
+    pub to: String,
+    pub now: Carried,
+    pub before: Carried,
+}

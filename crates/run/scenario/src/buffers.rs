@@ -1,0 +1,69 @@
+//! The socket buffers of nodes and clients. They have Kafka's defaults with its conduct, and else those of the kernel.
+
+use std::collections::BTreeMap;
+
+use world::{SocketBuffers, TcpProfile};
+
+use crate::model::{Load, Scenario};
+
+/// The properties of a node, each with Kafka's default. Only a simulated node acts on them.
+pub(crate) const OF_NODES: [(&str, usize); 3] = [NODE_SEND, NODE_RECEIVE, FOLLOWER_RECEIVE];
+const NODE_SEND: (&str, usize) = ("socket.send.buffer.bytes", 100 << 10);
+const NODE_RECEIVE: (&str, usize) = ("socket.receive.buffer.bytes", 100 << 10);
+const FOLLOWER_RECEIVE: (&str, usize) = ("replica.socket.receive.buffer.bytes", 64 << 10);
+
+const CLIENT_SEND: (&str, usize) = ("send.buffer.bytes", 128 << 10);
+const CONSUMER_RECEIVE: (&str, usize) = ("receive.buffer.bytes", 64 << 10);
+const PRODUCER_RECEIVE: (&str, usize) = ("receive.buffer.bytes", 32 << 10);
+
+/// Linux raises a smaller buffer to about this size.
+const LEAST: usize = 2 << 10;
+
+pub(crate) fn is_of_nodes(property: &str) -> bool {
+    OF_NODES.iter().any(|(name, _)| *name == property)
+}
+
+/// The size of a buffer by the first of these tables that has its property. -1 leaves it to the kernel.
+fn size(scenario: &Scenario, tables: &[&BTreeMap<String, String>], property: (&str, usize)) -> Option<usize> {
+    let (name, of_kafka) = property;
+    match tables.iter().find_map(|table| table.get(name)) {
+        Some(text) => text.trim().parse::<usize>().ok().map(|bytes| bytes.max(LEAST)),
+        None => scenario.cluster.conduct().is_kafka().then_some(of_kafka),
+    }
+}
+
+fn size_on_node(scenario: &Scenario, host: &str, property: (&str, usize)) -> Option<usize> {
+    let cluster = &scenario.cluster;
+    size(scenario, &Vec::from_iter(cluster.host_config.get(host).into_iter().chain([&cluster.config])), property)
+}
+
+/// Of the connections that a node accepts.
+pub fn of_listener(scenario: &Scenario, host: &str) -> SocketBuffers {
+    SocketBuffers::new(size_on_node(scenario, host, NODE_SEND), size_on_node(scenario, host, NODE_RECEIVE))
+}
+
+/// Of the connections that a node opens.
+pub fn of_follower(scenario: &Scenario, host: &str) -> SocketBuffers {
+    SocketBuffers::new(None, size_on_node(scenario, host, FOLLOWER_RECEIVE))
+}
+
+/// Of the clients of a load that produces or consumes.
+pub fn of_load(scenario: &Scenario, load: &Load) -> SocketBuffers {
+    let config = [&load.options.shape.config];
+    let receive = if load.consumed().is_some() { CONSUMER_RECEIVE } else { PRODUCER_RECEIVE };
+    SocketBuffers::new(size(scenario, &config, CLIENT_SEND), size(scenario, &config, receive))
+}
+
+/// Whether a load sets a buffer.
+pub fn are_set(load: &Load) -> bool {
+    [CLIENT_SEND, CONSUMER_RECEIVE].iter().any(|(name, _)| load.options.shape.config.contains_key(*name))
+}
+
+/// The fewest bytes that a follower gets in a round trip, if that is less than the kernel allows.
+pub(crate) fn window_of_followers(scenario: &Scenario) -> Option<u64> {
+    let mut sizes = Vec::new();
+    for host in scenario.cluster.broker_hosts() {
+        sizes.extend([NODE_SEND, FOLLOWER_RECEIVE].into_iter().filter_map(|it| size_on_node(scenario, &host, it)));
+    }
+    sizes.into_iter().min().filter(|least| *least < TcpProfile::default().window).map(|least| least as u64)
+}

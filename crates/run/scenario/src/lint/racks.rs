@@ -1,0 +1,91 @@
+//! Racks that are misspelt, and settings about racks that do nothing.
+
+use std::collections::BTreeSet;
+
+use crate::diagnostic::{Spanned, Suggest, code};
+use crate::lint::context::Lint;
+use crate::model::Load;
+
+impl Lint<'_> {
+    pub(super) fn racks(&mut self) {
+        let scenario = self.scenario;
+        for load in &scenario.loads {
+            self.racks_of_clients(&load.name, &load.options.shape.racks);
+            if load.consumed().is_some() {
+                self.reads_from_rack(load);
+            }
+        }
+        for program in &scenario.programs {
+            self.racks_of_clients(&program.name, &program.racks);
+        }
+        let links = &scenario.hardware.costs.between_racks;
+        if links.is_empty() {
+            return;
+        }
+        let known: BTreeSet<String> = scenario.racks_of_hosts().into_values().collect();
+        if known.len() < 2 {
+            self.problems
+                .warning(code::IN_VAIN, self.find("between_racks"), "no two hosts stand in different racks")
+                .label("`racks` of [cluster] and of a load say where they stand");
+        }
+        for Spanned { value: racks, span } in links.pairs.iter().map(|pair| &pair.racks) {
+            for rack in racks.iter().filter(|rack| !known.contains(*rack)) {
+                self.problems
+                    .warning(code::IN_VAIN, span.clone(), format!("no host stands in the rack `{rack}`"))
+                    .suggest(rack, "racks", known.iter().map(String::as_str));
+            }
+        }
+    }
+
+    /// Clients may stand in a rack without nodes. It is taken for a mistake unless a link names it.
+    fn racks_of_clients(&mut self, name: &Spanned<String>, racks: &[String]) {
+        let of_nodes = self.scenario.cluster.racks();
+        let pairs = &self.scenario.hardware.costs.between_racks.pairs;
+        let is_known = |rack: &String| {
+            rack.is_empty() || of_nodes.contains_key(rack) || pairs.iter().any(|pair| pair.racks.value.contains(rack))
+        };
+        if let Some(rack) = racks.iter().find(|rack| !is_known(rack)) {
+            let title =
+                format!("`{}` stands in the rack `{rack}`, which has no node and no link of its own", name.value);
+            self.problems.warning(code::IN_VAIN, name.span.clone(), title).suggest(
+                rack,
+                "racks",
+                of_nodes.keys().map(String::as_str),
+            );
+        }
+    }
+
+    /// Reports a load that reads from leaders although it seems not to.
+    fn reads_from_rack(&mut self, load: &Load) {
+        let Load { name, options, .. } = load;
+        let is_placed = !options.shape.racks.is_empty();
+        let selector = self.scenario.cluster.config.get("replica.selector.class");
+        if self.scenario.reads_in_own_rack(load) {
+            if !is_placed {
+                self.problems
+                    .error(code::NOT_TOGETHER, name.span.clone(), format!("`{}` has no rack of its own", name.value))
+                    .label("say where its clients stand, like `racks = \"all\"`");
+            }
+        } else if !options.rack.is_empty() {
+            self.rack_with_broker(load);
+        } else if is_placed && selector.is_some_and(|class| class.contains("RackAware")) {
+            let title = format!("`{}` has no `client.rack`, so it reads from leaders", name.value);
+            self.problems.warning(code::IN_VAIN, name.span.clone(), title).label("`rack = \"own\"` gives it one");
+        }
+    }
+
+    /// Reports a rack without a broker. A broker's rack is the name of its host unless `broker.rack` is set.
+    fn rack_with_broker(&mut self, load: &Load) {
+        let cluster = &self.scenario.cluster;
+        let rack = load.options.rack.as_str();
+        let hosts = cluster.broker_hosts();
+        let set = |host: &String| {
+            cluster.host_config.get(host).into_iter().chain([&cluster.config]).find_map(|it| it.get("broker.rack"))
+        };
+        let racks: Vec<&str> = hosts.iter().map(|host| set(host).unwrap_or(host).as_str()).collect();
+        if !racks.contains(&rack) {
+            let title = format!("no broker is in the rack `{rack}`, so this load reads from leaders");
+            self.problems.warning(code::IN_VAIN, load.name.span.clone(), title).suggest(rack, "racks", racks);
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! `autoscale` of a load: the settings of a KEDA ScaledObject with the Kafka trigger. Times are in ns.
+
+/// Invariant: `min <= max`, and `initial <= max`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Autoscale {
+    /// `lag`, KEDA's `lagThreshold`: the lag for each member.
+    pub lag: u64,
+    /// `min`, KEDA's `minReplicaCount`.
+    pub min: u32,
+    /// `max`, KEDA's `maxReplicaCount`.
+    pub max: u32,
+    /// `initial`: the members at the beginning.
+    pub initial: u32,
+    /// `every`: the period of the HorizontalPodAutoscaler.
+    pub every: u64,
+    /// `stabilize`: its window for scaling down.
+    pub stabilize: u64,
+    /// `poll`, KEDA's `pollingInterval`. It matters only between no member and one.
+    pub poll: u64,
+    /// `cooldown`, KEDA's `cooldownPeriod`.
+    pub cooldown: u64,
+    /// `activation`, KEDA's `activationLagThreshold`.
+    pub activation: u64,
+    /// `idle_members`, KEDA's `allowIdleConsumers`.
+    pub allows_idle: bool,
+}
+
+impl Autoscale {
+    /// With the defaults of KEDA and Kubernetes, and one member at least.
+    pub const fn new(lag: u64, max: u32) -> Self {
+        const SECOND: u64 = 1_000_000_000;
+        Self {
+            lag,
+            min: 1,
+            max,
+            initial: 1,
+            every: 15 * SECOND,
+            stabilize: 300 * SECOND,
+            poll: 30 * SECOND,
+            cooldown: 300 * SECOND,
+            activation: 0,
+            allows_idle: false,
+        }
+    }
+}
