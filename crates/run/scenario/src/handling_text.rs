@@ -61,11 +61,12 @@ fn autoscale_table(autoscale: Autoscale) -> String {
 fn poison_table(poison: &Poison) -> String {
     let mut fields =
         vec![which(poison.which), format!("retries = {}", poison.retries), time("backoff", poison.backoff)];
-    fields.push(match &poison.then {
-        GiveUp::Crash => "then = \"crash\"".to_owned(),
-        GiveUp::Skip => "then = \"skip\"".to_owned(),
-        GiveUp::DeadLetter(topic) => format!("dead_letter = {}", quoted(&topic.value)),
-    });
+    match &poison.then {
+        // It is not written, so that a `dead_letter` can be added to a resolved scenario.
+        GiveUp::Crash => {}
+        GiveUp::Skip => fields.push("then = \"skip\"".to_owned()),
+        GiveUp::DeadLetter(topic) => fields.push(format!("dead_letter = {}", quoted(&topic.value))),
+    }
     fields.extend(poison.restart_after.map(|nanos| time("restart_after", nanos)));
     table(&fields)
 }

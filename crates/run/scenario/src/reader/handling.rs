@@ -107,14 +107,15 @@ fn poison(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Poison> {
     let dead_letter = fields.text("dead_letter", cx.problems);
     let restart_after = fields.read("restart_after", cx.problems, cx.source, formula::interval);
     fields.finish(cx.problems);
-    if let (Some(then), Some(_)) = (&skips, &dead_letter) {
-        let title = "`then` and `dead_letter` both say what becomes of the record";
-        cx.problems.error(code::NOT_TOGETHER, then.span.clone(), title).label("take one of them out");
-    }
-    let then = match dead_letter {
-        Some(topic) => GiveUp::DeadLetter(Spanned::new(topic.value.to_owned(), topic.span)),
-        None if skips.is_some_and(|found| found.value) => GiveUp::Skip,
-        None => GiveUp::Crash,
+    let then = match (skips, dead_letter) {
+        (Some(skips), dead_letter) => {
+            if let Some(topic) = dead_letter {
+                cx.problems.warning(code::IN_VAIN, topic.span, "no record goes there").label("`then` wins");
+            }
+            if skips.value { GiveUp::Skip } else { GiveUp::Crash }
+        }
+        (None, Some(topic)) => GiveUp::DeadLetter(Spanned::new(topic.value.to_owned(), topic.span)),
+        (None, None) => GiveUp::Crash,
     };
     Some(Poison {
         which: which?,
