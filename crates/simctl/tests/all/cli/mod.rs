@@ -19,6 +19,7 @@ mod study;
 mod support;
 mod sweeps;
 mod targets;
+mod tutorial;
 mod waits;
 mod watch;
 mod workloads;

@@ -21,6 +21,10 @@ const PAGE: &str = concat!(
     include_str!("../../../../../../docs/loads.md"),
     include_str!("../../../../../../docs/faults.md"),
     include_str!("../../../../../../docs/chaos.md"),
+    include_str!("../../../../../../docs/scenario-rules.md"),
+    include_str!("../../../../../../docs/fault-details.md"),
+    include_str!("../../../../../../docs/unusual-clients.md"),
+    include_str!("../../../../../../docs/cost-model.md"),
 );
 
 /// What stands around an example that is a part of a scenario.
@@ -66,6 +70,16 @@ const KEYS: &[(&str, &str)] = &[
     ("Phases", "[[timeline.phases]]\nname = \"steady\"\nfor = \"30s\""),
     ("Chaos: random faults", "[chaos]\nwindow = \"steady\"\nevery = \"2s\"\nmenu = { kill = 1 }"),
     ("Expect", "[expect]"),
+];
+
+/// Headings of [`KEYS`], each with another heading that has more keys of the same table.
+const MORE_KEYS: &[(&str, &str)] = &[
+    ("Hardware", "More keys of hardware"),
+    ("CPU", "CPU costs"),
+    ("A load that produces", "Transactions"),
+    ("A load that produces", "Special producers"),
+    ("A load that consumes", "Special consumers"),
+    ("Timeline", "Timeline keys of plans"),
 ];
 
 /// Keys that every fault takes.
@@ -201,8 +215,13 @@ struct KeyRow<'a> {
     default: &'a str,
 }
 
-/// The rows of a section's table of keys.
+/// The rows of a section's table of keys, and those of [`MORE_KEYS`].
 fn key_rows<'a>(page: &'a [Section], title: &str) -> Vec<KeyRow<'a>> {
+    let more = MORE_KEYS.iter().filter(|(first, _)| *first == title).map(|(_, other)| *other);
+    std::iter::once(title).chain(more).flat_map(|title| key_rows_below(page, title)).collect()
+}
+
+fn key_rows_below<'a>(page: &'a [Section], title: &str) -> Vec<KeyRow<'a>> {
     let table = section(page, title).tables.iter().find(|table| table.head == ["key", "value", "default", "meaning"]);
     let table = table.unwrap_or_else(|| panic!("no table of keys below `{title}`"));
     table.rows.iter().map(|row| KeyRow { keys: codes(&row[0]), values: &row[1], default: &row[2] }).collect()
