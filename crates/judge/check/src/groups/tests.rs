@@ -326,6 +326,20 @@ fn a_group_passes_over_a_record_only_after_the_start_of_the_log() {
 }
 
 #[test]
+fn a_reset_covers_only_the_offsets_that_it_passed() {
+    let judge = |from: i64, to: i64| {
+        let mut fixture = group(vec![(1, 0, GroupAct::Started)]);
+        fixture.read_back(&[0, 1, 2]);
+        let history = fixture.run.history.to_mut();
+        history.reads.push(history::Read { load: 0, ..sample::read(2, 2) });
+        let passed = Offset(from)..Offset(to);
+        history.resets.push(history::Reset { member: ClientId::new(0, 0), partition: 0, passed, at_ns: 2 });
+        fixture.excused("C-GRP-LOSS")
+    };
+    assert_eq!((judge(0, 2), judge(0, 1), judge(1, 2)), (Some(2), None, None));
+}
+
+#[test]
 fn a_commit_beyond_the_end_needs_a_loss_there() {
     let judge = |offset, lost_to| {
         let mut fixture = group(vec![(20, 0, committed(offset, 10))]);

@@ -25,6 +25,8 @@ const PAGE: &str = concat!(
     include_str!("../../../../../../docs/fault-details.md"),
     include_str!("../../../../../../docs/unusual-clients.md"),
     include_str!("../../../../../../docs/cost-model.md"),
+    include_str!("../../../../../../docs/zones.md"),
+    include_str!("../../../../../../docs/applications.md"),
 );
 
 /// What stands around an example that is a part of a scenario.
