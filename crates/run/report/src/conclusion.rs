@@ -13,8 +13,8 @@ use crate::decision::{broken, decide};
 use crate::laws::{DrainedPhase, LawInput, SingleRecords, Source};
 use crate::measure::benchmark::BenchmarkFigures;
 use crate::measure::{
-    AbortedSends, Consumption, Delivery, Gaps, Gauge, Input, Logs, Measured, OUTAGE_NS, RampRow, Window, counts,
-    from_sources, gaps, groups_of, measure_with,
+    AbortedSends, Consumption, Delivery, Gaps, Gauge, GroupSize, Input, Logs, Measured, OUTAGE_NS, RampRow, Window,
+    counts, from_sources, gaps, groups_of, measure_with,
 };
 use crate::objective::{Kept, ObjectiveInput, ProgramRecovery};
 use crate::outage::{self, OutageFacts, Pipelines, ThrottledWriter};
@@ -312,6 +312,7 @@ impl Course<'_> {
         result.windows = windows.to_vec();
         result.measured = measured;
         result.delivery = delivery;
+        result.delivery.group_sizes = GroupSize::of_events(&result.measured.groups, milestones, end_ns);
     }
 }
 

@@ -42,6 +42,7 @@ mod responses;
 mod result;
 pub mod rules;
 mod shortfall;
+pub mod smooth;
 mod step_loads;
 mod stored;
 mod story;

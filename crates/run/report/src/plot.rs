@@ -14,6 +14,7 @@ use plotters::style::text_anchor::HPos;
 use crate::format::{self, beyond};
 use crate::measure::{BIN_NS, Bin, ReaderRow};
 use crate::result::RunResult;
+use crate::smooth::smooth;
 use crate::svg::{
     self, Area, BAD, DIM, DrawResult, GRID, IDLE, LINE, Legend, MARGIN, SERIES, TEXT, WARN, label_in, width_of,
 };
@@ -57,6 +58,15 @@ impl PlotLine {
         Self { name: name.to_owned(), colour, width, pieces }
     }
 
+    /// Without the noise of a rate of records.
+    fn smoothed(mut self) -> Self {
+        let rates = smooth(&Vec::from_iter(self.values()), 1e9 / BIN_NS as f64);
+        for ((_, y), rate) in self.pieces.iter_mut().flatten().zip(rates) {
+            *y = rate;
+        }
+        self
+    }
+
     fn values(&self) -> impl Iterator<Item = f64> {
         self.pieces.iter().flatten().map(|(_, y)| *y)
     }
@@ -77,7 +87,7 @@ fn by_time(result: &RunResult) -> BTreeMap<u64, Bins<'_>> {
 pub(super) fn throughput(result: &RunResult) -> String {
     let bins = by_time(result);
     let sum = |bin: &Bins<'_>, pick: fn(&Bin) -> u64| bin.iter().map(|bin| pick(bin)).sum::<u64>() as f64 * 4.0;
-    let line = |name, colour, pick| PlotLine::new(name, colour, 2, &bins, |bin| Some(sum(bin, pick)));
+    let line = |name, colour, pick| PlotLine::new(name, colour, 2, &bins, |bin| Some(sum(bin, pick))).smoothed();
     let mut series = vec![line("offered", IDLE, |bin| bin.offered)];
     if bins.values().flatten().any(|bin| bin.consumed > 0) {
         series.push(line("consumed", SERIES[2], |bin| bin.consumed));

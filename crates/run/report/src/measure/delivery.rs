@@ -8,8 +8,10 @@ use protocol::run_time::Time;
 use scenario::Statistic;
 use serde::{Deserialize, Serialize};
 
+use crate::measure::buckets::Bucket;
 use crate::measure::consumption::{Reader, RecordOutcome};
 use crate::measure::gaps::OUTAGE_NS;
+use crate::measure::group_sizes::GroupSize;
 use crate::measure::input::Input;
 use crate::measure::latency::Latency;
 use crate::measure::partitions::PartitionRow;
@@ -27,6 +29,9 @@ pub struct Delivery {
     pub readers: Vec<ReaderRow>,
     /// The hot partitions, then the busiest of the others; at most 24.
     pub partitions: Vec<PartitionRow>,
+    /// Each change of the number of a group's members.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub group_sizes: Vec<GroupSize>,
 }
 
 impl Delivery {
@@ -55,6 +60,12 @@ pub struct PhaseDelivery {
     pub censored_us: Option<(u64, u64)>,
     /// The same for the way to a consumer.
     pub censored_e2e_us: Option<(u64, u64)>,
+    /// The histogram of the row's `latency`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub latency_buckets: Vec<Bucket>,
+    /// The histogram of its `e2e`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub e2e_buckets: Vec<Bucket>,
 }
 
 const fn is_zero(records: &u64) -> bool {

@@ -217,6 +217,10 @@ proptest! {
         for (row, other) in exact.measured.phases.iter().zip(&counted.measured.phases) {
             prop_assert_eq!(row, &PhaseRow { schedule_lag: row.schedule_lag, ..other.clone() });
         }
+        for ((row, more), other) in exact.delivered_phases().zip(&counted.delivery.phases) {
+            prop_assert_eq!(more.latency_buckets.iter().map(|it| it.records).sum::<u64>(), row.latency.samples);
+            prop_assert_eq!(&more.latency_buckets, &other.latency_buckets);
+        }
         prop_assert_eq!(&exact.delivery.faults, &counted.delivery.faults);
 
         let row = &exact.measured.faults[0];

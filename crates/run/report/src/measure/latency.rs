@@ -5,6 +5,7 @@ use history::{SendOutcome, SendRef};
 use scenario::Statistic;
 use serde::{Deserialize, Serialize};
 
+use crate::measure::buckets::{Bucket, buckets};
 use crate::measure::sources::is_owed;
 
 /// A smaller difference between two latencies does not matter.
@@ -174,6 +175,14 @@ impl LatencyHistogram {
             let (youngest, oldest) = self.censored_us.unwrap_or((micros, micros));
             self.censored_us = Some((youngest.min(micros), oldest.max(micros)));
         }
+    }
+
+    pub(super) fn buckets(&self) -> Vec<Bucket> {
+        let filled = Vec::from_iter(self.histogram.iter_recorded());
+        buckets(self.histogram.len(), self.histogram.min(), |micros| {
+            let slower = filled.iter().filter(|it| it.value_iterated_to().min(self.max_us) > micros);
+            slower.map(|it| it.count_at_value()).sum()
+        })
     }
 
     pub(crate) fn summary(&self) -> Latency {

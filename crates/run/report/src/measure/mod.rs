@@ -6,11 +6,13 @@
 
 mod aborted;
 pub(crate) mod benchmark;
+mod buckets;
 mod consumption;
 pub mod counts;
 mod delivery;
 mod fault_row;
 mod gaps;
+mod group_sizes;
 mod groups;
 mod input;
 mod latency;
@@ -37,8 +39,10 @@ use latency::{LatencyHistogram, ended};
 use phase_row::PhaseContext;
 use sends::SortedSends;
 
+pub use buckets::Bucket;
 pub use delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow, Spill};
 pub use gaps::{Gap, Gaps, OUTAGE_NS, gaps};
+pub use group_sizes::GroupSize;
 pub use groups::{GroupRow, Rebalance, Stall, groups};
 pub use input::{BIN_NS, Input};
 pub use latency::Latency;
@@ -114,7 +118,7 @@ pub fn measure_with(input: &Input<'_>, consumption: &Consumption, aborted: &Abor
     let partitions = partitions::busiest(input, arrived);
     (
         Measured { phases, faults, bins, overall: overall(input), unserved: unserved(input), ..Measured::default() },
-        Delivery { phases: of_phases, faults: of_faults, readers, partitions },
+        Delivery { phases: of_phases, faults: of_faults, readers, partitions, ..Delivery::default() },
     )
 }
 

@@ -103,6 +103,8 @@ impl<'a> PhaseContext<'a> {
         row.schedule_lag = schedule_lag.summary();
         more.censored_us = latency.censored_us;
         more.censored_e2e_us = e2e.censored_us;
+        more.latency_buckets = latency.buckets();
+        more.e2e_buckets = e2e.buckets();
         more.spill = spill.map(|it| it.spill).filter(|spill| spill.records > 0);
         (row, more)
     }

@@ -11,6 +11,7 @@ use protocol::TopicPartition;
 
 use crate::format::{count, duration};
 use crate::measure::Measured;
+use crate::measure::buckets;
 use crate::measure::delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow};
 use crate::measure::fault_row::{Backlog, FaultContext, Waits};
 use crate::measure::gaps::{Gap, UNSERVED_NS, unpaused};
@@ -75,7 +76,7 @@ pub(crate) fn measure_with(
             unserved,
             lost: counts.lost,
         },
-        delivery: Delivery { phases: of_phases, faults: of_faults, readers, partitions: Vec::new() },
+        delivery: Delivery { phases: of_phases, faults: of_faults, readers, ..Delivery::default() },
         gaps,
         sentence: sentence(counts),
         limited,
@@ -227,6 +228,8 @@ impl Phases<'_> {
                     spill: None,
                     censored_us: sum.latency.censored_us(),
                     censored_e2e_us: slowest.and_then(Histogram::censored_us),
+                    latency_buckets: buckets::of_counts(&sum.latency),
+                    e2e_buckets: slowest.map(buckets::of_counts).unwrap_or_default(),
                 };
                 rows.push((row, more));
             }

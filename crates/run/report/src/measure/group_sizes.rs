@@ -1,0 +1,55 @@
+//! The number of members of each consumer group over time.
+
+use std::collections::BTreeMap;
+
+use audit::event::Stamped;
+use runtime::Observation;
+use serde::{Deserialize, Serialize};
+
+use crate::measure::groups::GroupRow;
+
+/// From this instant on a group had so many members, as its coordinator counted them.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct GroupSize {
+    pub group: String,
+    pub at_ns: u64,
+    pub members: u32,
+}
+
+impl GroupSize {
+    /// Each change of these groups up to `end_ns`, group by group and in order of time.
+    pub(crate) fn of_events(groups: &[GroupRow], milestones: &[Stamped], end_ns: u64) -> Vec<Self> {
+        let mut sizes = Vec::new();
+        for row in groups {
+            // By the partition of the coordinator: merged shards have a group each, and their members add up.
+            let mut of_shards = BTreeMap::new();
+            let mut last = 0;
+            for event in milestones.iter().filter(|event| event.at_ns <= end_ns) {
+                let Observation::GroupState { partition, group, members, .. } = &event.what else { continue };
+                if **group != *row.group {
+                    continue;
+                }
+                of_shards.insert(partition.partition, *members);
+                let members = of_shards.values().sum();
+                if members != last {
+                    sizes.push(Self { group: row.group.clone(), at_ns: event.at_ns, members });
+                    last = members;
+                }
+            }
+        }
+        sizes
+    }
+
+    /// For a result of an earlier release, which has only the members after each rebalance.
+    pub fn of_rebalances(groups: &[GroupRow]) -> Vec<Self> {
+        let mut sizes = Vec::new();
+        for row in groups {
+            // A rebalance that did not end has no generation.
+            for rebalance in row.rebalances.iter().filter(|rebalance| rebalance.generation >= 0) {
+                sizes.push(Self { group: row.group.clone(), at_ns: rebalance.end_ns, members: rebalance.members });
+            }
+        }
+        sizes
+    }
+}

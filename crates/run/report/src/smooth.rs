@@ -1,0 +1,86 @@
+//! Takes the noise out of a curve of rates, and keeps its steps, gaps and bursts.
+//!
+//! A bin of 250 ms has so few records that a steady rate looks like a thick band. So the curve is cut into blocks, and
+//! a block is drawn as its mean. A block with a point that noise does not explain is halved, down to single points.
+
+/// A curve without steps has so many blocks, unless they would be shorter than [`LEAST_POINTS`].
+const BLOCKS: usize = 48;
+const LEAST_POINTS: usize = 4;
+/// Random arrivals hardly ever differ from their mean by more standard deviations.
+const DEVIATIONS: f64 = 4.0;
+/// Beside a point with so many records, one with none is a gap and no chance.
+const BESIDE_GAP: f64 = 6.0;
+
+/// The same number of points, with the same sum. `record` is what one record adds to a point.
+pub fn smooth(rates: &[f64], record: f64) -> Vec<f64> {
+    let noise = Noise { record, usual_jump: usual_jump(rates) };
+    let mut smoothed = rates.to_vec();
+    for block in smoothed.chunks_mut(rates.len().div_ceil(BLOCKS).max(LEAST_POINTS)) {
+        noise.level(block);
+    }
+    smoothed
+}
+
+/// Three quarters of the changes from one point to the next are not larger. Batches and polls make them large.
+fn usual_jump(rates: &[f64]) -> f64 {
+    let mut jumps: Vec<f64> = rates.windows(2).map(|pair| (pair[1] - pair[0]).abs()).collect();
+    jumps.sort_by(f64::total_cmp);
+    jumps.get(jumps.len() * 3 / 4).copied().unwrap_or(0.0)
+}
+
+struct Noise {
+    record: f64,
+    usual_jump: f64,
+}
+
+impl Noise {
+    fn level(&self, block: &mut [f64]) {
+        if block.len() < 2 {
+            return;
+        }
+        let mean = block.iter().sum::<f64>() / block.len() as f64;
+        let tolerance = (DEVIATIONS * (mean * self.record).sqrt()).max(self.usual_jump);
+        let highest = block.iter().copied().fold(0.0, f64::max);
+        let has_gap = block.contains(&0.0) && highest >= BESIDE_GAP * self.record && highest > 2.0 * self.usual_jump;
+        if !has_gap && block.iter().all(|rate| (rate - mean).abs() <= tolerance) {
+            block.fill(mean);
+        } else {
+            let (first, second) = block.split_at_mut(block.len() / 2);
+            self.level(first);
+            self.level(second);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// About 600 records a second, in bins of 250 ms.
+    fn noisy() -> Vec<f64> {
+        [640.0, 552.0, 612.0, 580.0, 668.0, 540.0, 604.0].into_iter().cycle().take(240).collect()
+    }
+
+    #[test]
+    fn a_steady_rate_becomes_a_line() {
+        assert!(smooth(&noisy(), 4.0).iter().all(|rate| (rate - 600.0).abs() < 25.0));
+        let batches: Vec<f64> = [2_400.0, 0.0, 0.0, 0.0].into_iter().cycle().take(160).collect();
+        assert_eq!(smooth(&batches, 4.0), [600.0; 160]);
+    }
+
+    #[test]
+    fn a_gap_of_one_bin_and_its_burst_stay_wherever_they_are() {
+        for at in 100..110 {
+            let mut rates = noisy();
+            rates[at] = 0.0;
+            rates[at + 1] = 1_200.0;
+            let smoothed = smooth(&rates, 4.0);
+            assert_eq!(smoothed[at..at + 2], [0.0, 1_200.0]);
+            assert!((smoothed.iter().sum::<f64>() - rates.iter().sum::<f64>()).abs() < 1e-6);
+        }
+        let mut slow = [40.0; 40];
+        slow[13] = 0.0;
+        assert_eq!(smooth(&slow, 4.0), slow);
+        assert!(smooth(&[], 4.0).is_empty());
+    }
+}
