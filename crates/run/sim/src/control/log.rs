@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 
 use crate::control::messages::Event;
 use crate::control::offsets::Offsets;
+use crate::control::recent::{Recent, Second};
 
 /// The host of events that have none.
 pub(crate) const WORLD: &str = "world";
@@ -52,6 +53,11 @@ pub(crate) struct Log {
     /// The state of each group, and the number of its members.
     pub groups: BTreeMap<Str, (&'static str, u32)>,
     pub offsets: Offsets,
+    recent: Recent,
+}
+
+fn is_internal(partition: &TopicPartition) -> bool {
+    ["__consumer_offsets", "__transaction_state"].contains(&&*partition.topic)
 }
 
 impl Log {
@@ -64,6 +70,7 @@ impl Log {
             traffic: BTreeMap::new(),
             groups: BTreeMap::new(),
             offsets: Offsets::default(),
+            recent: Recent::default(),
         }
     }
 
@@ -97,12 +104,22 @@ impl Log {
 
     pub fn observe(&mut self, event: &Stamped) {
         let mut kind = Kind::Other;
+        if self.recent.is_behind(Time(event.at_ns)) {
+            self.recent.advance(Time(event.at_ns), self.lag_of_all());
+        }
         match &event.what {
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, to, .. } => {
-                self.traffic.entry(partition.clone()).or_default().high_watermark = to.0;
+                let traffic = self.traffic.entry(partition.clone()).or_default();
+                if !is_internal(partition) {
+                    self.recent.written += (to.0 - traffic.high_watermark).max(0).cast_unsigned();
+                }
+                traffic.high_watermark = to.0;
             }
             Observation::Served { partition, from, to, .. } => {
                 self.traffic.entry(partition.clone()).or_default().fetched += to.0.abs_diff(from.0);
+                if !is_internal(partition) {
+                    self.recent.fetched += to.0.abs_diff(from.0);
+                }
             }
             Observation::GroupState { group, state: "Dead", .. } => {
                 self.groups.remove(group);
@@ -131,6 +148,25 @@ impl Log {
             }
             _ => {}
         }
+    }
+
+    /// The offsets between the commits of a group and the high watermarks. `None` if it has committed nothing.
+    pub fn lag_of(&self, group: &Str) -> Option<u64> {
+        let mut lag = 0;
+        for (partition, offset) in self.offsets.committed.get(group)? {
+            let end = self.traffic.get(partition).map_or(0, |traffic| traffic.high_watermark);
+            lag += end.saturating_sub((*offset).max(0)).max(0).cast_unsigned();
+        }
+        Some(lag)
+    }
+
+    fn lag_of_all(&self) -> u64 {
+        self.offsets.committed.keys().filter_map(|group| self.lag_of(group)).sum()
+    }
+
+    /// The last minute before `now`.
+    pub fn recent(&self, now: Time) -> Vec<Second> {
+        self.recent.seconds(now, self.lag_of_all())
     }
 
     /// The name of a topic now belongs to another one, or to none.

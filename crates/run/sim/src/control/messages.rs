@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::control::recent::Second;
+
 /// A command. Its JSON is the text of an `Input::Command`; that of the reply is a `Result<Response, Error>`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -153,6 +155,8 @@ pub struct Status {
     pub groups: Vec<GroupStatus>,
     /// All that are active, and the last others.
     pub faults: Vec<Fault>,
+    /// The last minute, the oldest second first.
+    pub recent: Vec<Second>,
 }
 
 /// A host in a [`Status`].

@@ -11,6 +11,7 @@ mod messages;
 mod offsets;
 mod open;
 pub(crate) mod queue;
+mod recent;
 pub(crate) mod waits;
 
 pub(crate) use handle::OnStart;
@@ -20,3 +21,4 @@ pub use messages::{
     Since, Status,
 };
 pub use open::{add_open_phase, is_open};
+pub use recent::Second;

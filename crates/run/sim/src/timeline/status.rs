@@ -3,6 +3,7 @@
 use history::hosts::{host_of, is_broker, node_id};
 use player::Roles;
 use protocol::NodeId;
+use protocol::run_time::Time;
 use report::gauges::PartitionState;
 use scenario::{Action, closest};
 
@@ -34,6 +35,7 @@ impl Driver<'_> {
                 partitions: partitions(watch, log),
                 groups: groups(watch, log),
                 faults,
+                recent: log.recent(Time(self.now())),
             }
         })
     }
@@ -133,13 +135,7 @@ fn groups(watch: &Watch, log: &Log) -> Vec<GroupStatus> {
         groups.entry(name.clone()).or_insert(("Empty", 0));
     }
     let rows = groups.into_iter().map(|(name, (state, members))| {
-        let end = |partition| log.traffic.get(partition).map_or(0, |traffic| traffic.high_watermark);
-        let lag = log.offsets.committed.get(&name).map(|offsets| {
-            offsets
-                .iter()
-                .map(|(partition, offset)| end(partition).saturating_sub((*offset).max(0)).max(0).cast_unsigned())
-                .sum()
-        });
+        let lag = log.lag_of(&name);
         GroupStatus {
             coordinator: watch.cluster.coordinator(&name).map(host_of),
             name: name.to_string(),

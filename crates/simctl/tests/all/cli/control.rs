@@ -87,6 +87,14 @@ fn a_failover_is_judged_exported_and_replayed() {
     served.ctl("wait truncated(orders) --timeout 1ms --after 1000000", 4, "no `truncated(orders)` within 1ms");
     served.ctl("wait whole", 0, "whole");
     served.ctl("status", 0, "the cluster is whole");
+    // Nobody has watched so far, and yet the page can draw the traffic of the last minute.
+    let status = served.ask("GET", "cluster", Value::Null);
+    let seconds = status["recent"].as_array().unwrap();
+    assert_eq!(seconds.len() as u64, (status["at_ns"].as_u64().unwrap() / 1_000_000_000).min(60));
+    let written: u64 = seconds.iter().map(|second| second["written"].as_u64().unwrap()).sum();
+    let partitions = status["partitions"].as_array().unwrap().iter().filter(|it| it["topic"] == "orders");
+    let offsets: u64 = partitions.map(|it| it["high_watermark"].as_u64().unwrap()).sum();
+    assert!(0 < written && written <= offsets, "{status}");
     served.workdir.write("export.toml", &served.ctl("export", 0, "[program.billing]"));
     served.workdir.run("check export.toml", 0, "2 faults");
 
