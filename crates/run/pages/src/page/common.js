@@ -143,7 +143,7 @@ const account = (failure, time) => {
   return [facts([...failure.evidence, ["count", more]]), html("div", { class: "scroll" }, html("table", { class: "story" }, failure.story.map(row)))];
 };
 
-/** A line for each reason for which a check has excused items. @param {Row[]} reasons @returns {Child} */
+/** A line for each reason for which a check has exempted items. @param {Row[]} reasons @returns {Child} */
 function excuses(reasons) {
   return html("div", {}, reasons.map(({ items, why }) => html("div", {}, `${count(items)}, as ${why}`)));
 }

@@ -23,8 +23,8 @@ const POINTS: usize = 1_000;
 #[serde(rename_all = "lowercase")]
 enum Section {
     Hosts,
-    Partitions,
     Groups,
+    Partitions,
     Transactions,
 }
 

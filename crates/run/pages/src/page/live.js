@@ -3,8 +3,8 @@
 {
   const API = `${location.pathname.replace(/\/$/, "")}/v1/`;
   const ASK_EVERY_MS = 100;
-  /** The plot has a point for each second of this time. */
-  const PLOT_S = 60;
+  /** A chart has a point for each second, and shows at least this time. */
+  const PLOT_LEAST_S = 10;
   const PARTITIONS_MAX = 200;
   const EVENTS_MAX = 20;
   /** The page begins so many events back. It leaves out those of internal topics, and of single replicas. */
@@ -30,8 +30,6 @@
   let error = "";
   /** @type {Row[]} */
   let events = [];
-  /** The counts of each partition once a second, with the rates since the sample before. @type {Row[]} */
-  let samples = [];
 
   /** @type {(method: string, path: string, body?: string) => Promise<Row>} */
   const call = async (method, path, body) => {
@@ -60,41 +58,30 @@
   /** @type {(now: Row) => Row[]} */
   const partitionsOf = (now) => now.partitions.filter((/** @type {Row} */ it) => !INTERNAL.includes(it.topic));
 
-  /** @type {(now: Row) => void} */
-  const sample = (now) => {
-    const last = samples.at(-1);
-    const seconds = last ? (now.at_ns - last.at_ns) / 1e9 : 1;
-    if (seconds < 1) return;
-    const counts = new Map(partitionsOf(now).map((it) => [nameOf(it), it]));
-    /** @type {(key: string) => number} */
-    const perSecond = (key) => !last ? 0 : [...counts].reduce(
-      (sum, [name, it]) => sum + Math.max(0, it[key] - (last.counts.get(name)?.[key] ?? 0)), 0) / seconds;
-    const next = { at_ns: now.at_ns, counts, written: perSecond("high_watermark"), fetched: perSecond("fetched") };
-    samples = [...samples.filter((it) => it.at_ns > now.at_ns - PLOT_S * 1e9), next];
-  };
-
-  /** @type {(now: Row) => Child[]} */
-  const throughput = (now) => {
-    const [width, height, left, top] = [Math.max(280, root.clientWidth - 44), 130, 52, 8];
-    const end = samples.at(-1)?.at_ns ?? now.at_ns;
-    const most = round(Math.max(10, ...samples.flatMap((it) => [it.written, it.fetched])));
+  /** A chart of the last minute, which the cluster remembers. `keys` name its curves.
+   * @type {(now: Row, title: string, keys: string[]) => Child[]} */
+  const chart = (now, title, keys) => {
+    /** @type {Row[]} */
+    const seconds = now.recent;
+    const [width, height, left, top] = [Math.max(280, root.clientWidth - 44), 110, 52, 8];
+    const end = seconds.at(-1)?.at_ns ?? now.at_ns;
+    const shown = Math.max(seconds.length - 1, PLOT_LEAST_S);
+    const most = round(Math.max(10, ...seconds.flatMap((it) => keys.map((key) => it[key]))));
     /** @type {(ns: number) => number} */
-    const x = (ns) => width - Math.min(1, Math.max(0, (end - ns) / (PLOT_S * 1e9))) * (width - left);
+    const x = (ns) => width - Math.min(1, Math.max(0, (end - ns) / (shown * 1e9))) * (width - left);
     /** @type {(value: number) => number} */
     const y = (value) => top + height * (1 - value / most);
-    /** @type {(key: string) => string} */
-    const curve = (key) => samples.slice(1).map((it, index) => `${index ? "L" : "M"}${x(it.at_ns)} ${y(it[key])}`).join("");
+    const curves = keys.map((key, number) => stroke(seconds.map((it, index) => `${index ? "L" : "M"}${x(it.at_ns)} ${y(it[key])}`).join(""),
+      `c${number}`, { "stroke-width": 2, "stroke-dasharray": number > 0 ? "5 4" : "none" }));
     const bands = now.faults.filter((/** @type {Row} */ it) => x(it.ended_ns ?? end) > left).map((/** @type {Row} */ it) =>
       box(x(it.began_ns), top, Math.max(1, x(it.ended_ns ?? end) - x(it.began_ns)), height, "warn", 0.15));
     const grid = [0, most / 2, most].flatMap((value) =>
       [stroke(`M${left} ${y(value)}H${width}`, "line"), label(left - 6, y(value) + 4, count(value), END)]);
-    const legend = [["c0", "written"], ["c1", "fetched"], ["warn", "fault"]];
+    const legend = [...keys.map((key, number) => [`c${number}`, key]), ["warn", "fault"]];
     return [
       html("div", { class: "legend" }, legend.map(([colour, text]) => html("span", { style: `--tone: var(--${colour})` }, text))),
-      svg("svg", { width, height: height + 28, role: "img", "aria-label": "Records a second" }, bands, grid,
-        label(left, height + 24, `${PLOT_S}s ago`, { class: "dim" }), label(width, height + 24, "now", END),
-        stroke(curve("written"), "c0", { "stroke-width": 2 }),
-        stroke(curve("fetched"), "c1", { "stroke-width": 2, "stroke-dasharray": "5 4" })),
+      svg("svg", { width, height: height + 28, role: "img", "aria-label": title }, bands, grid,
+        label(left, height + 24, `${shown}s ago`, { class: "dim" }), label(width, height + 24, "now", END), curves),
     ];
   };
 
@@ -160,7 +147,7 @@
     return [html("h1", {}, toned(hasEnded ? "ENDED" : now.whole ? "WHOLE" : "DEGRADED", "badge"), now.scenario), tiles([
       { name: "brokers up", value: `${up} of ${brokers.length}`, note: `controller ${now.controller ?? "none"}`, is_bad: up < brokers.length },
       { name: "partitions in sync", value: `${partitionsOf(now).length - short} of ${partitionsOf(now).length}`, note: "with a leader and a full ISR", is_bad: short > 0 },
-      { name: "written", value: rate(samples.at(-1)?.written ?? 0), note: `${rate(samples.at(-1)?.fetched ?? 0)} fetched` },
+      { name: "written", value: rate(now.recent.at(-1)?.written ?? 0), note: `${rate(now.recent.at(-1)?.fetched ?? 0)} fetched` },
       { name: "consumer lag", value: count(lag), note: plural(now.groups.length, "group") },
     ]), hasEnded && note("The cluster no longer answers. This is its last state.")];
   };
@@ -197,7 +184,8 @@
         html("pre", {}, error), button("Close", () => ((error = ""), draw())))),
       html("section", { "data-tone": hasEnded ? "bad" : status.whole ? "good" : "warn" }, head(status)),
       hosts(status),
-      part("Throughput", throughput(status)),
+      part("Throughput", chart(status, "Records a second", ["written", "fetched"])),
+      part("Lag", status.groups.length > 0 ? chart(status, "Offsets that are not committed", ["lag"]) : note("There is no consumer group yet.")),
       part("Faults", faults(status)),
       part("Partitions", partitions(status)),
       part("Groups", groups(status)),
@@ -221,7 +209,6 @@
       // The end of the stream is noticed by the next request for the state.
       if (!status) follow(Math.max(0, now.last_event - EVENTS_BACK)).catch(() => {});
       status = now;
-      sample(now);
       setTimeout(ask, ASK_EVERY_MS);
     } catch {
       hasEnded = true;

@@ -34,6 +34,7 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
     short.measured.bins.clear();
     short.measured.groups.clear();
     short.losses.clear();
+    short.delivery.group_sizes.clear();
     let mut data = json!({
         "result": short,
         "failure": failure,
@@ -50,10 +51,17 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
     data["is_cut"] = (cut(&mut data["result"]) | cut(&mut data["step_loads"])).into();
     cut(&mut data["bounds"]);
     data["timeline"] = timeline.clone();
+    data["smoothed"] = timeline::smoothed(timeline);
     data["capacities"] = result.measured.ramps.iter().map(RampRow::range).collect();
     data["plots"] = result.measured.ramps.last().into_iter().flat_map(plot::of_ramp).collect();
     let title = format!("{} {} seed {}", result.verdict.word(), result.scenario, result.seed);
-    let script = concat!(include_str!("timeline.js"), include_str!("percentiles.js"), include_str!("run.js"));
+    let script = concat!(
+        include_str!("timeline.js"),
+        include_str!("percentiles.js"),
+        include_str!("histogram.js"),
+        include_str!("errors.js"),
+        include_str!("run.js")
+    );
     html(&title, data, script, texts.summary)
 }
 

@@ -31,7 +31,7 @@ function percentiles(phases) {
   const several = new Set(phases.map((row) => row.load)).size > 1;
   /** @type {(key: string) => Row[]} */
   const sampled = (key) => phases.filter((row) => row.measured && row[key].samples > 0);
-  const charts = [["To the acknowledgement", "latency"], ["To a consumer (e2e)", "e2e"]].map(([title, key]) => {
+  const charts = [["Percentiles to the acknowledgement", "latency"], ["Percentiles to a consumer (e2e)", "e2e"]].map(([title, key]) => {
     const slowest = sampled(key).sort((one, two) => two[key].p99_us - one[key].p99_us).slice(0, COLOURS);
     return percentileChart(title, sampled(key).filter((row) => slowest.includes(row)).map((row) => [several ? `${row.phase}, ${row.load}` : row.phase, row[key]]));
   });

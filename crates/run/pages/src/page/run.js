@@ -2,7 +2,7 @@
 
 /** The most rows of the table of partitions. */
 const PARTITIONS = 8;
-/** The most missed objectives in the head. */
+/** The most missed SLOs, and the most broken invariants, in the head. */
 const MISSED = 6;
 
 /** A time, with > before a lower bound. @type {(ns: number, isBound: boolean) => string} */
@@ -82,14 +82,6 @@ function numbers(result) {
       ["p99", "99 % of the responses came within this time", latency("latency", "p99_us")],
       ["max", "The slowest response", latency("latency", "max_us")],
     ]),
-    table("Errors", result.responses?.errors ?? [], 3, [
-      ["error", "A code in a response, or what happened instead of a response", (row) => row.error],
-      ["API", "The kind of the request", (row) => row.api ?? "-"],
-      ["of", "The load or program that got it", (row) => row.load],
-      ["times", "Once for each partition or group that had it, whether or not the client tried again", (row) => count(row.times)],
-      ["first", "When it first came", (row) => instant(row.first_ns)],
-      ["last", "When it last came", (row) => instant(row.last_ns)],
-    ]),
     table("Throttled", result.responses?.throttled ?? [], 1, [
       ["of", "A load or program whose responses had a throttle time", (row) => row.load],
       ["throttled", "The time in which at least one of its connections had to wait", (row) => duration(row.throttled_ns)],
@@ -128,8 +120,8 @@ function numbers(result) {
 function expectations(result) {
   return [
     table("", result.slo, 2, [
-      ["objective", "As the scenario has it", (row) => row.expr],
-      ["verdict", "Objectives are not judged if a promise broke", (row) =>
+      ["SLO", "As the scenario has it", (row) => row.expr],
+      ["verdict", "SLOs are not judged if an invariant broke", (row) =>
         toned(row.verdict + (row.why ? `: ${row.why}` : ""), row.verdict === "met" ? "good" : row.verdict === "missed" ? "bad" : "dim")],
       ["value", "What was measured", (row) => toned(row.value, row.verdict === "missed" ? "bad" : "")],
       ["limit", "What was asked for", (row) => `${row.op} ${row.limit}`],
@@ -155,19 +147,29 @@ function checks(result) {
   const notJudged = data.result.usage.unjudged ?? [];
   // Results of earlier releases have the class `bug` without a broken check.
   const isBroken = result.checks.some((row) => row.outcome === "violated" && !row.allowed);
+  /** @type {(row: Row) => boolean} */
+  const isAllExempt = (row) => row.outcome === "nothing-to-judge" && [...excused, ...byDesign].some(([slug]) => slug === row.slug);
+  /** @type {Column[]} */
+  const columns = [
+    ["check", "One invariant of Kafka, with its id in the manual", (row) => html("span", {}, row.slug, toned(` ${row.id}`, "dim"))],
+    ["verdict", "A check that had nothing to judge, or exempted every item, has not held", (row) => row.outcome === "held" ? toned("✓ held", "good")
+      : row.claim ? toned(row.allowed ? "broken, allowed" : "✗ broken", "bad") : isAllExempt(row) ? toned("exempted every item", "warn")
+      : toned(row.outcome.replaceAll("-", " "), "dim")],
+    ["of", "What it judged, or its first counterexample", (row) =>
+      row.claim ? folded(row.claim, facts(row.evidence)) : row.why ? toned(row.why, "dim") : `${row.unit}: ${count(row.judged)}`],
+    ["exempt", "The items that an observed event exempts, by reason. They are not among the judged ones", (row) =>
+      excuses(excused.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
+    ["by design", "The items that Kafka removes or forgets on purpose, by reason", (row) =>
+      excuses(byDesign.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
+  ];
+  const sorted = order.flatMap((outcome) => result.checks.filter((row) => row.outcome === outcome));
+  const held = sorted.filter((row) => row.outcome === "held");
+  const idle = sorted.filter((row) => row.outcome === "nothing-to-judge" && !isAllExempt(row));
+  const exempt = excused.filter(([slug]) => held.some((row) => row.slug === slug)).reduce((sum, [, items]) => sum + items, 0);
   return [
-    table("", order.flatMap((outcome) => result.checks.filter((row) => row.outcome === outcome)), 4, [
-      ["check", "One promise of Kafka's, with its id in the manual", (row) => html("span", {}, row.slug, toned(` ${row.id}`, "dim"))],
-      ["verdict", "A check that had nothing to judge, or excused every item, has not held", (row) => row.outcome === "held" ? toned("✓ held", "good")
-        : row.claim ? toned(row.allowed ? "broken, allowed" : "✗ broken", "bad") : row.outcome === "nothing-to-judge" && [...excused, ...byDesign].some(([slug]) => slug === row.slug) ? toned("excused every item", "warn")
-        : toned(row.outcome.replaceAll("-", " "), "dim")],
-      ["of", "What it judged, or its first counterexample", (row) =>
-        row.claim ? folded(row.claim, facts(row.evidence)) : row.why ? toned(row.why, "dim") : `${row.unit}: ${count(row.judged)}`],
-      ["excused", "The items that an observed event excuses, by reason. They are not among the judged ones", (row) =>
-        excuses(excused.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
-      ["by design", "The items that Kafka removes or forgets on purpose, by reason", (row) =>
-        excuses(byDesign.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
-    ]),
+    table("", sorted.filter((row) => !held.includes(row) && !idle.includes(row)), 4, columns),
+    held.length > 0 && folded(`✓ ${plural(held.length, "check")} held${exempt > 0 ? `, with ${plural(exempt, "exempt item")}` : ""}`, table("", held, 4, columns)),
+    idle.length > 0 && folded(`${plural(idle.length, "check")} had nothing to judge`, table("", idle, 4, columns)),
     table("Not judged", notJudged, 2, [
       ["check", "It says nothing about these items", (row) => row.slug],
       ["why", "What the check cannot know, or the premise that is missing", (row) => row.why],
@@ -254,40 +256,73 @@ function steps(ramp, index) {
   ]);
 }
 
-/** The figures of the first missed objectives, as key figures. @param {Row[]} objectives @returns {Row[]} */
+/** The figures of the first missed SLOs, as key figures. @param {Row[]} objectives @returns {Row[]} */
 function missed(objectives) {
   return objectives.filter((row) => row.verdict === "missed").slice(0, MISSED).map((row) =>
     ({ name: row.expr.split(row.op)[0], value: row.value, note: `missed: it must be ${row.op} ${row.limit}`, is_bad: true }));
 }
 
-function runPage() {
-  const { result, headline } = data;
-  const { build, conditions, usage, windows } = result;
-  const warnings = Array.from(headline.warnings, (text) => html("p", { class: "warning" }, text));
+/** What broke, for the head of the page. @param {Row} result @returns {Child[]} */
+function whatBroke(result) {
   const failure = data.failure?.failure;
-  verdict(`${result.scenario}, seed ${result.seed}`,
-    html("p", {}, html("strong", {}, headline.reason)),
-    html("p", {}, result.about),
+  /** @type {Record<string, Row[]>} */
+  const { checks, stuck } = result;
+  const others = checks.filter((row) => row.outcome === "violated" && !row.allowed && row.slug !== data.failure?.check);
+  const wrong = failure?.story.find((/** @type {Row} */ line) => line.first_wrong);
+  /** @type {(texts: string[]) => Child} */
+  const lines = (texts) => texts.length > 0 && html("div", {},
+    texts.slice(0, MISSED).map((text) => html("div", {}, text)), texts.length > MISSED && toned(`and ${texts.length - MISSED} more, under Checks`, "dim"));
+  return [
+    failure && html("p", { class: "claim" }, `${data.failure.check} — ${failure.claim}`),
+    failure ? !data.headline.reason.endsWith(failure.claim) && html("p", {}, data.headline.reason) : html("p", {}, html("strong", {}, data.headline.reason)),
+    facts([
+      ["first wrong step", wrong && `at ${instant(wrong.at_ns)} ${wrong.host} ${wrong.text}`],
+      failure ? ["also broken", others.map((row) => row.slug).join(", ")] : ["broken", lines(others.map((row) => `${row.slug} — ${row.claim}`))],
+      ["not recovered", lines(stuck.filter((row) => !row.allowed).map((row) => `${row.partition ?? "the cluster"}: ${row.why}`))],
+    ]),
     tiles(missed(result.slo)),
-    tiles(headline.figures),
-    warnings.slice(0, 4), warnings.length > 4 && folded(plural(warnings.length - 4, "more warning"), ...warnings.slice(4)),
-    usage.real ? facts(usage.real.notes) : [note([result.plant && `planted bug ${result.plant}`, usage.themes && `themes ${usage.themes.join(", ")}`, conditions.timers && `timeouts ${conditions.timers}`,
-      `hardware ${result.hardware}`, usage.machine && usage.trust].filter(Boolean).join(" · ")),
-    folded("What the figures depend on", facts([
-      ["hardware", `link ${duration(conditions.link_latency_ns)}, fsync ${duration(conditions.disk_fsync_ns)}, ${usage.machine ?? "CPU no time"}`],
-      ["conduct", usage.whose?.sentence],
-      ["run", `${duration(result.virtual_ns)} simulated, ${plural(result.events, "event")}`],
-      ["build", `simctl ${build.version} (${build.commit})`],
-    ]))],
+  ];
+}
+
+/** The key figures, their warnings, and what they depend on. @param {Row} result @returns {Child[]} */
+function runFigures(result) {
+  const { build, conditions, usage } = result;
+  const warnings = Array.from(data.headline.warnings, (text) => html("p", { class: "warning" }, text));
+  return [
+    tiles(data.headline.figures),
+    ...warnings.slice(0, 4), warnings.length > 4 && folded(plural(warnings.length - 4, "more warning"), ...warnings.slice(4)),
+    ...(usage.real ? [facts(usage.real.notes)] : [
+      note([usage.themes && `themes ${usage.themes.join(", ")}`, conditions.timers && `timeouts ${conditions.timers}`,
+        `hardware ${result.hardware}`, usage.machine && usage.trust].filter(Boolean).join(" · ")),
+      folded("What the figures depend on", facts([
+        ["hardware", `link ${duration(conditions.link_latency_ns)}, fsync ${duration(conditions.disk_fsync_ns)}, ${usage.machine ?? "CPU no time"}`],
+        ["compatibility mode", usage.whose?.sentence],
+        ["run", `${duration(result.virtual_ns)} simulated, ${plural(result.events, "event")}`],
+        ["build", `simctl ${build.version} (${build.commit})`],
+      ])),
+    ]),
+  ];
+}
+
+function runPage() {
+  const { result } = data;
+  const { conditions, usage, windows } = result;
+  const failure = data.failure?.failure;
+  // The story of a failure comes before all figures.
+  verdict(`${result.scenario}, seed ${result.seed}`,
+    whatBroke(result),
+    note([result.about, result.plant && `Injected bug: ${result.plant}.`].filter(Boolean).join(" ")),
+    !failure && runFigures(result),
     command(data.command));
   const [parts, show] = timeline();
   if (failure) {
     /** @type {(ns: number) => Child} */
     const link = (ns) => Object.assign(html("a", { href: "#timeline" }, instant(ns)), { onclick: () => show(ns - 1e9, ns + 1e9) });
-    section("Failure", html("p", { class: "bad" }, html("strong", {}, `${data.failure.check} — ${failure.claim}`)), account(failure, link));
+    section("Failure", account(failure, link));
+    section("Key figures", runFigures(result));
   }
   for (const row of usage.programs ?? []) section(`Program ${row.name}`, program(row));
-  if (!failure) section("Objectives", expectations(result));
+  if (!failure) section("SLOs", expectations(result));
   section("Capacity", capacities(result.measured.ramps), plots(), result.measured.ramps.map(steps), result.measured.ramps.map(stepLoads));
   section("Timeline", parts);
   if (failure?.at_ns) show(...aroundFailure(failure));
@@ -297,10 +332,11 @@ function runPage() {
     section("Messages", rows);
     draw();
   }
-  section("Latency by percentile", percentiles(result.measured.phases));
+  section("Errors", errorTables(result.responses?.errors ?? []));
+  section("Latency", percentiles(result.measured.phases), histograms(result));
   section("Numbers", numbers(result));
   section("Checks", checks(result));
-  if (failure) section("Objectives", expectations(result));
+  if (failure) section("SLOs", expectations(result));
   section("Look closer",
     !usage.real && [
       ["safety", "slo"].includes(result.verdict) && command(`simctl shrink ${data.token}${data.command_places ?? ""}`),
@@ -308,7 +344,7 @@ function runPage() {
       conditions.timers && command(`simctl why ${data.token} --slowest produce`),
     ],
     folded("The scenario as it was run", html("pre", {}, data.resolved)),
-    note("Every number of this page is in the JSON and CSV files beside it."));
+    note("Every number of this page is in the JSON and CSV files beside it. simctl plot draws its curves together with those of other runs."));
 }
 
 runPage();

@@ -59,7 +59,7 @@ function distributions(scenario, failed) {
     `${it.name}: median ${it.shown.median}, worst ${it.shown.worst} (seed ${it.seed})${it.bounded_runs > 0 ? `; only a lower bound in ${plural(it.bounded_runs, "run")}` : ""}`,
     Array.from(it.percentiles, (value, index) => [value, index + 1]), [AXES[it.unit], (share) => `${share} %`]));
   const spread = figures.length > 0 && table("", figures, 1, [
-    ["figure", "Of the run, of a load or group, or of an objective", (row) => html("span", { title: row.meaning }, row.name)],
+    ["figure", "Of the run, of a load or group, or of an SLO", (row) => html("span", { title: row.meaning }, row.name)],
     ["median", "Half of the runs match or beat it; > marks a lower bound", (row) => row.shown.median],
     ["p99", "99 % of the runs match or beat it", (row) => row.shown.p99],
     ["worst", "Of all runs", (row) => row.shown.worst],
@@ -68,10 +68,12 @@ function distributions(scenario, failed) {
     ["lower bounds", "The runs that ended before the figure was known", (row) => toned(count(row.bounded_runs), row.bounded_runs > 0 ? "warn" : "dim")],
   ]);
   const { runs, of } = scenario.not_recovered;
-  return [html("div", { class: "strip" }, strip), spread,
+  const parts = [spread,
     runs > 0 && html("p", {}, `${count(runs)} of ${plural(of, "run")} did not recover from their last fault before the loads ended.`),
     html("div", { class: "columns" }, curves),
     note("Each curve shows the share of the runs with at most this value. With lower bounds the true curve may lie further right.")];
+  const caveat = note("Each seed has drawn its own cluster and loads. These figures help to find an extreme run; their medians describe no cluster.");
+  return [html("div", { class: "strip" }, strip), ...(scenario.has_swarm ? [folded("Figures of the random clusters", caveat, ...parts)] : parts)];
 }
 
 /** In how many runs two kinds of faults both had an effect. @param {string[]} words @param {number[][]} pairs @returns {Child} */
@@ -92,9 +94,20 @@ function faultPairs(words, pairs) {
     html("div", { class: "scroll" }, svg("svg", { width: 14 * seen.length + 190, height: 14 * seen.length }, rows)), never && note(`Never: ${never}`));
 }
 
-/** Figures of different scenarios have no common median. @param {Row[]} scenarios @returns {Row[]} */
+/** What a search for bugs has found and tried. @returns {Row[]} */
+function searchFigures() {
+  /** @type {{ faults: string[], fault_pairs: number[][], branches: Row[] }} */
+  const { faults, fault_pairs, branches } = data.coverage;
+  return [
+    { name: "groups of failures", value: count(data.groups.length), note: "by their first wrong step", is_bad: data.groups.length > 0 },
+    { name: "kinds of faults", value: `${fault_pairs.filter((row, index) => row[index] > 0).length} of ${faults.length}`, note: "had an effect" },
+    { name: "branches", value: `${branches.filter((it) => it.runs > 0).length} of ${branches.length}`, note: "of the broker's rare ones were reached" },
+  ];
+}
+
+/** Runs of different scenarios or of random clusters have no common median. @param {Row[]} scenarios @returns {Row[]} */
 function keyFigures(scenarios) {
-  if (scenarios.length !== 1) return [];
+  if (scenarios.length !== 1 || scenarios[0].has_swarm) return searchFigures();
   /** @type {Row[]} */
   const figures = scenarios[0].figures;
   return figures.filter((it) => ["throughput", "p99", "e2e-p99", "outage", "recovered"].includes(it.key)).map((it) =>
@@ -128,23 +141,24 @@ function sweepPage() {
   const total = (name, meaning) => [name, meaning, (row) => toned(count(row.totals[name]), row.totals[name] === 0 ? "dim" : name === "pass" ? "good" : "bad")];
   const failed = groups.flatMap((group) => group.runs);
   section("Runs", table("", scenarios, 1, [
-    ["scenario", "Its name, options and timeouts", (row) => html("span", {}, `${row.name} ${row.options} `, row.timers && toned(`timeouts ${row.timers}${row.hardware ? `, hardware ${row.hardware.join(": ")}` : ""}${row.whose ? `; conduct: ${row.whose.sentence}` : ""}`, "dim"))],
-    total("pass", "Every promise held, and every objective was met"),
-    total("fail", "A promise was broken, or a process crashed"),
-    total("slo", "An objective was missed"),
+    ["scenario", "Its name, options and timeouts", (row) => html("span", {}, `${row.name} ${row.options} `, row.timers && toned(`timeouts ${row.timers}${row.hardware ? `, hardware ${row.hardware.join(": ")}` : ""}${row.whose ? `; compatibility mode: ${row.whose.sentence}` : ""}`, "dim"))],
+    total("pass", "Every invariant held, and every SLO was met"),
+    total("fail", "An invariant was broken, or a process crashed"),
+    total("slo", "An SLO was missed"),
     total("inconclusive", "Nothing was judged, or an event to reach did not happen"),
     total("nondeterministic", "A second run of the seed had another trace"),
     total("hung", "The run did not end within --timeout"),
     total("bug", "simctl itself failed"),
     ["run twice", "Seeds whose two traces were compared", (row) => count(row.run_twice)],
   ]), scenarios.flatMap((it) => (scenarios.length === 1 ? distributions(it, failed) : folded(`Seeds and figures of ${it.name} ${it.options}`, ...distributions(it, failed)))));
-  section("Checks", table("", data.checks, 2, [
-    ["check", "One promise of Kafka's", (row) => row.slug],
-    ["excused", "The items that an observed event excuses, by reason", (row) => excuses(row.excused)],
+  const unused = data.checks.filter((/** @type {Row} */ row) => row.judged === 0).length;
+  section("Checks", data.checks.length > 0 && folded(`What ${plural(data.checks.length, "check")} judged${unused > 0 ? `; ${unused} of them nothing` : ""}`, table("", data.checks, 2, [
+    ["check", "One invariant of Kafka", (row) => row.slug],
+    ["exempt", "The items that an observed event exempts, by reason", (row) => excuses(row.excused)],
     ["by design", "The items that Kafka removes or forgets on purpose, by reason", (row) => excuses(row.by_design)],
-    ["unjudged", "The items of which the check cannot know whether they keep the promise", (row) => excuses(row.unjudged)],
+    ["unjudged", "The items of which the check cannot know whether they keep the invariant", (row) => excuses(row.unjudged)],
     ["judged", "The other items of the runs in which it held", (row) => (row.judged > 0 ? count(row.judged) : toned("none", "warn"))],
-  ]));
+  ])));
   section("Coverage",
     html("div", { class: "columns" }, curve("Branches reached after so many runs", data.coverage.discovery, [count, count])),
     faultPairs(data.coverage.faults, data.coverage.fault_pairs),

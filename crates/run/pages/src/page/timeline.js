@@ -132,11 +132,11 @@ class Drawing {
   }
 
   /** @param {string} title @param {Curve[]} all @param {Span[]} shaded @param {Scale} scale */
-  chart(title, all, shaded, { ticks, share, show }) {
+  chart(title, all, shaded, { ticks, share, show }, remark = "") {
     const curves = all.filter(([values]) => values.some((value) => value !== null));
     const step = data.timeline.series.step_ns;
     const peak = Math.max(0, ...curves.map(([values]) => Math.max(...this.visible(values))));
-    this.legend(title, [...curves.map(([, name, colour]) => [name, colour]), ...(share(peak) > 1.06 ? [[`peak ${show(peak)}, cut off`]] : [])]);
+    this.legend(title, [...curves.map(([, name, colour]) => [name, colour]), ...(share(peak) > 1.06 ? [[`peak ${show(peak)}, cut off`]] : []), ...(remark ? [[remark]] : [])]);
     const [top, height] = [this.y + 10, 100];
     /** @type {(value: number) => number} */
     const y = (value) => top + height * (1 - Math.min(Math.max(share(value), 0), 1.06));
@@ -157,9 +157,15 @@ class Drawing {
 
   /** The scales fit the window. @param {Span[]} faults */
   charts(faults) {
-    const { series } = data.timeline;
+    const measured = data.timeline.series;
+    const points = (this.to - this.from) / measured.step_ns;
+    // A steady rate would be a thick band. Who zooms in sees each point as it was measured.
+    const isSmoothed = points > Math.max(64, measured.offered_per_s.length / 2);
+    const series = isSmoothed ? { ...measured, ...data.smoothed } : measured;
     /** @type {Record<string, Row[]>} */
-    const { loads, readers } = series;
+    const { readers, groups } = measured;
+    /** @type {Row[]} */
+    const loads = Array.from(measured.loads, (load, index) => ({ ...load, ...series.loads[index] }));
     if (!series.offered_per_s.some(Boolean)) return;
     /** @type {(rows: Row[], key: string) => Curve[]} */
     const each = (rows, key) => rows.map((row, index) => [row[key], row.name, `c${index}`]);
@@ -172,13 +178,21 @@ class Drawing {
     };
     /** @type {Curve[]} */
     const counts = [[series.offered_per_s, "offered", "idle"], [series.consumed_per_s, "consumed", "c2"], [series.errors_per_s, "errors", "bad"], [series.acked_per_s, "acknowledged", "c0"]];
-    this.chart("Throughput", counts.filter(([values]) => values.some(Boolean)), faults, rates(series.offered_per_s));
+    this.chart("Throughput", counts.filter(([values]) => values.some(Boolean)), faults, rates(series.offered_per_s), isSmoothed ? "smoothed; zoom in for each point" : "");
     const [bytes, records] = [series.bytes_per_s, series.acked_per_s].map((values) => this.visible(values).reduce((sum, value) => sum + value, 0));
     const offeredBytes = (usualTop(this.visible(series.offered_per_s)) * bytes) / (records || 1);
     this.chart("MB/s", [[series.bytes_per_s, "acknowledged", "c0"]], faults, linearScale(offeredBytes, megabytes));
     latencies("Latency", [[series.e2e_p99_us, "e2e p99", "c2"], [series.max_us, "max", "idle"], [series.p99_us, "p99", "c1"], [series.p50_us, "p50", "c0"]]);
     if (readers.length > 0) {
       this.chart("Consumer lag", each(readers, "lag"), faults, linearScale(Math.max(0, ...this.visible(...readers.map((row) => row.lag))), brief));
+    }
+    const members = this.visible(...groups.map((row) => row.members));
+    if (members.length > 0) {
+      // A group has the colour of its lag.
+      const places = groups.map((row) => readers.findIndex((it) => it.name.startsWith(`${row.name} (`)));
+      /** @type {Curve[]} */
+      const curves = groups.map((row, index) => [row.members, row.name, `c${places.includes(-1) ? index : places[index]}`]);
+      this.chart("Consumers", curves, faults, linearScale(Math.max(...members), count));
     }
     if (loads.length < 2) return;
     for (const load of loads) {

@@ -7,7 +7,8 @@ use explain::diagnosis::Diagnosis;
 use explain::played::{AROUND, Played};
 use protocol::run_time::Time;
 use report::RunResult;
-use report::measure::{BIN_NS, Bin, GroupRow, Latency};
+use report::measure::{BIN_NS, Bin, GroupRow, GroupSize, Latency};
+use report::smooth::smooth;
 use report::svg::SERIES;
 use serde_json::{Value, json};
 
@@ -59,6 +60,9 @@ fn series(result: &RunResult) -> Value {
         let lag = grid.gather(bins.iter().map(|bin| Time(bin.at_ns)).zip(&row.lag_by_bin));
         json!({ "name": row.label(), "lag": worst(&lag, |records| Some(*records)) })
     });
+    let groups = slowest_groups(result)
+        .into_iter()
+        .map(|row| json!({ "name": row.group, "members": grid.members(&row.group, &delivery.group_sizes) }));
     json!({
         "step_ns": grid.step_ns,
         "offered_per_s": grid.rate(&all, |bin| bin.offered),
@@ -72,7 +76,42 @@ fn series(result: &RunResult) -> Value {
         "e2e_p99_us": worst(&all, |bin| Some(sampled(&bin.e2e)?.p99_us)),
         "loads": loads.collect::<Value>(),
         "readers": readers.collect::<Value>(),
+        "groups": groups.collect::<Value>(),
         "curves_left_out": all_loads.saturating_sub(SERIES.len()) + delivery.readers.len().saturating_sub(SERIES.len()),
+    })
+}
+
+/// As many groups as there are colours, those with the highest lag first.
+fn slowest_groups(result: &RunResult) -> Vec<&GroupRow> {
+    let mut groups = Vec::from_iter(&result.measured.groups);
+    groups.sort_by_cached_key(|row| Reverse(row.lag_max()));
+    groups.truncate(SERIES.len());
+    groups
+}
+
+/// The rates of a timeline without their noise, under the same keys.
+pub(super) fn smoothed(timeline: &Value) -> Value {
+    let series = &timeline["series"];
+    let record = 1e9 / series["step_ns"].as_f64().unwrap_or(BIN_NS as f64);
+    let numbers = |list: &Value| Vec::from_iter(list.as_array().into_iter().flatten().filter_map(Value::as_f64));
+    let curve = |list: &Value, record: f64| -> Value {
+        smooth(&numbers(list), record).into_iter().map(|rate| (rate * 100.0).round() / 100.0).collect()
+    };
+    let total = |key: &str| numbers(&series[key]).iter().sum::<f64>();
+    let record_bytes = total("bytes_per_s") / total("acked_per_s").max(1.0);
+    let mut loads = Vec::new();
+    for load in series["loads"].as_array().into_iter().flatten() {
+        loads.push(json!({
+            "offered_per_s": curve(&load["offered_per_s"], record),
+            "acked_per_s": curve(&load["acked_per_s"], record),
+        }));
+    }
+    json!({
+        "offered_per_s": curve(&series["offered_per_s"], record),
+        "acked_per_s": curve(&series["acked_per_s"], record),
+        "consumed_per_s": curve(&series["consumed_per_s"], record),
+        "bytes_per_s": curve(&series["bytes_per_s"], record * record_bytes),
+        "loads": loads,
     })
 }
 
@@ -88,6 +127,20 @@ impl Grid {
         let mut points = vec![Vec::new(); self.points];
         for (at, item) in items {
             points[(at.0 / self.step_ns) as usize].push(item);
+        }
+        points
+    }
+
+    /// The members of a group at the end of each point.
+    fn members(&self, group: &str, sizes: &[GroupSize]) -> Vec<u32> {
+        let mut changes = sizes.iter().filter(|size| size.group == group).peekable();
+        let mut members = 0;
+        let mut points = Vec::new();
+        for point in 1..=self.points as u64 {
+            while let Some(change) = changes.next_if(|change| change.at_ns < point * self.step_ns) {
+                members = change.members;
+            }
+            points.push(members);
         }
         points
     }

@@ -195,6 +195,8 @@ fn scenario_json(part: &Part) -> Value {
         "timers": part.head.timers,
         "hardware": part.head.hardware,
         "whose": part.head.whose,
+        // The journal of an earlier release tells only of drawn timeouts.
+        "has_swarm": part.head.has_swarm || part.head.timers == "drawn",
         "planned": part.planned(),
         "runs": part.records.len(),
         "run_twice": part.records.iter().filter(|record| record.compared).count(),

@@ -163,6 +163,9 @@ pub struct Head {
     /// `None` without a cluster.
     #[serde(default)]
     pub whose: Option<Whose>,
+    /// Whether each seed draws its own cluster or loads, so that the figures of two runs do not compare.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_swarm: bool,
     pub build: Build,
     pub order: Order,
     /// `None` in `simctl run`.
@@ -217,6 +220,7 @@ impl Part {
             timers: timers.to_owned(),
             hardware: HardwareProfile::of(scenario),
             whose: Whose::of(scenario),
+            has_swarm: !scenario.swarm.is_empty(),
             build: build(),
             order: order.clone(),
             canary: None,

@@ -1,0 +1,214 @@
+//! One plot of several stored runs: a panel for each series, and in it a curve for each run.
+
+use std::collections::BTreeSet;
+
+use report::StoredResult;
+use report::svg::{SERIES, WARN};
+
+use super::panels::{Curve, FaultBand, Panel, Panels, Span};
+use super::run::{Part, Run};
+use super::series::Series;
+
+/// What is drawn if no series is chosen, as far as a run has it.
+const USUAL: [Series; 5] = [Series::Throughput, Series::P99, Series::E2eP99, Series::Lag, Series::Consumers];
+/// The most names that an error lists.
+const LISTED: usize = 12;
+
+/// A run with its name in the legend.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct NamedRun {
+    pub name: String,
+    pub result: StoredResult,
+}
+
+impl NamedRun {
+    pub const fn new(name: String, result: StoredResult) -> Self {
+        Self { name, result }
+    }
+}
+
+/// What is to be drawn. An empty list stands for the usual series, or for all loads or groups together.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Choice {
+    pub title: String,
+    pub series: Vec<Series>,
+    pub loads: Vec<String>,
+    pub groups: Vec<String>,
+    /// The part of the axis that is shown, in seconds of the first run.
+    pub from: Option<f64>,
+    pub to: Option<f64>,
+}
+
+/// Why there is no plot.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum OverlayError {
+    #[error("no run has a load `{name}` that produces\n  {known}")]
+    UnknownLoad { name: String, known: String },
+    #[error("no run has a consumer group `{name}`\n  {known}")]
+    UnknownGroup { name: String, known: String },
+    #[error(
+        "a panel would have {curves} curves, and there are {} colours\n  name fewer runs, loads or groups",
+        SERIES.len()
+    )]
+    TooManyCurves { curves: usize },
+    #[error("no run has the series `{series}`\n  these have data: {others}")]
+    NoSeries { series: &'static str, others: String },
+    #[error("no run has anything to draw\n  a plot needs a scenario with a load that produces or consumes")]
+    NoData,
+    #[error(
+        "nothing lies between {from}s and {to}s\n  --from must be before --to, and before the runs end at {end:.1}s"
+    )]
+    EmptyTime { from: f64, to: f64, end: f64 },
+}
+
+/// A run on the axis of the first one: their first phases begin together.
+struct Placed<'a> {
+    name: &'a str,
+    run: Run<'a>,
+    /// By how many seconds it is drawn later.
+    shift: f64,
+}
+
+/// The SVG of the plot.
+pub fn overlay(runs: &[NamedRun], choice: &Choice) -> Result<String, OverlayError> {
+    let mut placed: Vec<Placed<'_>> = Vec::new();
+    for NamedRun { name, result } in runs {
+        let run = Run::of_stored(result);
+        let shift = placed.first().map_or(0.0, |first| first.run.start() - run.start());
+        placed.push(Placed { name, run, shift });
+    }
+    check(&placed, choice)?;
+    let panels = panels(&placed, choice)?;
+    let end = placed.iter().map(|it| it.run.end() + it.shift).fold(0.0, f64::max);
+    let from = choice.from.unwrap_or(placed[0].run.start());
+    let to = choice.to.unwrap_or(end);
+    if from >= to.min(end) {
+        return Err(OverlayError::EmptyTime { from, to, end });
+    }
+    let phases = Span::phases(&placed[0].run, 0.0);
+    let subtitle = match &placed[..] {
+        [only] => only.name.to_owned(),
+        _ => "The times and the phases are those of the first run".to_owned(),
+    };
+    let title = choice.title.clone();
+    Ok(Panels { title, subtitle, seconds: from..to.min(end), phases, faults: faults(&placed), panels }.svg())
+}
+
+/// Whether some run has each name of the choice, and each curve can have a colour.
+fn check(runs: &[Placed<'_>], choice: &Choice) -> Result<(), OverlayError> {
+    let loads: BTreeSet<&str> = runs.iter().flat_map(|it| it.run.bins).map(|bin| bin.load.as_str()).collect();
+    if let Some(name) = choice.loads.iter().find(|name| !loads.contains(name.as_str())) {
+        let known = format!("{}; a consumer group is chosen with --group", listed(&loads));
+        return Err(OverlayError::UnknownLoad { name: name.clone(), known });
+    }
+    let groups: BTreeSet<&str> = runs.iter().flat_map(|it| it.run.groups).map(|row| row.group.as_str()).collect();
+    if let Some(name) = choice.groups.iter().find(|name| !groups.contains(name.as_str())) {
+        return Err(OverlayError::UnknownGroup { name: name.clone(), known: listed(&groups) });
+    }
+    let curves = runs.len() * choice.loads.len().max(choice.groups.len()).max(1);
+    if curves > SERIES.len() {
+        return Err(OverlayError::TooManyCurves { curves });
+    }
+    Ok(())
+}
+
+fn listed(names: &BTreeSet<&str>) -> String {
+    if names.is_empty() {
+        return "they have none".to_owned();
+    }
+    let first: Vec<String> = names.iter().take(LISTED).map(|name| name.escape_debug().to_string()).collect();
+    let more = if names.len() > LISTED { format!(" and {} more", names.len() - LISTED) } else { String::new() };
+    format!("they have {}{more}", first.join(", "))
+}
+
+/// At least one panel.
+fn panels(runs: &[Placed<'_>], choice: &Choice) -> Result<Vec<Panel>, OverlayError> {
+    let mut panels: Vec<Panel> = Vec::new();
+    let is_chosen = !choice.series.is_empty();
+    for series in if is_chosen { &choice.series[..] } else { &USUAL[..] } {
+        let panel = panel(runs, choice, *series);
+        if panel.curves.is_empty() && is_chosen {
+            return Err(lack_of(*series, runs, choice));
+        }
+        if !panel.curves.is_empty() && panels.iter().all(|known| known.series != *series) {
+            panels.push(panel);
+        }
+    }
+    if panels.is_empty() { Err(OverlayError::NoData) } else { Ok(panels) }
+}
+
+fn lack_of(series: Series, runs: &[Placed<'_>], choice: &Choice) -> OverlayError {
+    let mut others = Vec::new();
+    for other in Series::ALL {
+        if !panel(runs, choice, other).curves.is_empty() {
+            others.push(other.word());
+        }
+    }
+    if others.is_empty() {
+        return OverlayError::NoData;
+    }
+    OverlayError::NoSeries { series: series.word(), others: others.join(", ") }
+}
+
+/// Lag is that of the chosen groups, or else of the chosen loads.
+fn parts(choice: &Choice, series: Series) -> Vec<Part<'_>> {
+    let is_of_groups = series == Series::Consumers || series == Series::Lag && !choice.groups.is_empty();
+    let chosen: Vec<Part<'_>> = if is_of_groups {
+        choice.groups.iter().map(|name| Part::Group(name)).collect()
+    } else {
+        choice.loads.iter().map(|name| Part::Load(name)).collect()
+    };
+    if chosen.is_empty() { vec![Part::All] } else { chosen }
+}
+
+/// A curve has the same colour in all panels with the same parts.
+fn panel(runs: &[Placed<'_>], choice: &Choice, series: Series) -> Panel {
+    let parts = parts(choice, series);
+    let mut colours = SERIES.into_iter().cycle();
+    let mut curves = Vec::new();
+    for part in &parts {
+        for (placed, colour) in runs.iter().zip(colours.by_ref()) {
+            let mut points = placed.run.points(series, *part);
+            for point in &mut points {
+                point.seconds += placed.shift;
+            }
+            let mut words = Vec::new();
+            if let Part::Load(name) | Part::Group(name) = part
+                && parts.len() > 1
+            {
+                words.push(*name);
+            }
+            if runs.len() > 1 {
+                words.push(placed.name);
+            }
+            if !points.is_empty() {
+                curves.push(Curve { name: words.join(": "), colour, points });
+            }
+        }
+    }
+    let title = match parts[..] {
+        [Part::Load(name) | Part::Group(name)] => format!("{} of {name}", series.title()),
+        _ => series.title().to_owned(),
+    };
+    Panel { title, series, curves }
+}
+
+/// One band if all runs have the same faults, and else a band for each run, in the colour of its first curve.
+fn faults(runs: &[Placed<'_>]) -> Vec<FaultBand> {
+    let mut bands = Vec::new();
+    for (index, (placed, colour)) in runs.iter().zip(SERIES).enumerate() {
+        let spans = Span::faults(&placed.run, placed.shift);
+        bands.push(FaultBand { name: format!("faults {}", index + 1), colour, spans });
+    }
+    let first = &bands[0].spans;
+    let is_like_first = |band: &FaultBand| {
+        band.spans.len() == first.len() && band.spans.iter().zip(first).all(|(own, other)| own.is_like(other))
+    };
+    if bands.iter().all(is_like_first) {
+        return vec![FaultBand { name: "faults".to_owned(), colour: WARN, spans: bands.swap_remove(0).spans }];
+    }
+    bands
+}

@@ -1,0 +1,85 @@
+//! The figures that can be drawn over time.
+
+use search::figures::Unit;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Series {
+    Throughput,
+    Offered,
+    Consumed,
+    Errors,
+    Megabytes,
+    P50,
+    P99,
+    Max,
+    E2eP50,
+    E2eP99,
+    Lag,
+    Consumers,
+}
+
+impl Series {
+    pub const ALL: [Self; 12] = [
+        Self::Throughput,
+        Self::Offered,
+        Self::Consumed,
+        Self::Errors,
+        Self::Megabytes,
+        Self::P50,
+        Self::P99,
+        Self::Max,
+        Self::E2eP50,
+        Self::E2eP99,
+        Self::Lag,
+        Self::Consumers,
+    ];
+
+    /// Its name on the command line.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Throughput => "throughput",
+            Self::Offered => "offered",
+            Self::Consumed => "consumed",
+            Self::Errors => "errors",
+            Self::Megabytes => "mb",
+            Self::P50 => "p50",
+            Self::P99 => "p99",
+            Self::Max => "max",
+            Self::E2eP50 => "e2e-p50",
+            Self::E2eP99 => "e2e-p99",
+            Self::Lag => "lag",
+            Self::Consumers => "consumers",
+        }
+    }
+
+    pub(super) const fn title(self) -> &'static str {
+        match self {
+            Self::Throughput => "Throughput",
+            Self::Offered => "Offered rate",
+            Self::Consumed => "Consumed rate",
+            Self::Errors => "Failed records",
+            Self::Megabytes => "MB/s",
+            Self::P50 => "Produce latency p50",
+            Self::P99 => "Produce latency p99",
+            Self::Max => "Highest produce latency",
+            Self::E2eP50 => "End-to-end latency p50",
+            Self::E2eP99 => "End-to-end latency p99",
+            Self::Lag => "Consumer lag",
+            Self::Consumers => "Consumers",
+        }
+    }
+
+    pub(super) const fn unit(self) -> Unit {
+        match self {
+            Self::Throughput | Self::Offered | Self::Consumed | Self::Errors => Unit::PerSecond,
+            Self::P50 | Self::P99 | Self::Max | Self::E2eP50 | Self::E2eP99 => Unit::Micros,
+            Self::Megabytes | Self::Lag | Self::Consumers => Unit::Count,
+        }
+    }
+
+    /// Whether it is a rate with bursts after an outage, which would make the outage too small to see.
+    pub(super) const fn has_bursts(self) -> bool {
+        matches!(self, Self::Throughput | Self::Consumed | Self::Megabytes)
+    }
+}
