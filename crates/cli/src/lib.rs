@@ -18,6 +18,9 @@ mod hunt;
 mod init;
 mod judge;
 mod list;
+mod plot;
+#[cfg(test)]
+mod reference;
 mod replay;
 mod report;
 mod run;
@@ -84,6 +87,9 @@ pub fn main(
         _ => estimate::limit(cli.limits.options()),
     }
     let mut terminal = Terminal::new();
+    if cli.command.expand_patterns() {
+        terminal.error("note: there is no folder `scenarios` here, so these are the scenarios that come with simctl");
+    }
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| dispatch(cli.command, &mut terminal)));
     let code = match outcome {
         Ok(Ok(code)) => code,
@@ -112,6 +118,7 @@ fn dispatch(command: Command, terminal: &mut Terminal) -> std::io::Result<u8> {
         Command::Sweep(arguments) => sweep::sweep(&arguments, terminal),
         Command::Test(arguments) => test::test(&arguments, terminal),
         Command::Compare(arguments) => answers::run(compare::compare, &arguments, terminal),
+        Command::Plot(arguments) => plot::plot(&arguments, terminal),
         Command::Whatif(arguments) => answers::run(whatif::whatif, &arguments, terminal),
         Command::Survive(arguments) => answers::run(survive::survive, &arguments, terminal),
         Command::Size(arguments) => answers::run(size::size, &arguments, terminal),

@@ -2,12 +2,14 @@
 
 pub mod cluster;
 pub mod commands;
+pub mod help;
 mod limits;
 pub mod night;
 pub mod target;
 pub mod values;
 
-use clap::{Parser, Subcommand};
+use clap::{Args, CommandFactory, Parser, Subcommand};
+use computer::shipped;
 use search::night::known::is_known_path;
 
 use crate::bench::BenchArguments;
@@ -22,6 +24,7 @@ use crate::hunt::arguments::HuntArguments;
 use crate::init::InitArguments;
 use crate::judge::JudgeArguments;
 use crate::list::ListArguments;
+use crate::plot::PlotArguments;
 use crate::replay::ReplayArguments;
 use crate::report::ReportCommand;
 use crate::run::arguments::RunArguments;
@@ -36,33 +39,21 @@ use crate::why::WhyArguments;
 use limits::Limits;
 
 /// The program.
-#[derive(Parser, Debug)]
+#[derive(Args, Debug)]
 #[command(
-    name = "simctl",
     version = computer::program::version(),
-    about = "Runs a Kafka-protocol cluster in a simulated world, injects faults, and checks its guarantees",
+    about = "Runs a Kafka-protocol cluster in a simulated world, injects faults, and checks its invariants",
     after_help = "Examples:
   simctl run leader-failover --seed 42                  run one scenario, in any folder
-  simctl test -- python3 app.py                         your own program under ordinary faults
   simctl init first.toml                                write a first scenario of your own
-  simctl sweep scenarios/swarm.toml --seeds 1..301      many seeds, and a table of them
-  simctl run scenarios/kip-101.toml --plant trunc_to_hw watch a historical bug lose a record
-  simctl shrink results/runs/latest                     the smallest scenario that fails like it
+  simctl check first.toml                               find the mistakes in it
+  simctl size mine.toml                                 how many consumers meet its SLOs
   simctl whatif --set broker.session.timeout.ms=3000    what a setting makes better and worse
-  simctl size mine.toml                                 how many consumers meet its objectives
-  simctl check scenarios/*.toml                         find the mistakes in scenario files
-  simctl explain scenarios/swarm.toml --seed 7          the cluster and the faults of seed 7
-  simctl list                                           the scenarios to run
-  simctl serve                                          a real broker at 127.0.0.1:9092
-
-Exit codes:
-  0 every guarantee held               1 a guarantee was broken, or a broker crashed
-  2 bad usage or scenario, nothing ran 3 safe, but an objective was missed
-  4 inconclusive                       5 same seed, but another trace
-  6 real brokers could not be run
-  70 bug of simctl, a run that did not end, or a report that could not be written
-  124 a sweep ran out of its --budget  130 interrupted
-  Several runs end with the first of 70, 5, 1, 4, 3, 0 that one of them has.",
+  simctl test -- python3 app.py                         your own program under ordinary faults
+  simctl sweep swarm --seeds 300                        random clusters under random faults
+  simctl run kip-101 --seed 28 --plant trunc_to_hw      watch a historical bug lose a record
+  simctl shrink results/runs/latest                     the smallest scenario that fails like it
+  simctl serve                                          a real broker at 127.0.0.1:9092",
     arg_required_else_help = true
 )]
 pub struct Cli {
@@ -73,16 +64,29 @@ pub struct Cli {
     pub limits: Limits,
 }
 
+impl CommandFactory for Cli {
+    fn command() -> clap::Command {
+        help::arrange(Self::augment_args(clap::Command::new("simctl")))
+    }
+
+    fn command_for_update() -> clap::Command {
+        Self::command()
+    }
+}
+
+impl Parser for Cli {}
+
+// `help::GROUPS` gives each command its place in `--help`.
 /// What to do.
 #[derive(Subcommand, Debug)]
 pub enum Command {
-    /// Run scenarios: build the cluster, inject the faults, check the guarantees
+    /// Run a scenario once, and report throughput, latency, outages and invariants
     Run(RunArguments),
-    /// Run scenarios with many seeds, each in its own process, and sum up the results
+    /// Run a scenario with many seeds or values, and group the failures by cause
     Sweep(SweepArguments),
     /// Run your own program against a cluster with faults, and name its mistakes
     Test(TestArguments),
-    /// Work with reports: `report merge` joins the shards of a sweep or a run
+    /// Join the shards of a sweep or a run into one report: `report merge`
     #[command(subcommand)]
     Report(ReportCommand),
     /// Make the smallest scenario that fails like a given run
@@ -91,25 +95,27 @@ pub enum Command {
     Replay(ReplayArguments),
     /// Show where the time of a slow record went, wait by wait
     Why(WhyArguments),
-    /// Compare runs or sweeps, also of different targets; a gate against regressions
+    /// Compare the figures of stored runs or sweeps; a gate against regressions
     Compare(CompareArguments),
+    /// Draw stored runs over time, together in one SVG file
+    Plot(PlotArguments),
     /// Show what a change of a setting makes better and worse under ordinary faults
     Whatif(WhatifArguments),
     /// Show which failures of hosts and racks a cluster survives
     Survive(SurviveArguments),
-    /// Find the least number of consumers, partitions or brokers that meets the objectives
+    /// Find the least number of consumers, partitions or brokers that meets the SLOs
     Size(SizeArguments),
-    /// Measure a scenario on simulated hardware, on real brokers, or on both
+    /// Measure a scenario on modelled hardware and on real brokers, side by side
     Bench(BenchArguments),
     /// Measure this machine, and write its hardware profile
     Calibrate(CalibrateArguments),
-    /// Measure how many seeds it takes to find each planted bug
+    /// Test the checks themselves: how many seeds does it take to find an injected bug?
     Hunt(HuntArguments),
     /// Remove what interrupted runs have left on real clusters
     Clean(CleanArguments),
-    /// Run the black-box checks on a history of clients, from any cluster
+    /// Check a recorded history of your clients for lost, repeated or reordered records
     Judge(JudgeArguments),
-    /// Read scenario files and report every problem in them; run nothing
+    /// Find the mistakes in scenario files, without running them
     Check(CheckArguments),
     /// Show why a run failed; or print a scenario with its defaults, or the plan of a seed
     Explain(ExplainArguments),
@@ -152,6 +158,28 @@ impl Command {
         sets.splice(..0, std::mem::take(cluster).sets());
     }
 
+    /// Outside a clone the shell leaves `scenarios/*.toml` as it is. It then means the scenarios in the program.
+    /// Returns whether there was such a pattern.
+    pub fn expand_patterns(&mut self) -> bool {
+        let (Self::Run(RunArguments { files, .. })
+        | Self::Sweep(SweepArguments { files, .. })
+        | Self::Check(CheckArguments { files, .. })) = self
+        else {
+            return false;
+        };
+        let mut has_pattern = false;
+        for file in std::mem::take(files) {
+            let names = shipped::matching(&file);
+            has_pattern |= !names.is_empty();
+            if names.is_empty() {
+                files.push(file);
+            } else {
+                files.extend(names);
+            }
+        }
+        has_pattern
+    }
+
     /// Leaves out the files of known alarms that a pattern like `scenarios/*.toml` has put among scenarios.
     pub fn drop_known_files(&mut self) {
         if let Self::Run(RunArguments { files, .. }) | Self::Sweep(SweepArguments { files, .. }) = self
@@ -165,10 +193,33 @@ impl Command {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn the_command_line_is_well_formed() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn the_help_lists_every_command_once() {
+        let mut program = Cli::command();
+        let help = program.render_help().to_string();
+        for name in program.get_subcommands().map(clap::Command::get_name).filter(|name| *name != "help") {
+            let lines = help.lines().filter(|line| line.starts_with(&format!("  {name} ")));
+            assert_eq!(lines.count(), 1, "`{name}` belongs into one of help::GROUPS");
+        }
+    }
+
+    #[test]
+    fn every_command_takes_the_limits_and_only_those_that_use_them_show_them() {
+        let shows = |command: &str| {
+            let words = format!("simctl {command} --help");
+            Cli::try_parse_from(words.split_whitespace()).unwrap_err().to_string().contains("--max-run-cpu")
+        };
+        assert!(shows("run") && shows("check"));
+        assert!(!shows("") && !shows("completions") && !shows("report merge") && !shows("ctl status"));
+        for words in ["--max-run-cpu 3h run a", "run a --max-run-cpu 3h", "report merge a --max-run-cpu 3h"] {
+            let cli = Cli::try_parse_from(format!("simctl {words}").split(' ')).unwrap();
+            assert_eq!(cli.limits.max_run_cpu.as_secs(), 3 * 3_600, "{words}");
+        }
     }
 }

@@ -52,7 +52,8 @@ impl Shown<'_> {
         } else {
             run_report::summary(result, diagnosis.as_ref(), style, false)
         });
-        let files = [run_report::contents(&played, diagnosis.as_ref(), &cost), more].concat();
+        let mut files = run_report::contents(&played, diagnosis.as_ref(), &cost);
+        files.extend(more.into_iter().map(|(name, bytes)| (name.to_owned(), bytes)));
         let folder = folder::write_as(self.out, &result.scenario, self.name, &files)?;
         terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
         terminal.print_result(&closing(

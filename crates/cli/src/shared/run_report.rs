@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use computer::folder;
 use explain::diagnosis::Diagnosis;
 use explain::played::Played;
-use pages::{page, plot};
+use pages::{curves, page, plot};
 use report::{Cost, RunResult, Style, env_json, files, summary_with};
 use search::token::Token;
 
@@ -25,12 +25,14 @@ pub fn write(
     cost: &Cost,
 ) -> io::Result<PathBuf> {
     let mut all = contents(played, diagnosis, cost);
-    all.extend(arguments.trace.as_ref().map(|_| ("trace.jsonl", (played.trace.lines.join("\n") + "\n").into_bytes())));
+    if arguments.trace.is_some() {
+        all.push(("trace.jsonl".to_owned(), (played.trace.lines.join("\n") + "\n").into_bytes()));
+    }
     folder::write(&arguments.out, &played.result, None, &all)
 }
 
 /// The name and the bytes of each file that every run has.
-pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> Vec<(&'static str, Vec<u8>)> {
+pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> Vec<(String, Vec<u8>)> {
     let result = &played.result;
     let resolved = played.plan.resolved();
     let summary = summary(result, diagnosis, Style { colour: false, verbose: true }, false);
@@ -59,5 +61,9 @@ pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> 
     all.retain(|(name, _)| texts.iter().all(|(own, _)| own != name));
     all.extend(texts.into_iter().map(|(name, text)| (name, text.into_bytes())));
     all.push(("env.json", env_json(result, cost, std::env::consts::OS, std::env::consts::ARCH)));
+    let mut all: Vec<(String, Vec<u8>)> = all.into_iter().map(|(name, bytes)| (name.to_owned(), bytes)).collect();
+    for plot in curves::of_loads(result) {
+        all.push((plot.name, plot.svg.into_bytes()));
+    }
     all
 }

@@ -97,7 +97,7 @@ impl Test<'_> {
         if has_folder {
             errors.extend(unfinished.and_then(|run| files.keep(&run).err()));
             let mut files = run_report::contents(&played, diagnosis.as_ref(), &cost);
-            files.push(("junit.xml", junit(&result.scenario, [(title(record.key()), &record)], &[], "")));
+            files.push(("junit.xml".to_owned(), junit(&result.scenario, [(title(record.key()), &record)], &[], "")));
             match folder::write(out, result, turn, &files) {
                 Ok(written) => folder = Some(written),
                 Err(error) => errors.push(error),

@@ -38,7 +38,12 @@ pub fn unfinished(out: &Path, scenario: &str, name: &str) -> PathBuf {
 }
 
 /// Writes every file of a run, and returns the folder.
-pub fn write(out: &Path, result: &RunResult, turn: Option<u32>, files: &[(&str, Vec<u8>)]) -> io::Result<PathBuf> {
+pub fn write(
+    out: &Path,
+    result: &RunResult,
+    turn: Option<u32>,
+    files: &[(impl AsRef<str>, Vec<u8>)],
+) -> io::Result<PathBuf> {
     let parent = out.join(&result.scenario);
     let name = run_name(result.seed, turn, &result.sets, result.plant.as_deref());
     let folder = write_as(out, &result.scenario, &name, files)?;
@@ -48,7 +53,7 @@ pub fn write(out: &Path, result: &RunResult, turn: Option<u32>, files: &[(&str, 
 
 /// Writes a folder of this name in that of a scenario.
 #[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
-pub fn write_as(out: &Path, scenario: &str, name: &str, files: &[(&str, Vec<u8>)]) -> io::Result<PathBuf> {
+pub fn write_as(out: &Path, scenario: &str, name: &str, files: &[(impl AsRef<str>, Vec<u8>)]) -> io::Result<PathBuf> {
     let folder = out.join(scenario).join(name);
     let new = unfinished(out, scenario, name);
     let save = |name: &str, bytes: &[u8]| {
@@ -59,7 +64,7 @@ pub fn write_as(out: &Path, scenario: &str, name: &str, files: &[(&str, Vec<u8>)
     };
     let all = || {
         for (name, bytes) in files {
-            save(name, bytes)?;
+            save(name.as_ref(), bytes)?;
         }
         // A complete folder replaces the old one.
         match std::fs::remove_dir_all(&folder) {

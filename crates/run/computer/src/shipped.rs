@@ -27,6 +27,19 @@ pub fn find(path: &Path) -> Option<(&'static str, &'static str)> {
     find_among(Program::current().scenarios, path)
 }
 
+/// The scenarios in the program that a pattern like `scenarios/*.toml` would find in the project. There are none if a
+/// folder `scenarios` is here.
+pub fn matching(pattern: &Path) -> Vec<PathBuf> {
+    let inside = pattern.strip_prefix(".").unwrap_or(pattern).strip_prefix(FOLDER);
+    match inside {
+        Ok(inside) if inside.ends_with("*.toml") && !Path::new(FOLDER).exists() => {
+            let is_beside = |name: &&str| Path::new(name).parent() == inside.parent();
+            names().filter(is_beside).map(|name| Path::new(FOLDER).join(format!("{name}.toml"))).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
 fn find_among<'a>(scenarios: &[(&'a str, &'a str)], path: &Path) -> Option<(&'a str, &'a str)> {
     let inside = path.strip_prefix(".").unwrap_or(path);
     let inside = inside.strip_prefix(FOLDER).unwrap_or(inside).to_str()?;

@@ -13,52 +13,100 @@ pub use problem::Severity;
 /// One problem, with a code of [`code`] and a place in the [`Source`].
 pub type Problem = problem::Problem<&'static str>;
 
-/// The codes, one for each kind of problem.
+/// The codes, one for each kind of problem. Their comments are the rows of `docs/errors.md`: each says what its code
+/// means as an error, as a warning, or as both.
 pub mod code {
-    #![expect(missing_docs, reason = "each constant is the sentence in its table row")]
-    /// The file cannot be read as text.
+    /// Error: The scenario, or a file that it names, cannot be read or is empty.
     pub const UNREADABLE: &str = "S001";
-    /// The file is not TOML.
+    /// Error: The file is not TOML, or a file that it names does not have its format.
     pub const SYNTAX: &str = "S002";
+    /// Warning: A file is not UTF-8, and was read as Latin-1.
     pub const GUESSED_LETTERS: &str = "S003";
-    /// A placeholder in a node's configuration file has no value.
+    /// Error: A placeholder in a node's configuration file has no value, in a property that has an effect and that
+    /// `config` does not replace.
+    /// Warning: Such a placeholder is in the roles or the voters of `properties`.
     pub const UNRESOLVED: &str = "S004";
+    /// Error: A key that is required is missing.
     pub const MISSING_KEY: &str = "S010";
+    /// Error: A value has the wrong type, such as a number in the place of a text.
     pub const WRONG_TYPE: &str = "S011";
+    /// Error: A key is unknown in its table.
     pub const UNKNOWN_KEY: &str = "S012";
+    /// Error: This version does not support what the file asks for.
     pub const LATER: &str = "S013";
+    /// Error: A value is none of the words that its key takes.
     pub const UNKNOWN_WORD: &str = "S014";
+    /// Error: A value is out of its range, or the run would need more than `--max-run-memory` or `--max-run-cpu`.
+    /// Warning: The run may become too large, if a ramp never saturates or an `until` is never met.
     pub const OUT_OF_RANGE: &str = "S015";
+    /// Error: A name or a label is given twice.
     pub const NAMED_TWICE: &str = "S016";
+    /// Error: A time cannot be read. Times are like `250ms` or `30s`.
     pub const BAD_DURATION: &str = "S020";
+    /// Error: A rate or a table of rates cannot be read. Rates are like `500/s` or `2k/s`.
+    /// Warning: Rows of a table of rates are left out, or missing.
     pub const BAD_RATE: &str = "S021";
+    /// Error: A size cannot be read. Sizes are like `100B` or `1MiB`.
     pub const BAD_SIZE: &str = "S022";
+    /// Error: What a fault names cannot be read: a host, a link, a partition, a disk, a file or a kind of request.
     pub const BAD_TERM: &str = "S023";
+    /// Error: An SLO cannot be read: its metric is unknown, or its limit does not fit the metric.
     pub const BAD_SLO: &str = "S024";
+    /// Error: An event of `reach` or of a trigger cannot be read, or is unknown.
     pub const BAD_REACH: &str = "S025";
+    /// Error: A share cannot be read. Shares are like `5%`.
     pub const BAD_SHARE: &str = "S026";
+    /// Error: A Kafka property is unknown, or cannot be set in this place.
+    /// Warning: A property has no effect: this version does not act on it, or does not know it.
     pub const UNKNOWN_PROPERTY: &str = "S030";
+    /// Error: No phase has this name.
     pub const NO_SUCH_PHASE: &str = "S031";
+    /// Error: No host or rack has this name.
     pub const NO_SUCH_HOST: &str = "S032";
+    /// Error: No load, group or user has this name.
     pub const NO_SUCH_LOAD: &str = "S033";
+    /// Error: No fault has this label.
     pub const NO_SUCH_LABEL: &str = "S034";
+    /// Error: No topic or partition has this name.
+    /// Warning: The name of a topic is probably a misspelling of another one.
     pub const NO_SUCH_TOPIC: &str = "S044";
+    /// Error: There are too few brokers, for example for the replicas of a topic.
     pub const TOO_FEW_BROKERS: &str = "S040";
+    /// Error: An SLO or a condition could never be judged, for example since no load feeds it.
     pub const VACUOUS_SLO: &str = "S041";
+    /// Error: The faults take down a majority of the quorum's voters, and `allow` does not say that this is meant.
     pub const QUORUM_LOSS: &str = "S042";
+    /// Error: Two things do not go together, such as two keys, or a scenario with a program and a command that runs
+    /// none.
     pub const NOT_TOGETHER: &str = "S043";
+    /// Warning: A topic needs more replicas in sync than it has, so no write with `acks=all` is acknowledged.
     pub const NEVER_ACKNOWLEDGED: &str = "S045";
+    /// Error: No check has this name, or `allow` does not take it.
     pub const NOT_A_CHECK: &str = "S046";
+    /// Error: The cluster cannot work as configured. The message names the property.
+    /// Warning: A part could not work if a load used it, such as more replicas of offsets than brokers. Or it fails
+    /// under load, such as a `batch` above `max.message.bytes`.
     pub const CANNOT_WORK: &str = "S050";
+    /// Error: A fault begins after the last phase has ended.
     pub const AFTER_THE_END: &str = "S101";
+    /// Warning: A fault begins after the last measured phase.
     pub const AFTER_THE_LAST_MEASURED: &str = "S102";
+    /// Warning: The loads send more than a link carries.
     pub const LINK_TOO_SLOW: &str = "S104";
+    /// Warning: Something has no effect, such as a fault of a host that is down, a `heal` of nothing, or a consumer of
+    /// a topic that nobody writes. Or it has a cost that is easily missed, such as a commit before the work.
     pub const IN_VAIN: &str = "S105";
+    /// Warning: A fault would end, or a host would come back, after the run.
     pub const BEYOND_THE_END: &str = "S106";
+    /// Warning: An SLO asks ideal hardware for a latency.
     pub const IDEAL_HARDWARE: &str = "S107";
+    /// Warning: An SLO can never be met: a latency below that of a link, or more throughput than is offered.
     pub const NEVER_MET: &str = "S108";
+    /// Warning: No broker may fail: a topic has only as many replicas as `min.insync.replicas`.
     pub const NO_RESERVE: &str = "S109";
+    /// Warning: A configuration file leaves parts of the cluster open. The message lists what is assumed.
     pub const ASSUMED: &str = "S120";
+    /// Warning: A value is replaced by another one, or keeps another one from counting.
     pub const REPLACED: &str = "S121";
 }
 

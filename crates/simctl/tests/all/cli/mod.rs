@@ -9,6 +9,7 @@ mod generated;
 mod judge;
 mod limits;
 mod nights;
+mod plots;
 mod programs;
 mod real_faults;
 mod reports;
@@ -401,6 +402,7 @@ fn help_teaches_by_examples() {
         "why",
         "report merge",
         "compare",
+        "plot",
         "whatif",
         "survive",
         "size",

@@ -1,0 +1,36 @@
+//! Generates the reference pages of the manual from the code, and fails if those in `docs/` are stale.
+
+mod commands;
+mod errors;
+mod markdown;
+
+use std::path::Path;
+
+/// With this variable the test writes the pages instead of comparing them.
+const WRITE: &str = "WAVETANK_WRITE_DOCS";
+
+fn command() -> String {
+    format!("{WRITE}=1 cargo test -p wavetank-cli --lib reference")
+}
+
+#[expect(clippy::disallowed_methods, reason = "the test reads and writes the project's own files")]
+fn assert_current(name: &str, body: &str) {
+    let page = format!("<!-- Generated from the code. To renew it: {} -->\n\n{}\n", command(), body.trim_end());
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(name);
+    if std::env::var_os(WRITE).is_some() {
+        std::fs::write(&path, &page).expect("the page can be written");
+    }
+    let stored = std::fs::read_to_string(&path).unwrap_or_default();
+    let same = stored.lines().zip(page.lines()).take_while(|(stored, new)| stored == new).count();
+    assert!(stored.lines().eq(page.lines()), "docs/{name} is stale from line {} on; run: {}", same + 1, command());
+}
+
+#[test]
+fn the_page_of_commands_is_current() {
+    assert_current("commands.md", &commands::page());
+}
+
+#[test]
+fn the_page_of_errors_is_current() {
+    assert_current("errors.md", &errors::page());
+}
