@@ -7,11 +7,13 @@
 mod aborted;
 mod applications;
 pub(crate) mod benchmark;
+mod buckets;
 mod consumption;
 pub mod counts;
 mod delivery;
 mod fault_row;
 mod gaps;
+mod group_sizes;
 mod groups;
 mod input;
 mod latency;
@@ -39,8 +41,10 @@ use phase_row::PhaseContext;
 use sends::SortedSends;
 
 pub use applications::{ApplicationRow, Loop, LoopCause, Scaling};
+pub use buckets::Bucket;
 pub use delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow, Spill};
 pub use gaps::{Gap, Gaps, OUTAGE_NS, gaps};
+pub use group_sizes::GroupSize;
 pub use groups::{GroupRow, Rebalance, Stall, groups};
 pub use input::{BIN_NS, Input};
 pub use latency::Latency;
@@ -117,7 +121,7 @@ pub fn measure_with(input: &Input<'_>, consumption: &Consumption, aborted: &Abor
     let applications = applications::applications(input.history, input.end_ns);
     (
         Measured { phases, faults, bins, overall: overall(input), unserved: unserved(input), ..Measured::default() },
-        Delivery { phases: of_phases, faults: of_faults, readers, partitions, applications },
+        Delivery { phases: of_phases, faults: of_faults, readers, partitions, applications, ..Delivery::default() },
     )
 }
 
