@@ -1,52 +1,205 @@
-//! `simctl init`: writes a first scenario, with comments on the values that a user may want to change.
+//! `simctl init`: writes a first scenario, or that of a running cluster. Both have comments on the values that a user
+//! may want to change.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
-use computer::exit::USAGE;
-use report::shell_word;
+use computer::exit::{UNFIT, USAGE};
+use history::counted;
+use real_cluster::describe::{Assumption, Description, Options, Progress, describe};
+use report::{shell_word, words_of, wrap};
+use scenario::Work;
 use server::paths::typed;
 
+use crate::arguments::target::On;
+use crate::arguments::values::{ValueError, time};
 use crate::shared::terminal::Terminal;
+
+const HEADING: &str = "A running cluster";
 
 /// `simctl init`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  simctl init first.toml         then: simctl check first.toml, simctl run first.toml --seed 42")]
+  simctl init first.toml         then: simctl check first.toml, simctl run first.toml --seed 42
+  simctl init --from kafka:broker1:9092                     watch it for a minute; write cluster.toml
+  simctl init shop.toml --from kafka:broker1:9092 --topic 'shop.*' --sample-records
+
+With --from it only reads: it creates no topic, joins no group and commits nothing.
+The exit code is 6 if the cluster cannot be read.")]
 pub struct InitArguments {
     /// The file to write; an existing file is not changed
-    #[arg(value_name = "FILE", value_parser = typed())]
-    pub file: PathBuf,
+    #[arg(value_name = "FILE", value_parser = typed(), required_unless_present = "from")]
+    pub file: Option<PathBuf>,
+    /// Describe this cluster; FILE is cluster.toml by default
+    #[arg(long, value_name = "kafka:HOST:PORT", value_parser = cluster, help_heading = HEADING)]
+    pub from: Option<On>,
+    /// TLS and SASL, in a client.properties of Kafka
+    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "from", help_heading = HEADING)]
+    pub command_config: Option<PathBuf>,
+    /// How long to watch its rates and groups [default: 1m]
+    #[arg(long, value_name = "TIME", value_parser = watch, requires = "from", help_heading = HEADING)]
+    pub watch: Option<Duration>,
+    /// Only these topics and their groups; * is any text
+    #[arg(long = "topic", value_name = "PATTERN", requires = "from", help_heading = HEADING)]
+    pub topics: Vec<String>,
+    /// Only these groups and their topics; * is any text
+    #[arg(long = "group", value_name = "PATTERN", requires = "from", help_heading = HEADING)]
+    pub groups: Vec<String>,
+    /// Fetch records for sizes, keys and codecs; none is written
+    #[arg(long, requires = "from", help_heading = HEADING)]
+    pub sample_records: bool,
+}
+
+fn cluster(text: &str) -> Result<On, ValueError> {
+    match On::read(text) {
+        Ok(on @ On::Kafka(_)) => Ok(on),
+        _ => Err(ValueError::Cluster),
+    }
+}
+
+fn watch(text: &str) -> Result<Duration, ValueError> {
+    let length = time(text)?;
+    if (Duration::from_secs(1)..=Duration::from_secs(3_600)).contains(&length) {
+        Ok(length)
+    } else {
+        Err(ValueError::Watch)
+    }
 }
 
 const FIRST: &str = include_str!("first.toml");
+const USUAL_FILE: &str = "cluster.toml";
+const USUAL_WATCH: Duration = Duration::from_secs(60);
+const WIDTH: usize = 100;
 
-/// The first scenario, named after its file.
-fn text(file: &Path) -> String {
+/// A scenario is named after its file.
+fn name(file: &Path) -> String {
     let stem = file.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
     let plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || matches!(letter, '-' | '_');
     let name: String = stem.chars().map(|letter| if plain(letter) { letter } else { '-' }).take(80).collect();
-    FIRST.replace("NAME", if name.is_empty() { "first" } else { &name })
+    if name.is_empty() { "first".to_owned() } else { name }
+}
+
+fn create(file: &Path, text: &str) -> io::Result<()> {
+    OpenOptions::new().write(true).create_new(true).open(file)?.write_all(text.as_bytes())
+}
+
+/// Says why a file cannot be written, and returns the exit code.
+fn refuse(file: &Path, error: &io::Error, terminal: &mut Terminal) -> u8 {
+    let why = match error.kind() {
+        io::ErrorKind::AlreadyExists => "it is there already, and is not written over".to_owned(),
+        io::ErrorKind::NotFound => "there is no such folder".to_owned(),
+        _ => error.to_string(),
+    };
+    terminal.refuse(&format!("{}: {why}", file.display()))
 }
 
 /// Runs the command.
 pub fn init(arguments: &InitArguments, terminal: &mut Terminal) -> io::Result<u8> {
-    let file = &arguments.file;
-    let text = text(file);
-    let written =
-        OpenOptions::new().write(true).create_new(true).open(file).and_then(|mut to| to.write_all(text.as_bytes()));
-    if let Err(error) = written {
-        let why = match error.kind() {
-            io::ErrorKind::AlreadyExists => "it is there already, and is not written over".to_owned(),
-            io::ErrorKind::NotFound => "there is no such folder".to_owned(),
-            _ => error.to_string(),
-        };
-        terminal.error(&format!("error: {}: {why}", file.display()));
-        return Ok(USAGE);
+    let file = arguments.file.as_deref().unwrap_or(Path::new(USUAL_FILE));
+    if let Some(from) = &arguments.from {
+        return init_from(arguments, from, file, terminal);
+    }
+    if let Err(error) = create(file, &FIRST.replace("NAME", &name(file))) {
+        return Ok(refuse(file, &error, terminal));
     }
     let word = shell_word(&file.display().to_string());
     terminal.print(&format!("written  {word}\nnext     simctl check {word}\n         simctl run {word} --seed 42"))?;
     Ok(0)
+}
+
+fn init_from(arguments: &InitArguments, from: &On, file: &Path, terminal: &mut Terminal) -> io::Result<u8> {
+    // Nobody should wait for a file that cannot be written.
+    if let Err(error) = create(file, "").and_then(|()| std::fs::remove_file(file)) {
+        return Ok(refuse(file, &error, terminal));
+    }
+    let mut options = Options::default();
+    options.name = name(file);
+    if let On::Kafka(bootstrap) = from {
+        options.bootstrap.clone_from(bootstrap);
+    }
+    options.command_config.clone_from(&arguments.command_config);
+    options.watch = arguments.watch.unwrap_or(USUAL_WATCH);
+    options.topics.clone_from(&arguments.topics);
+    options.groups.clone_from(&arguments.groups);
+    options.may_sample = arguments.sample_records;
+
+    let whole_s = options.watch.as_secs();
+    let mut has_begun = false;
+    let mut show = |progress: Progress| {
+        if !has_begun {
+            has_begun = true;
+            let brokers = counted(progress.brokers, "broker");
+            let topics = counted(progress.topics, "topic");
+            let groups = counted(progress.groups, "group");
+            terminal.error(&format!("watching {from} for {whole_s}s: {brokers}, {topics}, {groups}"));
+        }
+        terminal.progress(&format!("         {}s of {whole_s}s", progress.watched.as_secs()));
+    };
+    let described = match runtime::os::run(".", None, async |env| describe(&env, &options, &mut show).await) {
+        Ok(described) => described,
+        Err(error) => {
+            terminal.error(&format!("error: {error}"));
+            return Ok(if error.is_of_cluster() { UNFIT } else { USAGE });
+        }
+    };
+    if let Err(error) = create(file, &described.text) {
+        return Ok(refuse(file, &error, terminal));
+    }
+    terminal.print(&summary(&described, &shell_word(&file.display().to_string())))?;
+    Ok(0)
+}
+
+/// What was seen, assumed and left out, and what to do next.
+fn summary(described: &Description, file: &str) -> String {
+    let mut lines = vec![format!("written  {file}")];
+    let mut add = |title: &str, texts: &[String]| {
+        for (index, text) in texts.iter().enumerate() {
+            let head = format!("{:<9}", if index == 0 { title } else { "" });
+            let mut wrapped = wrap(&head, &words_of(text), " ", WIDTH - 2).into_iter();
+            lines.extend(wrapped.next());
+            lines.extend(wrapped.map(|line| format!("  {line}")));
+        }
+    };
+    add("seen", std::slice::from_ref(&described.summary));
+    add("scale", report::Scale::of(&described.scenario).sentence().as_slice());
+    add("assumed", &assumed(&described.assumptions));
+    add("left out", &described.left_out);
+    for (index, command) in next_commands(described, file).iter().enumerate() {
+        lines.push(format!("{:<9}{command}", if index == 0 { "next" } else { "" }));
+    }
+    lines.join("\n")
+}
+
+/// One sentence for all values with one key and one reason.
+fn assumed(assumptions: &[Assumption]) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for (index, first) in assumptions.iter().enumerate() {
+        let is_alike = |other: &&Assumption| other.key == first.key && other.why == first.why;
+        if assumptions[..index].iter().any(|other| is_alike(&other)) {
+            continue;
+        }
+        let Assumption { table, key, value, why, .. } = first;
+        sentences.push(match assumptions.iter().filter(is_alike).count() {
+            1 => format!("{table}.{key} = {value}: {why}"),
+            all => format!("{table}.{key} = {value}, and {} more: {why}", all - 1),
+        });
+    }
+    sentences
+}
+
+fn next_commands(described: &Description, file: &str) -> Vec<String> {
+    let mut commands = vec![format!("simctl run {file} --seed 1"), format!("simctl survive {file}")];
+    if let Some(reader) = &described.reader {
+        commands.push(format!("simctl size {file} --load {reader}"));
+    }
+    let writer = described.scenario.loads.iter().find(|load| load.name.value == described.writer);
+    if let Some(Work::Produce(produce)) = writer.map(|load| &load.work) {
+        let twice = scenario::units::show_rate(2 * produce.pace.rate);
+        commands
+            .push(format!("simctl whatif {file} --own-faults --seeds 3 --set load.{}.rate={twice}", described.writer));
+    }
+    commands
 }

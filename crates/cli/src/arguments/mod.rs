@@ -115,7 +115,7 @@ pub enum Command {
     Explain(ExplainArguments),
     /// List the scenarios by subject, each with its description
     List(ListArguments),
-    /// Write a first scenario with comments, as a template
+    /// Write a first scenario, or that of a running cluster
     Init(InitArguments),
     /// Print the JSON schema of scenario files, for editors
     #[command(after_help = "Examples:

@@ -24,7 +24,7 @@ pub enum On {
 }
 
 impl On {
-    fn read(text: &str) -> Result<Self, ValueError> {
+    pub fn read(text: &str) -> Result<Self, ValueError> {
         let address = |text: &str| {
             let is_plain = |address: &Address| !address.host.is_empty() && !address.host.contains(['/', '@']);
             Address::parse(text.trim()).filter(|address| address.port > 0 && is_plain(address))

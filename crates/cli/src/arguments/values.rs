@@ -40,6 +40,10 @@ pub enum ValueError {
     Set,
     #[error("a target is sim, local or kafka:HOST:PORT, like kafka:localhost:9092")]
     Target,
+    #[error("a cluster is kafka:HOST:PORT, like kafka:localhost:9092")]
+    Cluster,
+    #[error("the time is from 1s to 1h, like 1m")]
+    Watch,
     #[error("an id has 1 to 40 letters and digits, like night7")]
     RunId,
     #[error("a prefix has 1 to 100 letters, digits, `.`, `_` and `-`, like team-a.")]

@@ -72,6 +72,19 @@ pub fn add(
     Ok(code.exit_code())
 }
 
+/// Gives the answer in real brokers, if each of the scenario's stands for several.
+pub fn add_real_brokers(sheet: &mut Sheet, trials: &[Trial], each: u64) {
+    if each > 1
+        && let Some(enough) = trials.iter().find(|trial| trial.outcome() == Outcome::Met)
+    {
+        let count = enough.size.count;
+        let real = u64::from(count) * each;
+        sheet
+            .answer
+            .insert(0, format!("Each broker of the scenario stands for {each}, so {count} are {real} real brokers."));
+    }
+}
+
 /// What the runs of a size have shown.
 fn sentence(subject: &Subject, slos: &[Slo], trial: &Trial) -> io::Result<String> {
     let size = subject.show(trial.size);

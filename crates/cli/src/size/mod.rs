@@ -76,6 +76,9 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
     let mut code = 0;
     if !further.iter().chain(of_all.iter().map(|surge| &surge.finished)).any(FinishedRun::is_unsafe) {
         code = answer::add(&mut sheet, &subject, &scenario.expect.slo, &trials, why_no_fewer, obstacle.as_ref())?;
+        if matches!(subject, Subject::Brokers) {
+            answer::add_real_brokers(&mut sheet, &trials, scenario.scale.brokers);
+        }
         if let Some(surge) = &of_all {
             answer::add_other_readers(&mut sheet, surge)?;
         }

@@ -33,7 +33,7 @@ pub struct Surge {
     pub steady: Scenario,
     /// The load whose group is sized. Without one all readers are judged.
     sized: Option<String>,
-    /// Records a second of all writers.
+    /// Simulated records a second of all writers.
     rate: f64,
     /// The longest mean time for a record.
     handling: Duration,
@@ -74,7 +74,10 @@ impl Surge {
         let spread = if has_keys(scenario) { 1.0 } else { 0.0 } + spread_of_aborts(scenario);
         let mut handling = LEAST_HANDLING;
         let mut variance = spread * LEAST_HANDLING.as_secs_f64();
-        for time in steady.loads.iter().map(HandlingTime::of) {
+        // Chance and cost are those of the simulated records.
+        let small = steady.scaled_down();
+        let rate = rate / steady.scale.records as f64;
+        for time in small.loads.iter().map(HandlingTime::of) {
             handling = handling.max(time.mean);
             variance = variance.max((spread + time.variation) * time.mean.as_secs_f64());
         }

@@ -104,6 +104,8 @@ fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario,
         failure.hosts.iter().map(|host| format!(r#"{{ at = "hurt", {fault} = "{host}" }}"#)).collect();
     let mut plain = Scenario { name: format!("survive-{}", failure.file), loads: Vec::new(), ..scenario.clone() };
     plain.hardware.costs.shared.clear();
+    // The probes are light, so each of their records is simulated.
+    plain.scale.records = 1;
     // A client may ask each silent host in turn.
     let silent = if matches!(fault, "kill" | "stop") { 1 } else { failure.hosts.len() as u64 + 1 };
     let mut plan = staged(
@@ -235,9 +237,11 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
         [fault] => format!("by {fault}"),
         _ => "by kill, which closes their connections, or by power_off, which leaves them silent,".to_owned(),
     };
+    let mut unscaled = scenario.clone();
+    unscaled.scale.records = 1;
     let notes = vec![
         describe(&scenario),
-        batch::conditions(&scenario),
+        batch::conditions(&unscaled),
         format!("hosts fail {how} and stay away; every partition is written to"),
     ];
     let mut sheet = Sheet { title: format!("what {} survives", scenario.name), notes, ..Sheet::default() };

@@ -205,7 +205,7 @@ impl Estimate {
 
     /// The whole, and its parts with their places: the cluster over time, each topic, and each load.
     fn parts(scenario: &Scenario, course: Course) -> (Self, Vec<(Spanned<String>, Self)>) {
-        let plan = &scenario.derive(1);
+        let plan = &scenario.derive(1).scaled_down();
         let stretches = stretches(plan, course);
         let length_s = stretches.last().map_or(0.0, |last| seconds(last.until));
         let part =

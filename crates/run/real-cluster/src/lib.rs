@@ -2,6 +2,7 @@
 //!
 //! An `order` decides what will be done, after a `probe` of what the cluster allows. `play` does it under a `manifest`,
 //! and `clean` undoes what that lists. The stages of the run itself are those of `run`.
+//! `describe` runs nothing: it watches a cluster, and writes its scenario.
 
 #![doc(hidden)]
 
@@ -10,6 +11,7 @@ mod broker_file;
 mod chaos;
 pub mod clean;
 mod command_file;
+pub mod describe;
 mod foreign;
 mod hooks;
 pub mod local;

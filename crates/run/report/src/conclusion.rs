@@ -20,6 +20,7 @@ use crate::objective::{Kept, ObjectiveInput, ProgramRecovery};
 use crate::outage::{self, OutageFacts, Pipelines, ThrottledWriter};
 use crate::played::{MissedFault, PlayedFault, spans};
 use crate::result::{Build, CheckOutcome, RunResult, Verdict};
+use crate::scale::Scale;
 use crate::shortfall::{Holds, Outcomes, Reason, Shortfall};
 use crate::stored::read::SCHEMA_VERSION;
 use crate::usage::Usage;
@@ -115,6 +116,7 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         acks: Vec::new(),
         usage: Usage::default(),
         whose: None,
+        scale: Scale::default(),
         command_places: None,
         is_served: false,
         happened: Vec::new(),
@@ -229,13 +231,18 @@ impl Course<'_> {
             delivery: &result.delivery,
             windows: self.windows,
             objectives: &self.scenario.expect.slo,
-            judged: &result.slo,
+            judged: &result.scale.simulated(&self.scenario.expect.slo, &result.slo),
             end_ns: self.end_ns,
             source,
         });
         self.join_short_end(result);
         symptom::add_marks(result, self.milestones);
-        let shortfall = shortfall(result, source);
+        let mut shortfall = shortfall(result, source);
+        let scale = result.scale;
+        scale.apply(result);
+        if let Some(shortfall) = &mut shortfall {
+            scale.apply_to_overload(&mut shortfall.rates);
+        }
         decide(result, misses, shortfall.as_ref());
         if let Some(Shortfall { rates, reason: Reason::Overloaded }) = shortfall {
             result.overload = Some(rates);
@@ -285,6 +292,7 @@ impl Course<'_> {
             candidacies,
             causes: &|gap, partition| outage::causes_of(facts, gap, partition),
             kept,
+            scale: result.scale,
             end_ns,
         };
         let safe = is_safe(result);

@@ -41,6 +41,7 @@ pub mod removals;
 mod responses;
 mod result;
 pub mod rules;
+mod scale;
 mod shortfall;
 mod step_loads;
 mod stored;
@@ -75,6 +76,7 @@ pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, RunResult, SkippedRow, SloRow,
     SloVerdict, StoryRow, StuckRow, Verdict, ViolationRow,
 };
+pub use scale::Scale;
 pub use step_loads::StepLoad;
 pub use stored::measured::{StoredMeasured, StoredRamp, StoredStep};
 pub use stored::read::{ReadError, read_result};

@@ -93,6 +93,7 @@ pub struct Usage {
 struct Unreleased {
     errors: Vec<PredictionError>,
     whose: Option<Whose>,
+    scale: crate::scale::Scale,
     command_places: Option<String>,
     is_served: bool,
     delivery: Delivery,
@@ -195,6 +196,7 @@ impl RunResult {
             },
             happened: usage.happened.into_iter().map(EventCount::from).collect(),
             whose: unreleased.whose,
+            scale: unreleased.scale,
             command_places: unreleased.command_places,
             is_served: unreleased.is_served,
             delivery: unreleased.delivery,
@@ -222,6 +224,7 @@ impl From<result::RunResult> for RunResult {
         let unreleased = Unreleased {
             errors: usage.errors,
             whose: result.whose,
+            scale: result.scale,
             command_places: result.command_places,
             is_served: result.is_served,
             delivery: result.delivery,

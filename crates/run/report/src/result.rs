@@ -19,6 +19,7 @@ use crate::measure::{Delivery, Measured, PhaseDelivery, PhaseRow, Window};
 use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
 use crate::real_target::RealTarget;
+use crate::scale::Scale;
 use crate::usage::Usage;
 use crate::users::UserRow;
 use crate::whose::Whose;
@@ -384,6 +385,8 @@ pub struct RunResult {
     pub usage: Usage,
     /// Whose conduct and CPU prices the figures have; `None` without a simulated cluster.
     pub whose: Option<Whose>,
+    /// What a record, a byte and a broker of the run stand for. The figures are multiplied by it already.
+    pub scale: Scale,
     /// See [`crate::command_places`].
     pub command_places: Option<String>,
     /// Whether it is a run of `simctl serve --control`.

@@ -6,6 +6,7 @@ use runtime::Work;
 use world::{CpuProfile, DiskProfile, DriveProfile, LinkProfile, MachineProfile, Price, Quantiles};
 
 use crate::model::costs::{Figure, Figures, NamedFigure};
+use crate::model::scale::Scale;
 use crate::model::{DiskSpec, LinkSpec, Scenario};
 
 /// The profile of a link. Values that the scenario does not set are those of `over`.
@@ -90,7 +91,35 @@ pub fn machine_of(scenario: &Scenario, host: &str) -> MachineProfile {
         write_back: number(&disk, "write_back").unwrap_or(30_000_000_000),
         cache: number(&disk, "cache").unwrap_or(u64::MAX),
     });
-    MachineProfile { cpu, drive, card: part("nic").and_then(|nic| Some(number(&nic, "mbit_s")? * 125_000)) }
+    let card = part("nic").and_then(|nic| Some(number(&nic, "mbit_s")? * 125_000));
+    let mut machine = MachineProfile { cpu, drive, card };
+    if let Some(bytes) = scenario.scale.applied_bytes
+        && scenario.cluster.broker_hosts().iter().any(|broker| broker == host)
+    {
+        scale_down(&mut machine, scenario.scale, bytes);
+    }
+    machine
+}
+
+/// Lets a record and a byte take the share of a broker's machine that those take which they stand for.
+fn scale_down(machine: &mut MachineProfile, scale: Scale, bytes: u64) {
+    let narrowed =
+        |real: u64| if real == u64::MAX { real } else { (real.saturating_mul(scale.brokers) / bytes).max(1) };
+    machine.card = machine.card.map(narrowed);
+    if let Some(drive) = &mut machine.drive {
+        drive.read_bytes_per_second = narrowed(drive.read_bytes_per_second);
+        drive.write_bytes_per_second = narrowed(drive.write_bytes_per_second);
+        drive.dirty = narrowed(drive.dirty);
+        drive.cache = narrowed(drive.cache);
+    }
+    let Some(cpu) = &mut machine.cpu else { return };
+    for (price, (_, work)) in cpu.prices.iter_mut().zip(Work::WORDS) {
+        // The records of a write to a file are runs of pages, which belong to the call.
+        if !matches!(work, Work::File) {
+            price.per_record = price.per_record.saturating_mul(scale.records) / scale.brokers;
+        }
+        price.per_kib = price.per_kib.saturating_mul(bytes) / scale.brokers;
+    }
 }
 
 /// How many threads a client has, unless it has one for each core.

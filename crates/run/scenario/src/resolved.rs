@@ -40,6 +40,9 @@ impl Scenario {
 
         write_cluster(out, &self.cluster)?;
         write_hardware(out, &self.hardware)?;
+        if !self.scale.is_full() {
+            writeln!(out, "\n[scale]\nrecords = {}\nbrokers = {}", self.scale.records, self.scale.brokers)?;
+        }
         if let Some(security) = &self.security {
             write_security(out, security)?;
         }

@@ -14,8 +14,10 @@ use crate::document::{self, Entry, TomlNode, TomlValue};
 use crate::model::swarm::PLACES;
 use crate::{toml_text, tree};
 
-pub(super) const TABLES: [&str; 11] =
-    ["cluster", "hardware", "security", "topics", "load", "program", "timeline", "expect", "chaos", "swarm", "themes"];
+pub(super) const TABLES: [&str; 12] = [
+    "cluster", "hardware", "scale", "security", "topics", "load", "program", "timeline", "expect", "chaos", "swarm",
+    "themes",
+];
 
 /// Kafka's properties that a scenario has at another place.
 const MOVED: &[(&str, &str)] = &[

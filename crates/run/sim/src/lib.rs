@@ -100,6 +100,8 @@ pub fn run(
     if function.is_some() {
         control::add_open_phase(&mut plan.scenario, false);
     }
+    let small = plan.scenario.scaled_down();
+    let unscaled = std::mem::replace(&mut plan.scenario, small);
     let scenario = &plan.scenario;
     let config = hardware::world_config(scenario);
     let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
@@ -121,5 +123,8 @@ pub fn run(
         })
     });
     let unmeasured = in_world.map_err(RunError::Stalled)??;
-    Ok(unmeasured.conclude(plan.clone()))
+    let mut finished = unmeasured.conclude(plan.clone());
+    finished.result.conditions = report::Conditions::of(&unscaled);
+    finished.plan = unscaled;
+    Ok(finished)
 }

@@ -161,7 +161,8 @@ pub fn conditions(scenario: &Scenario) -> String {
     let hardware = scenario.hardware.costs.title();
     let usage = Usage::of(scenario);
     let whose = report::Whose::of(scenario).map_or(String::new(), |whose| format!("conduct: {}; ", whose.sentence));
-    format!("{whose}timeouts {timers}, hardware {hardware}; {}", usage.trust)
+    let scale = report::Scale::of(scenario).sentence().map_or(String::new(), |scale| format!("; {scale}"));
+    format!("{whose}timeouts {timers}, hardware {hardware}; {}{scale}", usage.trust)
 }
 
 impl BatchArguments {

@@ -10,6 +10,7 @@ use crate::measure::{
     BIN_NS, Bin, Delivery, FaultRow, FaultSpan, Gap, Gaps, Latency, Measured, OUTAGE_NS, PhaseDelivery, PhaseRow,
     ReaderRow, Stretch, Totals, Window, lag_max, late_after,
 };
+use crate::scale::Scale;
 use crate::{PhasesEnd, SloRow, SloVerdict, count, duration, percent, rate};
 use counts::{Count, Counting};
 
@@ -40,6 +41,8 @@ pub(crate) struct ObjectiveInput<'a> {
     /// What was seen of the cluster during a gap.
     pub causes: &'a dyn Fn(&Gap, &TopicPartition) -> Vec<String>,
     pub kept: Kept<'a>,
+    /// Limits are in the units of the real cluster, and the figures here in those of the simulation.
+    pub scale: Scale,
     /// When the loads ended.
     pub end_ns: u64,
 }
@@ -221,6 +224,7 @@ impl ObjectiveInput<'_> {
         let rows = || self.rows(&slo.when, scope);
         if slo.metric == Metric::Throughput {
             let backlog: u64 = rows().filter_map(|(row, more)| more.notable_backlog(row)).sum();
+            let backlog = backlog * self.scale.records;
             return (backlog > 0).then(|| format!("with a backlog of {} records of earlier phases", count(backlog)));
         }
         let spill = rows().find_map(|(row, more)| {
@@ -332,6 +336,11 @@ impl ObjectiveInput<'_> {
     }
 
     fn value(&self, slo: &Slo, when: &When) -> SampledValue {
+        let (value, samples) = self.simulated_value(slo, when)?;
+        Some((value * self.scale.of_metric(slo.metric), samples))
+    }
+
+    fn simulated_value(&self, slo: &Slo, when: &When) -> SampledValue {
         let scope = Scope::of(slo, self.scenario)?;
         let totals = Totals::of(self.rows(when, scope).map(|(row, _)| row));
         let of = |statistic: Statistic, latency: &Latency| {

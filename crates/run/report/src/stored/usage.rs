@@ -9,6 +9,7 @@ use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
 use crate::real_target::RealTarget;
 use crate::result::RunResult;
+use crate::scale::Scale;
 use crate::usage::{PredictionError, ResourceRow, WorkRow};
 use crate::users::UserRow;
 use crate::whose::Whose;
@@ -22,6 +23,8 @@ pub struct StoredUsage {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<PredictionError>,
     pub whose: Option<Whose>,
+    #[serde(default, skip_serializing_if = "Scale::is_full")]
+    pub scale: Scale,
     pub requests: u64,
     pub network_bytes: u64,
     pub disk_operations: u64,
@@ -70,6 +73,7 @@ impl From<&RunResult> for StoredUsage {
             trust: usage.trust.clone(),
             errors: usage.errors.clone(),
             whose: result.whose.clone(),
+            scale: result.scale,
             requests: usage.requests,
             network_bytes: usage.network_bytes,
             disk_operations: usage.disk_operations,

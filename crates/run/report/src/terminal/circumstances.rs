@@ -24,6 +24,9 @@ pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
             line("timeouts", &timeouts);
         }
         line("hardware", &result.conditions.hardware(&result.hardware, &result.usage));
+        if let Some(scale) = result.scale.sentence() {
+            line("scale", &scale);
+        }
     }
     if !result.themes.is_empty() {
         line("themes", &result.themes.join(", "));

@@ -12,6 +12,7 @@ pub mod handling;
 pub mod load_options;
 pub mod program;
 pub mod program_checks;
+pub mod scale;
 pub mod security;
 pub mod shape;
 pub mod swarm;
@@ -48,6 +49,8 @@ pub struct Scenario {
     pub cluster: Cluster,
     /// `[hardware]`.
     pub hardware: Hardware,
+    /// `[scale]`.
+    pub scale: scale::Scale,
     /// `[security]`; `None` if the listeners are plain.
     pub security: Option<Security>,
     /// `[topics.NAME]`, in order of the file.

@@ -9,6 +9,7 @@ mod handling;
 pub(super) mod hardware;
 mod load;
 mod program;
+mod scale;
 mod security;
 mod swarm;
 mod timeline;
@@ -20,6 +21,7 @@ use config::Conduct;
 use crate::configs::{properties, read_properties};
 use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::{Entry, Fields, table};
+use crate::model::scale::Scale;
 use crate::model::shape::RateSource;
 use crate::model::{Cluster, Hardware, Load, Scenario, Timers, Topic};
 use crate::property::{PropertyOf, range_in_worlds};
@@ -64,9 +66,13 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         Some((_, entries)) => entries.iter().filter_map(|entry| load(entry, entries, conduct, &mut cx)).collect(),
         None => Vec::new(),
     };
-    let programs = match top.table("program", cx.problems) {
+    let programs: Vec<_> = match top.table("program", cx.problems) {
         Some((_, entries)) => entries.iter().filter_map(|entry| program::read(entry, &mut cx)).collect(),
         None => Vec::new(),
+    };
+    let scale = match top.table("scale", cx.problems) {
+        Some((entry, entries)) => scale::read(entry, entries, !programs.is_empty(), &mut cx),
+        None => Scale::default(),
     };
     let timeline = top.table("timeline", cx.problems).map(|(entry, entries)| timeline(entry, entries, &mut cx));
     let timeline = top.require("timeline", timeline, cx.problems);
@@ -100,6 +106,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         tags: tags.into_iter().map(|tag| tag.value).collect(),
         cluster: cluster?,
         hardware,
+        scale,
         security,
         topics,
         loads,

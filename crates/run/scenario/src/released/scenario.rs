@@ -93,6 +93,7 @@ impl Scenario {
             tags: released.tags,
             cluster: released.cluster,
             hardware: released.hardware.current(),
+            scale: origin.map(|origin| origin.scale).unwrap_or_default(),
             security: origin.and_then(|origin| origin.security.clone()),
             topics: released.topics,
             loads: with_newer(loads, all_loads, |load| Load::of(load.clone()).is_none()),

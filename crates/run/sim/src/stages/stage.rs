@@ -111,6 +111,7 @@ impl<'a> Stage<'a> {
         let producers = RunningProducers::default();
         let mut result = blank(scenario, &options.path, &options.sets, options.seed, &options.build);
         result.whose = Whose::of(scenario);
+        result.scale = report::Scale::of(scenario);
         result.command_places = command_places(scenario);
         Ok(Self {
             world: world.clone(),

@@ -6,6 +6,7 @@ mod cluster;
 mod control;
 mod engines;
 mod generated;
+mod init;
 mod judge;
 mod limits;
 mod nights;

@@ -1,0 +1,381 @@
+//! Writes the scenario of what was observed, and sees that it is a valid one.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use history::counted;
+use scenario::{Rejection, Scenario, Severity, node, quoted, toml_key};
+
+use super::document::{Assumption, Document, list, printable, some_of};
+use super::hosts::Hosts;
+use super::loads::{Backlog, Loads};
+use super::observed::{Observed, Origin, Setting};
+use super::options::DescribeError;
+use super::pace;
+use super::selection::{Kept, Selection};
+use super::traffic::USUAL_SIZE;
+
+/// Settings that name real brokers, or that `racks` and `conduct` stand for.
+const NOT_TAKEN: [&str; 4] = [
+    "broker.rack",
+    "wavetank.conduct",
+    "leader.replication.throttled.replicas",
+    "follower.replication.throttled.replicas",
+];
+/// A scenario has other defaults for these than Kafka.
+const ALWAYS_TAKEN: [&str; 1] = ["offsets.topic.num.partitions"];
+const OFFSETS_REPLICAS: &str = "offsets.topic.replication.factor";
+
+/// The scenario of a cluster.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Description {
+    pub text: String,
+    /// What the text reads as.
+    pub scenario: Scenario,
+    /// What was seen, in a sentence.
+    pub summary: String,
+    pub assumptions: Vec<Assumption>,
+    /// The parts of the cluster that the scenario lacks.
+    pub left_out: Vec<String>,
+    /// The busiest load that writes, and the busiest group's load.
+    pub writer: String,
+    pub reader: Option<String>,
+}
+
+/// A setting that a scenario refuses is left out, and named.
+pub fn description(name: &str, observed: &Observed) -> Result<Description, DescribeError> {
+    let hosts = Hosts::of(observed);
+    let selection = Selection::of(observed, hosts.brokers);
+    let mut refused = BTreeMap::new();
+    loop {
+        let mut draft = Draft {
+            observed,
+            hosts: &hosts,
+            selection: &selection,
+            refused: &refused,
+            document: Document::default(),
+            taken: BTreeSet::new(),
+        };
+        let left_out = draft.left_out();
+        let (writer, reader) = draft.write(name, &left_out);
+        let Draft { document: Document { text, assumptions, .. }, taken, .. } = draft;
+        match scenario::read(name, text.as_bytes(), &[]) {
+            Ok(reading) => {
+                let summary = summary(observed);
+                return Ok(Description {
+                    text,
+                    scenario: reading.scenario,
+                    summary,
+                    assumptions,
+                    left_out,
+                    writer,
+                    reader,
+                });
+            }
+            Err(rejection) => match blamed(&rejection, &taken) {
+                Some((setting, why)) => drop(refused.insert(setting, why)),
+                None => return Err(DescribeError::Rejected(rejection.problems.render(&rejection.source, false))),
+            },
+        }
+    }
+}
+
+/// A setting that an error names, and what the error says.
+fn blamed(rejection: &Rejection, taken: &BTreeSet<String>) -> Option<(String, String)> {
+    for problem in rejection.problems.list.iter().filter(|problem| problem.severity == Severity::Error) {
+        let why = format!("{}; {}", problem.title, problem.label.as_deref().unwrap_or_default());
+        if let Some(name) = taken.iter().find(|name| why.contains(&format!("`{name}`"))) {
+            return Some((name.clone(), why));
+        }
+    }
+    None
+}
+
+fn summary(observed: &Observed) -> String {
+    let topics = || observed.topics.iter().filter(|topic| topic.is_wanted);
+    let racks: BTreeSet<_> = observed.brokers.iter().filter_map(|broker| broker.rack.as_ref()).collect();
+    let racks = if racks.is_empty() { String::new() } else { format!(" in {}", counted(racks.len(), "rack")) };
+    let mut rate = 0.0;
+    for topic in topics() {
+        rate += super::traffic::Traffic::of(topic).rate;
+    }
+    format!(
+        "{}{racks}, {} with {}, {} at work; records at {}",
+        counted(observed.brokers.len(), "broker"),
+        counted(topics().count(), "topic"),
+        counted(topics().map(|topic| topic.partitions.len()).sum::<usize>(), "partition"),
+        counted(observed.groups.iter().filter(|group| pace::is_alive(group)).count(), "group"),
+        report::rate(rate)
+    )
+}
+
+struct Draft<'a> {
+    observed: &'a Observed,
+    hosts: &'a Hosts,
+    selection: &'a Selection<'a>,
+    /// By the name of a setting: why a scenario cannot have it.
+    refused: &'a BTreeMap<String, String>,
+    document: Document,
+    /// The names of the settings that are written.
+    taken: BTreeSet<String>,
+}
+
+impl Draft<'_> {
+    fn left_out(&self) -> Vec<String> {
+        const UNSEEN_SHOWN: usize = 8;
+        let Selection { topics_left_out, groups_left_out, .. } = self.selection;
+        let mut parts: Vec<String> = self.observed.unseen.iter().take(UNSEEN_SHOWN).cloned().collect();
+        if self.observed.unseen.len() > UNSEEN_SHOWN {
+            parts.push(format!("{} more of that kind", self.observed.unseen.len() - UNSEEN_SHOWN));
+        }
+        let idle = self.observed.groups.iter().filter(|group| !pace::is_alive(group));
+        let idle: Vec<&str> = idle.map(|group| group.name.as_str()).collect();
+        for (names, what) in [
+            (topics_left_out, "topics for which a simulation has no room (--topic picks them)"),
+            (groups_left_out, "groups without room, or whose topics have no load here (--group picks them)"),
+            (&idle, "groups without members and without new commits"),
+        ] {
+            if !names.is_empty() {
+                parts.push(format!("{what}: {}", some_of(names)));
+            }
+        }
+        if self.observed.no_sizes == Some(super::observed::Unread::Denied) {
+            parts.push("any topic or group that this user may not describe".to_owned());
+        }
+        for (name, why) in self.refused {
+            parts.push(format!("the setting {name}, which a scenario refuses: {why}"));
+        }
+        parts.iter().map(|part| printable(part)).collect()
+    }
+
+    /// Returns the names of the first load that writes, and of the first group's.
+    fn write(&mut self, name: &str, left_out: &[String]) -> (String, Option<String>) {
+        let Self { observed, hosts, selection, .. } = *self;
+        let seconds = observed.length.as_secs_f64().round();
+        self.document
+            .comment(&format!("Written by `simctl init --from {}`, which watched for {seconds}s:", observed.address));
+        self.document.comment(&format!("{}.", summary(observed)));
+        self.document
+            .comment("Correct the values that are marked as assumed. The manual's docs/init.md explains each.");
+        for part in left_out {
+            self.document.comment(&format!("Left out: {part}"));
+        }
+        self.document.text.push('\n');
+        self.document.value("schema", 2);
+        self.document.value("name", quoted(name));
+        self.document.value("about", quoted(&format!("The cluster at {} under its own load.", observed.address)));
+        self.cluster();
+        self.hardware();
+        self.scale();
+        for kept in &selection.topics {
+            self.topic(kept);
+        }
+        let stand_in = self.stand_in_topic();
+
+        let mut loads = Loads {
+            document: &mut self.document,
+            observed,
+            hosts,
+            selection,
+            quiet: Vec::new(),
+            backlogs: Vec::new(),
+            first_writer: None,
+            first_reader: None,
+        };
+        for kept in selection.topics.iter().filter(|kept| kept.has_load) {
+            loads.writers(kept);
+        }
+        let rest = &selection.rest;
+        match &stand_in {
+            Some(topic) if rest.topics > 0 => {
+                let why = format!("{} as one", counted(rest.topics, "quieter topic"));
+                loads.stand_in(topic, rest.rate, rest.bytes_per_s / rest.rate, &why);
+                for _ in 0..(rest.read_rate / rest.rate).round().min(3.0) as usize {
+                    loads.plain_reader(topic, rest.rate);
+                }
+            }
+            Some(topic) => loads.stand_in(topic, 10.0, USUAL_SIZE, "the cluster shows no topic"),
+            None => {}
+        }
+        for group in &selection.groups {
+            loads.group(group);
+        }
+        let Loads { quiet, backlogs, first_writer, first_reader, .. } = loads;
+        self.timeline(backlogs);
+        self.expect(&quiet);
+        (first_writer.expect("the first topic has a writer"), first_reader)
+    }
+
+    fn cluster(&mut self) {
+        let Self { observed, hosts, .. } = *self;
+        self.document.table(&["cluster"]);
+        let down = observed.brokers.iter().filter(|broker| broker.is_down).count();
+        if hosts.each > 1 {
+            self.document.explained("brokers", hosts.brokers, &format!("for {}: see [scale]", observed.brokers.len()));
+        } else if down > 0 {
+            self.document.assumed("brokers", hosts.brokers, &format!("with {down} that are down and have replicas"));
+        } else {
+            let ids: Vec<String> = observed.brokers.iter().map(|broker| broker.id.to_string()).collect();
+            self.document.explained("brokers", hosts.brokers, &format!("from b1 on, the ids {}", ids.join(", ")));
+        }
+        self.document.assumed_if("controllers", hosts.controllers, hosts.why_controllers);
+        self.document.value("conduct", "\"kafka\"");
+        self.document.value("timers", "\"kafka\"");
+        if !hosts.racks.is_empty() {
+            let racks = hosts.racks.iter().map(|(rack, hosts)| format!("{} = {}", toml_key(rack), list(hosts)));
+            self.document.assumed_if(
+                "racks",
+                format!("{{ {} }}", racks.collect::<Vec<_>>().join(", ")),
+                hosts.why_racks,
+            );
+        }
+        let settings = match &observed.settings {
+            Ok(settings) => settings,
+            Err(why) => return self.document.assumed("config", "{}", &format!("DescribeConfigs of a broker {why}")),
+        };
+        for (name, setting) in settings {
+            match observed.offsets_replicas {
+                // The topic keeps the replicas with which it was created.
+                Some(replicas) if name == OFFSETS_REPLICAS => {
+                    self.setting(name, &replicas.min(hosts.brokers as u32).to_string());
+                }
+                _ if differs_from_default(name, setting) => self.setting(name, &setting.value),
+                _ => {}
+            }
+        }
+        if self.selection.records > 1 && !self.taken.contains("wavetank.shards") {
+            self.document.assumed(
+                "config.\"wavetank.shards\"",
+                8,
+                "partitions share eight threads, as with num.io.threads",
+            );
+        }
+    }
+
+    fn setting(&mut self, name: &str, value: &str) {
+        if NOT_TAKEN.contains(&name) || self.refused.contains_key(name) || value.is_empty() {
+            return;
+        }
+        self.taken.insert(name.to_owned());
+        let is_plain =
+            value.parse::<i64>().is_ok_and(|it| it.to_string() == value) || matches!(value, "true" | "false");
+        self.document
+            .value(&format!("config.{}", quoted(name)), if is_plain { value.to_owned() } else { quoted(value) });
+    }
+
+    fn hardware(&mut self) {
+        self.document.table(&["hardware"]);
+        self.document.assumed(
+            "profile",
+            "\"kafka\"",
+            "8 cores, NVMe and 10 Gbit/s; brokers do not show their machines",
+        );
+    }
+
+    fn scale(&mut self) {
+        let records = self.selection.records;
+        if records == 1 && self.hosts.each == 1 {
+            return;
+        }
+        self.document.table(&["scale"]);
+        self.document.explained(
+            "records",
+            records,
+            "a simulated record stands for so many; this file has the real rates",
+        );
+        if self.hosts.each > 1 {
+            self.document.explained("brokers", self.hosts.each, "a broker of this file stands for so many");
+        }
+    }
+
+    fn topic(&mut self, kept: &Kept<'_>) {
+        let topic = kept.topic;
+        self.document.table(&["topics", &topic.name]);
+        if !kept.has_load && kept.traffic.rate > 0.0 {
+            self.document.comment("Too quiet for a load of its own at this scale; --topic describes it alone.");
+        } else if kept.traffic.rate == 0.0 && kept.traffic.unread == 0 {
+            self.document.comment("No record came during the watch.");
+        }
+        if kept.partitions < topic.partitions.len() {
+            self.document.assumed("partitions", kept.partitions, &format!("they stand for {}", topic.partitions.len()));
+        } else {
+            self.document.value("partitions", kept.partitions);
+        }
+        self.document.value("replicas", topic.replicas.min(self.hosts.brokers as u32));
+        match &topic.settings {
+            Err(why) => self.document.assumed("config", "{}", &format!("DescribeConfigs of a topic {why}")),
+            Ok(settings) => {
+                for (name, setting) in settings {
+                    let is_unseen = setting.origin == Origin::Broker && self.observed.settings.is_err();
+                    if setting.origin == Origin::Topic || is_unseen {
+                        self.setting(name, &setting.value);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Writes a topic for the records that have no other, or for a cluster without any. Returns its name.
+    fn stand_in_topic(&mut self) -> Option<String> {
+        let Selection { topics, rest, .. } = self.selection;
+        if rest.topics == 0 && !topics.is_empty() {
+            return None;
+        }
+        let mut name = "other-topics".to_owned();
+        while topics.iter().any(|kept| kept.topic.name == name) {
+            name.push('-');
+        }
+        let brokers = self.hosts.brokers;
+        let replicas = if rest.topics > 0 { rest.replicas as usize } else { 3 };
+        self.document.table(&["topics", &name]);
+        self.document.assumed("partitions", 2 * brokers, "the real cluster has no such topic");
+        self.document.value("replicas", replicas.min(brokers));
+        Some(name)
+    }
+
+    /// Each group with a backlog pauses for as long as its topics take to bring that.
+    fn timeline(&mut self, mut backlogs: Vec<Backlog>) {
+        backlogs.sort_by_key(|backlog| Reverse(backlog.pause));
+        // A group that begins anew waits for further members, and its backlog grows meanwhile.
+        let settings = self.observed.settings.as_ref().ok();
+        let delay = settings.and_then(|it| it.get("group.initial.rebalance.delay.ms")?.value.parse().ok());
+        let delay_ms: u128 = delay.unwrap_or(3_000);
+        let pause_ms = |backlog: &Backlog| backlog.pause.as_millis().saturating_sub(delay_ms);
+        let mut phases = vec![r#"{ name = "warmup", for = "10s", measure = false }"#.to_owned()];
+        for (index, backlog) in backlogs.iter().enumerate() {
+            let length_ms = (pause_ms(backlog) - backlogs.get(index + 1).map_or(0, pause_ms)).max(100);
+            phases.push(format!(
+                r#"{{ name = "backlog-{}", for = "{length_ms}ms", measure = false, pause = {} }}"#,
+                index + 1,
+                list([&backlog.load])
+            ));
+        }
+        if backlogs.is_empty() {
+            phases.push(r#"{ name = "steady", for = "40s" }"#.to_owned());
+        } else {
+            let loads = list(backlogs.iter().map(|backlog| &backlog.load));
+            phases.push(format!(r#"{{ name = "steady", for = "40s", resume = {loads} }}"#));
+        }
+        self.document.table(&["timeline"]);
+        self.document.value("phases", format!("[\n  {},\n]", phases.join(",\n  ")));
+    }
+
+    fn expect(&mut self, quiet: &[String]) {
+        self.document.table(&["expect"]);
+        self.document.assumed("slo", r#"["errors == 0"]"#, "add your own, like \"lag <= 10000\" or \"e2e.p99 <= 1s\"");
+        if !quiet.is_empty() {
+            let allow = |load: &String| {
+                format!("  {{ what = \"work({load})\", why = \"a run may be too short for its records\" }},\n")
+            };
+            self.document.value("allow", format!("[\n{}]", quiet.iter().map(allow).collect::<String>()));
+        }
+    }
+}
+
+/// Other versions of Kafka have other defaults than a scenario.
+fn differs_from_default(name: &str, setting: &Setting) -> bool {
+    let usual = node::number(&BTreeMap::new(), name);
+    let is_other_number = usual != 0 && setting.value.parse::<i64>().is_ok_and(|number| number != usual);
+    setting.origin != Origin::Default || is_other_number || ALWAYS_TAKEN.contains(&name)
+}

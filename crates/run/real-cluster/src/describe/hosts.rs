@@ -1,0 +1,75 @@
+//! The hosts that stand for the brokers and controllers of a cluster.
+
+use std::collections::BTreeMap;
+
+use super::observed::{Broker, Observed};
+
+/// With its controllers, `survive` takes no larger cluster.
+const BROKERS_MAX: usize = 23;
+const CONTROLLERS_MAX: usize = 9;
+
+pub struct Hosts {
+    pub brokers: usize,
+    /// How many real brokers each stands for.
+    pub each: usize,
+    pub controllers: usize,
+    pub why_controllers: Option<&'static str>,
+    /// The hosts of each rack.
+    pub racks: BTreeMap<String, Vec<String>>,
+    pub why_racks: Option<&'static str>,
+}
+
+impl Hosts {
+    pub fn of(observed: &Observed) -> Self {
+        let real = &observed.brokers;
+        let each = real.len().div_ceil(BROKERS_MAX).max(1);
+        let mut kept: Vec<&Broker> = real.iter().collect();
+        if each > 1 {
+            // Each rack keeps its share.
+            kept.sort_by_key(|broker| &broker.rack);
+            kept = kept.into_iter().step_by(each).collect();
+        }
+
+        let voters = &observed.voters;
+        let voting = real.iter().filter(|broker| voters.contains(&broker.id)).count();
+        let (controllers, why_controllers) = if voters.is_empty() {
+            let why = "DescribeQuorum is denied, or the cluster has ZooKeeper, whose failovers differ";
+            (if real.len() < 3 { 0 } else { 3 }, Some(why))
+        } else if voting == voters.len() && voting == real.len() {
+            (0, None)
+        } else if voting == 0 {
+            (voters.len().min(CONTROLLERS_MAX), None)
+        } else {
+            (voters.len().min(CONTROLLERS_MAX), Some("only some brokers vote; here the voters have hosts of their own"))
+        };
+
+        let mut hosts =
+            Self { brokers: kept.len(), each, controllers, why_controllers, racks: BTreeMap::new(), why_racks: None };
+        for (broker, number) in kept.iter().zip(1..) {
+            if let Some(rack) = &broker.rack {
+                hosts.racks.entry(rack.clone()).or_default().push(format!("b{number}"));
+            }
+        }
+        if hosts.racks.is_empty() {
+            return hosts;
+        }
+        for (broker, number) in kept.iter().zip(1..) {
+            if broker.rack.is_none()
+                && let Some(smallest) = hosts.racks.values_mut().min_by_key(|hosts| hosts.len())
+            {
+                smallest.push(format!("b{number}"));
+                hosts.why_racks = Some("a broker that shows no rack stands in the smallest one");
+            }
+        }
+        let names: Vec<String> = hosts.racks.keys().cloned().collect();
+        for (index, voter) in (0..controllers).map(|index| (index, voters.get(index))) {
+            let own = real.iter().find(|broker| Some(&broker.id) == voter).and_then(|broker| broker.rack.as_ref());
+            let rack = own.filter(|rack| names.contains(rack)).unwrap_or_else(|| {
+                hosts.why_racks = Some("controllers show no rack, and stand in the racks in turn");
+                &names[index % names.len()]
+            });
+            hosts.racks.entry(rack.clone()).or_default().push(format!("c{}", index + 1));
+        }
+        hosts
+    }
+}

@@ -1,0 +1,419 @@
+//! Writes the loads of a description: the writers of each topic, and the members of each group.
+
+use std::time::Duration;
+
+use history::counted;
+use protocol::batch::Codec;
+use scenario::quoted;
+
+use super::document::{Document, list, rate, some_of, time};
+use super::hosts::Hosts;
+use super::observed::{Group, Observed, Sample};
+use super::pace::{self, Pace};
+use super::selection::{Kept, MEMBERS_MAX, RATE_MIN, Selection};
+use super::traffic::{AROUND_A_RECORD, SizeFrom, Skew, Traffic};
+
+/// Whether scenarios have `racks` in a load, a list in `consume`, and all of Kafka's assignors.
+const HAS_RACKS_AND_LISTS: bool = false;
+
+/// The sizes of a record that a scenario takes, with room for its batch.
+const SIZE_MIN: f64 = 16.0;
+const SIZE_MAX: f64 = 1_000_000.0;
+const WRITERS_MAX: usize = 6;
+/// A producer ends no more transactions in a second.
+const TRANSACTIONS_PER_S: f64 = 10.0;
+/// The longest time for a record that is assumed.
+const PROCESS_MAX_S: f64 = 0.01;
+/// A poll of 500 records is taken to be made smaller if it would last longer.
+const POLL_MAX_S: f64 = 60.0;
+/// A backlog is made by a pause of the group, if that is within these times.
+const PAUSE_MIN_S: f64 = 5.0;
+const PAUSE_MAX_S: f64 = 90.0;
+
+/// A load that is paused before the measured phase, so that it begins that with its backlog.
+pub struct Backlog {
+    pub load: String,
+    pub pause: Duration,
+}
+
+pub struct Loads<'a> {
+    pub document: &'a mut Document,
+    pub observed: &'a Observed,
+    pub hosts: &'a Hosts,
+    pub selection: &'a Selection<'a>,
+    /// The loads that may get no record in a run.
+    pub quiet: Vec<String>,
+    pub backlogs: Vec<Backlog>,
+    /// The first load that writes, and the first one that reads in a group.
+    pub first_writer: Option<String>,
+    pub first_reader: Option<String>,
+}
+
+impl Loads<'_> {
+    /// The writers of a topic. An idle topic gets some only if a group reads it, or if no other topic has any.
+    pub fn writers(&mut self, kept: &Kept<'_>) {
+        let Kept { topic, traffic, .. } = kept;
+        if traffic.rate == 0.0 {
+            let is_read = self.selection.groups.iter().any(|group| group.topics.contains(&topic.name));
+            if is_read || self.first_writer.is_none() {
+                let why = if traffic.unread > 0 {
+                    "the ends of its logs could not be read"
+                } else {
+                    "no record came during the watch"
+                };
+                self.begin_writer("write", &topic.name);
+                self.document.assumed("rate", rate(1.0), why);
+                self.records(kept, 1.0);
+            }
+            return;
+        }
+        let excess = traffic.skew.map_or(0.0, |skew| skew.excess);
+        let even = traffic.rate * (1.0 - excess);
+        let has_even = traffic.skew.is_none() || excess < 0.99 && !self.is_quiet(even);
+        if has_even {
+            let name = self.begin_writer("write", &topic.name);
+            self.rate(name, even, traffic);
+            self.records(kept, even);
+        }
+        if let Some(Skew { partitions, .. }) = traffic.skew {
+            let hot = if has_even { traffic.rate - even } else { traffic.rate };
+            let name = self.begin_writer(if has_even { "hot" } else { "write" }, &topic.name);
+            self.rate(name, hot, traffic);
+            let partitions = (partitions * kept.partitions).div_ceil(topic.partitions.len());
+            self.document.explained("partitions", partitions, "so many get these records beyond what the others get");
+            self.records(kept, hot);
+        }
+    }
+
+    /// A load for the records of topics that have none of their own, or of a cluster without any topic.
+    pub fn stand_in(&mut self, topic: &str, per_second: f64, size: f64, why: &str) {
+        let name = self.begin_writer("write", topic);
+        if self.is_quiet(per_second) {
+            self.quiet.push(name);
+        }
+        self.document.assumed("rate", rate(per_second), why);
+        self.document.assumed("record", size_text(size), why);
+        self.clients(None);
+    }
+
+    /// Readers that only make the brokers work.
+    pub fn plain_reader(&mut self, topic: &str, per_second: f64) {
+        let name = self.document.load("read", topic);
+        if self.is_quiet(per_second) {
+            self.quiet.push(name);
+        }
+        self.document.assumed("consume", quoted(topic), "it stands for the groups of those topics, and takes no time");
+        self.racks();
+    }
+
+    fn is_quiet(&self, per_second: f64) -> bool {
+        per_second / (self.selection.records as f64) < RATE_MIN
+    }
+
+    fn begin_writer(&mut self, verb: &str, topic: &str) -> String {
+        let name = self.document.load(verb, topic);
+        self.document.value("produce", quoted(topic));
+        self.first_writer.get_or_insert_with(|| name.clone());
+        name
+    }
+
+    fn rate(&mut self, load: String, per_second: f64, traffic: &Traffic) {
+        if self.is_quiet(per_second) {
+            self.quiet.push(load);
+        }
+        if traffic.unread > 0 {
+            let why = format!("{} could not be read, and count like the others", counted(traffic.unread, "partition"));
+            self.document.assumed("rate", rate(per_second), &why);
+        } else if traffic.markers > 0.0 {
+            let comment = format!("without the {:.0} % of offsets that end transactions", 100.0 * traffic.markers);
+            self.document.explained("rate", rate(per_second), &comment);
+        } else {
+            self.document.value("rate", rate(per_second));
+        }
+    }
+
+    /// All keys of a writer but its topic and its rate.
+    fn records(&mut self, Kept { topic, traffic, .. }: &Kept<'_>, per_second: f64) {
+        let size = size_text(traffic.size);
+        match (&topic.sample, traffic.size_from) {
+            _ if traffic.size > SIZE_MAX => self.document.assumed("record", size, "a scenario has no larger records"),
+            (Some(sample), _) => self.sampled(sample),
+            (None, SizeFrom::Growth) => {
+                self.document.explained(
+                    "record",
+                    size,
+                    "by the growth of the logs: with key and headers, as compressed",
+                );
+            }
+            (None, SizeFrom::WholeLog) => self.document.assumed("record", size, "the mean of all that the logs hold"),
+            (None, _) => {
+                let why = match self.observed.no_sizes {
+                    Some(why) => format!("DescribeLogDirs {why}; --sample-records measures it"),
+                    None => "the logs show no size".to_owned(),
+                };
+                self.document.assumed("record", size, &why);
+            }
+        }
+        match &topic.sample {
+            Some(sample) if topic.is_compacted() => {
+                let keys = format!("\"uniform({})\"", sample.distinct_keys.max(100 * topic.partitions.len() as u64));
+                self.document.assumed("keys", keys, "a sample does not show all keys");
+            }
+            None if topic.is_compacted() => {
+                self.document.assumed("keys", "\"uniform(10000)\"", "a compacted topic has keys")
+            }
+            Some(sample) if 2 * sample.keyed > sample.sizes.len() as u64 => {
+                self.document.explained("keys", "\"seq\"", "the records have keys");
+            }
+            Some(_) => self.document.value("keys", "\"none\""),
+            None => self.document.assumed("keys", "\"none\"", "only --sample-records shows keys and compression"),
+        }
+        let clients = self.clients(traffic.producers);
+        if traffic.markers > 0.0 {
+            let least = per_second / clients as f64 / TRANSACTIONS_PER_S;
+            let records = (1.0 / traffic.markers - 1.0).max(least).clamp(1.0, 10_000.0).round();
+            self.document.assumed("transaction", records, "a log shows only its own part of a transaction");
+        }
+        if traffic.producers.is_some() {
+            self.document.explained("acks", "\"all\"", "its producers are idempotent");
+        } else {
+            self.document.assumed("acks", "\"all\"", "brokers do not show it");
+        }
+        self.document.assumed(
+            "arrivals",
+            "\"poisson\"",
+            "only the mean rate is seen; batch and linger are Java's defaults",
+        );
+    }
+
+    fn sampled(&mut self, sample: &Sample) {
+        let sizes = &sample.sizes;
+        let at = |percent: usize| sizes[(sizes.len() - 1) * percent / 100] as f64;
+        let all: u64 = sizes.iter().sum();
+        let record = if at(99) <= 1.5 * at(1) {
+            size_text(all as f64 / sizes.len() as f64)
+        } else {
+            let percents = [0, 10, 20, 30, 40, 50, 60, 70, 80, 85, 90, 95, 98, 99, 100];
+            let points = percents.map(|percent| format!("p{percent}={}B", whole_size(at(percent))));
+            format!("\"quantiles({})\"", points.join(", "))
+        };
+        self.document.explained(
+            "record",
+            record,
+            &format!("of {}, with key and headers", counted(sizes.len(), "record")),
+        );
+        let usual = sample.stored.iter().max_by_key(|(_, bytes)| **bytes);
+        if let Some((codec, _)) = usual
+            && *codec != Codec::None
+        {
+            let plain = all as f64 + AROUND_A_RECORD * sizes.len() as f64;
+            // A simulated record keeps 16 bytes.
+            let most = (at(50) / SIZE_MIN).clamp(1.0, 20.0);
+            let ratio = (plain / sample.stored.values().sum::<u64>() as f64).clamp(1.0, most);
+            self.document.value("compression", quoted(codec.name()));
+            self.document.value("compressible", format!("\"{:.1}x\"", (ratio * 10.0).floor() / 10.0));
+        }
+    }
+
+    /// Writes and returns the number of a writer's clients.
+    fn clients(&mut self, producers: Option<usize>) -> usize {
+        let racks = self.hosts.racks.len().clamp(1, WRITERS_MAX);
+        let most = WRITERS_MAX / racks * racks;
+        let clients = match producers {
+            Some(producers) if producers <= most => {
+                self.document.value("clients", producers);
+                producers
+            }
+            Some(producers) => {
+                self.document.assumed("clients", most, &format!("they stand for {producers} producers"));
+                most
+            }
+            None => {
+                self.document.assumed("clients", racks, "DescribeProducers has shown no producer");
+                racks
+            }
+        };
+        self.racks();
+        clients
+    }
+
+    fn racks(&mut self) {
+        if HAS_RACKS_AND_LISTS && self.hosts.racks.len() > 1 {
+            self.document.assumed("racks", list(self.hosts.racks.keys()), "brokers do not know where clients stand");
+        }
+    }
+
+    pub fn group(&mut self, group: &Group) {
+        let selection = self.selection;
+        let mut topics: Vec<&Kept<'_>> = selection.read_by(group).collect();
+        if !HAS_RACKS_AND_LISTS {
+            topics.truncate(1);
+        }
+        let name = self.document.load("read", &group.name);
+        self.first_reader.get_or_insert_with(|| name.clone());
+        let names: Vec<&str> = topics.iter().map(|kept| kept.topic.name.as_str()).collect();
+        let consume = if let [only] = names[..] { quoted(only) } else { list(&names) };
+        let missing: Vec<&str> = group.topics.iter().map(String::as_str).filter(|it| !names.contains(it)).collect();
+        if missing.is_empty() {
+            self.document.value("consume", consume);
+        } else {
+            let why = format!("it also reads {}, so it has less to do here", some_of(&missing));
+            self.document.assumed("consume", consume, &why);
+        }
+        self.document.value("group", quoted(&group.name));
+        let each = self.members(group, &topics);
+        self.racks();
+        self.protocol(group);
+        self.commit(group);
+        let pace = pace::pace(group);
+        self.process(group, pace, &topics, each);
+        let per_second: f64 = topics.iter().map(|kept| kept.traffic.rate).sum();
+        if per_second > 0.0 && self.is_quiet(per_second) {
+            self.quiet.push(name.clone());
+        }
+        if !matches!(pace, Pace::AtMost { .. }) || pace::backlog(group) as f64 > PAUSE_MAX_S * per_second {
+            self.backlog(name, pace::backlog(group), per_second);
+        }
+    }
+
+    /// Returns how many real members work for each that works here.
+    fn members(&mut self, group: &Group, topics: &[&Kept<'_>]) -> f64 {
+        let real = group.membership.members.len();
+        if real == 0 {
+            self.document.assumed("clients", 1, "it commits without members that the cluster knows");
+            return 1.0;
+        }
+        let clients = real.min(MEMBERS_MAX);
+        if clients < real {
+            self.document.assumed(
+                "clients",
+                clients,
+                &format!("they stand for {real} members, and work faster for that"),
+            );
+        } else {
+            self.document.value("clients", clients);
+        }
+        let real_partitions: usize = topics.iter().map(|kept| kept.topic.partitions.len()).sum();
+        let partitions: usize = topics.iter().map(|kept| kept.partitions).sum();
+        real.min(real_partitions) as f64 / clients.min(partitions) as f64
+    }
+
+    fn protocol(&mut self, group: &Group) {
+        let membership = &group.membership;
+        if membership.members.is_empty() {
+            return;
+        }
+        self.document.value("protocol", if membership.is_modern { "\"consumer\"" } else { "\"classic\"" });
+        let known = match (membership.assignor.as_str(), membership.is_modern) {
+            (word @ "range", _) | (word @ "uniform", true) | (word @ "cooperative-sticky", false) => Some(word),
+            ("roundrobin", false) if HAS_RACKS_AND_LISTS => Some("round-robin"),
+            ("sticky", false) if HAS_RACKS_AND_LISTS => Some("sticky"),
+            _ => None,
+        };
+        match known {
+            Some(word) => self.document.value("assignor", quoted(word)),
+            None if membership.assignor.is_empty() => {
+                self.document.assumed("assignor", "\"range\"", "the group was in a rebalance")
+            }
+            None => {
+                let word = match membership.assignor.as_str() {
+                    _ if membership.is_modern => "uniform",
+                    "stream" => "cooperative-sticky",
+                    _ => "range",
+                };
+                self.document.assumed("assignor", quoted(word), &format!("`{}` is not simulated", membership.assignor));
+            }
+        }
+        let statics = membership.members.iter().filter(|member| member.is_static).count();
+        if statics == 0 || statics == membership.members.len() {
+            self.document.value("static", statics > 0);
+        } else {
+            self.document.assumed("static", 2 * statics > membership.members.len(), "only some members are static");
+        }
+    }
+
+    fn commit(&mut self, group: &Group) {
+        let resolution = group.resolution.as_secs_f64();
+        match pace::commit_interval(group).map(|interval| interval.as_secs_f64()) {
+            Some(seconds) if seconds > 1.5 * resolution => {
+                let shown = if seconds >= 1.0 { seconds.round() } else { (seconds * 10.0).ceil() / 10.0 };
+                self.document.value("commit", format!("\"every {shown}s\""));
+            }
+            Some(_) => {
+                self.document.assumed("commit", "\"every 500ms\"", "it commits more often than its offsets were read")
+            }
+            None => self.document.assumed("commit", "\"every 5s\"", "too few commits were seen"),
+        }
+    }
+
+    fn process(&mut self, group: &Group, pace: Pace, topics: &[&Kept<'_>], each: f64) {
+        const ADVICE: &str = "write your own time, or watch it while it has a backlog";
+        let markers = topics.iter().map(|kept| kept.traffic.markers).sum::<f64>() / topics.len() as f64;
+        let of_a_record = |of_an_offset: f64| of_an_offset / (1.0 - markers) / each;
+        let seconds = match pace {
+            Pace::Measured { seconds, members } => {
+                let seconds = of_a_record(seconds);
+                if topics.iter().any(|kept| kept.topic.is_compacted()) {
+                    self.document.assumed(
+                        "process",
+                        time(seconds),
+                        "measured by offsets, of which compaction leaves some empty",
+                    );
+                } else if group.membership.members.is_empty() {
+                    self.document.assumed("process", time(seconds), "measured for all its consumers together");
+                } else {
+                    let comment = format!("measured on {} with a backlog", counted(members, "member"));
+                    self.document.explained("process", time(seconds), &comment);
+                }
+                seconds
+            }
+            Pace::AtMost { seconds } => {
+                let bound = of_a_record(seconds);
+                let seconds = (bound / 2.0).min(PROCESS_MAX_S);
+                let why = format!(
+                    "it keeps up, which shows only that it takes at most {}; {ADVICE}",
+                    time(bound).trim_matches('"')
+                );
+                self.document.assumed("process", time(seconds), &why);
+                seconds
+            }
+            Pace::Unknown => {
+                let why = match group.no_offsets {
+                    Some(why) => format!("OffsetFetch {why}; write your own time"),
+                    None => format!("no member committed new offsets twice; {ADVICE}"),
+                };
+                let per_second: f64 = topics.iter().map(|kept| kept.traffic.rate).sum();
+                let seconds = (0.5 / per_second).min(PROCESS_MAX_S);
+                self.document.assumed("process", time(seconds), &why);
+                seconds
+            }
+        };
+        if 500.0 * seconds > POLL_MAX_S {
+            let records = (POLL_MAX_S / seconds).floor().max(1.0);
+            self.document.assumed("config.\"max.poll.records\"", records, "with Java's 500 a poll would take minutes");
+        }
+    }
+
+    fn backlog(&mut self, load: String, records: i64, per_second: f64) {
+        if records == 0 {
+            return;
+        }
+        let seconds = records as f64 / per_second;
+        let records = counted(records, "record");
+        if seconds > PAUSE_MAX_S {
+            self.document
+                .comment(&format!("Its backlog of {records} takes too long to build up, and is not simulated."));
+        } else if seconds >= PAUSE_MIN_S {
+            self.document.comment(&format!("It has a backlog of {records}, which a pause in [timeline] builds up."));
+            self.backlogs.push(Backlog { load, pause: Duration::from_secs_f64(seconds) });
+        }
+    }
+}
+
+fn whole_size(bytes: f64) -> f64 {
+    bytes.clamp(SIZE_MIN, SIZE_MAX).round()
+}
+
+fn size_text(bytes: f64) -> String {
+    format!("\"{}B\"", whole_size(bytes))
+}

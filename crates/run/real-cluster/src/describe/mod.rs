@@ -1,0 +1,41 @@
+//! Watches a cluster that others run, and writes its scenario. It only reads.
+//!
+//! `watch` asks the `brokers` for their `layout`, `logs` and `groups`, and perhaps for a `sample` of records. All that
+//! follows is pure. Of what was `observed`, `traffic` and `pace` make rates, sizes and times; `hosts` and `selection`
+//! decide what fits into a simulation; `draft` and `loads` write that into a `document`.
+
+mod brokers;
+mod document;
+mod draft;
+mod groups;
+mod hosts;
+mod layout;
+mod loads;
+mod logs;
+mod observed;
+mod options;
+mod pace;
+mod sample;
+mod selection;
+#[cfg(test)]
+mod tests;
+mod traffic;
+mod watch;
+
+use runtime::Env;
+
+pub use document::Assumption;
+pub use draft::Description;
+pub use options::{DescribeError, Options};
+pub use watch::Progress;
+
+/// Takes as long as the watch of `options`. `progress` is called about twice a second.
+pub async fn describe(
+    env: &Env,
+    options: &Options,
+    progress: &mut dyn FnMut(Progress),
+) -> Result<Description, DescribeError> {
+    crate::login::log_in(env, options.command_config.as_deref())?;
+    let observed = watch::watch(env, options, progress).await?;
+    draft::description(&options.name, &observed)
+}

@@ -1,0 +1,162 @@
+//! Decides which topics and groups a simulation has room for, and how many records one of its records stands for.
+
+use std::collections::BTreeSet;
+
+use super::observed::{Group, Observed, Topic};
+use super::pace;
+use super::traffic::Traffic;
+
+const TOPICS_MAX: usize = 20;
+pub const PARTITIONS_MAX: usize = 600;
+/// So many further topics are kept for their numbers of replicas.
+const KINDS_MAX: usize = 5;
+const GROUPS_MAX: usize = 20;
+pub const MEMBERS_MAX: usize = 200;
+
+/// The records a second that a run has, if their topics have few partitions and no group.
+const RATE_MAX: f64 = 400.0;
+/// A record costs twice as much with so many partitions, groups or members of groups.
+const PARTITIONS_FOR_TWICE: f64 = 100.0;
+const GROUPS_FOR_TWICE: f64 = 4.0;
+const BYTES_PER_S_MAX: f64 = 5e6;
+/// A load with fewer simulated records a second shows nothing.
+pub const RATE_MIN: f64 = 0.3;
+
+pub struct Kept<'a> {
+    pub topic: &'a Topic,
+    pub traffic: Traffic,
+    pub partitions: usize,
+    /// Whether its records and its groups are simulated, and not only its replicas.
+    pub has_load: bool,
+}
+
+/// The traffic of the topics that have no load of their own.
+#[derive(Default)]
+pub struct Rest {
+    pub topics: usize,
+    pub rate: f64,
+    pub bytes_per_s: f64,
+    /// Of the busiest one.
+    pub replicas: u32,
+    /// Each record counts for each group that reads it.
+    pub read_rate: f64,
+}
+
+pub struct Selection<'a> {
+    /// The busiest first.
+    pub topics: Vec<Kept<'a>>,
+    pub groups: Vec<&'a Group>,
+    pub rest: Rest,
+    pub records: u64,
+    pub topics_left_out: Vec<&'a str>,
+    pub groups_left_out: Vec<&'a str>,
+}
+
+impl<'a> Selection<'a> {
+    pub fn of(observed: &'a Observed, brokers: usize) -> Self {
+        let alive: Vec<&Group> = observed.groups.iter().filter(|group| pace::is_alive(group)).collect();
+        let readers = |topic: &Topic| alive.iter().filter(|group| group.topics.contains(&topic.name)).count();
+        let mut all = Vec::new();
+        for topic in observed.topics.iter().filter(|topic| topic.is_wanted) {
+            let partitions = topic.partitions.len().min(PARTITIONS_MAX);
+            all.push(Kept { topic, traffic: Traffic::of(topic), partitions, has_load: true });
+        }
+        all.sort_by_cached_key(|kept| {
+            std::cmp::Reverse((kept.traffic.bytes_per_s().ceil() as u64, readers(kept.topic)))
+        });
+
+        let mut topics = Vec::new();
+        let mut others = Vec::new();
+        let mut partitions = 0;
+        for kept in all {
+            if topics.len() < TOPICS_MAX && partitions + kept.partitions <= PARTITIONS_MAX {
+                partitions += kept.partitions;
+                topics.push(kept);
+            } else {
+                others.push(Kept { has_load: false, partitions: kept.partitions.min(brokers), ..kept });
+            }
+        }
+
+        let mut weighted_rate = 0.0;
+        let mut bytes_per_s = 0.0;
+        for kept in topics.iter().chain(&others) {
+            let groups = readers(kept.topic).min(GROUPS_MAX) as f64;
+            let weight = 1.0 + kept.partitions as f64 / PARTITIONS_FOR_TWICE + groups / GROUPS_FOR_TWICE;
+            weighted_rate += kept.traffic.rate * weight;
+            bytes_per_s += kept.traffic.bytes_per_s();
+        }
+        let records = round_up((weighted_rate / RATE_MAX).max(bytes_per_s / BYTES_PER_S_MAX));
+        if records > 1 {
+            for kept in topics.iter_mut().skip(1) {
+                kept.has_load = kept.traffic.rate / records as f64 >= RATE_MIN;
+            }
+        }
+
+        let mut rest = Rest::default();
+        for kept in topics.iter().chain(&others).filter(|kept| !kept.has_load && kept.traffic.rate > 0.0) {
+            if rest.topics == 0 {
+                rest.replicas = kept.topic.replicas;
+            }
+            rest.topics += 1;
+            rest.rate += kept.traffic.rate;
+            rest.bytes_per_s += kept.traffic.bytes_per_s();
+            rest.read_rate += kept.traffic.rate * readers(kept.topic) as f64;
+        }
+
+        // Whether a cluster survives a failure is decided by its least replicated topic, however quiet that is.
+        let mut kinds: BTreeSet<_> = topics.iter().map(|kept| kind(kept.topic)).collect();
+        let most_kinds = kinds.len() + KINDS_MAX;
+        let mut topics_left_out = Vec::new();
+        for kept in others {
+            if kinds.len() < most_kinds && kinds.insert(kind(kept.topic)) {
+                topics.push(kept);
+            } else {
+                topics_left_out.push(kept.topic.name.as_str());
+            }
+        }
+
+        let mut selection =
+            Self { topics, groups: Vec::new(), rest, records, topics_left_out, groups_left_out: Vec::new() };
+        selection.take_groups(alive);
+        selection
+    }
+
+    fn take_groups(&mut self, mut alive: Vec<&'a Group>) {
+        alive.sort_by_cached_key(|group| {
+            std::cmp::Reverse(self.read_by(group).map(|kept| kept.traffic.bytes_per_s()).sum::<f64>() as u64)
+        });
+        let mut members = 0;
+        for group in alive {
+            let own = group.membership.members.len().clamp(1, MEMBERS_MAX);
+            if self.read_by(group).next().is_some() && self.groups.len() < GROUPS_MAX && members + own <= MEMBERS_MAX {
+                members += own;
+                self.groups.push(group);
+            } else {
+                self.groups_left_out.push(&group.name);
+            }
+        }
+    }
+
+    /// The topics of a group that have records in the simulation.
+    pub fn read_by<'s>(&'s self, group: &'s Group) -> impl Iterator<Item = &'s Kept<'a>> {
+        self.topics.iter().filter(|kept| kept.has_load && group.topics.contains(&kept.topic.name))
+    }
+}
+
+/// What decides which failures a topic survives.
+fn kind(topic: &Topic) -> (u32, Option<&str>) {
+    (topic.replicas, topic.setting("min.insync.replicas"))
+}
+
+/// The first of 1, 2, 5, 10, 20, … that is no less.
+fn round_up(least: f64) -> u64 {
+    for power in 0..6 {
+        for digit in [1, 2, 5] {
+            let factor = digit * 10_u64.pow(power);
+            if factor as f64 >= least {
+                return factor;
+            }
+        }
+    }
+    1_000_000
+}

@@ -1,0 +1,276 @@
+//! Made-up observations, and the scenarios that they give.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use protocol::batch::Codec;
+
+use super::draft::{Description, description};
+use super::groups::{Followed, Listing};
+use super::logs::partition;
+use super::observed::{
+    Broker, Group, LogReading, Member, Membership, Observed, Origin, ProducerState, Sample, Setting, Settings, Topic,
+    Unread,
+};
+use super::pace::{Pace, pace};
+use super::traffic::{SizeFrom, Traffic};
+
+/// A topic whose partitions get so many offsets a second for a minute, of which each takes `stored` bytes.
+fn topic(name: &str, rates: &[i64], stored: i64) -> Topic {
+    let readings = |rate: &i64| {
+        let reading = |seconds: i64| LogReading {
+            at: Duration::from_secs(seconds.cast_unsigned()),
+            end: rate * seconds,
+            start: Some(0),
+            bytes: Some(rate * seconds * stored),
+            ..LogReading::default()
+        };
+        [0, 20, 40, 60].map(reading).to_vec()
+    };
+    let partitions = rates.iter().map(readings).collect();
+    Topic {
+        name: name.to_owned(),
+        replicas: 3,
+        partitions,
+        settings: Ok(Settings::new()),
+        is_wanted: true,
+        sample: None,
+    }
+}
+
+fn cluster(brokers: i32, topics: Vec<Topic>, groups: Vec<Group>) -> Observed {
+    let broker = |id: i32| Broker { id, rack: Some(format!("zone {}", id % 3)), is_down: false };
+    Observed {
+        address: "kafka:localhost:9092".to_owned(),
+        length: Duration::from_secs(60),
+        brokers: (0..brokers).map(broker).collect(),
+        voters: vec![1_000, 1_001, 1_002],
+        settings: Ok(Settings::new()),
+        offsets_replicas: None,
+        topics,
+        groups,
+        no_sizes: None,
+        unseen: Vec::new(),
+    }
+}
+
+/// A member with one partition, which gets `rate` records a second and has `backlog` at first.
+#[derive(Clone, Copy)]
+struct Reader {
+    rate: f64,
+    backlog: f64,
+    per_second: f64,
+}
+
+/// Its members commit every 5 s, each at other instants, and are read twice a second.
+fn group(name: &str, topic: &str, readers: &[Reader], idle: usize) -> Group {
+    let mut members =
+        vec![Member { topics: BTreeSet::from([topic.to_owned()]), ..Member::default() }; readers.len() + idle];
+    for (member, index) in members.iter_mut().zip(0..readers.len() as i32) {
+        member.partitions.insert(partition(topic, index));
+    }
+    let mut followed = Followed::new(name.to_owned(), Listing::default());
+    followed.note_members(Duration::ZERO, Membership { members, is_modern: false, assignor: "range".to_owned() });
+    for round in 0..120 {
+        let now = 10.0 + f64::from(round) / 2.0;
+        let end = |reader: &Reader, at: f64| reader.backlog + reader.rate * at;
+        let mut offsets = BTreeMap::new();
+        for (reader, index) in readers.iter().zip(0..) {
+            let committed_at = now - (now + 1.3 * f64::from(index)) % 5.0;
+            offsets.insert(
+                partition(topic, index),
+                (reader.per_second * committed_at).min(end(reader, committed_at)) as i64,
+            );
+        }
+        followed.note_offsets(Duration::from_secs_f64(now), offsets, |it| {
+            Some(end(&readers[it.index as usize], now) as i64)
+        });
+    }
+    Group { resolution: Duration::from_millis(500), ..followed.group }
+}
+
+const KEEPS_UP: Reader = Reader { rate: 50.0, backlog: 0.0, per_second: 1_000.0 };
+
+#[track_caller]
+fn described(observed: &Observed, lines: &[&str]) -> Description {
+    let found = description("mine", observed).unwrap_or_else(|error| panic!("{error}"));
+    let text = found.text.split_whitespace().collect::<Vec<_>>().join(" ");
+    for line in lines {
+        assert!(text.contains(line), "{line}\n{}", found.text);
+    }
+    assert_eq!(found.text.matches("# assumed: ").count(), found.assumptions.len());
+    found
+}
+
+fn settings(pairs: &[(&str, &str)], origin: Origin) -> Settings {
+    pairs.iter().map(|(name, value)| ((*name).to_owned(), Setting { value: (*value).to_owned(), origin })).collect()
+}
+
+#[test]
+fn a_small_cluster_is_written_as_it_is() {
+    let mut orders = topic("orders", &[50, 50], 550);
+    orders.settings = Ok(settings(&[("retention.ms", "3600000")], Origin::Topic));
+    let mut observed = cluster(3, vec![orders], vec![group("billing", "orders", &[KEEPS_UP; 2], 0)]);
+    let mut of_broker = settings(&[("min.insync.replicas", "2"), ("broker.rack", "zone 0")], Origin::Broker);
+    of_broker.extend(settings(&[("replica.lag.time.max.ms", "10000"), ("num.partitions", "1")], Origin::Default));
+    observed.settings = Ok(of_broker);
+    let lines = [
+        "controllers = 3",
+        r#""zone 1" = ["b2", "c2"]"#,
+        r#"config."min.insync.replicas" = 2 config."replica.lag.time.max.ms" = 10000 ["#,
+        r#"config."retention.ms" = 3600000"#,
+        r#"rate = "100/s" record = "500B""#,
+        r#"commit = "every 5s" process"#,
+    ];
+    assert!(described(&observed, &lines).scenario.scale.is_full());
+}
+
+#[test]
+fn only_members_with_a_backlog_show_the_pace() {
+    let behind = Reader { rate: 300.0, backlog: 2_000.0, per_second: 200.0 };
+    let Pace::Measured { seconds, members: 1 } = pace(&group("g", "t", &[behind, KEEPS_UP, KEEPS_UP], 2)) else {
+        panic!()
+    };
+    assert!((seconds / 0.005 - 1.0).abs() < 0.01, "{seconds}");
+}
+
+#[test]
+fn a_backlog_that_ends_during_the_watch_shows_the_pace() {
+    let draining = Reader { rate: 50.0, backlog: 5_000.0, per_second: 200.0 };
+    let Pace::Measured { seconds, .. } = pace(&group("g", "t", &[draining], 0)) else { panic!() };
+    assert!((seconds / 0.005 - 1.0).abs() < 0.01, "{seconds}");
+}
+
+#[test]
+fn a_group_that_keeps_up_or_commits_late_shows_only_a_bound() {
+    let late = Reader { rate: 50.0, backlog: 1_000.0, per_second: 50.0 };
+    for reader in [KEEPS_UP, late] {
+        let observed = cluster(3, vec![topic("t", &[50], 200)], vec![group("g", "t", &[reader], 0)]);
+        described(
+            &observed,
+            &[r#"process = "10ms" # assumed: it keeps up, which shows only that it takes at most 20ms"#],
+        );
+    }
+}
+
+#[test]
+fn a_backlog_is_built_up_by_a_pause_unless_that_takes_long() {
+    let with = |backlog| {
+        let reader = Reader { rate: 100.0, backlog, per_second: 200.0 };
+        cluster(3, vec![topic("t", &[100], 200)], vec![group("g", "t", &[reader], 0)])
+    };
+    described(&with(9_500.0), &[r#"for = "27000ms", measure = false, pause = ["read-g"]"#, r#"resume = ["read-g"]"#]);
+    described(&with(1e6), &["takes too long to build up"]);
+}
+
+#[test]
+fn markers_of_transactions_are_no_records() {
+    // Of 100 offsets a second 20 are markers, as sequence numbers or as epochs show.
+    let by_sequence = |seconds: i32| ProducerState { epoch: 0, sequence: 80 * seconds, is_transactional: true };
+    let by_epoch = |seconds: i32| ProducerState { epoch: 20 * seconds, sequence: 1, is_transactional: true };
+    for state in [by_sequence, by_epoch] {
+        let mut topic = topic("t", &[100], 500);
+        for reading in &mut topic.partitions[0] {
+            reading.producers = Some(BTreeMap::from([(7, state(reading.at.as_secs() as i32))]));
+        }
+        described(&cluster(3, vec![topic], Vec::new()), &[r#"rate = "80/s""#, "clients = 1", "transaction = 8"]);
+    }
+}
+
+#[test]
+fn what_retention_deletes_does_not_shrink_the_records() {
+    let mut shortened = topic("t", &[100], 550);
+    for reading in &mut shortened.partitions[0][2..] {
+        reading.start = Some(1_000);
+        reading.bytes = reading.bytes.map(|bytes| bytes - 550_000);
+    }
+    let traffic = Traffic::of(&shortened);
+    assert_eq!((traffic.size.round(), traffic.size_from), (500.0, SizeFrom::Growth));
+}
+
+#[test]
+fn hot_partitions_get_a_load_of_their_own_and_chance_gets_none() {
+    let observed = cluster(3, vec![topic("t", &[20, 140, 20, 20], 1_000)], Vec::new());
+    described(&observed, &[r#"rate = "80/s""#, r#"[load.hot-t] produce = "t" rate = "120/s" partitions = 1"#]);
+    assert_eq!(Traffic::of(&topic("t", &[1, 7, 2, 2], 100)).skew, None);
+}
+
+#[test]
+fn a_sample_gives_sizes_keys_and_compression() {
+    let sizes: Vec<u64> = (100..=1_100).collect();
+    let stored = BTreeMap::from([(Codec::Lz4, 150_000)]);
+    let sample = Sample { sizes, markers: 0, stored, keyed: 1_001, distinct_keys: 900 };
+    let observed = cluster(3, vec![Topic { sample: Some(sample), ..topic("t", &[10], 150) }], Vec::new());
+    described(&observed, &["p50=600B", r#"compression = "lz4" compressible = "4.0x" keys = "seq""#]);
+}
+
+#[test]
+fn what_is_denied_is_assumed_and_never_zero() {
+    let mut hidden = topic("t", &[10, 10], 0);
+    hidden.settings = Err(Unread::Denied);
+    hidden.partitions[1].clear();
+    for reading in &mut hidden.partitions[0] {
+        reading.bytes = None;
+    }
+    let silent = Group { tracks: Vec::new(), no_offsets: Some(Unread::Denied), ..group("g", "t", &[KEEPS_UP], 0) };
+    let mut observed = cluster(3, vec![hidden], vec![silent]);
+    observed.settings = Err(Unread::Denied);
+    observed.no_sizes = Some(Unread::Denied);
+    observed.voters.clear();
+    let lines = [
+        "controllers = 3 # assumed",
+        "config = {} # assumed: DescribeConfigs of a broker is denied",
+        "config = {} # assumed: DescribeConfigs of a topic is denied",
+        r#"rate = "20/s" # assumed: 1 partition could not be read"#,
+        r#"record = "1024B" # assumed: DescribeLogDirs is denied"#,
+        "# assumed: OffsetFetch is denied",
+    ];
+    described(&observed, &lines);
+}
+
+#[test]
+fn any_names_give_a_valid_scenario() {
+    let topics = ["a.b", "a-b", "b1", "other-topics", "1", &"x".repeat(249)].map(|name| topic(name, &[5], 100));
+    let names = ["b1", "app", "app-1", "Größe 日本", "日本", "\"\n# [x]\u{1b}", "a.b"];
+    let groups = names.map(|name| group(name, "a.b", &[KEEPS_UP], 0));
+    let scenario = described(&cluster(1, topics.to_vec(), groups.to_vec()), &[]).scenario;
+    assert_eq!(BTreeSet::from_iter(scenario.groups().map(|group| group.name.as_str())), BTreeSet::from(names));
+    let mut all = scenario.client_hosts();
+    all.extend(scenario.loads.iter().map(|load| load.name.value.clone()));
+    assert_eq!(BTreeSet::from_iter(&all).len(), all.len());
+}
+
+#[test]
+fn an_empty_or_idle_cluster_gets_an_assumed_load() {
+    described(&cluster(1, Vec::new(), Vec::new()), &["# assumed: the cluster shows no topic"]);
+    described(&cluster(1, vec![topic("t", &[0], 0)], Vec::new()), &[r#"rate = "1/s" # assumed: no record came"#]);
+}
+
+#[test]
+fn a_setting_that_no_scenario_can_have_is_left_out_and_named() {
+    let mut observed = cluster(3, vec![topic("t", &[50], 100)], vec![group("g", "t", &[KEEPS_UP], 0)]);
+    observed.settings =
+        Ok(settings(&[("group.max.session.timeout.ms", "30000"), ("log.roll.ms", "soon")], Origin::Broker));
+    described(&observed, &["Left out: the setting group.max.session.timeout.ms", "Left out: the setting log.roll.ms"]);
+}
+
+#[test]
+fn a_large_cluster_keeps_its_traffic_its_racks_and_its_weakest_topic() {
+    let mut topics = vec![topic("clicks", &[500; 1_000], 400)];
+    topics.extend((1..5_000).map(|number| topic(&format!("t{number}"), &[20_000 / number; 4], 1_000)));
+    topics[4_999].replicas = 1;
+    let behind = Reader { rate: 500.0, backlog: 1e4, per_second: 400.0 };
+    let observed = cluster(200, topics, vec![group("big", "clicks", &[behind; 1_000], 0)]);
+    let real: f64 = observed.topics.iter().map(|topic| Traffic::of(topic).rate).sum();
+    let found = described(&observed, &["[topics.t4999]", "clients = 200 # assumed", r#"process = "500us""#]);
+    let scenario = &found.scenario;
+    assert_eq!((scenario.cluster.brokers, scenario.scale.brokers, scenario.cluster.racks().len()), (23, 9, 3));
+    let mut written = 0.0;
+    for load in &scenario.loads {
+        if let scenario::Work::Produce(produce) = &load.work {
+            written += produce.pace.rate as f64 / 1e3;
+        }
+    }
+    assert!((written / real - 1.0).abs() < 0.01 && written / (scenario.scale.records as f64) < 400.0, "{written}");
+    std::fs::write("/tmp/wt/init-large.toml", &found.text).unwrap(); // TEMP
+}

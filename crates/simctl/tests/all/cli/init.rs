@@ -1,0 +1,65 @@
+//! `simctl init --from`, and the scaled scenarios that it writes. A broker of `simctl serve` stands for the cluster.
+#![expect(clippy::disallowed_methods, reason = "these tests read the files of a real process")]
+
+use std::collections::BTreeSet;
+
+use super::support::{Workdir, words};
+use super::targets::{GROUP, Process, foreign, scenario, wait_until};
+
+/// The folders of the broker's partitions.
+fn logs(workdir: &Workdir) -> BTreeSet<String> {
+    let entries = std::fs::read_dir(workdir.path("data")).unwrap().map(Result::unwrap);
+    entries.filter(|entry| entry.path().is_dir()).map(|entry| entry.file_name().into_string().unwrap()).collect()
+}
+
+#[test]
+fn the_scenario_of_a_running_cluster_has_its_topics_and_groups_and_runs() {
+    let workdir = Workdir::new();
+    let (_broker, on) = foreign(&workdir);
+    let from = on.replace("--on", "--from");
+
+    // Not even the topic of groups is created, which a search for a coordinator, a join or a commit would do.
+    let before = logs(&workdir);
+    workdir.run(&format!("init empty.toml {from} --watch 1s --sample-records"), 0, "the cluster shows no topic");
+    workdir.run(&format!("init {from} --topic orders"), 2, "`--topic orders` matches no topic");
+    workdir.run(&format!("init {from} --group billing"), 2, "`--group billing` matches no group");
+    workdir.run(&format!("init empty.toml {from}"), 2, "is not written over");
+    assert_eq!(logs(&workdir), before);
+
+    let long = r#"timeline.phases = [{ name = "work", for = "10min" }]"#;
+    workdir.write("app.toml", &scenario(1, &format!("{GROUP}\n{long}")));
+    let application = Process::start(&workdir, &format!("run app.toml {on} --run app"));
+    wait_until(|| {
+        drop(std::fs::remove_file(workdir.path("cluster.toml")));
+        workdir.run(&format!("init {from} --watch 1s --sample-records"), 0, "simctl run cluster.toml");
+        let text = words(&workdir.read("cluster.toml"));
+        text.contains(r#"group = "wavetank-app-billing" clients = 2"#) && text.contains(r#"record = "100B""#)
+    });
+    drop(application);
+    let text = words(&workdir.read("cluster.toml"));
+    assert!(text.contains("[topics.wavetank-app-orders] partitions = 4 replicas = 1"), "{text}");
+    assert!(text.contains(r#"config."group.initial.rebalance.delay.ms" = 0"#), "{text}");
+    let short = r#"timeline.phases=[{name="steady",for="5s"}]"#;
+    workdir.run(&format!("run cluster.toml --seed 1 --set {short}"), 0, "PASS");
+}
+
+#[test]
+fn a_scaled_run_has_the_throughput_the_bytes_and_the_lag_of_its_file() {
+    let workdir = Workdir::new();
+    let text = r#"schema = 2
+name = "large"
+about = "Two members take 80,000 of 100,000 records a second."
+scale.records = 1000
+cluster.brokers = 3
+topics.t = { partitions = 2, replicas = 3 }
+load.w = { produce = "t", rate = "100k/s", record = "500B" }
+load.r = { consume = "t", group = "g", clients = 2, process = "25us" }
+timeline.phases = [{ name = "idle", for = "8s", measure = false, pause = ["w"] }, { name = "work", for = "10s", resume = ["w"] }]
+expect.slo = ["throughput >= 99k/s", "throughput <= 101k/s", "lag >= 190000", "lag <= 215000"]
+"#;
+    workdir.write("large.toml", text);
+    let printed = words(&workdir.run("run large.toml --seed 1", 0, "a simulated record stands for 1 000 records"));
+    assert!(printed.contains("100k/s offered") && printed.contains("50.0 MB/s"), "{printed}");
+    assert_eq!(workdir.json("results/runs/large/1/result.json")["usage"]["scale"]["records"], 1_000);
+    assert!(workdir.read("results/runs/large/1/scenario.resolved.toml").contains(r#"rate = "100k/s""#));
+}
