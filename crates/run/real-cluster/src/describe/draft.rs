@@ -25,6 +25,8 @@ const NOT_TAKEN: [&str; 4] = [
 /// A scenario has other defaults for these than Kafka.
 const ALWAYS_TAKEN: [&str; 1] = ["offsets.topic.num.partitions"];
 const OFFSETS_REPLICAS: &str = "offsets.topic.replication.factor";
+/// From this scale on, one thread for all partitions of a broker might be the limit.
+const SHARDS_FROM: u64 = 20;
 
 /// The scenario of a cluster.
 #[derive(Clone, Debug)]
@@ -244,7 +246,7 @@ impl Draft<'_> {
                 _ => {}
             }
         }
-        if self.selection.records > 1 && !self.taken.contains("wavetank.shards") {
+        if self.selection.records >= SHARDS_FROM && !self.taken.contains("wavetank.shards") {
             self.document.assumed(
                 "config.\"wavetank.shards\"",
                 8,
@@ -359,6 +361,7 @@ impl Draft<'_> {
         }
         self.document.table(&["timeline"]);
         self.document.value("phases", format!("[\n  {},\n]", phases.join(",\n  ")));
+        self.document.explained("early_end", true, "a run ends as soon as the cluster is whole");
     }
 
     fn expect(&mut self, quiet: &[String]) {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::observed::{Broker, Observed};
 
-/// With its controllers, `survive` takes no larger cluster.
-const BROKERS_MAX: usize = 23;
+/// Each broker fetches from all others, and `survive` tries each two, so both costs grow with the square.
+const BROKERS_MAX: usize = 12;
 const CONTROLLERS_MAX: usize = 9;
 
 pub struct Hosts {

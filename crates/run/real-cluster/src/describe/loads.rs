@@ -288,7 +288,7 @@ impl Loads<'_> {
             self.document.assumed(
                 "clients",
                 clients,
-                &format!("they stand for {real} members, and work faster for that"),
+                &format!("they stand for {real} members, and work faster; so do those that `size` counts"),
             );
         } else {
             self.document.value("clients", clients);

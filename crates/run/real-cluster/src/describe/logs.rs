@@ -88,11 +88,7 @@ struct Sizes {
 
 async fn sizes(brokers: &Brokers<'_>, partitions: &ByLeader) -> Sizes {
     let requests = partitions.requests(
-        |topic, indexes| DescribableLogDirTopic {
-            topic,
-            partitions: indexes.iter().copied().collect(),
-            ..Default::default()
-        },
+        |topic, indexes| DescribableLogDirTopic { topic, partitions: indexes.to_vec(), ..Default::default() },
         |topics| DescribeLogDirsRequest { topics: Some(topics), ..Default::default() },
     );
     let mut sizes = Sizes::default();
@@ -119,11 +115,7 @@ async fn sizes(brokers: &Brokers<'_>, partitions: &ByLeader) -> Sizes {
 
 async fn producers(brokers: &Brokers<'_>, partitions: &ByLeader) -> BTreeMap<Partition, BTreeMap<i64, ProducerState>> {
     let requests = partitions.requests(
-        |name, indexes| TopicRequest {
-            name,
-            partition_indexes: indexes.iter().copied().collect(),
-            ..Default::default()
-        },
+        |name, indexes| TopicRequest { name, partition_indexes: indexes.to_vec(), ..Default::default() },
         |topics| DescribeProducersRequest { topics, ..Default::default() },
     );
     let mut found = BTreeMap::new();

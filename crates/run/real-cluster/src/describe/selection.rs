@@ -7,15 +7,17 @@ use super::pace;
 use super::traffic::Traffic;
 
 const TOPICS_MAX: usize = 20;
-pub const PARTITIONS_MAX: usize = 600;
+/// Of all topics, and of one.
+const PARTITIONS_MAX: usize = 300;
+const OF_A_TOPIC_MAX: usize = 200;
 /// So many further topics are kept for their numbers of replicas.
 const KINDS_MAX: usize = 5;
 const GROUPS_MAX: usize = 20;
-pub const MEMBERS_MAX: usize = 200;
+pub const MEMBERS_MAX: usize = 100;
 
 /// The records a second that a run has, if their topics have few partitions and no group.
-const RATE_MAX: f64 = 400.0;
-/// A record costs twice as much with so many partitions, groups or members of groups.
+const RATE_MAX: f64 = 500.0;
+/// A record costs twice as much with so many partitions, or so many groups.
 const PARTITIONS_FOR_TWICE: f64 = 100.0;
 const GROUPS_FOR_TWICE: f64 = 4.0;
 const BYTES_PER_S_MAX: f64 = 5e6;
@@ -58,7 +60,7 @@ impl<'a> Selection<'a> {
         let readers = |topic: &Topic| alive.iter().filter(|group| group.topics.contains(&topic.name)).count();
         let mut all = Vec::new();
         for topic in observed.topics.iter().filter(|topic| topic.is_wanted) {
-            let partitions = topic.partitions.len().min(PARTITIONS_MAX);
+            let partitions = topic.partitions.len().min(OF_A_TOPIC_MAX);
             all.push(Kept { topic, traffic: Traffic::of(topic), partitions, has_load: true });
         }
         all.sort_by_cached_key(|kept| {

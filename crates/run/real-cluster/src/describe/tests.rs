@@ -262,15 +262,14 @@ fn a_large_cluster_keeps_its_traffic_its_racks_and_its_weakest_topic() {
     let behind = Reader { rate: 500.0, backlog: 1e4, per_second: 400.0 };
     let observed = cluster(200, topics, vec![group("big", "clicks", &[behind; 1_000], 0)]);
     let real: f64 = observed.topics.iter().map(|topic| Traffic::of(topic).rate).sum();
-    let found = described(&observed, &["[topics.t4999]", "clients = 200 # assumed", r#"process = "500us""#]);
+    let found = described(&observed, &["[topics.t4999]", "clients = 100 # assumed", r#"process = "250us""#]);
     let scenario = &found.scenario;
-    assert_eq!((scenario.cluster.brokers, scenario.scale.brokers, scenario.cluster.racks().len()), (23, 9, 3));
+    assert_eq!((scenario.cluster.brokers, scenario.scale.brokers, scenario.cluster.racks().len()), (12, 17, 3));
     let mut written = 0.0;
     for load in &scenario.loads {
         if let scenario::Work::Produce(produce) = &load.work {
             written += produce.pace.rate as f64 / 1e3;
         }
     }
-    assert!((written / real - 1.0).abs() < 0.01 && written / (scenario.scale.records as f64) < 400.0, "{written}");
-    std::fs::write("/tmp/wt/init-large.toml", &found.text).unwrap(); // TEMP
+    assert!((written / real - 1.0).abs() < 0.01 && written / (scenario.scale.records as f64) < 500.0, "{written}");
 }
