@@ -93,10 +93,14 @@ pub fn machine_of(scenario: &Scenario, host: &str) -> MachineProfile {
     });
     let card = part("nic").and_then(|nic| Some(number(&nic, "mbit_s")? * 125_000));
     let mut machine = MachineProfile { cpu, drive, card };
-    if let Some(bytes) = scenario.scale.applied_bytes
-        && scenario.cluster.broker_hosts().iter().any(|broker| broker == host)
-    {
+    let Some(bytes) = scenario.scale.applied_bytes else { return machine };
+    if scenario.cluster.broker_hosts().iter().any(|broker| broker == host) {
         scale_down(&mut machine, scenario.scale, bytes);
+    } else if let Some(cpu) = &mut machine.cpu
+        && scenario.client_on(host).is_some()
+    {
+        // A poll may have one record. A coarse timer would add its tick to each, and slow the consumer down.
+        cpu.timer = 0;
     }
     machine
 }

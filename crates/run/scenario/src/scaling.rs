@@ -310,7 +310,7 @@ expect = {}
             assert!(text.contains(line), "{line}\n{text}");
         }
         assert_eq!(machine_of(&small, "b1").card, Some(1_250_000_000 / 63));
-        assert_eq!(machine_of(&small, "w-1"), machine_of(&real, "w-1"));
+        assert_eq!(machine_of(&small, "w-1").card, machine_of(&real, "w-1").card);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use scenario::{Rejection, Scenario, Severity, node, quoted, toml_key};
 
 use super::document::{Assumption, Document, list, printable, some_of};
 use super::hosts::Hosts;
-use super::loads::{Backlog, Loads};
+use super::loads::{Backlog, HAS_RACKS_AND_LISTS, Loads};
 use super::observed::{Observed, Origin, Setting};
 use super::options::DescribeError;
 use super::pace;
@@ -273,6 +273,11 @@ impl Draft<'_> {
             "\"kafka\"",
             "8 cores, NVMe and 10 Gbit/s; brokers do not show their machines",
         );
+        if HAS_RACKS_AND_LISTS && self.hosts.racks.len() > 1 {
+            self.document.table(&["hardware", "between_racks"]);
+            self.document.assumed("latency", "\"1ms\"", "usual between the zones of a cloud");
+            self.document.assumed("price", "\"0.02/GB\"", "usual between the zones of a cloud");
+        }
     }
 
     fn scale(&mut self) {

@@ -13,8 +13,8 @@ use super::pace::{self, Pace};
 use super::selection::{Kept, MEMBERS_MAX, RATE_MIN, Selection};
 use super::traffic::{AROUND_A_RECORD, SizeFrom, Skew, Traffic};
 
-/// Whether scenarios have `racks` in a load, a list in `consume`, and all of Kafka's assignors.
-const HAS_RACKS_AND_LISTS: bool = false;
+/// Whether scenarios have `racks` in a load, `between_racks`, a list in `consume`, and all of Kafka's assignors.
+pub const HAS_RACKS_AND_LISTS: bool = false;
 
 /// The sizes of a record that a scenario takes, with room for its batch.
 const SIZE_MIN: f64 = 16.0;

@@ -1,5 +1,4 @@
 //! `simctl init --from`, and the scaled scenarios that it writes. A broker of `simctl serve` stands for the cluster.
-#![expect(clippy::disallowed_methods, reason = "these tests read the files of a real process")]
 
 use std::collections::BTreeSet;
 
