@@ -36,6 +36,7 @@ pub mod played;
 mod plot;
 mod programs;
 mod real_target;
+mod real_units;
 pub mod released;
 pub mod removals;
 mod responses;

@@ -137,7 +137,7 @@ impl Writers {
         }
         self.offsets += offsets as f64;
         if transactional > 0 {
-            // With KIP-890 each transaction has an epoch. Without it, an offset that has no sequence number is a marker.
+            // With KIP-890 each transaction has an epoch. Otherwise markers are the offsets without a sequence.
             let markers = if epochs > 0 { epochs } else { offsets - sequences };
             self.markers += markers.clamp(0, (offsets + 1) / 2) as f64;
         }

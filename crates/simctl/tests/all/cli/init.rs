@@ -58,7 +58,7 @@ expect.slo = ["throughput >= 99k/s", "throughput <= 101k/s", "lag >= 190000", "l
 "#;
     workdir.write("large.toml", text);
     let printed = words(&workdir.run("run large.toml --seed 1", 0, "a simulated record stands for 1 000 records"));
-    assert!(printed.contains("100k/s offered") && printed.contains("50.0 MB/s"), "{printed}");
+    assert!(printed.contains("100.0k/s offered") && printed.contains("50.0 MB/s"), "{printed}");
     assert_eq!(workdir.json("results/runs/large/1/result.json")["usage"]["scale"]["records"], 1_000);
     assert!(workdir.read("results/runs/large/1/scenario.resolved.toml").contains(r#"rate = "100k/s""#));
 }
