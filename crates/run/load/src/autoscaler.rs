@@ -37,6 +37,8 @@ pub(crate) struct Autoscaler {
     /// The indexes in the history of the partitions that the load reads.
     pub partitions: Vec<u32>,
     pub replicas: Replicas,
+    /// How many real records one of the run stands for.
+    pub scale: u64,
 }
 
 impl Autoscaler {
@@ -53,7 +55,7 @@ impl Autoscaler {
                 return;
             }
             let now = Time(env.mono().0);
-            let lag = recorder.committed_lag(self.load, &self.partitions, self.reset);
+            let lag = recorder.committed_lag(self.load, &self.partitions, self.reset) * self.scale;
             let before = rule.members();
             if poll_ns < decision_ns {
                 rule.poll(now, lag);

@@ -37,11 +37,13 @@ mod plot;
 mod programs;
 pub mod racks;
 mod real_target;
+mod real_units;
 pub mod released;
 pub mod removals;
 mod responses;
 mod result;
 pub mod rules;
+mod scale;
 mod shortfall;
 pub mod smooth;
 mod step_loads;
@@ -77,6 +79,7 @@ pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, RunResult, SkippedRow, SloRow,
     SloVerdict, StoryRow, StuckRow, Verdict, ViolationRow,
 };
+pub use scale::Scale;
 pub use step_loads::StepLoad;
 pub use stored::measured::{StoredMeasured, StoredRamp, StoredStep};
 pub use stored::read::{ReadError, read_result};

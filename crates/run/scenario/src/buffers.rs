@@ -18,6 +18,8 @@ const PRODUCER_RECEIVE: (&str, usize) = ("receive.buffer.bytes", 32 << 10);
 
 /// Linux raises a smaller buffer to about this size.
 const LEAST: usize = 2 << 10;
+/// `[scale]` leaves room for a simulated record, which would otherwise take several round trips.
+const LEAST_SCALED: usize = 9 << 10;
 
 pub(crate) fn is_of_nodes(property: &str) -> bool {
     OF_NODES.iter().any(|(name, _)| *name == property)
@@ -26,10 +28,13 @@ pub(crate) fn is_of_nodes(property: &str) -> bool {
 /// The size of a buffer by the first of these tables that has its property. -1 leaves it to the kernel.
 fn size(scenario: &Scenario, tables: &[&BTreeMap<String, String>], property: (&str, usize)) -> Option<usize> {
     let (name, of_kafka) = property;
-    match tables.iter().find_map(|table| table.get(name)) {
-        Some(text) => text.trim().parse::<usize>().ok().map(|bytes| bytes.max(LEAST)),
-        None => scenario.cluster.conduct().is_kafka().then_some(of_kafka),
-    }
+    let real = match tables.iter().find_map(|table| table.get(name)) {
+        Some(text) => text.trim().parse::<usize>().ok()?.max(LEAST),
+        None => scenario.cluster.conduct().is_kafka().then_some(of_kafka)?,
+    };
+    let scale = &scenario.scale;
+    let scaled = real.saturating_mul(scale.brokers as usize) / scale.applied_bytes.unwrap_or(1) as usize;
+    Some(scaled.max(real.min(LEAST_SCALED)))
 }
 
 fn size_on_node(scenario: &Scenario, host: &str, property: (&str, usize)) -> Option<usize> {

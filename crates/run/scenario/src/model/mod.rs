@@ -14,6 +14,7 @@ pub mod load_options;
 pub mod program;
 pub mod program_checks;
 pub mod rack_links;
+pub mod scale;
 pub mod security;
 pub mod shape;
 pub mod swarm;
@@ -51,6 +52,8 @@ pub struct Scenario {
     pub cluster: Cluster,
     /// `[hardware]`.
     pub hardware: Hardware,
+    /// `[scale]`.
+    pub scale: scale::Scale,
     /// `[security]`; `None` if the listeners are plain.
     pub security: Option<Security>,
     /// `[topics.NAME]`, in order of the file.

@@ -10,6 +10,7 @@ pub(super) mod hardware;
 mod load;
 mod program;
 mod racks;
+mod scale;
 mod security;
 mod swarm;
 mod timeline;
@@ -21,6 +22,7 @@ use config::Conduct;
 use crate::configs::{properties, read_properties};
 use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::{Entry, Fields, table};
+use crate::model::scale::Scale;
 use crate::model::shape::RateSource;
 use crate::model::{Cluster, Hardware, Load, Scenario, Timers, Topic};
 use crate::property::{PropertyOf, range_in_worlds};
@@ -72,6 +74,10 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     if let Some(cluster) = &mut cluster {
         racks::place_clients(cluster, &mut loads, &mut programs, &mut cx);
     }
+    let scale = match top.table("scale", cx.problems) {
+        Some((entry, entries)) => scale::read(entry, entries, !programs.is_empty(), &mut cx),
+        None => Scale::default(),
+    };
     let timeline = top.table("timeline", cx.problems).map(|(entry, entries)| timeline(entry, entries, &mut cx));
     let timeline = top.require("timeline", timeline, cx.problems);
     let (chaos, chaos_keep) = match top.table("chaos", cx.problems) {
@@ -104,6 +110,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         tags: tags.into_iter().map(|tag| tag.value).collect(),
         cluster: cluster?,
         hardware,
+        scale,
         security,
         topics,
         loads,
