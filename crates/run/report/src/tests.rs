@@ -70,6 +70,7 @@ pub(crate) fn result() -> RunResult {
         target: "sim".into(),
         usage: super::Usage::default(),
         whose: None,
+        scale: crate::Scale::default(),
         command_places: None,
         is_served: false,
         benchmark: None,
