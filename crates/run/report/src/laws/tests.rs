@@ -149,8 +149,17 @@ fn a_phase_that_ends_before_its_lag_is_gone_breaks_a_law() {
     let said = laws(&troubled(), known, |records| records.drained = &const { [drained(9)] });
     assert_breaks("`until`", "hurt ended at a lag of 10, and allows 9", &said);
     assert!(laws(&troubled(), known, |records| records.drained = &const { [drained(10)] }).is_empty());
-    const SEEN_BEFORE_THEM: [DrainedPhase<'static>; 1] = [DrainedPhase { seen_ns: 0, ..drained(0) }];
-    assert!(laws(&troubled(), known, |records| records.drained = &SEEN_BEFORE_THEM).is_empty());
+    // Only what was acknowledged before the player's look counts.
+    let mut last_acked_ns = 0;
+    changed(|it| {
+        let waits = it.consumption.readers[0].waits.values().flatten();
+        let open = waits.filter(|wait| wait.acked_ns < FAULT + 9 * S && wait.until_ns > FAULT + 9 * S);
+        last_acked_ns = open.map(|wait| wait.acked_ns).max().unwrap();
+    });
+    for (seen_ns, broken) in [(last_acked_ns, 0), (last_acked_ns + 1, 1)] {
+        let phases: &'static [_] = vec![DrainedPhase { seen_ns, ..drained(9) }].leak();
+        assert_eq!(laws(&troubled(), known, |records| records.drained = phases).len(), broken);
+    }
 }
 
 #[test]

@@ -207,9 +207,9 @@ fn an_objective_that_could_not_be_judged_is_named() {
 fn a_slow_reader_owes_progress_and_no_share() {
     let load = scenario("").loads.remove(2);
     let reading = |read, is_slow_and_steady| Reading { read, readable: 2_002, is_slow_and_steady, has_writer: true };
-    assert!(reading(19, true).lack(&load, "orders").is_none());
-    assert!(reading(19, false).lack(&load, "orders").is_some());
-    assert!(reading(0, true).lack(&load, "orders").is_some());
+    assert!(reading(19, true).lack(&load).is_none());
+    assert!(reading(19, false).lack(&load).is_some());
+    assert!(reading(0, true).lack(&load).is_some());
 }
 
 #[test]
