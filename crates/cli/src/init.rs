@@ -16,6 +16,7 @@ use server::paths::typed;
 
 use crate::arguments::target::On;
 use crate::arguments::values::{ValueError, time};
+use crate::shared::answers::racks;
 use crate::shared::terminal::Terminal;
 
 const HEADING: &str = "A running cluster";
@@ -192,8 +193,15 @@ fn assumed(assumptions: &[Assumption]) -> Vec<String> {
 
 fn next_commands(described: &Description, file: &str) -> Vec<String> {
     let mut commands = vec![format!("simctl run {file} --seed 1"), format!("simctl survive {file}")];
+    let lost_rack = racks::lost_rack(&described.scenario);
+    if let Some(options) = &lost_rack {
+        commands.push(format!("simctl run {file} {options}"));
+    }
     if let Some(reader) = &described.reader {
         commands.push(format!("simctl size {file} --load {reader}"));
+        if lost_rack.is_some() {
+            commands.push(format!("simctl whatif {file} --own-faults --seeds 3 --set load.{reader}.rack=own"));
+        }
     }
     let writer = described.scenario.loads.iter().find(|load| load.name.value == described.writer);
     if let Some(Work::Produce(produce)) = writer.map(|load| &load.work) {

@@ -14,6 +14,7 @@ use search::seeds::Seeds;
 use crate::arguments::values::set;
 use crate::shared::answers::batch::{self, BatchArguments, CommandError};
 use crate::shared::answers::cluster::{ClusterArguments, describe, refuse_staged, staged};
+use crate::shared::answers::racks;
 use crate::shared::terminal::Terminal;
 use answer::{Attempt, Case};
 
@@ -100,8 +101,10 @@ fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario,
         let topic = quoted(&topic.name.value);
         format!(r#"load.probe{number}={{ produce = {topic}, rate = "{rate}/s", keys = "{keys}", acks = {acks}, record = "100B", timeout = "10min", partitioner = "round-robin" }}"#)
     });
+    // Kafka does not keep unsynced records through a power cut of all replicas, and that is not the question here.
+    let more = if fault == "power_off" { r#", lose = "nothing""# } else { "" };
     let faults: Vec<String> =
-        failure.hosts.iter().map(|host| format!(r#"{{ at = "hurt", {fault} = "{host}" }}"#)).collect();
+        failure.hosts.iter().map(|host| format!(r#"{{ at = "hurt", {fault} = "{host}"{more} }}"#)).collect();
     let mut plain = Scenario { name: format!("survive-{}", failure.file), loads: Vec::new(), ..scenario.clone() };
     plain.hardware.costs.shared.clear();
     // The probes are light, so each of their records is simulated.
@@ -195,19 +198,6 @@ fn try_whole(
     )))
 }
 
-/// The probes stand in no rack, so the answer is about the cluster alone. Says how to ask about the clients.
-fn about_clients(scenario: &Scenario) -> Option<String> {
-    let rack = scenario.racks_of_clients().into_values().next()?;
-    let phase = &scenario.phases.iter().find(|phase| phase.measure)?.name.value;
-    let fault =
-        format!("timeline.faults=[{{ at = {}, power_off = {} }}]", quoted(phase), quoted(&format!("rack({rack})")));
-    Some(format!(
-        "a lost rack also takes its clients; for the lag and the errors that follow, give `simctl run` the same file \
-         and --set {}",
-        report::shell_word(&fault)
-    ))
-}
-
 pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let SurviveArguments { cluster, sets, fault, seeds, batch } = arguments;
     refuse_staged(sets, is_replaced)?;
@@ -257,7 +247,11 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
         batch::conditions(&unscaled),
         format!("hosts fail {how} and stay away; every partition is written to"),
     ];
-    notes.extend(about_clients(&scenario));
+    if let Some(options) = racks::lost_rack(&scenario) {
+        notes.push(format!(
+            "a lost rack also takes its clients; `simctl run FILE {options}` shows their lag and errors"
+        ));
+    }
     let mut sheet = Sheet { title: format!("what {} survives", scenario.name), notes, ..Sheet::default() };
     answer::add(&mut sheet, &scenario, &cases)?;
     batch::publish(sheet, &runs, &out, terminal)
@@ -284,6 +278,7 @@ expect = {}
         let plan = plan(&scenario, &failures(&scenario)[0], "power_off").expect("a good scenario");
         let shape = &plan.loads[0].options.shape;
         assert_eq!((shape.request_timeout, shape.number("metadata.max.age.ms")), (4_000 * MILLISECOND, Some(7_000)));
+        assert!(plan.resolved_faults().contains(r#"lose = "nothing""#), "{}", plan.resolved_faults());
         assert!(!is_replaced("load.slow.config.request.timeout.ms") && is_replaced("load.slow.rate"));
     }
 }

@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use world::{SocketBuffers, TcpProfile};
 
 use crate::model::{Load, Scenario};
+use crate::property;
 
-/// The properties of a node, each with Kafka's default. Only a simulated node acts on them.
-pub(crate) const OF_NODES: [(&str, usize); 3] = [NODE_SEND, NODE_RECEIVE, FOLLOWER_RECEIVE];
-const NODE_SEND: (&str, usize) = ("socket.send.buffer.bytes", 100 << 10);
-const NODE_RECEIVE: (&str, usize) = ("socket.receive.buffer.bytes", 100 << 10);
-const FOLLOWER_RECEIVE: (&str, usize) = ("replica.socket.receive.buffer.bytes", 64 << 10);
-
+/// The properties, each with Kafka's default.
+const NODE_SEND: (&str, usize) = (property::SOCKET_SEND, 100 << 10);
+const NODE_RECEIVE: (&str, usize) = (property::SOCKET_RECEIVE, 100 << 10);
+const FOLLOWER_RECEIVE: (&str, usize) = (property::REPLICA_SOCKET_RECEIVE, 64 << 10);
 const CLIENT_SEND: (&str, usize) = ("send.buffer.bytes", 128 << 10);
 const CONSUMER_RECEIVE: (&str, usize) = ("receive.buffer.bytes", 64 << 10);
 const PRODUCER_RECEIVE: (&str, usize) = ("receive.buffer.bytes", 32 << 10);
@@ -20,10 +19,6 @@ const PRODUCER_RECEIVE: (&str, usize) = ("receive.buffer.bytes", 32 << 10);
 const LEAST: usize = 2 << 10;
 /// `[scale]` leaves room for a simulated record, which would otherwise take several round trips.
 const LEAST_SCALED: usize = 9 << 10;
-
-pub(crate) fn is_of_nodes(property: &str) -> bool {
-    OF_NODES.iter().any(|(name, _)| *name == property)
-}
 
 /// The size of a buffer by the first of these tables that has its property. -1 leaves it to the kernel.
 fn size(scenario: &Scenario, tables: &[&BTreeMap<String, String>], property: (&str, usize)) -> Option<usize> {

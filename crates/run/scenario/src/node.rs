@@ -8,10 +8,9 @@ use probe::Scale;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::Address;
 
-use crate::buffers;
 use crate::model::shape::Unusual;
 use crate::model::{Scenario, Timers};
-use crate::property::range_in_worlds;
+use crate::property::{OF_SOCKETS, range_in_worlds};
 
 /// The port for clients and other brokers.
 pub const PORT: u16 = 9092;
@@ -86,7 +85,7 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     }
     properties.extend(scenario.cluster.config.clone());
     properties.extend(scenario.cluster.host_config.get(host).cloned().unwrap_or_default());
-    properties.retain(|name, _| range_in_worlds(name).is_none() && !buffers::is_of_nodes(name));
+    properties.retain(|name, _| range_in_worlds(name).is_none() && !OF_SOCKETS.contains(&name.as_str()));
     properties
 }
 

@@ -7,8 +7,6 @@ use config::names::{self, Standing};
 use config::validation;
 use probe::Scale;
 
-use crate::buffers;
-
 /// Properties that the simulator sets.
 pub(super) const OURS: &[&str] = &[
     "advertised.listeners",
@@ -41,6 +39,12 @@ const OF_SECURITY: &[(&str, std::ops::RangeInclusive<u64>)] = &[
 ];
 pub(super) const ALLOWS_UNLISTED: &str = "allow.everyone.if.no.acl.found";
 
+/// The socket buffers of a node. Only a simulated world acts on them.
+pub(super) const OF_SOCKETS: [&str; 3] = [SOCKET_SEND, SOCKET_RECEIVE, REPLICA_SOCKET_RECEIVE];
+pub(super) const SOCKET_SEND: &str = "socket.send.buffer.bytes";
+pub(super) const SOCKET_RECEIVE: &str = "socket.receive.buffer.bytes";
+pub(super) const REPLICA_SOCKET_RECEIVE: &str = "replica.socket.receive.buffer.bytes";
+
 /// Kafka's key for tests: `segment.bytes` without its lower bound of a megabyte.
 pub(super) const SMALL_SEGMENTS: &str = "internal.segment.bytes";
 
@@ -72,7 +76,7 @@ pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
         PropertyOf::Node => {
             let of_worlds = Scale::ALL.iter().map(|it| it.name);
             let of_security = OF_SECURITY.iter().map(|(name, ..)| *name).chain([ALLOWS_UNLISTED]);
-            let of_worlds = of_worlds.chain(buffers::OF_NODES.map(|(name, _)| name));
+            let of_worlds = of_worlds.chain(OF_SOCKETS);
             names::acted_of_node().filter(|name| !OURS.contains(name)).chain(of_worlds).chain(of_security).collect()
         }
         PropertyOf::Topic => names::acted_of_topic().chain([SMALL_SEGMENTS]).collect(),
@@ -116,7 +120,7 @@ pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), Prope
             let is_valid = value.trim().parse().is_ok_and(|value| range.contains(&value));
             return wants(is_valid, format!("a whole number from {} to {}", range.start(), range.end()));
         }
-        if buffers::is_of_nodes(name) {
+        if OF_SOCKETS.contains(&name) {
             let is_valid = value.trim().parse::<i32>().is_ok_and(|bytes| bytes >= -1);
             return wants(is_valid, "a number of bytes, or -1 for the kernel's own".to_owned());
         }

@@ -11,7 +11,7 @@ use world::Quantiles;
 use crate::effective::Effective;
 use crate::fault::{Action, NetworkAction};
 use crate::model::content::Values;
-use crate::model::handling::{Poison, SlowRecord, ThreadOrder};
+use crate::model::handling::{SlowRecord, ThreadOrder};
 use crate::model::shape::{PhaseRate, RateSource, Rise};
 use crate::model::{Arrivals, Load, Phase, Scenario, Work};
 use crate::timers::client_of;
@@ -210,9 +210,6 @@ impl Scaling {
         let side_by_side = shared.map_or(1, |threads| u64::from(threads.count).min(real_poll));
         if let Some(time) = &mut shape.handling.time {
             *time = changed(time, |nanos| nanos.saturating_mul(factor) / side_by_side);
-        }
-        if let Some(Poison { which: SlowRecord::Every(records), .. }) = &mut shape.handling.poison {
-            *records = self.records(*records);
         }
         if let Some((SlowRecord::Every(records), _)) = &mut shape.handling.slow {
             *records = self.records(*records);

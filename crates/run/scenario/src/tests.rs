@@ -205,7 +205,7 @@ fn each_mistake_has_a_code_and_a_suggestion() {
         ),
         ("rate    = \"2k/s\"", "rate = \"fast\"", code::BAD_RATE, "`fast` is no rate"),
         ("record  = \"1KiB\"", "record = \"1k\"", code::BAD_SIZE, "`k` may be powers of 1000 or of 1024"),
-        ("record  = \"1KiB\"", "record = \"4B\"", code::OUT_OF_RANGE, "from 16B to 1MiB"),
+        ("record  = \"1KiB\"", "record = \"4B\"", code::OUT_OF_RANGE, "from 16B to 64MiB"),
         ("record  = \"1KiB\"", "keys = \"zipf(10)\"", code::OUT_OF_RANGE, "and an exponent"),
         ("record  = \"1KiB\"", "acks = 1\nidempotent = true", code::NOT_TOGETHER, "it takes `acks = \"all\"`"),
         (

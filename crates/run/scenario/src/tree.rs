@@ -50,13 +50,36 @@ pub fn remove(root: &mut Vec<Entry>, path: &[&str]) {
     }
 }
 
-/// Merges `new` into `old`: tables are merged, everything else is replaced.
+/// The table in a list that has this `name`, as a phase has.
+fn named<'a>(items: &'a mut [TomlNode], name: &str) -> Option<&'a mut Vec<Entry>> {
+    items.iter_mut().find_map(|item| match &mut item.value {
+        TomlValue::Table(entries) => {
+            let is_meant = find(entries, &["name"])?.node.value.as_property()? == name;
+            is_meant.then_some(entries)
+        }
+        _ => None,
+    })
+}
+
+/// Merges a table with one key into the item of a list that has this key as its name. Returns whether there is one.
+fn merge_into_item(list: &mut TomlValue, new: &TomlValue) -> bool {
+    let (TomlValue::List(items), TomlValue::Table(by_name)) = (list, new) else { return false };
+    let [Entry { key, node: TomlNode { value: TomlValue::Table(more), .. }, .. }] = &by_name[..] else { return false };
+    let Some(item) = named(items, key) else { return false };
+    merge(item, more.clone());
+    true
+}
+
+/// Merges `new` into `old`: tables are merged, also into named items of lists, and everything else is replaced.
 pub fn merge(old: &mut Vec<Entry>, new: Vec<Entry>) {
     for entry in new {
         match old.iter_mut().find(|known| known.key == entry.key) {
             Some(known) => match (&mut known.node.value, entry.node.value) {
                 (TomlValue::Table(inner), TomlValue::Table(more)) => merge(inner, more),
                 (place, value) => {
+                    if merge_into_item(place, &value) {
+                        continue;
+                    }
                     *place = value;
                     known.key_span = entry.key_span;
                     known.node.span = entry.node.span;

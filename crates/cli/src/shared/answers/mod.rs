@@ -5,6 +5,7 @@ pub mod batch;
 pub mod cluster;
 pub mod overview;
 pub mod pairs;
+pub mod racks;
 pub mod stored;
 
 use std::io;

@@ -23,7 +23,6 @@ use crate::record::Recorder;
 use crate::schedule::PAUSED;
 use crate::transactor::{InputEnd, Transactor};
 use crate::worker::Worker;
-use work::{Crash, Restarts, Working};
 
 const NEXT_COPY: Timer = Timer::of(TimerKind::Repeat, "commit", "a pipeline's next transaction");
 const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "a member to look whether it is to join or leave");
@@ -40,6 +39,15 @@ struct Uncopied {
     partition: TopicPartition,
     input: Input,
     read_at: Time,
+}
+
+/// The process of a member has ended.
+struct Crash(IncidentKind);
+
+/// The pauses between the processes of a member that crashes.
+struct Restarts {
+    started_at: Monotonic,
+    back_off: Duration,
 }
 
 /// What the history needs to know of a group.
@@ -178,9 +186,7 @@ impl Member {
                 }
                 match env.timeout_at(until, member.next()).await {
                     Ok(GroupEvent::Read(first @ ConsumerEvent::Records { .. })) if works => {
-                        let working =
-                            Working { member: &mut self, consumer: &mut member, env: &env, recorder: &recorder };
-                        if let Err(crash) = working.poll(first, &mut rng).await {
+                        if let Err(crash) = self.work(first, &mut member, &env, &recorder, &mut rng).await {
                             break Some(crash);
                         }
                     }
@@ -221,7 +227,8 @@ impl Member {
         }
     }
 
-    /// Whether `members` or the autoscaler lacks this client. After the loads their last number holds, but at least one.
+    /// Whether `members` or the autoscaler lacks this client. After the loads their last number holds, but at least
+    /// one member stays.
     fn is_absent(&self, env: &Env, recorder: &Recorder) -> bool {
         if !self.worker.is_scaled() {
             return false;

@@ -12,7 +12,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::Env;
 use scenario::{CommitAt, GiveUp, Threads};
 
-use super::{LOOK, Member};
+use super::{Crash, LOOK, Member, Restarts};
 use crate::consumer::charge_for;
 use crate::record::Recorder;
 use crate::threads::{Task, done_after};
@@ -22,18 +22,9 @@ const RESTART: Timer = Timer::fixed(TimerKind::Delay, "the restart of a member t
 
 /// Kubernetes waits so long before it starts a container again, and twice as long after each further crash.
 const FIRST_BACK_OFF: Duration = Duration::from_secs(10);
-const LONGEST_BACK_OFF: Duration = Duration::from_mins(5);
+const LONGEST_BACK_OFF: Duration = Duration::from_secs(300);
 /// It forgets the crashes of a container that has run for so long.
-const FORGOTTEN_AFTER: Duration = Duration::from_mins(10);
-
-/// The process of a member has ended.
-pub(super) struct Crash(pub IncidentKind);
-
-/// The pauses between the processes of a member that crashes.
-pub(super) struct Restarts {
-    pub started_at: Monotonic,
-    pub back_off: Duration,
-}
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 
 /// A record of a poll.
 struct Job<'a> {
@@ -45,16 +36,15 @@ struct Job<'a> {
 }
 
 /// A member during one poll.
-pub(super) struct Working<'a> {
-    pub member: &'a mut Member,
-    pub consumer: &'a mut GroupConsumer,
-    pub env: &'a Env,
-    pub recorder: &'a Recorder,
+struct Working<'a> {
+    member: &'a mut Member,
+    consumer: &'a mut GroupConsumer,
+    env: &'a Env,
+    recorder: &'a Recorder,
 }
 
 impl Working<'_> {
-    /// Works on the records of one poll. Each counts as read when it is done, also after an eviction.
-    pub async fn poll(mut self, first: ConsumerEvent, rng: &mut ChaCha8Rng) -> Result<(), Crash> {
+    async fn poll(mut self, first: ConsumerEvent, rng: &mut ChaCha8Rng) -> Result<(), Crash> {
         let polled = self.consumer.poll(first);
         self.commit_if(CommitAt::BeforeWork).await;
         match self.member.worker.handling.threads {
@@ -195,6 +185,18 @@ impl Working<'_> {
 }
 
 impl Member {
+    /// Works on the records of one poll. Each counts as read when it is done, also after an eviction.
+    pub(super) async fn work(
+        &mut self,
+        first: ConsumerEvent,
+        consumer: &mut GroupConsumer,
+        env: &Env,
+        recorder: &Recorder,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<(), Crash> {
+        Working { member: self, consumer, env, recorder }.poll(first, rng).await
+    }
+
     /// Waits until the next process is ready after a crash. At the end of the run it is ready at once.
     pub(super) async fn restart(&self, crash: Crash, restarts: &mut Restarts, env: &Env, recorder: &Recorder) {
         let now = env.mono();

@@ -1,6 +1,8 @@
 //! Sentences that keep a run from being misread: figures of a measured phase that have their cause outside of it,
 //! lower bounds, users that were held up, missing work, and a planted bug that had no part in the run.
 
+use std::collections::BTreeMap;
+
 use history::{Seconds, counted};
 use protocol::ApiKey;
 use scenario::{Owed, Statistic};
@@ -23,6 +25,7 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
         warnings.push(format!("the code of the injected bug {plant} never ran, so this run says nothing about it"));
     }
     warnings.extend(result.delivery.applications.iter().flat_map(loops::of));
+    warnings.extend(unserved(result));
     warnings.extend(of_idle(result));
     warnings.extend(left_out(result));
     warnings.extend(late_readers(result));
@@ -68,6 +71,24 @@ pub(crate) fn of_idle(result: &RunResult) -> Vec<String> {
         warnings.push(format!("if the missing work or effect is intended, say so in [expect]: {allowance}"));
     }
     warnings
+}
+
+/// The partitions whose outage was not over when the loads ended, counted by topic.
+fn unserved(result: &RunResult) -> Option<String> {
+    let mut by_topic: BTreeMap<&str, u64> = BTreeMap::new();
+    for (topic, _) in result.measured.unserved.iter().filter_map(|partition| partition.rsplit_once('/')) {
+        *by_topic.entry(topic).or_default() += 1;
+    }
+    let phase = &result.windows.last()?.name;
+    let topics =
+        Vec::from_iter(by_topic.iter().map(|(topic, count)| format!("{} of {topic}", counted(*count, "partition"))));
+    (!topics.is_empty()).then(|| {
+        format!(
+            "{} took no records when the loads ended. Records that wait for them are no errors until they time out; a \
+             longer phase `{phase}` shows whether they do",
+            topics.join(", ")
+        )
+    })
 }
 
 /// What `--skip-faults` took out of the scenario.

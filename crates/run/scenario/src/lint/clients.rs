@@ -7,11 +7,11 @@ use world::Quantiles;
 use super::context::Lint;
 use crate::diagnostic::code;
 use crate::model::content::Values;
-use crate::model::handling::CommitAt;
+use crate::model::handling::{CommitAt, SlowRecord};
 use crate::model::shape::RateSource;
 use crate::model::{Load, Work};
 use crate::timers::client_of;
-use crate::units::show_size;
+use crate::units::{show_duration, show_size};
 
 /// What a record keeps at least when it is compressed: its number, its offset and its lengths.
 const COMPRESSED_MIN: u64 = 16;
@@ -36,6 +36,7 @@ impl Lint<'_> {
                 .label("name another topic");
         }
         self.large_records(load, &client);
+        self.poison(load);
         let mut warn = |title: String, label: &str| {
             self.problems.warning(code::IN_VAIN, name.span.clone(), title).label(label);
         };
@@ -52,6 +53,24 @@ impl Lint<'_> {
             Values::Compressible(ratio) if produce.pace.record * 100 / ratio < COMPRESSED_MIN => {
                 let title = format!("records of {} do not compress that well", show_size(produce.pace.record));
                 warn(title, "each keeps about 16 bytes");
+            }
+            _ => {}
+        }
+    }
+
+    fn poison(&mut self, load: &Load) {
+        let Load { name, options, .. } = load;
+        let end = self.starts.last().copied().unwrap_or_default();
+        match options.shape.handling.poison.as_ref().map(|poison| poison.which) {
+            Some(SlowRecord::At(at)) if at >= end => {
+                self.problems
+                    .warning(code::IN_VAIN, name.span.clone(), format!("no record of `{}` fails", name.value))
+                    .label(format!("`at` of `poison` lies after the last phase, which ends at {}", show_duration(end)));
+            }
+            Some(SlowRecord::Every(_)) if self.scenario.scale.records > 1 => {
+                self.problems
+                    .error(code::NOT_TOGETHER, name.span.clone(), "`every` of `poison` cannot be scaled")
+                    .label("a simulated record stands for many, of which one fails; use `at`, or `scale.records = 1`");
             }
             _ => {}
         }

@@ -84,10 +84,12 @@ fn the_tutorial_prints_what_its_page_shows_and_ends_with_a_pass() {
     let page = std::fs::read_to_string(&path).expect("the page");
     let workdir = Workdir::new();
     let mut new_page = page.clone();
-    let (mut stale, mut last) = (Vec::new(), None);
+    let mut stale = Vec::new();
+    let mut last = None;
     let pieces: Vec<&str> = page.split("```").collect();
     for pair in pieces.chunks_exact(2) {
-        let (prose, (language, block)) = (pair[0], pair[1].split_once('\n').expect("a block has lines"));
+        let prose = pair[0];
+        let (language, block) = pair[1].split_once('\n').expect("a block has lines");
         edit(&workdir, prose);
         if language == "toml" {
             save(&workdir, prose, block);
@@ -97,9 +99,11 @@ fn the_tutorial_prints_what_its_page_shows_and_ends_with_a_pass() {
         let (prompt, shown) = block.split_once('\n').expect("a command");
         let command = prompt.strip_prefix("$ simctl ").expect("a command of simctl");
         let output = elsewhere(&workdir.path(""), &command.split(' ').collect::<Vec<_>>());
-        let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
+        let stdout = text(&output.stdout);
+        let stderr = text(&output.stderr);
         assert!(matches!(output.status.code(), Some(0 | 3)) && !stderr.contains("warning["), "{prompt}\n{stderr}");
-        let (shown, printed): (Vec<&str>, Vec<&str>) = (shown.lines().collect(), stdout.lines().collect());
+        let shown: Vec<&str> = shown.lines().collect();
+        let printed: Vec<&str> = stdout.lines().collect();
         if !is_excerpt(&shown, &printed) {
             new_page = new_page.replace(block, &format!("{prompt}\n{}\n", renewed(&shown, &printed).join("\n")));
             stale.push(format!("{prompt}\n{stdout}"));

@@ -3,7 +3,7 @@
 use report::measure::{ApplicationRow, LoopCause};
 use report::{Headline, RunResult};
 
-use super::{assert_near, passed, played, problems_of, row};
+use super::{assert_near, passed, played, problems_of, read, row, shown};
 
 const WITHOUT_DRAIN: &str =
     r#"timeline.phases=[{ name = "warmup", for = "2s", measure = false }, { name = "steady", for = "20s" }]"#;
@@ -85,6 +85,14 @@ fn a_record_that_crashes_its_consumer_is_a_loop() {
         &format!("billing is in a loop: from {:.1}s on the record at", found.first_ns as f64 / 1e9)
     ));
     assert!(result.delivery.readers[0].lag >= 14 * 25);
+}
+
+#[test]
+fn poison_that_cannot_act_as_written_is_named() {
+    let scaled = read(&["load.readers.poison={ every = 10 }", "scale.records=100"]).expect_err("a refusal");
+    assert!(shown(&scaled).contains("`every` of `poison` cannot be scaled"));
+    let late = read(&[r#"load.readers.poison={ at = "26s" }"#]).expect("a warning");
+    assert!(late.problems.list.iter().any(|problem| problem.title == "no record of `readers` fails"));
 }
 
 #[test]

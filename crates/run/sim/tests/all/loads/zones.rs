@@ -72,6 +72,19 @@ fn clients_die_with_their_rack_and_come_back_with_it() {
 }
 
 #[test]
+fn a_topic_that_a_lost_rack_stops_is_named_although_no_record_has_failed_yet() {
+    let result = in_zones(&[
+        r#"topics.orders={ partitions = 3, replicas = 2, config = { "min.insync.replicas" = 2 } }"#,
+        "load.writers.record=100B",
+        "timeline.phases.steady.for=8s",
+        r#"timeline.faults=[{ at = "steady", kill = "rack(b)" }]"#,
+    ]);
+    assert_eq!((row(&result, "steady").seconds(), row(&result, "steady").failed), (8.0, 0));
+    let warnings = report::Headline::of(&result).warnings;
+    assert!(warnings.iter().any(|it| it.contains("2 partitions of orders took no records")), "{warnings:?}");
+}
+
+#[test]
 fn racks_of_the_cluster_may_list_loads_and_their_hosts() {
     let racks = r#"cluster.racks={ a = ["b1", "writers"], far = ["readers-2"] }"#;
     let scenario = read(&[racks, "load.readers.clients=2"]).expect("a good scenario").scenario;
