@@ -8,7 +8,7 @@ final class Work {
     private final boolean lognormal;
     private final double lowMs;
     private final double highMs;
-    /** By how much a thread has overslept. Its next sleeps are shorter, so that a busy machine does not set the pace. */
+    /** By how much a thread has overslept. Its next sleeps are shorter, so a busy machine does not set the pace. */
     private final ThreadLocal<Long> oversleptNs = ThreadLocal.withInitial(() -> 0L);
     private long records;
     private long sleptNs;
