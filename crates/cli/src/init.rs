@@ -205,7 +205,8 @@ fn next_commands(described: &Description, file: &str) -> Vec<String> {
     }
     let writer = described.scenario.loads.iter().find(|load| load.name.value == described.writer);
     if let Some(Work::Produce(produce)) = writer.map(|load| &load.work) {
-        let twice = scenario::units::show_rate(2 * produce.pace.rate);
+        // The rate is in thousandths of a record a second.
+        let twice = scenario::units::show_rate((2 * produce.pace.rate).next_multiple_of(1_000));
         commands
             .push(format!("simctl whatif {file} --own-faults --seeds 3 --set load.{}.rate={twice}", described.writer));
     }

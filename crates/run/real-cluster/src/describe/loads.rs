@@ -23,6 +23,8 @@ const TRANSACTIONS_PER_S: f64 = 10.0;
 const PROCESS_MAX_S: f64 = 0.01;
 /// A poll of 500 records is taken to be made smaller if it would last longer.
 const POLL_MAX_S: f64 = 60.0;
+/// Java's `max.poll.records`.
+const POLL_RECORDS: f64 = 500.0;
 /// A backlog is made by a pause of the group, if that is within these times.
 const PAUSE_MIN_S: f64 = 5.0;
 const PAUSE_MAX_S: f64 = 90.0;
@@ -160,7 +162,7 @@ impl Loads<'_> {
                 self.document.assumed("keys", "\"uniform(10000)\"", "a compacted topic has keys")
             }
             Some(sample) if 2 * sample.keyed > sample.sizes.len() as u64 => {
-                self.document.explained("keys", "\"seq\"", "the records have keys");
+                self.document.assumed("keys", "\"seq\"", "the records have keys; these spread evenly");
             }
             Some(_) => self.document.value("keys", "\"none\""),
             None => self.document.assumed("keys", "\"none\"", "only --sample-records shows keys and compression"),
@@ -258,8 +260,8 @@ impl Loads<'_> {
         let each = self.members(group, &topics);
         self.racks();
         self.protocol(group);
-        self.commit(group);
         let pace = pace::pace(group);
+        self.commit(group, pace);
         self.process(group, pace, &topics, each);
         let per_second: f64 = topics.iter().map(|kept| kept.traffic.rate).sum();
         if per_second > 0.0 && self.is_quiet(per_second) {
@@ -326,12 +328,22 @@ impl Loads<'_> {
         }
     }
 
-    fn commit(&mut self, group: &Group) {
+    fn commit(&mut self, group: &Group, pace: Pace) {
         let resolution = group.resolution.as_secs_f64();
+        // A member commits between its polls, so a long poll hides a shorter interval.
+        let poll_s = match pace {
+            Pace::Measured { seconds, .. } => POLL_RECORDS * seconds,
+            Pace::AtMost { .. } | Pace::Unknown => 0.0,
+        };
         match pace::commit_interval(group).map(|interval| interval.as_secs_f64()) {
             Some(seconds) if seconds > 1.5 * resolution => {
                 let shown = if seconds >= 1.0 { seconds.round() } else { (seconds * 10.0).ceil() / 10.0 };
-                self.document.value("commit", format!("\"every {shown}s\""));
+                let commit = format!("\"every {shown}s\"");
+                if 2.0 * poll_s > seconds {
+                    self.document.assumed("commit", commit, "its polls take long, so its setting may be shorter");
+                } else {
+                    self.document.value("commit", commit);
+                }
             }
             Some(_) => {
                 self.document.assumed("commit", "\"every 500ms\"", "it commits more often than its offsets were read")
@@ -382,7 +394,7 @@ impl Loads<'_> {
                 seconds
             }
         };
-        if 500.0 * seconds > POLL_MAX_S {
+        if POLL_RECORDS * seconds > POLL_MAX_S {
             let records = (POLL_MAX_S / seconds).floor().max(1.0);
             self.document.assumed("config.\"max.poll.records\"", records, "with Java's 500 a poll would take minutes");
         }

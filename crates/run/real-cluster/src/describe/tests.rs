@@ -135,6 +135,13 @@ fn only_members_with_a_backlog_show_the_pace() {
 }
 
 #[test]
+fn the_interval_of_commits_is_assumed_if_polls_take_long() {
+    let behind = Reader { rate: 150.0, backlog: 2_000.0, per_second: 100.0 };
+    let observed = cluster(3, vec![topic("t", &[150], 550)], vec![group("g", "t", &[behind], 0)]);
+    described(&observed, &["so its setting may be shorter"]);
+}
+
+#[test]
 fn a_backlog_that_ends_during_the_watch_shows_the_pace() {
     let draining = Reader { rate: 50.0, backlog: 5_000.0, per_second: 200.0 };
     let Pace::Measured { seconds, .. } = pace(&group("g", "t", &[draining], 0)) else { panic!() };
