@@ -99,6 +99,8 @@ fn of_table(path: &[&str], around: Around<'_>) -> Option<Value> {
             let of_host = of_table(&["hardware", ANY], &|value| around(with(&[], "b1", value)));
             schema["patternProperties"] = json!({ format!("^{HOST}$"): of_host });
         }
+        // A pair of racks, like `east | west`, has the keys that all of them have.
+        ["hardware", "between_racks"] => schema["patternProperties"] = json!({ r"\|": schema }),
         _ => schema["additionalProperties"] = takes_more.into(),
     }
     Some(schema)
