@@ -90,7 +90,9 @@ proptest! {
         let Some(first) = acks.find(|at| (FAULT - READ..stall.end - S / 2).contains(at)) else { return Ok(()) };
         let figures = run.measure();
         prop_assert_eq!(figures.delivery.faults[0].no_progress_ns, Some(stall.end - first.max(FAULT)));
-        prop_assert_eq!(recovered(&figures.measured.faults[0]), length_ms * MS);
+        // A record that is acknowledged in the last instant of the stall is read just after it.
+        let last_ack = arrivals.iter().map(|at| at + ACK).rfind(|at| *at < stall.end).unwrap_or(first);
+        prop_assert_eq!(recovered(&figures.measured.faults[0]), stall.end.max(last_ack + READ) - FAULT);
     }
 
     #[test]
