@@ -20,8 +20,8 @@ use std::path::{Path, PathBuf};
 
 use error::BuildError;
 
-/// The APIs whose requests and responses are generated: all except share groups, streams groups and telemetry. Every
-/// crate depends on this one, so unused messages are left out to save compile time.
+/// The APIs whose requests and responses are generated: all except streams groups and telemetry. Every crate depends
+/// on this one, so unused messages are left out to save compile time.
 const APIS: &[&str] = &[
     "Produce",
     "Fetch",
@@ -93,21 +93,44 @@ const APIS: &[&str] = &[
     "AssignReplicasToDirs",
     "ListConfigResources",
     "DescribeTopicPartitions",
+    "ShareGroupHeartbeat",
+    "ShareGroupDescribe",
+    "ShareFetch",
+    "ShareAcknowledge",
     "AddRaftVoter",
     "RemoveRaftVoter",
     "UpdateRaftVoter",
+    "InitializeShareGroupState",
+    "ReadShareGroupState",
+    "WriteShareGroupState",
+    "DeleteShareGroupState",
+    "ReadShareGroupStateSummary",
+    "DescribeShareGroupOffsets",
+    "AlterShareGroupOffsets",
+    "DeleteShareGroupOffsets",
 ];
 
 /// Families of which all messages are generated.
-const FAMILIES: &[&str] =
-    &["header", "metadata", "raft", "control", "storage", "principal", "consumer_protocol", "group", "transaction"];
+const FAMILIES: &[&str] = &[
+    "header",
+    "metadata",
+    "raft",
+    "control",
+    "storage",
+    "principal",
+    "consumer_protocol",
+    "group",
+    "transaction",
+    "share",
+];
 
-/// Messages of these families that are not generated: the records of share groups and streams groups, the keys of
-/// records, which `coordinator` reads by itself, and values that Kafka no longer writes.
+/// Messages of these families that are not generated: the records of streams groups, the keys of records, which
+/// `coordinator` reads by itself, and values that Kafka no longer writes.
 fn is_left_out(name: &str) -> bool {
-    let unused = ["Share", "Streams", "Legacy", "ConsumerGroupPartitionMetadata"];
+    let unused = ["Streams", "Legacy", "ConsumerGroupPartitionMetadata"];
     let is_key = ["OffsetCommitKey", "GroupMetadataKey", "TransactionLogKey"].contains(&name)
-        || name.starts_with("ConsumerGroup");
+        || name.starts_with("ConsumerGroup")
+        || name.starts_with("Share");
     unused.iter().any(|start| name.starts_with(start)) || is_key && name.ends_with("Key")
 }
 
