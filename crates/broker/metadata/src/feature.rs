@@ -41,3 +41,8 @@ pub(crate) const IDLE_FEATURES: &[(&str, RangeInclusive<i16>)] =
 pub fn levels(feature: &str) -> Option<&'static RangeInclusive<i16>> {
     FEATURES.iter().find(|(name, _)| *name == feature).map(|(_, levels)| levels)
 }
+
+/// The command with which an operator lowers a feature to a level.
+pub fn downgrade_command(feature: &str, level: i16) -> String {
+    format!("kafka-features.sh --bootstrap-server HOST:PORT downgrade --feature {feature}={level}")
+}

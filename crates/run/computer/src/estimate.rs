@@ -130,7 +130,7 @@ fn stretches(scenario: &Scenario, course: Course) -> Vec<Stretch<'_>> {
         if phase.pacing.rate.is_some() {
             is_guess = phase.pacing.follows_cluster();
         }
-        let may_end_early = phase.until_no_lag || phase.pacing.follows_program() || phase.pacing.stops_when_saturated;
+        let may_end_early = phase.has_condition() || phase.pacing.stops_when_saturated;
         let end = at.saturating_add(if may_end_early && course == Course::Shortest { 0 } else { phase.length });
         // The rest of a ramp with very many steps counts with the rate that it has by then.
         for _ in 0..10_000 {

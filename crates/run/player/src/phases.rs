@@ -72,10 +72,14 @@ async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: Time) -> Re
         // A case that has begun is not cut short.
         let end = if follows_program { Time::NEVER } else { end };
         // At least once a second, so that the progress is visible.
-        let longest =
-            if phase.until_no_lag || follows_program || target.is_busy() { TICK } else { Duration::from_secs(1) };
+        let longest = if phase.has_condition() || target.is_busy() { TICK } else { Duration::from_secs(1) };
         let timeline = target.timeline();
-        if now >= end || timeline.pacer.is_over(phase) {
+        let has_rolled = phase.pacing.until_rolled && timeline.has_rolled(phase);
+        if now >= end || has_rolled || timeline.pacer.is_over(phase) {
+            if phase.pacing.until_rolled && !has_rolled {
+                let why = format!("the time of the phase {} ran out before its `roll` ended", phase.name.value);
+                timeline.inconclusive_reasons.push(why);
+            }
             timeline.last_looks.insert(phase.name.value.clone(), now.0);
             return Ok(());
         }

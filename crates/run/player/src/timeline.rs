@@ -12,7 +12,7 @@ use protocol::run_time::Time;
 use report::SkippedRow;
 use report::measure::{FaultSpan, RampRow, Window};
 use report::played::{MissedFault, PlayedFault};
-use scenario::{FaultLine, Scenario, Sides};
+use scenario::{FaultLine, Phase, Scenario, Sides};
 
 use crate::pacer::Pacer;
 
@@ -132,6 +132,12 @@ impl<'a> Timeline<'a> {
     /// Records that the fault with this index could not do what its line says. `why` ends a sentence about it.
     pub fn miss(&mut self, index: usize, why: String) {
         self.missed_faults.push(MissedFault { label: self.faults[index].span.label.clone(), why });
+    }
+
+    /// Whether each `roll` of a phase has ended.
+    pub(crate) fn has_rolled(&self, phase: &Phase) -> bool {
+        let has_ended = |line: &FaultLine| self.faults.iter().any(|it| it.ended && it.span.label == line.label);
+        self.scenario.faults.iter().filter(|line| phase.begins_roll(line)).all(has_ended)
     }
 
     /// Cancels everything that is planned.

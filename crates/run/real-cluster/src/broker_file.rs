@@ -15,7 +15,7 @@ const KEYS: [&str; 5] = ["name", "start", "format", "properties", "timeout"];
 const PREFIX: &str = "WAVETANK_";
 
 /// The variables of the commands and of the template.
-pub const VARIABLES: [&str; 15] = [
+pub const VARIABLES: [&str; 16] = [
     "NODE",
     "NODE_ID",
     "CLUSTER_ID",
@@ -31,6 +31,7 @@ pub const VARIABLES: [&str; 15] = [
     "PROPERTIES_FILE",
     "NODE_PROPERTIES",
     "SCENARIO_PROPERTIES",
+    "MIXED",
 ];
 
 /// That of a broker with Kafka's names for its properties.

@@ -13,7 +13,7 @@ use history::counted;
 use report::{bytes, count};
 use runtime::Env;
 use scenario::units::{show_duration, show_size};
-use scenario::{Action, At, Heal, PhaseRate, Scenario, Target, Timers, When};
+use scenario::{Action, At, Heal, Implementation, PhaseRate, Scenario, Target, Timers, When};
 use server::ClientFileError;
 
 use crate::adapt::{AdaptError, adapt};
@@ -145,7 +145,9 @@ pub fn abilities(options: &Options) -> Result<(Abilities, Hooks), OrderError> {
     if !target.prefix.is_empty() {
         return Err(OrderError::OptionNeedsForeign { option: "--prefix" });
     }
-    Ok((Abilities::new(processes::WORDS.map(str::to_owned).into(), false), Hooks::default()))
+    let mut abilities = Abilities::new(processes::WORDS.map(str::to_owned).into(), false);
+    abilities.has_other_broker = target.broker.is_some();
+    Ok((abilities, Hooks::default()))
 }
 
 /// The index of each fault that the target cannot do, with the reason.
@@ -361,7 +363,13 @@ fn fit_local(plan: &mut Scenario, broker: Option<&BrokerFile>, notes: &mut Notes
         let slow = local::slow_build().map_or(String::new(), |warning| format!("; {warning}"));
         return notes.add("cluster", format!("{nodes} of Wavetank, on one machine with the clients{slow}"));
     };
-    notes.add("cluster", format!("{nodes} of {}, on one machine with the clients", broker.name));
+    let name = &broker.name;
+    let brokers = match processes::first_replacement(plan) {
+        None => name.clone(),
+        Some(Implementation::This) => format!("{name}, to be replaced by this build"),
+        Some(_) => format!("this build, to be replaced by {name}"),
+    };
+    notes.add("cluster", format!("{nodes} of {brokers}, on one machine with the clients"));
     let cluster = &mut plan.cluster;
     let has_properties =
         cluster.timers == Timers::Fast || !cluster.config.is_empty() || !cluster.host_config.is_empty();

@@ -11,8 +11,8 @@ use computer::machine::{self, Stopwatch};
 use history::hosts::{DEVICE, is_broker, node_id};
 use runtime::Address;
 use rustix::process::Signal;
-use scenario::Scenario;
 use scenario::node::{CONTROLLER_PORT, PORT, node_properties, properties};
+use scenario::{Implementation, Scenario};
 
 use crate::broker_file::{BrokerFile, Variables};
 use crate::process::Process;
@@ -83,6 +83,8 @@ pub struct Processes<'a> {
     plan: &'a Scenario,
     /// `None` for our own broker.
     broker: Option<&'a BrokerFile>,
+    /// The hosts that a `roll` has given to another broker than their first one, or back.
+    replaced: BTreeMap<String, Implementation>,
     warm: WarmMemory,
     dir: PathBuf,
     /// By their simulated addresses.
@@ -121,6 +123,7 @@ impl<'a> Processes<'a> {
         Ok(Self {
             plan,
             broker,
+            replaced: BTreeMap::new(),
             warm: WarmMemory::new(warm),
             dir: dir.to_owned(),
             endpoints,
@@ -183,14 +186,27 @@ impl<'a> Processes<'a> {
         variables.set("PROPERTIES_FILE", home.join("server.properties").display());
         variables.set("NODE_PROPERTIES", node_lines.join("\n"));
         variables.set("SCENARIO_PROPERTIES", scenario_lines.join("\n"));
+        variables.set("MIXED", if first_replacement(self.plan).is_some() { "true" } else { "" });
         variables
+    }
+
+    /// The broker that a host runs from its next start on; `None` for ours.
+    fn broker_of(&self, host: &str) -> Option<&BrokerFile> {
+        let is_ours = match self.replaced.get(host) {
+            Some(to) => *to == Implementation::This,
+            None => first_replacement(self.plan) == Some(Implementation::Other),
+        };
+        if is_ours { None } else { self.broker }
     }
 
     fn spawn(&self, host: &str) -> io::Result<Process> {
         let home = self.dir.join(host);
         std::fs::create_dir_all(&home)?;
         let log = std::fs::OpenOptions::new().create(true).append(true).open(home.join("log"))?;
-        let Some(broker) = self.broker else {
+        let formatted = home.join(FORMATTED);
+        let Some(broker) = self.broker_of(host) else {
+            // Our broker formats its folder itself, and a later `format` would remove the data.
+            computer::folder::save(&formatted, b"")?;
             let mut command = Command::new(std::env::current_exe()?);
             command.args(["serve", "--one-of-many", "--log", "error"]);
             command.args(self.properties(host).iter().map(|(name, value)| format!("--set={name}={value}")));
@@ -200,7 +216,6 @@ impl<'a> Processes<'a> {
         computer::folder::save(&home.join("server.properties"), broker.properties(&variables).as_bytes())?;
         let mut command = Command::new("sh");
         let data = home.join(DEVICE);
-        let formatted = home.join(FORMATTED);
         match &broker.format {
             Some(format) if !formatted.exists() => {
                 // A `format` that was killed may have left a part of its files.
@@ -228,7 +243,10 @@ impl<'a> Processes<'a> {
         }
     }
 
-    fn try_act(&mut self, Step { word, is_end, node: Node { host, .. }, .. }: Step) -> Result<(), MachinesError> {
+    fn try_act(&mut self, Step { word, is_end, to, node: Node { host, .. }, .. }: Step) -> Result<(), MachinesError> {
+        if let Some(to) = to {
+            self.replaced.insert(host.clone(), to);
+        }
         match (word, is_end, self.running.get_mut(&host)) {
             ("pause", _, Some(node)) => {
                 node.pauses = if is_end { node.pauses.saturating_sub(1) } else { node.pauses + 1 };
@@ -253,6 +271,11 @@ impl<'a> Processes<'a> {
         }
         Ok(())
     }
+}
+
+/// The `to` of the first `roll` that has one. The cluster begins with the other of the two brokers.
+pub fn first_replacement(plan: &Scenario) -> Option<Implementation> {
+    plan.faults.iter().find_map(|fault| fault.details.to)
 }
 
 fn remove_data(data: &Path) -> io::Result<()> {

@@ -57,8 +57,8 @@ pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code
 pub use effective::Effective;
 pub use fault::{
     Action, At, Awaited, BrokerConfig, ClientAction, ClockAction, Content, Details, DiskAction, ELR_FEATURE, FaultLine,
-    ForcedError, Heal, MessageTerm, NetworkAction, ProcessAction, SecurityFault, Slower, Target, TopicAction,
-    TopicOrder, Trigger, TriggerEvent, Until, Upgrade, can_retry, forced_errors, is_here as fault_is_here,
+    ForcedError, Heal, Implementation, MessageTerm, NetworkAction, ProcessAction, SecurityFault, Slower, Target,
+    TopicAction, TopicOrder, Trigger, TriggerEvent, Until, Upgrade, can_retry, forced_errors, is_here as fault_is_here,
     words as fault_words,
 };
 pub use formula::{show_distribution, show_price};

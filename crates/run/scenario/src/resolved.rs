@@ -383,6 +383,9 @@ fn phase_line(phase: &Phase) -> String {
         let most = phase.pacing.lag_max;
         fields.push(format!("until = \"lag {} {most}\"", if most == 0 { "==" } else { "<=" }));
     }
+    if phase.pacing.until_rolled {
+        fields.push("until = \"rolled\"".to_owned());
+    }
     if phase.pacing.until_working {
         fields.push("until = \"working\"".to_owned());
     }

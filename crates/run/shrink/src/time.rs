@@ -41,8 +41,8 @@ fn merge_phases(plan: &mut Scenario) {
     plan.phases.dedup_by(|next, phase| {
         let is_plain = next.pause.is_empty()
             && next.resume.is_empty()
-            && !next.until_no_lag
-            && !phase.until_no_lag
+            && !next.has_condition()
+            && !phase.has_condition()
             && next.pacing.rate.is_none()
             && phase.pacing.ramp().is_none();
         if is_plain {

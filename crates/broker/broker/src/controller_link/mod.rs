@@ -8,8 +8,10 @@
 
 mod alter_partition;
 pub mod channel;
+pub(crate) mod controller_registration;
 mod forwarding;
 mod handle;
+mod missing_features;
 mod producer_ids;
 mod registration;
 mod status;

@@ -35,6 +35,7 @@ use runtime::{Env, Inbox, Observation};
 use tokio::sync::oneshot;
 
 use super::channel::ControllerChannel;
+use super::missing_features;
 use super::producer_ids::ProducerIds;
 use super::status::{BrokerState, BrokerStatus, Shared};
 use crate::file_budget::FileBudget;
@@ -215,7 +216,13 @@ impl Life {
                 Ok(response) => {
                     let code = ErrorCode::from_code(response.error_code);
                     if let Some(why) = hopeless(code) {
-                        let why = format!("the controllers refuse this broker ({}): {why}", code.name());
+                        let mut why = format!("the controllers refuse this broker ({}): {why}", code.name());
+                        if code == ErrorCode::UnsupportedVersion {
+                            let supported = &self.registration.features;
+                            for sentence in missing_features::describe(&mut self.channel, supported, give_up).await {
+                                why += &format!("; {sentence}");
+                            }
+                        }
                         tracing::error!(%why, "the broker gives up");
                         (self.on_fatal)(why);
                         return false;

@@ -144,6 +144,14 @@ impl Broker {
             let unopened = parts.clients(&common, cell.clone(), lifecycle.clone(), shards.clone())?;
             clients.extend(unopened.into_iter().map(|unopened| (unopened, unfenced.clone())));
         }
+        if config.is_controller {
+            subscribers.push(controller_link::controller_registration::subscriber(
+                &env,
+                &config,
+                &release,
+                quorum.clone(),
+            ));
+        }
         let (committed, leads) = image::start(&env, node, cell, subscribers);
         leads.ask(quorum.clone());
         let mut host = None;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use config::release::Release;
+use metadata::feature::downgrade_command;
 use protocol::NodeId;
 use runtime::Post;
 
@@ -48,7 +49,9 @@ pub fn names_idle_features(node: NodeId, release: Arc<Release>) -> image::Subscr
     let mut reported = false;
     Box::new(move |changed| {
         let features = changed.image.features().iter().filter(|(name, _)| !release.knows(name));
-        let idle: Vec<_> = features.map(|(name, level)| format!("{name}={level}")).collect();
+        let idle: Vec<_> = features
+            .map(|(name, level)| format!("{name}={level} (`{}` lowers it)", downgrade_command(name, 0)))
+            .collect();
         if !idle.is_empty() && !std::mem::replace(&mut reported, true) {
             tracing::warn!(%node, features = idle.join(" "), "the cluster has features that this version does not act on");
         }

@@ -5,7 +5,8 @@
 //! the lower level does not have. Eligible leader replicas can be enabled in an existing cluster but not disabled,
 //! because a partition without a leader may have no other replicas to elect. Features that this build does not
 //! implement get a level only together with `metadata.version`, because Kafka's tools set all levels of a release at
-//! once. `kraft.version` belongs to the quorum, and the crate `broker` handles it before.
+//! once; beside brokers that implement them, only if all nodes do. They can always go back to 0. `kraft.version`
+//! belongs to the quorum, and the crate `broker` handles it before.
 
 use protocol::messages::feature_level_record::FeatureLevelRecord;
 use protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
@@ -105,6 +106,9 @@ impl Work<'_> {
         }
         match idle {
             None => self.check_nodes(feature, level)?,
+            Some(_) if level == 0 => {}
+            // Kafka's controller would refuse our brokers at their next start.
+            Some(_) if self.has_broker_with(feature) => self.check_nodes(feature, level)?,
             Some(_) if all.iter().any(|it| *it.feature == *METADATA_VERSION) => {}
             Some(_) => return Err(LevelError::NotImplemented),
         }
@@ -137,6 +141,11 @@ impl Work<'_> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Whether a broker that serves implements the feature.
+    fn has_broker_with(&self, feature: &str) -> bool {
+        self.state.brokers.iter().any(|(_, broker)| !broker.fenced && broker.features.contains_key(feature))
     }
 
     /// Checks that all brokers and all registered controllers support the level.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use protocol::{NodeId, Uuid};
 use runtime::Address;
+use scenario::Implementation;
 
 /// A node of a real cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -37,6 +38,8 @@ pub struct Step {
     pub peers: Vec<Node>,
     /// The further keys of the fault, with their values.
     pub arguments: Vec<(String, String)>,
+    /// The broker that the node runs from its next start on.
+    pub(crate) to: Option<Implementation>,
 }
 
 impl Step {

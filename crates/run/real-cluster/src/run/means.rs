@@ -15,6 +15,8 @@ pub struct Abilities {
     pub takes_hooks: bool,
     /// Whether the connections between nodes can pass through the proxy.
     pub has_proxied_nodes: bool,
+    /// Whether nodes can run another broker than ours.
+    pub(crate) has_other_broker: bool,
     /// The versions of a cluster of others, once it has been asked.
     pub(crate) versions: Option<ApiRanges>,
 }
@@ -55,6 +57,8 @@ pub enum UnsupportedFault {
     OnClient { word: &'static str },
     #[error("it needs a table [{word}] in the file of --hooks")]
     NoHook { word: &'static str },
+    #[error("`to` needs --on local, and --broker for the other broker")]
+    NoOtherBroker,
     #[error("shards take only the faults of hooks")]
     InShard,
     #[error("it needs {api} {least}, which the cluster does not have")]
@@ -106,7 +110,7 @@ fn names_client(action: &Action) -> bool {
 
 impl Abilities {
     pub fn new(words: Vec<String>, takes_hooks: bool) -> Self {
-        Self { words, takes_hooks, has_proxied_nodes: !takes_hooks, versions: None }
+        Self { words, takes_hooks, has_proxied_nodes: !takes_hooks, has_other_broker: false, versions: None }
     }
 
     /// Those of processes that can only be killed and started again.
@@ -140,7 +144,8 @@ impl Abilities {
                 }
                 return Ok(Means::Administrator);
             }
-            _ if fault.details != Details::default() => {
+            _ if fault.details.to.is_some() && !self.has_other_broker => return Err(UnsupportedFault::NoOtherBroker),
+            _ if fault.details.to.is_none() && fault.details != Details::default() => {
                 return Err(UnsupportedFault::ByContent);
             }
             Action::Process(ProcessAction::CrashAt { .. } | ProcessAction::Twin(_)) => {

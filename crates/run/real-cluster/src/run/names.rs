@@ -96,9 +96,9 @@ impl Names {
             }
         }
         for phase in &mut part.phases {
+            let has_condition = phase.has_condition();
             let own = phase.pacing.rate.as_mut().map(|rate| &mut rate.value);
-            if phase.until_no_lag || phase.pacing.stops_when_saturated || matches!(own, Some(PhaseRate::OfCapacity(_)))
-            {
+            if has_condition || phase.pacing.stops_when_saturated || matches!(own, Some(PhaseRate::OfCapacity(_))) {
                 return Err(ShareError::VariablePhase { phase: phase.name.value.clone() });
             }
             match own {

@@ -156,6 +156,7 @@ impl RealCluster<'_> {
             node: self.node(host),
             peers: peers.iter().filter(|peer| *peer != host).map(|peer| self.node(peer)).collect(),
             arguments: arguments.clone(),
+            to: fault.line.details.to,
         };
         let Some((from, to)) = fault.sides else { return fault.hosts.iter().map(|host| step(host, &[])).collect() };
         let mut steps: Vec<Step> = from.iter().map(|host| step(host, to)).collect();
@@ -310,10 +311,22 @@ impl RealCluster<'_> {
         lock(&self.view).faulty_hosts = hosts.cloned().collect();
     }
 
+    /// Whether all nodes run, and all replicas are in sync.
+    fn is_whole(&self) -> bool {
+        let view = lock(&self.view);
+        // The metadata show a killed broker only after its session and the controller's next look.
+        let unnoticed = 2 * Duration::from_nanos(timers::ms(self.plan, "broker.session.timeout.ms"));
+        let mut others = self.timeline.faults.iter().filter(|fault| !fault.down.is_empty());
+        let is_current = others.all(|fault| Time(fault.span.start_ns) + unnoticed < view.asked_at);
+        is_current && self.state.down.is_empty() && view.is_whole(self.plan.cluster.brokers as usize)
+    }
+
     /// Continues a rolling restart. Returns `false` if it is over.
     fn rolls_on(&mut self, roll: &mut Roll) -> bool {
         let now = self.now();
         match &mut roll.state {
+            // A replacement leaves no node out, and takes none down while another one is away.
+            RollState::Resting(_) if roll.rest.front().is_some_and(|step| step.to.is_some()) && !self.is_whole() => {}
             RollState::Resting(until) if *until <= now => {
                 let Some(step) = roll.rest.pop_front() else { return false };
                 let host = step.node.host.clone();

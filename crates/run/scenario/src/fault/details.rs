@@ -29,6 +29,29 @@ pub struct Details {
     pub unclean: bool,
     /// `for_good`: a deleted topic is not created again.
     pub for_good: bool,
+    /// `to`: the broker with which a `roll` starts its nodes.
+    pub to: Option<Implementation>,
+}
+
+/// One of the two brokers of a mixed cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Implementation {
+    /// The broker of this build.
+    This,
+    /// The broker of `--broker`.
+    Other,
+}
+
+impl Implementation {
+    const WORDS: &[(&str, Self)] = &[(Self::This.word(), Self::This), (Self::Other.word(), Self::Other)];
+
+    const fn word(self) -> &'static str {
+        match self {
+            Self::This => "this",
+            Self::Other => "other",
+        }
+    }
 }
 
 impl Details {
@@ -46,6 +69,9 @@ impl Details {
         }
         if let Some(files) = &self.files {
             keys.push(format!("files = {}", quoted(files)));
+        }
+        if let Some(to) = self.to {
+            keys.push(format!("to = {}", quoted(to.word())));
         }
         if self.unclean {
             keys.push("unclean = true".to_owned());
@@ -84,6 +110,7 @@ pub(super) fn read(
         "slow_disk" | "read_error" | "write_error" | "fsync_error" => {
             details.files = fields.read("files", problems, source, disk::glob).map(|files| files.value);
         }
+        "roll" => details.to = fields.word("to", Implementation::WORDS, &[], problems).map(|found| found.value),
         "elect_leaders" => details.unclean = fields.boolean("unclean", problems).is_some_and(|found| found.value),
         "delete_topic" => details.for_good = fields.boolean("for_good", problems).is_some_and(|found| found.value),
         _ => {}

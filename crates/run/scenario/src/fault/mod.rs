@@ -34,7 +34,7 @@ pub use client::ClientAction;
 pub use clock::ClockAction;
 pub use content::Content;
 pub(crate) use content::WITH_PARTITIONS;
-pub use details::Details;
+pub use details::{Details, Implementation};
 pub use disk::{DiskAction, Slower};
 pub(crate) use error_codes::Senders;
 pub use error_codes::{can_retry, forced_errors};

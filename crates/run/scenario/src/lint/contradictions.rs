@@ -59,12 +59,7 @@ impl Lint<'_> {
         }
         // After a phase with `until`, the times of later phases are unknown.
         let phases = scenario.phases.len();
-        if scenario
-            .phases
-            .iter()
-            .take(phases.saturating_sub(1))
-            .any(|phase| phase.until_no_lag || phase.pacing.follows_program())
-        {
+        if scenario.phases.iter().take(phases.saturating_sub(1)).any(|phase| phase.has_condition()) {
             return;
         }
         let end = self.starts.last().copied().unwrap_or_default();

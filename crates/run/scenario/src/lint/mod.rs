@@ -221,6 +221,15 @@ impl Lint<'_> {
                         .suggest(&load.value, "loads", known);
                 }
             }
+            if phase.pacing.until_rolled && !self.scenario.faults.iter().any(|fault| phase.begins_roll(fault)) {
+                self.problems
+                    .error(
+                        code::NOT_TOGETHER,
+                        phase.name.span.clone(),
+                        "`until = \"rolled\"` has no `roll` to wait for",
+                    )
+                    .label(format!("no `roll` has `at = \"{}\"`", phase.name.value));
+            }
             if phase.until_no_lag && !self.scenario.loads.iter().any(|load| load.consumed().is_some()) {
                 self.problems
                     .error(

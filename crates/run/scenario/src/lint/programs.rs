@@ -40,7 +40,9 @@ impl Lint<'_> {
             self.problems
                 .error(code::NOT_TOGETHER, span, "cases need a program that keeps running, and there is none")
                 .label("a program with `once`, `at_start` or `at_end` needs a [timeline] with times and faults");
-        } else if phase.pacing.cases.is_some() && (phase.pacing.until_working || phase.until_no_lag) {
+        } else if phase.pacing.cases.is_some()
+            && (phase.pacing.until_working || phase.pacing.until_rolled || phase.until_no_lag)
+        {
             self.problems.error(code::NOT_TOGETHER, span, "this phase ends with its cases").label("take `until` out");
         } else if self.scenario.loads.iter().any(|load| load.options.shape.rate == RateSource::Phases) {
             self.problems

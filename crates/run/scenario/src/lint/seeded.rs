@@ -19,7 +19,7 @@ pub(super) fn check_chaos(scenario: &Scenario, problems: &mut Problems) {
                 )
                 .suggest(name, "phases", known);
         }
-        Some(phase) if phase.until_no_lag || phase.pacing.follows_program() => {
+        Some(phase) if phase.has_condition() => {
             problems
                 .error(
                     code::NOT_TOGETHER,

@@ -27,7 +27,7 @@ use history::Keep;
 
 use self::security::Security;
 use crate::diagnostic::Spanned;
-use crate::fault::FaultLine;
+use crate::fault::{At, FaultLine};
 use crate::reach::ReachKind;
 use crate::slo::Slo;
 use chaos::Chaos;
@@ -467,6 +467,18 @@ pub struct Phase {
     /// [`shape::Pacing::lag_max`] records.
     pub until_no_lag: bool,
     pub pacing: shape::Pacing,
+}
+
+impl Phase {
+    /// Whether `until` or `cases` decides when the phase ends.
+    pub const fn has_condition(&self) -> bool {
+        self.until_no_lag || self.pacing.until_rolled || self.pacing.follows_program()
+    }
+
+    /// Whether a fault is a `roll` whose `at` names this phase.
+    pub fn begins_roll(&self, fault: &FaultLine) -> bool {
+        fault.action.word() == "roll" && matches!(&fault.at.value, At::Phase(name, _) if *name == self.name.value)
+    }
 }
 
 /// `[expect]`.

@@ -133,6 +133,8 @@ pub struct Pacing {
     pub lag_max: u64,
     /// `until = "working"`.
     pub until_working: bool,
+    /// `until = "rolled"`.
+    pub until_rolled: bool,
     /// `cases`. The phase ends after the last one.
     pub cases: Option<Cases>,
 }

@@ -77,6 +77,7 @@ fn number_labels(faults: &mut [fault::FaultLine]) {
 enum PhaseEnd {
     Lag(u64),
     Working,
+    Rolled,
 }
 
 fn cases(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Cases> {
@@ -118,8 +119,10 @@ fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
     let pause = fields.texts("pause", cx.problems);
     let resume = fields.texts("resume", cx.problems);
     let until = fields.read("until", cx.problems, cx.source, |text| {
-        if text.trim() == "working" {
-            return Ok(PhaseEnd::Working);
+        match text.trim() {
+            "working" => return Ok(PhaseEnd::Working),
+            "rolled" => return Ok(PhaseEnd::Rolled),
+            _ => {}
         }
         let plain = text.replace([' ', '_'], "");
         let limit = |head: &str| plain.strip_prefix(head)?.parse::<u64>().ok();
@@ -127,7 +130,7 @@ fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
             limit("lag==").filter(|lag| *lag == 0).or_else(|| limit("lag<=")).or_else(|| limit("lag<")?.checked_sub(1));
         most.map(PhaseEnd::Lag).ok_or_else(|| {
             ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such end of a phase: `{text}`"))
-                .label("`lag == 0`, `lag < 1000`, or for a program `working`")
+                .label("`lag == 0`, `lag < 1000`, `rolled`, or for a program `working`")
         })
     });
     let until = until.map(|found| found.value);
@@ -136,6 +139,7 @@ fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
         stops_when_saturated: fields.word("stop_when", &[("saturated", ())], &[], cx.problems).is_some(),
         lag_max: if let Some(PhaseEnd::Lag(most)) = until { most } else { 0 },
         until_working: until == Some(PhaseEnd::Working),
+        until_rolled: until == Some(PhaseEnd::Rolled),
         cases: cases(&mut fields, cx),
     };
     fields.finish(cx.problems);

@@ -15,6 +15,28 @@ start = 'echo "$WAVETANK_NODE" >> started; "{simctl}" serve --config "$WAVETANK_
 }
 
 #[test]
+fn a_roll_replaces_a_broker_and_keeps_its_data() {
+    let workdir = Workdir::new();
+    write_broker_file(&workdir);
+    let timeline = r#"timeline.phases = [
+  { name = "there", for = "2min", until = "rolled" },
+  { name = "back", for = "2min", until = "rolled" },
+]
+timeline.faults = [{ at = "there + 1s", roll = "b1", to = "other" }, { at = "back", roll = "b1", to = "this" }]"#;
+    let text = scenario(1, timeline);
+    workdir.write("t.toml", &text);
+    workdir.write("formatted", "");
+    workdir.run("run t.toml --seed 1 --on local --broker broker.toml", 0, "PASS");
+    assert_eq!([workdir.read("started"), workdir.read("formatted")], ["b1\n", ""]);
+    workdir.run("run t.toml --on local", 2, "--broker for the other broker");
+
+    workdir.write("t.toml", &text.replace(r#""back", for = "2min""#, r#""back", for = "1ms""#));
+    workdir.run("run t.toml --seed 1", 4, "the phase back ran out");
+    workdir.write("t.toml", &text.replace(r#"at = "back""#, r#"at = "there""#));
+    workdir.run("check t.toml", 2, "no `roll` to wait for");
+}
+
+#[test]
 fn another_broker_gets_signals_and_is_formatted_only_when_it_is_empty() {
     let workdir = Workdir::new();
     write_broker_file(&workdir);

@@ -5,6 +5,7 @@ pub mod coordinators;
 pub mod groups;
 mod large_requests;
 mod log_dirs;
+mod mixed;
 mod timeouts;
 pub mod transactions;
 mod transactions_under_faults;

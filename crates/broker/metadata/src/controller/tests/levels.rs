@@ -145,3 +145,32 @@ fn formatted_records_begin_a_new_cluster() {
         assert_eq!(kept, formatted);
     }
 }
+
+#[test]
+fn a_missing_feature_can_be_lowered_and_is_not_raised_in_a_mixed_cluster() {
+    const STREAMS: &str = "streams.version";
+    let update = |cluster: &mut Cluster, upgrade_type: i8, levels: &[(&'static str, i16)]| {
+        let mut request = UpdateFeaturesRequest::default();
+        for &(name, max_version_level) in levels {
+            let feature = Str::from_static(name);
+            request.feature_updates.push(FeatureUpdateKey {
+                feature,
+                max_version_level,
+                upgrade_type,
+                ..Default::default()
+            });
+        }
+        cluster.call(Request::UpdateFeatures(request));
+        cluster.image().features().get(STREAMS).copied().unwrap_or(0)
+    };
+    let release = [(METADATA_VERSION, 30), (STREAMS, 1)];
+    let mut cluster = Cluster::new(1);
+    assert_eq!(update(&mut cluster, 1, &release), 1);
+    assert_eq!(update(&mut cluster, 2, &[(STREAMS, 0)]), 0);
+
+    let mut of_kafka = Cluster::registration(2, 1);
+    of_kafka.features.push(Feature { name: STREAMS.into(), max_supported_version: 1, ..Default::default() });
+    assert_eq!(cluster.register(of_kafka).error_code, 0);
+    assert!(!cluster.beat(2).is_fenced);
+    assert_eq!(update(&mut cluster, 1, &release), 0);
+}
