@@ -10,9 +10,10 @@ use std::time::Duration;
 
 use protocol::batch::Batch;
 use protocol::run_time::Time;
-use protocol::{ApiKey, Bytes, LeaderEpoch, NodeId, Now, Offset, Str, TopicPartition};
+use protocol::{ApiKey, Bytes, LeaderEpoch, NodeId, Now, Offset, Str, TopicPartition, Uuid};
 
 use crate::coordinator::CoordinatorStep;
+use crate::share::ShareStep;
 use crate::surprise::Surprise;
 use crate::wire::WireMessage;
 
@@ -78,6 +79,8 @@ pub enum Fact {
     FetchLostSession { client_id: Str, correlation_id: i32, image: Offset },
     /// A cleaning of this log has failed after this time, and the cleaner will not try again before the next start.
     CleanerGaveUp { partition: TopicPartition, after: Duration, error: String },
+    /// The share-partition of this group took a step. `partition` is the index in the topic with this id.
+    Share { group: Str, topic_id: Uuid, partition: i32, step: ShareStep },
 }
 
 /// How a fault keeps a host from acting on time.

@@ -30,6 +30,7 @@ pub mod observation;
 pub mod os;
 mod packed;
 mod serials;
+mod share;
 pub mod surprise;
 mod sync;
 mod task;
@@ -54,6 +55,7 @@ pub use observation::{Observation, ProcessEnd};
 pub use packed::Packed;
 pub use protocol::{Chunk, Chunks};
 pub use serials::Serials;
+pub use share::{ShareLimits, ShareStep};
 pub use sync::lock;
 #[doc(hidden)]
 pub use sync::{SpinGuard, SpinLock};
