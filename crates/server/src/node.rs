@@ -180,8 +180,8 @@ enum PreflightError {
     MetaProperties { path: std::path::PathBuf, error: Box<dyn std::error::Error + Send + Sync> },
     #[error(
         "the directory {log_dir} is new, and nothing says which controllers vote\n  \
-         name them: `controller.quorum.voters=1@host:port,2@host:port,…`; or let `kafka-storage format` write \
-         them down, with --standalone or --initial-controllers"
+         name them: `controller.quorum.voters=1@host:port,2@host:port,…`; or, for voters that can change, start it \
+         once with `--set wavetank.initial.controllers=standalone`, or with `=none` if the quorum exists"
     )]
     NoVoters { log_dir: String },
     #[error(
@@ -221,7 +221,7 @@ fn identity(env: &Env, config: &Config) -> Result<(), PreflightError> {
             Ok(())
         };
     }
-    if config.is_controller && config.voters.is_empty() {
+    if config.is_controller && config.voters.is_empty() && config.initial_controllers().is_none() {
         return Err(PreflightError::NoVoters { log_dir: config.log_dir.to_string() });
     }
     if (config.is_controller && config.voters.len() == 1) || config.cluster_id.is_some() {

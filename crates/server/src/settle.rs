@@ -395,7 +395,9 @@ impl Settling {
         let own = format!("{controllers}://");
         let named = |listeners: &str| listeners.split(',').find_map(|it| Address::parse(it.trim().strip_prefix(&own)?));
         let advertised = self.text("advertised.listeners").and_then(named);
-        if !self.is_found_at(named(listeners), advertised) {
+        if self.text(broker::config::InitialControllers::PROPERTY).is_some()
+            || !self.is_found_at(named(listeners), advertised)
+        {
             return; // the directory names the controllers
         }
         let address = match named(listeners) {

@@ -34,6 +34,15 @@ pub enum Fact {
     /// long for a core. The present lies between the two true times.
     Busy { from: Time, until: Time, is_disk: bool },
 
+    /// A node with this metadata directory acts on these voters from now on, each with its directory. A quorum
+    /// whose voters stand in the configuration has no such facts.
+    VotersAdopted { directory: Uuid, voters: BTreeMap<NodeId, Uuid> },
+    /// The leader of the quorum hands a batch that names these voters to its log, where it begins at `base`.
+    VotersWritten { epoch: LeaderEpoch, base: Offset, voters: BTreeMap<NodeId, Uuid> },
+    /// An administrator has read that its request to add or remove this voter has succeeded.
+    VoterChangeConfirmed { node: NodeId, directory: Uuid, is_added: bool },
+    /// A controller has decided to ask the leader to make it a voter.
+    JoinAsked,
     /// A leader has decided to ask the controller for this ISR, or to ask again.
     IsrProposed { partition: TopicPartition, isr: Vec<NodeId> },
     /// A broker begins to write these offsets to a checkpoint file. The partitions have the names that clients use.

@@ -57,6 +57,7 @@ impl Common {
                 context.respond(&describe_access::users(self.image.load().access(), &request))
             })),
             ApiKey::CreateAcls | ApiKey::DeleteAcls if has_authorizer => None,
+            ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter => None,
             _ => handlers::absent::call(context, frame),
         }
     }
@@ -165,6 +166,10 @@ impl Handlers for BrokerService {
             | ApiKey::UnregisterBroker
             | ApiKey::UpdateFeatures
             | ApiKey::DescribeQuorum => self.link.forward(context, frame),
+            ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter => {
+                controller::voters::refuse_other_cluster(&self.common.quorum, context, frame)
+                    .unwrap_or_else(|| self.link.forward(context, frame))
+            }
             ApiKey::AddPartitionsToTxn
             | ApiKey::AddOffsetsToTxn
             | ApiKey::EndTxn

@@ -8,6 +8,7 @@
 
 mod conduct;
 mod contradictions;
+mod dynamic_quorum;
 mod endpoints;
 mod error;
 pub mod inheritance;
@@ -32,12 +33,14 @@ use metadata::controller::bootstrap;
 use protocol::{MetadataRecord, NodeId, Str};
 use runtime::Address;
 
+use self::dynamic_quorum::AUTO_JOIN;
 use self::error::invalid;
 use self::numbers::number;
 use self::texts::{Texts, words};
 
 pub use self::conduct::Conduct;
 pub use self::contradictions::Contradiction;
+pub use self::dynamic_quorum::InitialControllers;
 pub use self::endpoints::{ListenerConfig, Voter};
 pub use self::error::ConfigError;
 pub use self::memory::MemoryLimits;
@@ -115,6 +118,8 @@ impl Config {
         "advertised.listeners",
         "inter.broker.listener.name",
         "controller.listener.names",
+        AUTO_JOIN,
+        InitialControllers::PROPERTY,
         "controller.quorum.voters",
         "controller.quorum.bootstrap.servers",
         "log.dirs",
@@ -297,7 +302,57 @@ impl Config {
         if config.voters.is_empty() && config.bootstrap_servers.is_empty() {
             read.errors.push(ConfigError::Missing("controller.quorum.voters"));
         }
+        if read.boolean(AUTO_JOIN, false) && !config.is_controller {
+            read.reject(AUTO_JOIN, "true", "only a node with `controller` in `process.roles` can join the quorum");
+        }
+        if let Some(value) = config.given.get(InitialControllers::PROPERTY)
+            && let Some(problem) = config.problem_of_initial_controllers()
+        {
+            read.reject(InitialControllers::PROPERTY, value, problem);
+        }
         (config, read.errors)
+    }
+
+    fn problem_of_initial_controllers(&self) -> Option<&'static str> {
+        let Some(initial) = self.initial_controllers() else { return Some(InitialControllers::FORM) };
+        match initial {
+            _ if !self.voters.is_empty() => {
+                Some("it needs `controller.quorum.bootstrap.servers` instead of `controller.quorum.voters`")
+            }
+            InitialControllers::None => None,
+            _ if !self.is_controller => Some("only a node with `controller` in `process.roles` can be a voter"),
+            InitialControllers::Standalone if self.controller_endpoints().is_empty() => {
+                Some("other nodes need an address: name the controller's listener in `advertised.listeners`")
+            }
+            InitialControllers::Listed(_) if initial.directory_of(self.node_id).is_none() => {
+                Some("this node is not in the list; one that joins later needs `none`")
+            }
+            _ => None,
+        }
+    }
+
+    /// `wavetank.initial.controllers`, if it is given.
+    pub fn initial_controllers(&self) -> Option<InitialControllers> {
+        InitialControllers::parse(self.given.get(InitialControllers::PROPERTY)?)
+    }
+
+    /// `controller.quorum.auto.join.enable`.
+    pub fn joins_quorum(&self) -> bool {
+        self.given.get(AUTO_JOIN).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// Where other nodes reach the controller's listeners. Empty if the first of them has no such address.
+    pub fn controller_endpoints(&self) -> Vec<ListenerConfig> {
+        let mut endpoints = Vec::new();
+        for listener in self.listeners.iter().filter(|listener| self.is_for_controllers(&listener.name)) {
+            let advertised = self.advertised_listeners.iter().find(|it| it.name == listener.name).unwrap_or(listener);
+            if !advertised.address.is_every_interface() && advertised.address.port != 0 {
+                endpoints.push(advertised.clone());
+            } else if listener.name == self.controller_listener_name {
+                return Vec::new();
+            }
+        }
+        endpoints
     }
 
     /// `wavetank.conduct`.

@@ -54,7 +54,7 @@ impl<'a> Texts<'a> {
         std::iter::once(present).chain(former).find_map(|name| Some((name, self.text(name)?)))
     }
 
-    fn reject(&mut self, name: &str, value: &str, problem: &str) {
+    pub fn reject(&mut self, name: &str, value: &str, problem: &str) {
         self.errors.push(invalid(name, value, problem));
     }
 

@@ -26,10 +26,12 @@
 //! flushed them. A node that gets a response without records and without news of a leader waits for the retry backoff.
 //!
 //! If the log names the voters (KIP-853), a new leader repeats their names at the beginning of its epoch. A node that
-//! copies other names uses them at once ([`Event::Voters`]). Deliberately absent: a leader that changes the voters.
+//! copies other names uses them at once ([`Event::Voters`]). A leader changes one voter at a time
+//! ([`Quorum::change_voters`]). If it removes itself, it leads until that is committed.
 
 #![doc(hidden)]
 
+mod change;
 mod config;
 mod event;
 mod log;
@@ -43,6 +45,7 @@ mod rules;
 mod timers;
 
 pub use ::log::{Snapshot, SnapshotId};
+pub use change::{ChangeRefusal, VoterChange, VotersBatch};
 pub use config::Config;
 pub use event::{Batch, Content, Correlation, Effect, Effects, Election, Event, Failure, ProposalId, RequestId};
 pub use log::RestoredLog;

@@ -18,6 +18,8 @@ use crate::role::{Role, RoleName};
 #[derive(Debug)]
 pub struct Quorum {
     pub(crate) config: Config,
+    /// Whether the node may become a voter.
+    pub(crate) is_controller: bool,
     pub(crate) rng: ChaCha8Rng,
     /// Invariant: its epoch never decreases, and it equals the last [`Effect::Persist`].
     pub(crate) election: Election,
@@ -161,7 +163,8 @@ impl Quorum {
             assert!(high_watermark <= self.log.end(), "high watermark {high_watermark} > end {}", self.log.end());
         }
         assert!(self.log.latest_epoch() <= self.election.epoch, "the log knows a later epoch than the node");
-        if !self.config.is_voter() {
+        // A leader may have removed itself.
+        if !(self.may_stand() || leads && self.config.voters_in_log) {
             assert!(matches!(self.role, Role::Unattached(_) | Role::Follower(_)), "an observer is {:?}", self.role);
         }
         match &self.role {
@@ -197,7 +200,7 @@ impl Quorum {
                 break;
             }
         }
-        if self.config.is_voter() {
+        if self.flushes() {
             self.log.flush(out);
         }
     }
@@ -229,6 +232,7 @@ impl Quorum {
             }
         };
         if !good && self.transitions == before {
+            self.on_request_failed(node);
             self.peers.back_off(node, now.mono, self.config.retry_backoff, peers::RETRY);
         }
     }
@@ -277,7 +281,9 @@ impl Quorum {
         }
         let newer = epoch > self.election.epoch;
         if leader == Some(self.config.node) {
-            if newer || self.election.leader != leader {
+            // A controller that has lost its disk is no voter, and the others may mean the one that it replaces.
+            let is_replacement = self.is_controller && !self.config.is_voter();
+            if (newer || self.election.leader != leader) && !is_replacement {
                 self.fatal(format!("another node believes that this node leads epoch {epoch}"), out);
             }
             return false;

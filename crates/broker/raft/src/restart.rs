@@ -24,9 +24,26 @@ impl Quorum {
     /// # Panics
     /// If the log [lacks a snapshot](RestoredLog::lacks_snapshot).
     pub fn new(config: Config, restored: Restored, rng: ChaCha8Rng, now: Now, out: &mut Effects) -> Self {
+        Self::restart(false, config, restored, rng, now, out)
+    }
+
+    /// Like [`Self::new`], for a node that is a voter or may become one.
+    pub fn of_controller(config: Config, restored: Restored, rng: ChaCha8Rng, now: Now, out: &mut Effects) -> Self {
+        Self::restart(true, config, restored, rng, now, out)
+    }
+
+    fn restart(
+        is_controller: bool,
+        config: Config,
+        restored: Restored,
+        rng: ChaCha8Rng,
+        now: Now,
+        out: &mut Effects,
+    ) -> Self {
         let log = LogView::new(restored.log, out);
         let mut quorum = Self {
             config,
+            is_controller,
             rng,
             election: restored.election.unwrap_or(Election::NONE),
             persisted: restored.election,
@@ -61,8 +78,10 @@ impl Quorum {
     /// Chooses the first state, which is never Leader: the last records of a former leader may be lost, and the same
     /// epoch must not get other records at their offsets.
     fn start(&mut self, now: Now, out: &mut Effects) {
+        let has_led = self.election.leader == Some(self.config.node)
+            && (self.config.is_voter() || self.is_controller && self.config.voters_in_log);
         // The file has no checksum. A leader that is no voter would contradict the true one at every start.
-        if !self.config.voters.is_empty() {
+        if !self.config.voters.is_empty() && !has_led {
             self.election.leader.take_if(|leader| self.config.voter(*leader).is_none());
         }
         let Election { epoch, leader, voted } = self.election;
@@ -71,7 +90,7 @@ impl Quorum {
             // The file is missing or older than the log.
             instrument::sometimes!("quorum_state_behind_log");
             self.become_unattached(now, self.log.latest_epoch(), None, out);
-        } else if leader == Some(me) && self.config.is_voter() {
+        } else if has_led {
             if instrument::planted!(restart_as_leader) {
                 // KAFKA-10527: the node leads the same epoch again, with whatever log is left on its disk.
                 self.become_leader(now, Vec::new(), out);

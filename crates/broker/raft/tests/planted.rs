@@ -35,6 +35,7 @@ fn a_leader_that_restarts_as_leader_is_caught() {
         fault_every: Some(Duration::from_millis(1500)),
         power: true,
         snapshots: None,
+        changes: false,
     };
     let caught: Vec<_> = (0..50).filter_map(|seed| Cluster::run(seed, life).err()).collect();
     let kinds =

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use config::{Config, Numbers};
+use config::{Config, InitialControllers, Numbers};
 use history::hosts::{DEVICE, is_broker, node_id};
 use probe::Scale;
+use protocol::Uuid;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::Address;
 
@@ -143,6 +144,8 @@ pub fn node_properties(
     if controller {
         listeners.push(format!("CONTROLLER://{}", address(host, CONTROLLER_PORT)));
         roles.push("controller");
+    } else {
+        properties.remove("controller.quorum.auto.join.enable");
     }
     let voters: Vec<String> =
         voters.iter().map(|voter| format!("{}@{}", node_id(voter), address(voter, CONTROLLER_PORT))).collect();
@@ -170,10 +173,27 @@ pub struct BadConfiguration {
 
 /// The configuration of a host. Like that of a real node it consists of properties only.
 pub fn config(scenario: &Scenario, host: &str) -> Result<Config, BadConfiguration> {
-    let properties = node_properties(scenario, host, &|host, port| Address::new(host, port));
+    let mut properties = node_properties(scenario, host, &|host, port| Address::new(host, port));
+    name_first_voters(scenario, host, &mut properties);
     let pairs = properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let config = config::secure::config_of(&Vec::from_iter(pairs))
         .map_err(|errors| BadConfiguration { host: host.to_owned(), errors })?;
     let descriptors_max = scenario.hardware.costs.kernel.open_files.unwrap_or(config.descriptors_max);
     Ok(Config { descriptors_max, ..config })
+}
+
+/// If the voters can change, every controller is a bootstrap server, and the first voters format their directories.
+fn name_first_voters(scenario: &Scenario, host: &str, properties: &mut BTreeMap<String, String>) {
+    let Some(first) = scenario.cluster.first_voters() else { return };
+    let servers =
+        Vec::from_iter(scenario.cluster.controller_hosts().iter().map(|it| format!("{it}:{CONTROLLER_PORT}")));
+    properties.remove("controller.quorum.voters");
+    properties.insert("controller.quorum.bootstrap.servers".to_owned(), servers.join(","));
+    if first.iter().any(|voter| voter == host) {
+        let mut entries = Vec::new();
+        for (number, voter) in (1..).zip(&first) {
+            entries.push(format!("{}@{voter}:{CONTROLLER_PORT}:{}", node_id(voter), Uuid::from_halves(853, number)));
+        }
+        properties.insert(InitialControllers::PROPERTY.to_owned(), entries.join(","));
+    }
 }

@@ -24,7 +24,11 @@ pub(super) const OURS: &[&str] = &[
     "node.id",
     "process.roles",
     "security.inter.broker.protocol",
+    config::InitialControllers::PROPERTY,
 ];
+
+/// With it the log names the voters, and so many controllers vote at first.
+pub(super) const FIRST_VOTERS: &str = "wavetank.world.voters";
 
 /// The properties of security and quotas that a scenario sets as numbers, each with its range.
 const OF_SECURITY: &[(&str, std::ops::RangeInclusive<u64>)] = &[
@@ -76,7 +80,7 @@ pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
         PropertyOf::Node => {
             let of_worlds = Scale::ALL.iter().map(|it| it.name);
             let of_security = OF_SECURITY.iter().map(|(name, ..)| *name).chain([ALLOWS_UNLISTED]);
-            let of_worlds = of_worlds.chain(OF_SOCKETS);
+            let of_worlds = of_worlds.chain(OF_SOCKETS).chain([FIRST_VOTERS]);
             names::acted_of_node().filter(|name| !OURS.contains(name)).chain(of_worlds).chain(of_security).collect()
         }
         PropertyOf::Topic => names::acted_of_topic().chain([SMALL_SEGMENTS]).collect(),
@@ -85,6 +89,9 @@ pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
 
 /// The range of a property that no node has, but only a simulated world as a whole.
 pub(super) fn range_in_worlds(name: &str) -> Option<&'static RangeInclusive<u32>> {
+    if name == FIRST_VOTERS {
+        return Some(&(1..=9));
+    }
     Scale::ALL.iter().find(|it| it.name == name).map(|it| &it.range)
 }
 

@@ -89,6 +89,10 @@ impl Program for Brokers {
     fn start(&mut self, host: &str, env: Env) {
         let Some((config, properties)) = self.config_of(host) else { return };
         let security = NodeSecurity::read(&config, properties, secure::platform(&env)).expect("a scenario's are valid");
+        // A disk that replaces the first one must get an id of its own.
+        if let Some((next, _)) = self.configs.get_mut(host) {
+            next.given.remove(config::InitialControllers::PROPERTY);
+        }
         let process = Arc::new(Process::default());
         if let Some(old) = self.processes.insert(host.to_owned(), Arc::clone(&process)) {
             self.before += old.responses.load(Relaxed);

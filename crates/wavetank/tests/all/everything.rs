@@ -40,16 +40,21 @@ fn rows(report: &Report, list: &str) -> Vec<Value> {
 fn every_fault_of_the_manual_begins() {
     let lines = include_str!("../../../../docs/faults.md").lines().filter(|line| !line.contains(" on = "));
     let examples = lines.filter_map(|line| line.strip_prefix("  { at = ")?.split_once(',')?.1.strip_suffix("},"));
-    let scenario = Scenario::parse(SCENARIO, &[]).unwrap_or_else(|error| panic!("{error}"));
     for word in scenario::fault_words().filter(|word| scenario::fault_is_here(word) && *word != "heal") {
         let keys = examples.clone().find(|keys| keys.trim().starts_with(&format!("{word} = "))).expect(word);
+        let sets: &[&str] = match word {
+            "add_voter" => &["cluster.config.'wavetank.world.voters'=2"],
+            "remove_voter" | "replace_voter" => &["cluster.config.'wavetank.world.voters'=3"],
+            _ => &[],
+        };
+        let scenario = Scenario::parse(SCENARIO, sets).unwrap_or_else(|error| panic!("{error}"));
         let operate = move |operator: Process| async move {
             operator.wait("rebalancing + 1s", None).await.unwrap();
             operator.fault(keys).await.unwrap();
             // A program without a request would leave the run inconclusive.
             write_on(operator).await
         };
-        let test = Test::new(scenario.clone()).program("app", write_on).program("operator", operate);
+        let test = Test::new(scenario).program("app", write_on).program("operator", operate);
         let report = test.under_madsim().run(1).unwrap();
         assert!(rows(&report, "/measured/faults").iter().any(|fault| fault["kind"] == word), "{keys}\n{report}");
         // This example waits for an election, and there is none.

@@ -68,8 +68,8 @@ pub const VOCABULARY: &[Word] = &[
     word("delete_records", By::Administrator),
     word("elect_leaders", By::Administrator),
     word("reassign", By::Administrator),
-    word("add_voter", By::Nothing),
-    word("remove_voter", By::Nothing),
+    word("add_voter", By::Administrator),
+    word("remove_voter", By::Administrator),
     word("unclean_election", By::Nothing),
     word("late_message", By::World),
     word("lost_message", By::World),
@@ -79,4 +79,5 @@ pub const VOCABULARY: &[Word] = &[
     word("expire_certificate", By::Administrator),
     word("change_password", By::Administrator),
     word("revoke", By::Administrator),
+    word("replace_voter", By::Administrator),
 ];

@@ -7,9 +7,9 @@
 
 use metadata::controller::features::level_refused;
 use metadata::controller::{Request, Response};
-use metadata::feature::KRAFT_VERSION;
-use protocol::messages::UpdateFeaturesRequest;
+use metadata::feature::{KRAFT_VERSION, METADATA_VERSION};
 use protocol::messages::update_features_response::UpdatableFeatureResult;
+use protocol::messages::{BrokerRegistrationRequest, UpdateFeaturesRequest};
 use protocol::{ErrorCode, Str};
 
 use super::task::Handle;
@@ -18,6 +18,15 @@ use crate::quorum;
 /// Whether the request includes the level of the quorum.
 pub(super) fn concerns_quorum(request: &UpdateFeaturesRequest) -> bool {
     request.feature_updates.iter().any(|it| *it.feature == *KRAFT_VERSION)
+}
+
+/// Whether a broker of this cluster could not follow a change of the voters (KAFKA-17305).
+pub(super) fn lacks_kraft_version(broker: &BrokerRegistrationRequest, quorum: &quorum::Handle) -> bool {
+    let highest =
+        |name: &str| broker.features.iter().find(|it| *it.name == *name).map_or(0, |it| it.max_supported_version);
+    // The controller has its own errors for the others.
+    let is_valid = broker.cluster_id == quorum.identity().cluster_id && highest(METADATA_VERSION) > 0;
+    is_valid && highest(KRAFT_VERSION) < quorum.kraft_version()
 }
 
 /// The response; `None` if the process ends.

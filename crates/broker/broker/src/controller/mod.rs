@@ -10,5 +10,6 @@ mod features;
 pub mod principal;
 pub mod rpc;
 mod task;
+pub(crate) mod voters;
 
 pub use task::{Found, Handle, machine_config, start, start_with};

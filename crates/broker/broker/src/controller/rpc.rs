@@ -19,6 +19,7 @@ use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 use super::envelope::{self, Elsewhere};
 use super::features;
 use super::task::Handle;
+use super::voters::Changer;
 use crate::authorizer::CLUSTER_OPERATIONS;
 use crate::{quorum, refusal};
 
@@ -56,6 +57,11 @@ impl Rpc {
         let elsewhere = elsewhere.cloned();
         Some(match context.api_key {
             ApiKey::DescribeQuorum => self.describe_quorum(context, frame, elsewhere?),
+            ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter | ApiKey::UpdateRaftVoter => {
+                let changer =
+                    Changer { env: self.env.clone(), controller: self.controller.clone(), quorum: self.quorum.clone() };
+                changer.call(context.clone(), frame, elsewhere).unwrap_or(ServiceResponse::CLOSE)
+            }
             ApiKey::CreateAcls => self.change::<CreateAclsRequest>(context, frame, elsewhere),
             ApiKey::DeleteAcls => self.change::<DeleteAclsRequest>(context, frame, elsewhere),
             ApiKey::AlterClientQuotas => self.change::<AlterClientQuotasRequest>(context, frame, elsewhere),
@@ -89,6 +95,9 @@ impl Rpc {
         match request {
             Request::UpdateFeatures(update) if features::concerns_quorum(&update) => {
                 Box::pin(features::update(self.controller.clone(), self.quorum.clone(), update))
+            }
+            Request::BrokerRegistration(ref broker) if features::lacks_kraft_version(broker, &self.quorum) => {
+                Box::pin(std::future::ready(Some(request.refused(ErrorCode::UnsupportedVersion))))
             }
             request => Box::pin(self.call_controller(request)),
         }

@@ -13,7 +13,7 @@ use protocol::{ErrorCode, MetadataRecord, Monotonic, Str, Uuid};
 use runtime::{Env, Inbox, Observation, Post, effect, inbox};
 use tokio::sync::oneshot;
 
-use crate::quorum::{self, HostCallback, HostEvent, decode_record};
+use crate::quorum::{self, ChangeOrder, HostCallback, HostEvent, decode_record};
 use crate::variant::Variant;
 
 /// The interface to this node's controller. Clones are cheap.
@@ -38,6 +38,11 @@ impl Handle {
         response
     }
 
+    /// Gives the next offset to a change of the voters. The order is dropped if this node does not lead.
+    pub(crate) fn change_voters(&self, order: ChangeOrder) {
+        self.0.post(Message::Voters(Box::new(order)));
+    }
+
     /// Like [`Self::ask`]. There is no response if this node does not lead until the change is committed.
     pub(crate) fn change_access<R: AccessChange>(
         &self,
@@ -55,6 +60,7 @@ enum Message {
     Quorum(quorum::Handle),
     Disk(Arc<AtomicBool>),
     Host(HostEvent),
+    Voters(Box<ChangeOrder>),
     Access { change: Box<dyn FnOnce(&mut Draft<'_>) + Send>, committed: oneshot::Sender<()> },
     Request { request: Request, reply: oneshot::Sender<Response> },
 }
@@ -191,10 +197,14 @@ impl Driver {
             }
             Message::Access { change, committed } => {
                 if let Some(last) = self.machine.change_access(self.env.now(), change, &mut self.effects) {
-                    self.carry_out();
+                    self.carry_out(None);
                     self.access_changes.push(last, committed);
                     self.confirm_access_changes();
                 }
+            }
+            Message::Voters(order) => {
+                self.machine.write_idle_record(self.env.now(), &mut self.effects);
+                self.carry_out(Some(order));
             }
             Message::Disk(is_full) => self.is_disk_full = is_full,
             Message::Host(event) => self.news(event),
@@ -245,7 +255,7 @@ impl Driver {
     fn step(&mut self, event: Event) {
         let _span = tracing::trace_span!("controller", event = %Variant(&event)).entered();
         self.machine.step(self.env.now(), event, &mut self.effects);
-        self.carry_out();
+        self.carry_out(None);
     }
 
     fn confirm_access_changes(&mut self) {
@@ -257,7 +267,8 @@ impl Driver {
         }
     }
 
-    fn carry_out(&mut self) {
+    /// `change` goes to the quorum with the first append.
+    fn carry_out(&mut self, mut change: Option<Box<ChangeOrder>>) {
         if self.effects.is_empty() {
             return;
         }
@@ -277,7 +288,10 @@ impl Driver {
                     let version = self.machine.version();
                     let values = records.iter().map(|record| version.framed(record)).collect();
                     let quorum = self.quorum.as_ref().expect("waited for at the start");
-                    quorum.propose(epoch, ticket.0, values);
+                    match change.take() {
+                        Some(order) => quorum.propose_change(epoch, ticket.0, values, *order),
+                        None => quorum.propose(epoch, ticket.0, values),
+                    }
                     for reply in replies {
                         self.replies.push(last, reply);
                     }

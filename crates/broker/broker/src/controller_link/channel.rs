@@ -171,12 +171,14 @@ impl ControllerChannel {
     /// The connection to the leader; `None` while no leader is known.
     fn channel(&mut self) -> Option<Channel> {
         let leader = self.quorum.status().leader?;
+        let address = self.quorum.address(leader).or_else(|| self.addresses.get(&leader).cloned())?;
         if let Some((node, channel)) = &self.current
             && *node == leader
+            && channel.address() == address
         {
             return Some(channel.clone());
         }
-        let address = self.quorum.address(leader).or_else(|| self.addresses.get(&leader).cloned())?;
+
         let connection = ClientOptions {
             request_timeout: self.options.request_timeout,
             connect_timeout: self.options.request_timeout,

@@ -11,6 +11,7 @@ pub mod channel;
 pub(crate) mod controller_registration;
 mod forwarding;
 mod handle;
+pub(crate) mod membership;
 mod missing_features;
 mod producer_ids;
 mod registration;

@@ -1,5 +1,5 @@
 //! Responds to requests for functions that a node or a listener does not have, as Kafka responds to them without
-//! those: an authorizer, SASL, and changes of the quorum's voters.
+//! those: an authorizer and SASL. The responses about voters are released names, which no node uses.
 
 use protocol::messages::create_acls_response::AclCreationResult;
 use protocol::messages::delete_acls_response::DeleteAclsFilterResult;

@@ -10,14 +10,16 @@ use protocol::messages::{
     EndQuorumEpochRequest, EndQuorumEpochResponse, FetchRequest, FetchSnapshotRequest, FetchSnapshotResponse,
     UpdateRaftVoterRequest, UpdateRaftVoterResponse, VoteRequest, VoteResponse,
 };
-use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Offset};
-use raft::{Request, Response};
+use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Offset, Str};
+use raft::{ChangeRefusal, Request, Response};
 use runtime::{Address, Post, lock};
 use tokio::sync::oneshot;
 use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
+use super::change::{Change, ChangeOrder};
 use super::committed::ProposalId;
-use super::message::{Message, NameVotersError, Replied};
+use super::message::{ChangeProposal, Message, NameVotersError, Replied};
+use super::voters::{Entry, Voters};
 use super::wire::Identity;
 use super::wire::describe::describe_refused;
 
@@ -89,6 +91,33 @@ impl Handle {
     /// [`HostEvent::Refused`] follows with the same `ticket`, in the order of the proposals.
     pub fn propose(&self, epoch: LeaderEpoch, ticket: ProposalId, records: Vec<Bytes>) {
         self.post.post(Message::Propose { epoch, ticket, records });
+    }
+
+    /// Like [`Self::propose`], for one record that changes nothing. A change of the voters may take its place.
+    pub(crate) fn propose_change(
+        &self,
+        epoch: LeaderEpoch,
+        ticket: ProposalId,
+        records: Vec<Bytes>,
+        order: ChangeOrder,
+    ) {
+        self.post.post(Message::ChangeVoters(Box::new(ChangeProposal { epoch, ticket, records, order })));
+    }
+
+    /// Whether the voters could change now.
+    pub(crate) async fn check_change(&self, change: &Change) -> Result<(), ChangeRefusal> {
+        let (reply, response) = oneshot::channel();
+        self.post.post(Message::CheckChange { change: change.for_machine(), reply });
+        response.await.unwrap_or(Err(ChangeRefusal::NotLeader))
+    }
+
+    /// Whether the log has exactly this entry of a voter.
+    pub(crate) fn has_entry(&self, voter: &Entry) -> bool {
+        matches!(self.identity.voters.voters(), Voters::InLog(record) if record.voters.contains(voter))
+    }
+
+    pub(crate) fn identity(&self) -> Arc<Identity> {
+        Arc::clone(&self.identity)
     }
 
     /// Resigns as leader of `epoch`, after an error in the controller.
@@ -202,18 +231,25 @@ impl Handle {
         }
     }
 
-    /// Followers send this request to every new leader, even if the voters are static. Kafka's leader stores it for an
-    /// upgrade to dynamic voters, which this version does not have.
+    /// A quorum without a controller cannot write, so it only says who leads.
     fn update_voter(&self, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
         if frame.decode::<UpdateRaftVoterRequest>(context.api_version).is_err() {
             return ServiceResponse::CLOSE;
         }
-        let status = self.status();
-        let leads = status.leader == Some(self.identity.node);
+        let leads = self.status().leader == Some(self.identity.node);
         let error = if leads { ErrorCode::None } else { ErrorCode::NotLeaderOrFollower };
+        context.respond(&self.update_voter_response(error))
+    }
+
+    pub(crate) fn update_voter_response(&self, error: ErrorCode) -> UpdateRaftVoterResponse {
+        let status = self.status();
         let mut response = UpdateRaftVoterResponse { error_code: error.code(), ..Default::default() };
         response.current_leader.leader_id = status.leader.unwrap_or(NodeId::NONE).0;
         response.current_leader.leader_epoch = status.epoch.0;
-        context.respond(&response)
+        if let Some(address) = status.leader.and_then(|leader| self.address(leader)) {
+            response.current_leader.host = Str::from(&*address.host);
+            response.current_leader.port = address.port.into();
+        }
+        response
     }
 }

@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use protocol::{Chunks, LeaderEpoch, NodeId};
-use raft::{Correlation, Failure, Request, Response, Snapshot};
+use raft::{Correlation, Failure, Request, Response, Snapshot, VoterChange};
 use runtime::DiskResult;
 use storage::DiskError;
 use tokio::sync::oneshot;
 
+use super::change::{ChangeOrder, ChangeReply};
 use super::committed::ProposalId;
 use super::snapshots::Stored;
 
@@ -20,10 +21,22 @@ pub fn respond(reply: oneshot::Sender<Replied>, response: Response, records: Chu
     let _ = reply.send(Replied { response, records }); // the client may have disconnected
 }
 
+/// A proposal of one record that changes nothing. The voters take its place, unless their change is refused.
+pub struct ChangeProposal {
+    pub epoch: LeaderEpoch,
+    pub ticket: ProposalId,
+    pub records: Vec<Bytes>,
+    pub order: ChangeOrder,
+}
+
 /// What the quorum's task receives.
 pub enum Message {
     /// The hosted machine proposes records.
     Propose { epoch: LeaderEpoch, ticket: ProposalId, records: Vec<Bytes> },
+    /// Asks whether the voters could change now.
+    CheckChange { change: VoterChange, reply: ChangeReply },
+    /// The hosted machine gives an offset to a change of the voters.
+    ChangeVoters(Box<ChangeProposal>),
     /// The hosted machine resigns.
     Resign { epoch: LeaderEpoch },
     /// The process wants to stop.

@@ -14,11 +14,10 @@
 //! | `peers` | connections to the voters |
 //! | `records`, `committed` | batches of the metadata log |
 //! | `snapshots`, `writer` | snapshots in Kafka's format |
-//! | `voters` | the voters and their addresses |
+//! | `voters`, `change` | the voters and their addresses; a change of them |
 //! | `wire/` | the quorum's messages in Kafka's format |
-//!
-//! Deliberately absent: changes of the voters. If another release has changed them, the new voters count.
 
+mod change;
 mod committed;
 mod driver;
 mod election;
@@ -36,6 +35,7 @@ mod voters;
 mod wire;
 mod writer;
 
+pub(crate) use change::{Change, ChangeError, ChangeOrder};
 pub use committed::{CommittedBatch, ProposalId, State};
 pub(crate) use driver::RoomIsComing;
 pub use handle::{Ended, Handle, Status};
@@ -43,6 +43,7 @@ pub use host::{HostCallback, HostEvent, ImageCallback, ImageEvent};
 pub use open::{OpenError, Opened, open};
 pub use records::decode_record;
 pub use survey::Unknown;
+pub(crate) use voters::{Entry, OwnEntry};
 pub use wire::METADATA_TOPIC;
 pub use writer::StateWriter;
 

@@ -1,7 +1,6 @@
 //! Reads what the disk contains of the quorum, and starts its task.
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use config::{Conduct, Config};
 use log::Retention;
@@ -19,7 +18,7 @@ use super::host::{HostCallback, ImageCallback};
 use super::message::Message;
 use super::peers::Peers;
 use super::survey::{Unknown, check_snapshot, survey};
-use super::voters::{Electorate, History, Voters};
+use super::voters::{Electorate, History, Voters, initial};
 use super::wire::{Identity, METADATA_TOPIC};
 use super::{records, snapshots};
 use crate::file_budget::FileBudget;
@@ -76,7 +75,7 @@ pub struct Opened {
     config: raft::Config,
     conduct: Conduct,
     identity: Arc<Identity>,
-    request_timeout: Duration,
+    is_controller: bool,
     restored: Restored,
     log: Log,
     file: QuorumStateFile,
@@ -148,8 +147,15 @@ pub async fn open(
     if restored_log.lacks_snapshot() {
         return Err(OpenError::NoSnapshot { dir, start });
     }
+    let directory = properties.directory_id.unwrap_or(Uuid::ZERO);
     let mut voters = History::new(Voters::InFiles(config.voters.clone()));
     if let Some(first) = snapshots::founders(&files).await.map_err(storage::OpenError::from)? {
+        voters.note(Offset::NONE, first);
+    } else if end == Offset::ZERO
+        && newest.is_none()
+        && let Some(first) = initial(config, directory)
+    {
+        snapshots::write_founders(&files, first.clone(), env.now().wall).await.map_err(storage::OpenError::from)?;
         voters.note(Offset::NONE, first);
     }
     let mut state = None;
@@ -167,11 +173,12 @@ pub async fn open(
     }
     has_level |= survey(&mut log, &mut inbox, from, &mut voters).await.map_err(unknown)?;
     let formatted = if has_level || !config.is_controller { None } else { formatted(log_dir).await? };
-    let own = VoterKey { id: config.node_id, directory: properties.directory_id.unwrap_or(Uuid::ZERO) };
+    let own = VoterKey { id: config.node_id, directory };
     if config.is_controller
         && let [only] = voters.latest().keys()[..]
         && only.id == own.id
         && !only.matches(own)
+        && config.bootstrap_servers.len() <= 1
     {
         return Err(OpenError::OtherVoter { dir, voter: only.directory, own: own.directory });
     }
@@ -184,7 +191,8 @@ pub async fn open(
     let identity = Arc::new(Identity {
         cluster_id: Str::from(properties.cluster_id.as_str()),
         node: config.node_id,
-        voters: Electorate::new(voters.latest(), config),
+        voters: Electorate::new(voters.latest(), config, directory),
+        request_timeout: Config::ms(config.numbers.controller_quorum_request_timeout_ms),
         listener: Str::from(config.controller_listener_name.as_str()),
     });
     let status =
@@ -195,7 +203,7 @@ pub async fn open(
         conduct: config.conduct(),
         config: raft_config(config, own.directory, &identity.voters),
         identity,
-        request_timeout: Config::ms(config.numbers.controller_quorum_request_timeout_ms),
+        is_controller: config.is_controller,
         restored,
         log,
         file,
@@ -245,9 +253,11 @@ impl Opened {
         let backoff = self.config.retry_backoff;
         let random = env.rng("quorum");
         let patience = self.config.fetch_timeout;
-        let machine = Quorum::new(self.config, self.restored, random, env.now(), &mut out);
+        let start = if self.is_controller { Quorum::of_controller } else { Quorum::new };
+        let machine = start(self.config, self.restored, random, env.now(), &mut out);
         let machine = if self.conduct.is_kafka() { machine.like_kafka() } else { machine };
-        let peers = Peers::new(&env, (*self.identity).clone(), self.post.clone(), self.request_timeout, backoff);
+        let peers =
+            Peers::new(&env, (*self.identity).clone(), self.post.clone(), self.identity.request_timeout, backoff);
         let driver = Driver::new(Start {
             env: env.clone(),
             machine,
@@ -263,6 +273,7 @@ impl Opened {
             snapshots: self.snapshot_store,
             patience,
         });
+        driver.report_voters();
         env.spawn("quorum", driver.run(out))
     }
 }

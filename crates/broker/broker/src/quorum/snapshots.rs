@@ -13,7 +13,7 @@ use raft::{Snapshot, SnapshotId};
 use storage::{DiskError, SnapshotFiles};
 
 use super::committed::State;
-use super::voters::in_batch;
+use super::voters::{Voters, in_batch};
 
 /// Writes a snapshot. Returns `None` if the disk was full.
 pub async fn write(
@@ -237,6 +237,17 @@ pub async fn founders(files: &SnapshotFiles) -> Result<Option<VotersRecord>, Dis
             Ok(None)
         }
     }
+}
+
+/// Writes what [`founders`] reads.
+pub async fn write_founders(files: &SnapshotFiles, voters: VotersRecord, now: Timestamp) -> Result<(), DiskError> {
+    let id = SnapshotId::NOTHING;
+    let mut bytes = Chunks::new();
+    for batch in batches(id, (now, Voters::InLog(voters).records()), now, std::iter::empty()) {
+        bytes.append(batch.bytes);
+    }
+    files.write(id, 0, bytes).await?;
+    files.complete(id).await
 }
 
 fn head(id: SnapshotId, size: u64, bytes: Chunks) -> Result<Snapshot, Damage> {

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use config::{Config, Voter};
+use config::{Config, InitialControllers, Voter};
 use protocol::batch::{Batch, BatchError, Batches, ControlRecord};
 use protocol::messages::voters_record::{self, Endpoint, KRaftVersionFeature};
 use protocol::messages::{KRaftVersionRecord, VotersRecord};
@@ -38,15 +38,16 @@ impl Voters {
     pub fn keys(&self) -> Vec<VoterKey> {
         let mut keys: Vec<_> = match self {
             Self::InFiles(voters) => voters.iter().map(|voter| VoterKey::of(voter.id)).collect(),
-            Self::InLog(record) => {
-                let key =
-                    |it: &voters_record::Voter| VoterKey { id: NodeId(it.voter_id), directory: it.voter_directory_id };
-                record.voters.iter().map(key).collect()
-            }
+            Self::InLog(record) => record.voters.iter().map(key_of).collect(),
         };
         keys.sort();
         keys.dedup_by_key(|key| key.id);
         keys
+    }
+
+    /// The directory of each voter.
+    pub fn directories(&self) -> BTreeMap<NodeId, Uuid> {
+        self.keys().iter().map(|key| (key.id, key.directory)).collect()
     }
 
     /// The address of a voter's controller listener.
@@ -77,17 +78,69 @@ impl Voters {
         let Self::InFiles(voters) = self else { panic!("the log names them already") };
         let named = |voter: &Voter| {
             let directory = directories.get(&voter.id).copied().filter(|directory| !directory.is_zero());
-            Ok(voters_record::Voter {
-                voter_id: voter.id.0,
-                voter_directory_id: directory.ok_or(voter.id)?,
-                endpoints: vec![endpoint(listener, &voter.address)],
-                kraft_version_feature: KRaftVersionFeature { max_supported_version: 1, ..Default::default() },
-                ..Default::default()
-            })
+            Ok(entry(
+                VoterKey { id: voter.id, directory: directory.ok_or(voter.id)? },
+                vec![endpoint(listener, &voter.address)],
+            ))
         };
-        let voters = voters.iter().map(named).collect::<Result<_, _>>()?;
+        let voters = voters.iter().map(named).collect::<Result<_, NodeId>>()?;
         Ok(VotersRecord { version: 0, voters, ..Default::default() })
     }
+}
+
+/// A voter as the log names it.
+pub type Entry = voters_record::Voter;
+
+/// The entry of a voter that has the same levels of `kraft.version` as this node.
+pub fn entry(key: VoterKey, endpoints: Vec<Endpoint>) -> Entry {
+    Entry {
+        voter_id: key.id.0,
+        voter_directory_id: key.directory,
+        endpoints,
+        kraft_version_feature: KRaftVersionFeature { max_supported_version: 1, ..Default::default() },
+        ..Default::default()
+    }
+}
+
+pub const fn key_of(entry: &Entry) -> VoterKey {
+    VoterKey { id: NodeId(entry.voter_id), directory: entry.voter_directory_id }
+}
+
+/// The entry that the configuration of a node implies.
+fn configured_entry(config: &Config, directory: Uuid) -> Entry {
+    let endpoints = config.controller_endpoints().iter().map(|it| endpoint(&it.name, &it.address)).collect();
+    entry(VoterKey { id: config.node_id, directory }, endpoints)
+}
+
+/// The voters with which `wavetank.initial.controllers` lets this directory begin.
+pub fn initial(config: &Config, directory: Uuid) -> Option<VotersRecord> {
+    let mut voters = Vec::new();
+    match config.initial_controllers()? {
+        InitialControllers::Standalone => voters.push(configured_entry(config, directory)),
+        InitialControllers::Listed(listed) => {
+            for (voter, directory) in listed {
+                let endpoints = vec![endpoint(&config.controller_listener_name, &voter.address)];
+                voters.push(entry(VoterKey { id: voter.id, directory }, endpoints));
+            }
+        }
+        _ => return None,
+    }
+    Some(VotersRecord { version: 0, voters, ..Default::default() })
+}
+
+/// What the voters say of this node.
+pub enum OwnEntry {
+    Current,
+    /// It is a voter, and the leader should get this entry.
+    Outdated(Entry),
+    /// This voter has its id.
+    OfOtherDirectory(VoterKey),
+    /// It is no voter, and would have this entry.
+    Missing(Entry),
+    /// It is no voter and must not ask to be one: the voters are static, or this process was removed (KAFKA-19850).
+    Excluded,
+    /// It does not know where others reach it.
+    NoAddress,
 }
 
 fn endpoint(listener: &str, address: &Address) -> Endpoint {
@@ -190,31 +243,67 @@ struct Known {
     bootstrap: Vec<Address>,
     /// The addresses of leaders that other nodes have reported. Such a leader may be no voter yet, or may have moved.
     heard: BTreeMap<NodeId, Address>,
-    /// This node and the address of its own listener.
-    home: (NodeId, Option<Address>),
+    /// This node by its configuration.
+    own: Entry,
+    /// Whether this process was among earlier voters.
+    was_voter: bool,
 }
 
 impl Electorate {
     /// The state at the start of the process.
-    pub fn new(voters: Voters, config: &Config) -> Self {
+    pub fn new(voters: Voters, config: &Config, directory: Uuid) -> Self {
         let own = config.controller_listener().map(|listener| &listener.address);
         let bootstrap = config.bootstrap_servers.iter().filter(|server| Some(*server) != own).cloned().collect();
         let listener = config.controller_listener_name.clone();
-        let is_place = |address: &&Address| !address.is_every_interface() && address.port != 0;
-        let home = (config.node_id, own.filter(is_place).cloned());
-        Self(Arc::new(Mutex::new(Known { voters, listener, bootstrap, heard: BTreeMap::new(), home })))
+        let own = configured_entry(config, directory);
+        Self(Arc::new(Mutex::new(Known { voters, listener, bootstrap, heard: BTreeMap::new(), own, was_voter: false })))
     }
 
     fn with<R>(&self, f: impl FnOnce(&mut Known) -> R) -> R {
         f(&mut lock(&self.0))
     }
 
-    /// Replaces the voters.
-    pub fn set(&self, voters: Voters) {
+    /// Replaces the voters. The address of `leader` is kept, because these voters may be from before its time, or it
+    /// may have removed itself.
+    pub fn set(&self, voters: Voters, leader: Option<NodeId>) {
+        let kept = leader.and_then(|leader| Some((leader, self.address(leader)?)));
         self.with(|known| {
+            known.was_voter |= known.voters.keys().contains(&key_of(&known.own));
             known.voters = voters;
-            known.heard.clear();
+            known.heard = kept.into_iter().collect();
         });
+    }
+
+    pub fn own_key(&self) -> VoterKey {
+        self.with(|known| key_of(&known.own))
+    }
+
+    pub fn own_entry(&self) -> OwnEntry {
+        self.with(|known| {
+            let mut own = known.own.clone();
+            let Voters::InLog(record) = &known.voters else {
+                let Some(address) = known.voters.address(NodeId(own.voter_id), &known.listener) else {
+                    return OwnEntry::Excluded;
+                };
+                if own.endpoints.is_empty() {
+                    own.endpoints.push(endpoint(&known.listener, &address));
+                }
+                return OwnEntry::Outdated(own);
+            };
+            match record.voters.iter().find(|voter| voter.voter_id == own.voter_id) {
+                Some(named) if key_of(named) == key_of(&own) => {
+                    if own.endpoints.is_empty() || *named == own {
+                        OwnEntry::Current
+                    } else {
+                        OwnEntry::Outdated(own)
+                    }
+                }
+                _ if known.was_voter && !instrument::planted!(removed_voter_rejoins) => OwnEntry::Excluded,
+                _ if own.endpoints.is_empty() => OwnEntry::NoAddress,
+                Some(named) => OwnEntry::OfOtherDirectory(key_of(named)),
+                None => OwnEntry::Missing(own),
+            }
+        })
     }
 
     pub fn voters(&self) -> Voters {
@@ -225,16 +314,13 @@ impl Electorate {
     /// named it.
     pub fn restated(&self) -> Voters {
         self.with(|known| {
-            let Known { voters, listener, home: (node, Some(address)), .. } = known else {
-                return known.voters.clone();
-            };
-            if let Voters::InLog(record) = voters {
-                let own = record.voters.iter_mut().find(|voter| voter.voter_id == node.0);
-                if let Some(own) = own.filter(|own| !own.endpoints.contains(&endpoint(listener, address))) {
-                    own.endpoints = vec![endpoint(listener, address)];
-                }
+            if let Voters::InLog(record) = &mut known.voters
+                && !known.own.endpoints.is_empty()
+                && let Some(own) = record.voters.iter_mut().find(|voter| voter.voter_id == known.own.voter_id)
+            {
+                own.endpoints.clone_from(&known.own.endpoints);
             }
-            voters.clone()
+            known.voters.clone()
         })
     }
 

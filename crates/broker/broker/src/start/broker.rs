@@ -161,10 +161,11 @@ impl Broker {
             first.extend(security.first_users(&env).into_iter().map(Into::into));
             let found = controller::Found {
                 incarnation: broker.as_ref().map(|(lifecycle, _)| lifecycle.incarnation()),
-                is_alone: quorum.voters().len() == 1,
+                is_alone: common.votes_alone() && config.bootstrap_servers.len() <= 1,
                 formatted: Some(first),
             };
             let (callback, unopened) = parts.controller(&common, quorum.clone(), found)?;
+            controller_link::membership::start(&env, &config, quorum.clone());
             host = Some(callback);
             controllers = unopened;
         }

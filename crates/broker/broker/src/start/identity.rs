@@ -64,7 +64,8 @@ impl Identity {
         if let Some(directory_id) = found.and_then(|found| found.directory_id) {
             return Ok(Self { node_id: own, cluster_id, directory_id });
         }
-        let identity = Self { node_id: own, cluster_id, directory_id: fresh() };
+        let listed = config.initial_controllers().and_then(|initial| initial.directory_of(own));
+        let identity = Self { node_id: own, cluster_id, directory_id: listed.unwrap_or_else(fresh) };
         let properties = MetaProperties {
             cluster_id: identity.cluster_id.to_string(),
             node_id: own,

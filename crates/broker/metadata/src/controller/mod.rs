@@ -209,6 +209,14 @@ impl Controller {
         Some(work.active.next_offset.plus(-1))
     }
 
+    /// Appends a record that changes nothing, if this controller leads. The quorum may write one of its own instead.
+    pub fn write_idle_record(&mut self, now: Now, out: &mut Effects) {
+        if let Some(mut work) = self.work(now) {
+            work.push(NoOpRecord::default().into());
+            work.finish(None, out);
+        }
+    }
+
     fn elected(&mut self, now: Now, epoch: LeaderEpoch, start: Offset, out: &mut Effects) {
         assert!(self.active.is_none(), "elected in epoch {epoch} while leading");
         assert!(start > self.state.committed(), "elected at {start}, below what was replayed");

@@ -15,6 +15,8 @@ pub(crate) struct Leader {
     /// The offset below which this leader knows everything to be committed. Invariant: `None` or above `epoch_start`;
     /// never decreases.
     pub(crate) high_watermark: Option<Offset>,
+    /// The offset from which the present voters count: `epoch_start`, or that of this leader's last change.
+    pub(crate) voters_since: Offset,
     /// The other voters.
     pub(crate) voters: BTreeMap<NodeId, Replica>,
     /// The other nodes that fetch.
@@ -97,6 +99,17 @@ impl Leader {
         let parked = self.parked.values().map(|parked| parked.until).min();
         let begin = self.voters.values().map(|replica| replica.begin_at).filter(|at| *at > now).min();
         [self.check_quorum_at, self.drain_at, parked, begin].into_iter().flatten().min()
+    }
+
+    pub(crate) fn has_committed_voters(&self) -> bool {
+        self.high_watermark > Some(self.voters_since)
+    }
+
+    /// Whether an observer has once reached the end of the log, and its node has not come back with another directory.
+    pub(crate) fn has_caught_up(&self, key: VoterKey) -> bool {
+        let of_node = self.observers.iter().filter(|(observer, _)| observer.id == key.id);
+        let latest = of_node.max_by_key(|(_, replica)| replica.last_fetch.map(|fetch| fetch.mono));
+        latest.is_some_and(|(observer, replica)| *observer == key && replica.last_caught_up.is_some())
     }
 
     pub(crate) fn successors(&self) -> Vec<NodeId> {

@@ -22,7 +22,7 @@ impl Quorum {
     }
 
     fn enter_candidate(&mut self, now: Now, election: Election, out: &mut Effects) {
-        assert!(self.config.is_voter(), "an observer stands for election");
+        assert!(self.may_stand(), "an observer stands for election");
         instrument::sometimes!("quorum_candidate");
         let deadline = self.draw_election_deadline(now);
         let tally = Tally::begin(self.config.node);

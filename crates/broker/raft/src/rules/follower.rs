@@ -12,7 +12,7 @@ use crate::role::{Follower, Role};
 
 impl Quorum {
     pub(crate) fn become_follower(&mut self, now: Now, epoch: LeaderEpoch, leader: NodeId, out: &mut Effects) {
-        let deadline = self.config.is_voter().then(|| now.mono + self.config.fetch_timeout);
+        let deadline = self.may_stand().then(|| now.mono + self.config.fetch_timeout);
         let voted = if epoch == self.election.epoch { self.election.voted } else { None };
         let role = Follower {
             deadline,
@@ -51,7 +51,7 @@ impl Quorum {
 
     /// Notes a successful response of `node`. Returns whether `node` is the current leader, which is then alive.
     pub(crate) fn on_leader_response(&mut self, now: Now, node: NodeId) -> bool {
-        let deadline = self.config.is_voter().then(|| now.mono + self.config.fetch_timeout);
+        let deadline = self.may_stand().then(|| now.mono + self.config.fetch_timeout);
         match &mut self.role {
             Role::Follower(role) if self.election.leader == Some(node) => {
                 role.deadline = deadline;

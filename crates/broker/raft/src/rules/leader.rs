@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use protocol::{LeaderEpoch, NodeId, Now, Offset, Timestamp};
+use protocol::{LeaderEpoch, Monotonic, NodeId, Now, Offset, Timestamp};
 
 use crate::event::{Batch, Content, Effect, Effects, Election, ProposalId, RequestId};
 use crate::log::LogMatch;
@@ -26,8 +26,8 @@ impl Quorum {
         let leader = Leader {
             epoch_start,
             high_watermark: None,
-            check_quorum_at: (!voters.is_empty() && !instrument::planted!(no_check_quorum))
-                .then(|| now.mono + self.config.check_quorum_timeout()),
+            voters_since: epoch_start,
+            check_quorum_at: self.next_check_quorum(now),
             voters,
             observers: BTreeMap::new(),
             fetched: BTreeSet::new(),
@@ -54,7 +54,17 @@ impl Quorum {
         self.leader().next_offset = last.plus(1);
     }
 
+    /// Until when a majority must have fetched. A lone voter needs no fetches.
+    pub(crate) fn next_check_quorum(&self, now: Now) -> Option<Monotonic> {
+        let needs_others = self.config.others().next().is_some() && !instrument::planted!(no_check_quorum);
+        needs_others.then(|| now.mono + self.config.check_quorum_timeout())
+    }
+
     pub(crate) fn drive_leader(&mut self, now: Now, out: &mut Effects) {
+        if !self.config.is_voter() && self.leader().has_committed_voters() {
+            instrument::sometimes!("quorum_leader_removed");
+            return self.become_resigned(now, out);
+        }
         if self.leader().check_quorum_at.is_some_and(|at| at <= now.mono) {
             instrument::sometimes!("quorum_check_quorum");
             return self.become_resigned(now, out);
@@ -129,6 +139,13 @@ impl Quorum {
         let leader = self.leader();
         let due = leader.drain_at.is_some_and(|at| at <= now.mono);
         if due || leader.pending_bytes >= bytes_max || leader.pending.len() >= batches_max {
+            self.append_pending(out);
+        }
+    }
+
+    pub(crate) fn append_pending(&mut self, out: &mut Effects) {
+        let leader = self.leader();
+        if !leader.pending.is_empty() {
             leader.drain_at = None;
             leader.pending_bytes = 0;
             let batches = std::mem::take(&mut leader.pending);
@@ -201,7 +218,7 @@ impl Quorum {
     pub(crate) fn note_fetch(&mut self, now: Now, key: VoterKey, offset: Option<Offset>) {
         let end = self.log.end();
         let begin_at = now.mono + self.config.fetch_timeout / 2;
-        let needed = self.config.majority() - 1;
+        let needed = self.config.majority() - usize::from(self.config.is_voter());
         let check_quorum_at = now.mono + self.config.check_quorum_timeout();
         let voter = self.config.voter(key.id).filter(|voter| voter.matches(key));
         let leader = self.leader();
@@ -236,12 +253,19 @@ impl Quorum {
     pub(crate) fn update_leader_high_watermark(&mut self, out: &mut Effects) {
         let Role::Leader(leader) = &self.role else { return };
         let mut ends: Vec<Offset> = leader.voters.values().map(|replica| replica.end.unwrap_or(Offset::NONE)).collect();
-        ends.push(if instrument::planted!(commit_before_own_sync) { self.log.appended() } else { self.log.flushed() });
+        if self.config.is_voter() || instrument::planted!(removed_leader_counts_itself) {
+            ends.push(if instrument::planted!(commit_before_own_sync) {
+                self.log.appended()
+            } else {
+                self.log.flushed()
+            });
+        }
         ends.sort_by(|a, b| b.cmp(a));
         let majority_has = ends[self.config.majority() - 1];
         // KAFKA-12619: a majority that reaches the epoch's start may still lose records of older epochs. It cannot once
         // it has the first record of this epoch.
-        let own = majority_has > leader.epoch_start
+        // New voters count in the same way, from the record that names them.
+        let own = majority_has > leader.voters_since
             || instrument::planted!(hw_at_epoch_start) && majority_has == leader.epoch_start;
         if own && leader.high_watermark.is_none_or(|known| majority_has > known) {
             self.leader().high_watermark = Some(majority_has);
@@ -324,15 +348,19 @@ impl Quorum {
             Some(replica) => describe(*voter, replica),
             None => me,
         });
+        let mut observers: Vec<_> = leader.observers.iter().map(|(key, replica)| describe(*key, replica)).collect();
+        if !self.config.is_voter() {
+            observers.push(me);
+        }
         Some(Description {
             epoch: self.election.epoch,
             high_watermark: leader.high_watermark,
             voters: voters.collect(),
-            observers: leader.observers.iter().map(|(key, replica)| describe(*key, replica)).collect(),
+            observers,
         })
     }
 
-    fn leader(&mut self) -> &mut Leader {
+    pub(crate) fn leader(&mut self) -> &mut Leader {
         match &mut self.role {
             Role::Leader(leader) => leader,
             role => panic!("asked as leader, is {:?}", role.name()),

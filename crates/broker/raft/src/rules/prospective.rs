@@ -20,7 +20,7 @@ use crate::role::{Prospective, Role, Tally};
 
 impl Quorum {
     pub(crate) fn become_prospective(&mut self, now: Now, out: &mut Effects) {
-        assert!(self.config.is_voter(), "an observer stands for election");
+        assert!(self.may_stand(), "an observer stands for election");
         let deadline = self.draw_election_deadline(now);
         let tally = Tally::begin(self.config.node);
         self.enter(Role::Prospective(Prospective { tally, deadline, after_you: None }), self.election, out);
@@ -38,6 +38,7 @@ impl Quorum {
         if let Role::Prospective(role) = &self.role {
             let tally = role.tally.clone();
             self.request_votes(now, &tally, true, out);
+            self.fetch_from_bootstrap(now, out);
         }
     }
 

@@ -62,6 +62,6 @@ impl Quorum {
     /// is so when a whole cluster is stopped at once.
     pub(crate) fn nobody_can_succeed(&self) -> bool {
         let Role::Resigned(role) = &self.role else { return false };
-        self.config.others().filter(|voter| !role.gone.contains(&voter.id)).count() + 1 < self.config.majority()
+        self.config.voters.iter().filter(|voter| !role.gone.contains(&voter.id)).count() < self.config.majority()
     }
 }

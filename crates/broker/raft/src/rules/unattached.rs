@@ -25,7 +25,7 @@ impl Quorum {
 
     /// The deadline of the former state. It is new after a lost pre-vote, and if the former state had none.
     fn unattached_deadline(&mut self, now: Now) -> Option<Monotonic> {
-        if !self.config.is_voter() {
+        if !self.may_stand() {
             return None;
         }
         let left = match &self.role {

@@ -1,20 +1,109 @@
 //! Changes of the voters (KIP-853).
 //!
-//! The last record in the log that names the voters is valid at once, even before it is committed. This machine writes
-//! such records only at the beginning of an epoch, because its host counts the offsets from there on and must be the
-//! only writer.
+//! The last record in the log that names the voters is valid at once, even before it is committed. A leader changes one
+//! voter at a time, and only when the last change and a record of its own epoch are committed. So any two majorities
+//! that can decide have a voter in common.
 
-use protocol::Now;
+use protocol::{LeaderEpoch, Now};
 
-use crate::event::Effects;
+use crate::change::{ChangeRefusal, VoterChange, VotersBatch};
+use crate::event::{Effect, Effects, ProposalId};
 use crate::message::VoterKey;
 use crate::quorum::Quorum;
 use crate::role::{Role, RoleName};
 
 impl Quorum {
+    /// Whether [`Self::change_voters`] would accept a change now.
+    pub fn check_change(&self, change: VoterChange) -> Result<(), ChangeRefusal> {
+        let Role::Leader(leader) = &self.role else { return Err(ChangeRefusal::NotLeader) };
+        if self.stopped {
+            return Err(ChangeRefusal::NotLeader);
+        }
+        if self.elected.is_none() {
+            return Err(ChangeRefusal::EpochUncommitted);
+        }
+        if !self.config.voters_in_log {
+            return Err(ChangeRefusal::StaticVoters);
+        }
+        if !leader.has_committed_voters() && !instrument::planted!(overlapping_reconfig) {
+            return Err(ChangeRefusal::ChangeUncommitted);
+        }
+        match change {
+            VoterChange::Add(key) if self.config.voter(key.id).is_some() => Err(ChangeRefusal::Duplicate),
+            VoterChange::Add(key) if !leader.has_caught_up(key) => Err(ChangeRefusal::Behind),
+            VoterChange::Remove(key) | VoterChange::Update(key) if !self.config.voters.contains(&key) => {
+                Err(ChangeRefusal::NotFound)
+            }
+            VoterChange::Remove(_) if self.config.voters.len() == 1 => Err(ChangeRefusal::LastVoter),
+            _ => Ok(()),
+        }
+    }
+
+    /// Changes the voters with the offset of a proposal of one record, because the host counts the offsets of its
+    /// epoch. The driver carries out `out`, appends the batch, and steps the machine with a tick. After a refusal it
+    /// carries out `out`, and proposes the host's own record.
+    pub fn change_voters(
+        &mut self,
+        now: Now,
+        epoch: LeaderEpoch,
+        ticket: ProposalId,
+        change: VoterChange,
+        out: &mut Effects,
+    ) -> Result<VotersBatch, ChangeRefusal> {
+        if self.elected != Some(epoch) {
+            return Err(ChangeRefusal::NotLeader);
+        }
+        self.check_change(change)?;
+        match change {
+            VoterChange::Add(key) => self.add_voter(key),
+            // If this node wrote the record and lost its epoch before the other one had it, neither could ever be
+            // elected: this one as no voter, the other for its shorter log. So the other one has to make the change.
+            VoterChange::Remove(key) if self.is_me(key) && self.config.voters.len() == 2 => {
+                self.become_resigned(now, out);
+                return Err(ChangeRefusal::NotLeader);
+            }
+            VoterChange::Remove(key) => self.remove_voter(key),
+            VoterChange::Update(_) => {}
+        }
+        self.append_pending(out);
+        let offset = self.log.end();
+        self.log.append(offset, offset, epoch);
+        let check_quorum_at = self.next_check_quorum(now);
+        let leader = self.leader();
+        leader.next_offset = offset.plus(1);
+        leader.voters_since = offset;
+        leader.fetched.clear();
+        leader.check_quorum_at = check_quorum_at;
+        out.push(Effect::Proposed { ticket, last: offset });
+        Ok(VotersBatch { generation: self.log.generation(), offset, epoch, voters: self.config.voters.clone() })
+    }
+
+    fn add_voter(&mut self, key: VoterKey) {
+        instrument::sometimes!("quorum_voter_added");
+        self.config.voters.push(key);
+        self.config.voters.sort();
+        let leader = self.leader();
+        let replica = leader.observers.remove(&key).expect("a new voter has caught up");
+        leader.voters.insert(key.id, replica);
+    }
+
+    /// The node is an observer from its next fetch on. So one that is gone does not count as caught up.
+    fn remove_voter(&mut self, key: VoterKey) {
+        instrument::sometimes!("quorum_voter_removed");
+        self.config.voters.retain(|voter| *voter != key);
+        self.leader().voters.remove(&key.id);
+    }
+
+    /// Whether this node stands for election when it has no leader.
+    pub(crate) fn may_stand(&self) -> bool {
+        self.config.is_voter()
+            || instrument::planted!(observer_stands_for_election) && self.is_controller && self.config.voters_in_log
+    }
+
     pub(crate) fn on_voters(&mut self, now: Now, voters: Vec<VoterKey>, in_log: bool, out: &mut Effects) {
-        let ids = |voters: &[VoterKey]| voters.iter().map(|voter| voter.id).collect::<Vec<_>>();
-        let are_others = ids(&voters) != ids(&self.config.voters);
+        let are_same = voters.len() == self.config.voters.len()
+            && voters.iter().zip(&self.config.voters).all(|(new, old)| new.matches(*old));
+        let are_others = !are_same;
         let begins_to_name = in_log && !self.config.voters_in_log;
         if are_others && matches!(self.role, Role::Leader(_)) {
             return self.fatal("the voters changed under a leader that did not change them".to_owned(), out);
@@ -29,6 +118,12 @@ impl Quorum {
                 self.become_candidate(now, out);
             }
         } else if are_others || voted != self.config.is_voter() {
+            let may_stand = self.may_stand();
+            if let Role::Follower(role) = &mut self.role {
+                // It keeps its leader, and goes on refusing pre-votes.
+                role.deadline = may_stand.then(|| role.deadline.unwrap_or(now.mono + self.config.fetch_timeout));
+                return;
+            }
             // The timeouts and votes belonged to the former voters.
             match self.election.leader.filter(|leader| *leader != self.config.node) {
                 Some(leader) => self.become_follower(now, self.election.epoch, leader, out),

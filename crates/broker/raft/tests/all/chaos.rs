@@ -16,6 +16,7 @@ fn draw(seed: u64) -> Life {
         chaos: Duration::from_secs(rng.random_range(5..20)),
         lost: [0, 0, 10, 100][rng.random_range(0..4)],
         fault_every: Some(Duration::from_millis([200, 500, 1500][rng.random_range(0..3)])),
+        changes: false,
         power: rng.random_bool(0.7),
         snapshots: [None, Some(20), Some(100)][rng.random_range(0..3)],
     }
@@ -41,6 +42,7 @@ fn a_quorum_without_faults_elects_once_and_commits() {
         chaos: Duration::from_secs(3),
         lost: 0,
         fault_every: None,
+        changes: false,
         power: false,
         snapshots: Some(20),
     };
@@ -64,8 +66,18 @@ fn three_voters_survive_ever_failing_leaders() {
         chaos: Duration::from_secs(20),
         lost: 10,
         fault_every: Some(Duration::from_millis(400)),
+        changes: false,
         power: true,
         snapshots: None,
     };
     all_hold(5000..5200, life);
+}
+
+#[test]
+fn promises_hold_while_the_voters_change() {
+    all_hold(7000..7200, |seed| Life { changes: true, ..draw(seed) });
+    for rare in ["quorum_voter_added", "quorum_leader_removed"] {
+        let times = instrument::reached().get(rare).copied().unwrap_or(0);
+        assert!(times >= 100, "{rare}: {times} times in 200 lives");
+    }
 }

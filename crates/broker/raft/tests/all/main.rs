@@ -5,3 +5,4 @@ mod cluster;
 mod node;
 mod rules;
 mod snapshots;
+mod voters;

@@ -10,13 +10,13 @@ use runtime::observation::{Observation, QuorumRole};
 
 use crate::event::Stamped;
 use crate::quorum::shadow::QuorumShadow;
+use crate::quorum::voter_sets::VoterSets;
 
 /// The epoch of a log's last batch, and the log's end.
 type LogEnd = (LeaderEpoch, Offset);
 
 #[derive(Debug, Default)]
 pub struct Ballots {
-    voters: usize,
     shadow: QuorumShadow,
     /// The durable votes that were not counted yet.
     votes: Vec<Vote>,
@@ -36,12 +36,8 @@ struct Vote {
 }
 
 impl Ballots {
-    pub fn new(voters: usize) -> Self {
-        Self { voters, ..Self::default() }
-    }
-
     /// Takes an event, and returns the violation if it is one.
-    pub fn observe(&mut self, event: &Stamped) -> Option<Violation> {
+    pub fn observe(&mut self, event: &Stamped, sets: &VoterSets) -> Option<Violation> {
         let node = event.node;
         let mut violation = None;
         match event.what {
@@ -63,7 +59,7 @@ impl Ballots {
             }
             Observation::QuorumAppended { epoch, .. } if self.elected == Some((node, epoch)) => {
                 self.elected = None;
-                violation = self.count(node, epoch).map(|violation| violation.at(event));
+                violation = self.count(node, epoch, sets).map(|violation| violation.at(event));
                 self.votes.retain(|vote| vote.given.1 > epoch);
             }
             _ => {}
@@ -83,15 +79,19 @@ impl Ballots {
         Some((log.at(log.end.plus(-1))?.epoch, log.end))
     }
 
-    fn count(&self, leader: NodeId, epoch: LeaderEpoch) -> Option<Violation> {
-        let votes = || self.votes.iter().filter(|vote| vote.given == (leader, epoch));
+    fn count(&self, leader: NodeId, epoch: LeaderEpoch, sets: &VoterSets) -> Option<Violation> {
+        let voters = sets.of(leader);
+        let votes =
+            || self.votes.iter().filter(|vote| vote.given == (leader, epoch) && voters.contains_key(&vote.voter));
         // Without its own vote the election is older than one that was counted already.
         votes().find(|vote| vote.voter == leader)?;
         let election = format!("{} leads epoch {epoch}", HostOf(leader.0));
-        if 2 * votes().count() <= self.voters {
+        if 2 * votes().count() <= voters.len() {
             let violation = Violation::new("the quorum elected a leader with votes that were not durable");
             return Some(
-                violation.with("election", election).with("durable", format!("{} of {}", votes().count(), self.voters)),
+                violation
+                    .with("election", election)
+                    .with("durable", format!("{} of {}", votes().count(), voters.len())),
             );
         }
         let own = self.log_of(leader)?;

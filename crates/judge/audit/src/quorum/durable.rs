@@ -5,15 +5,16 @@ use protocol::{NodeId, Offset};
 use runtime::Observation;
 
 use crate::checker::Checker;
-use crate::event::Stamped;
+use crate::event::{Stamped, StampedFact};
 use crate::quorum::disk;
 use crate::quorum::shadow::{QuorumBatch, QuorumShadow};
+use crate::quorum::voter_sets::VoterSets;
 use crate::run_end::RunEnd;
 use crate::words::hosts;
 
 #[derive(Debug)]
 pub struct Durable {
-    voters: Vec<NodeId>,
+    sets: VoterSets,
     shadow: QuorumShadow,
     /// The last batch that a node called committed, and which node. A log that has it has everything before it
     /// (C-RAFT-MATCH).
@@ -24,8 +25,14 @@ pub struct Durable {
 }
 
 impl Durable {
-    pub fn new(voters: Vec<NodeId>) -> Self {
-        Self { voters, shadow: QuorumShadow::default(), committed: None, all: Vec::new(), tally: Tally::default() }
+    pub fn new(voters: &[NodeId]) -> Self {
+        Self {
+            sets: VoterSets::new(voters),
+            shadow: QuorumShadow::default(),
+            committed: None,
+            all: Vec::new(),
+            tally: Tally::default(),
+        }
     }
 
     fn committed_to(&mut self, event: &Stamped, offset: Offset) {
@@ -49,11 +56,13 @@ impl Durable {
                 .node(**node)
                 .is_some_and(|log| log.flushed > batch.last && log.at(batch.last).is_none_or(|known| known == *batch))
         };
-        let have: Vec<NodeId> = self.voters.iter().filter(durable).copied().collect();
-        if have.len() <= self.voters.len() / 2 {
+        let voters = self.sets.at(batch.epoch, batch.last);
+        let members = voters.keys().filter(|node| self.sets.is_among(**node, voters));
+        let have: Vec<NodeId> = members.filter(durable).copied().collect();
+        if have.len() <= voters.len() / 2 {
             let mut violation = Violation::new("a committed metadata record is not durable on a majority")
                 .with("record", format!("{batch}, committed on {}", line.host))
-                .with("durable on", format!("{} of {} voters, {when}", hosts(&have), self.voters.len()));
+                .with("durable on", format!("{} of {} voters, {when}", hosts(&have), voters.len()));
             violation.story.push(line.clone());
             self.tally.breach(|| violation.at(event));
         }
@@ -61,10 +70,12 @@ impl Durable {
 
     /// Looks every committed batch up on the disks of a majority at the end.
     fn read_disks(&mut self, run: &RunEnd) {
+        let Some((last, _)) = &self.committed else { return };
+        let voters = self.sets.at(last.epoch, last.last);
         let logs: Vec<(NodeId, disk::MetadataLog)> = run
             .disks
             .iter()
-            .filter(|disk| self.voters.contains(&disk.node))
+            .filter(|disk| self.sets.is_among(disk.node, voters))
             .map(|disk| (disk.node, disk::read(disk)))
             .collect();
         if logs.is_empty() {
@@ -72,11 +83,11 @@ impl Durable {
         }
         for batch in std::mem::take(&mut self.all) {
             let on: Vec<NodeId> = logs.iter().filter(|(_, log)| log.has(&batch)).map(|(node, _)| *node).collect();
-            if on.len() <= self.voters.len() / 2 {
+            if on.len() <= voters.len() / 2 {
                 self.tally.breach(|| {
                     Violation::new("a committed metadata record is missing from the disks at the end")
                         .with("record", batch.to_string())
-                        .with("on the disks of", format!("{} of {} voters", hosts(&on), self.voters.len()))
+                        .with("on the disks of", format!("{} of {} voters", hosts(&on), voters.len()))
                 });
             }
         }
@@ -99,6 +110,10 @@ impl Checker for Durable {
             }
             _ => {}
         }
+    }
+
+    fn observe_fact(&mut self, fact: &StampedFact) {
+        self.sets.observe_fact(fact);
     }
 
     fn breach(&self) -> Option<Violation> {

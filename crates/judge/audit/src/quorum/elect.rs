@@ -8,9 +8,11 @@ use runtime::Observation;
 use runtime::observation::QuorumRole;
 
 use crate::checker::Checker;
-use crate::event::Stamped;
+use crate::event::{Stamped, StampedFact};
 use crate::quorum::ballots::Ballots;
+use crate::quorum::changes::Changes;
 use crate::quorum::pre_vote::PreVotes;
+use crate::quorum::voter_sets::VoterSets;
 use crate::run_end::{HostDisk, RunEnd};
 
 #[derive(Debug, Default)]
@@ -23,6 +25,8 @@ pub struct OneLeader {
     votes: BTreeMap<(NodeId, LeaderEpoch), (NodeId, StoryLine)>,
     pre_votes: PreVotes,
     ballots: Ballots,
+    changes: Changes,
+    sets: VoterSets,
     /// The leaders that have written in their epoch.
     written: Vec<(NodeId, LeaderEpoch)>,
     /// Counts epochs with a leader.
@@ -37,7 +41,7 @@ struct VoterView {
 
 impl OneLeader {
     pub fn new(voters: &[NodeId]) -> Self {
-        Self { pre_votes: PreVotes::new(voters), ballots: Ballots::new(voters.len()), ..Self::default() }
+        Self { pre_votes: PreVotes::new(voters), sets: VoterSets::new(voters), ..Self::default() }
     }
 
     fn epoch(&mut self, event: &Stamped, epoch: LeaderEpoch) {
@@ -114,10 +118,13 @@ impl Checker for OneLeader {
     }
 
     fn observe(&mut self, event: &Stamped) {
-        if let Some((violation, excuse)) = self.pre_votes.observe(event) {
+        if let Some((violation, excuse)) = self.pre_votes.observe(event, &self.sets) {
             self.tally.count_breach(excuse, || violation);
         }
-        if let Some(violation) = self.ballots.observe(event) {
+        if let Some(violation) = self.changes.observe(event, &self.sets) {
+            self.tally.breach(|| violation);
+        }
+        if let Some(violation) = self.ballots.observe(event, &self.sets) {
             self.tally.breach(|| violation);
         }
         match event.what {
@@ -142,6 +149,13 @@ impl Checker for OneLeader {
             // The node remembers nothing. If it votes twice, two leaders in one epoch show that.
             Observation::DiskReplaced => self.forgets(event.node),
             _ => {}
+        }
+    }
+
+    fn observe_fact(&mut self, fact: &StampedFact) {
+        self.sets.observe_fact(fact);
+        if let Some(violation) = self.changes.observe_fact(fact, &self.sets) {
+            self.tally.breach(|| violation);
         }
     }
 

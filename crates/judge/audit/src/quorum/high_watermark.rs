@@ -11,13 +11,14 @@ use runtime::Observation;
 use runtime::observation::QuorumRole;
 
 use crate::checker::Checker;
-use crate::event::Stamped;
+use crate::event::{Stamped, StampedFact};
 use crate::quorum::shadow::QuorumShadow;
+use crate::quorum::voter_sets::VoterSets;
 use crate::run_end::RunEnd;
 
 #[derive(Debug)]
 pub struct TrueHighWatermark {
-    voters: Vec<NodeId>,
+    sets: VoterSets,
     shadow: QuorumShadow,
     /// The epoch that a node leads.
     leads: BTreeMap<NodeId, Option<LeaderEpoch>>,
@@ -25,8 +26,13 @@ pub struct TrueHighWatermark {
 }
 
 impl TrueHighWatermark {
-    pub fn new(voters: Vec<NodeId>) -> Self {
-        Self { voters, shadow: QuorumShadow::default(), leads: BTreeMap::new(), tally: Tally::default() }
+    pub fn new(voters: &[NodeId]) -> Self {
+        Self {
+            sets: VoterSets::new(voters),
+            shadow: QuorumShadow::default(),
+            leads: BTreeMap::new(),
+            tally: Tally::default(),
+        }
     }
 
     fn moved(&mut self, event: &Stamped, epoch: LeaderEpoch, before: Offset, offset: Offset) {
@@ -43,12 +49,13 @@ impl TrueHighWatermark {
                 .with("last record below", last.to_string());
             self.tally.breach(|| violation.at(event));
         }
-        let have =
-            self.voters.iter().filter(|node| self.shadow.node(**node).is_some_and(|log| log.end >= offset)).count();
-        if have <= self.voters.len() / 2 {
+        let voters = self.sets.at(epoch, offset.plus(-1));
+        let members = voters.keys().filter(|node| self.sets.is_among(**node, voters));
+        let have = members.filter(|node| self.shadow.node(**node).is_some_and(|log| log.end >= offset)).count();
+        if have <= voters.len() / 2 {
             let violation = Violation::new("the quorum's high watermark is above the logs of a majority")
                 .with("high watermark", format!("{offset} on {}", event.host))
-                .with("logs", format!("{have} of {} voters have that much", self.voters.len()));
+                .with("logs", format!("{have} of {} voters have that much", voters.len()));
             self.tally.breach(|| violation.at(event));
         }
     }
@@ -70,6 +77,10 @@ impl Checker for TrueHighWatermark {
         {
             self.moved(event, epoch, before, offset);
         }
+    }
+
+    fn observe_fact(&mut self, fact: &StampedFact) {
+        self.sets.observe_fact(fact);
     }
 
     fn breach(&self) -> Option<Violation> {

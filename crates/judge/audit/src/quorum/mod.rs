@@ -3,10 +3,11 @@
 //! and a snapshot covers what a log does not have ([`starts`]).
 //!
 //! Each checker derives its own shadow of the logs from the stream ([`shadow`]). [`durable`] also reads the disks at
-//! the end ([`disk`]).
+//! the end ([`disk`]). Each majority is one of the voters that are in force ([`voter_sets`]).
 
 mod agree;
 mod ballots;
+mod changes;
 mod disk;
 mod durable;
 mod elect;
@@ -14,6 +15,7 @@ mod high_watermark;
 mod pre_vote;
 mod shadow;
 mod starts;
+mod voter_sets;
 
 use history::Setup;
 use protocol::NodeId;
@@ -27,9 +29,9 @@ pub fn checkers(setup: &Setup) -> Vec<Box<dyn Checker>> {
     let voters: Vec<NodeId> = setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
     vec![
         Box::new(elect::OneLeader::new(&voters)),
-        Box::new(high_watermark::TrueHighWatermark::new(voters.clone())),
+        Box::new(high_watermark::TrueHighWatermark::new(&voters)),
         Box::<agree::LogsEqual>::default(),
-        Box::new(durable::Durable::new(voters)),
+        Box::new(durable::Durable::new(&voters)),
         Box::<starts::SnapshotAtStart>::default(),
     ]
 }

@@ -8,6 +8,7 @@ use protocol::run_time::Time;
 use runtime::observation::{Observation, QuorumRole};
 
 use crate::event::Stamped;
+use crate::quorum::voter_sets::VoterSets;
 use crate::words::hosts;
 
 #[derive(Debug, Default)]
@@ -45,7 +46,7 @@ impl PreVotes {
     }
 
     /// Takes an event. Returns the violation if it is one, and its excuse if it has one.
-    pub fn observe(&mut self, event: &Stamped) -> Option<(Violation, Option<&'static str>)> {
+    pub fn observe(&mut self, event: &Stamped, sets: &VoterSets) -> Option<(Violation, Option<&'static str>)> {
         let is_order = matches!(&event.what, Observation::FaultBegan { what, .. } if what == "upgrade kraft.version");
         if is_order && self.naming == Naming::NotOrdered {
             self.naming = Naming::Ordered;
@@ -62,6 +63,8 @@ impl PreVotes {
             Observation::ProcessEnded { .. } => (None, false),
             _ => return None,
         };
+        // An observer gives up its leader without a change of its state.
+        let is_attached = is_attached && sets.holds_itself_for_voter(voter.id);
         if voter.is_attached != is_attached {
             voter.is_attached = is_attached;
             voter.since = event.at();
@@ -76,9 +79,10 @@ impl PreVotes {
         if names {
             self.naming = Naming::Begun(event.node);
         }
-        let attached: Vec<NodeId> =
-            self.voters.iter().filter(|it| it.is_attached && it.since < lost_at).map(|it| it.id).collect();
-        (2 * attached.len() >= self.voters.len()).then(|| {
+        let asked = sets.of(event.node);
+        let voting = self.voters.iter().filter(|it| asked.contains_key(&it.id) && sets.holds_itself_for_voter(it.id));
+        let attached: Vec<NodeId> = voting.filter(|it| it.is_attached && it.since < lost_at).map(|it| it.id).collect();
+        (2 * attached.len() >= asked.len()).then(|| {
             let violation = Violation::new("a voter began a new epoch although no majority had lost the leader")
                 .with("voter", format!("{} lost it at {}", event.host, Seconds(lost_at.0)))
                 .with("others", format!("{} have had it all the time", hosts(&attached)))

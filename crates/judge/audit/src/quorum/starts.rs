@@ -1,4 +1,4 @@
-//! C-RAFT-CFG for quorums whose voters never change: a metadata log that does not begin at 0 begins where a snapshot
+//! C-RAFT-CFG: a metadata log that does not begin at 0 begins where a snapshot
 //! on that disk ends, and a leader never replaces its log by a snapshot.
 
 use std::collections::{BTreeMap, BTreeSet};

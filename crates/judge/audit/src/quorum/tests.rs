@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use check::Judgement;
 use history::{NodeInfo, Setup};
-use protocol::{Chunks, LeaderEpoch, NodeId, Offset};
-use runtime::Observation;
+use protocol::{Chunks, LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::observation::QuorumRole;
+use runtime::{Fact, Observation};
 
 use crate::checker::Checker;
-use crate::event::Stamped;
+use crate::event::{Stamped, StampedFact};
 use crate::quorum;
 use crate::run_end::{HostDisk, RunEnd};
 
@@ -288,4 +288,65 @@ fn a_commit_missing_from_the_final_disks_is_found() {
     let torn = &batch[..batch.len() - 1];
     let claim = "a committed metadata record is missing from the disks at the end";
     assert_eq!(run(vec![disk(1, &batch), disk(2, torn), disk(3, &[])]), [("C-RAFT-DUR", claim.to_owned())]);
+}
+
+const DIRECTORY: Uuid = Uuid::from_halves(7, 7);
+
+impl QuorumFixture {
+    fn fact(&mut self, node: i32, what: Fact) -> &mut Self {
+        let fact = StampedFact::new(self.next, self.next, Arc::from(format!("c{node}")), NodeId(node), what);
+        for checker in &mut self.checkers {
+            checker.observe_fact(&fact);
+        }
+        self
+    }
+
+    /// Node 1 names these voters, and the record is durable on the nodes `on`.
+    fn names(&mut self, epoch: i32, base: i64, ids: &[i32], on: &[i32]) -> &mut Self {
+        let voters = || ids.iter().map(|id| (NodeId(*id), DIRECTORY)).collect();
+        self.fact(1, Fact::VotersAdopted { directory: DIRECTORY, voters: voters() });
+        self.fact(1, Fact::VotersWritten { epoch: LeaderEpoch(epoch), base: Offset(base), voters: voters() });
+        for node in on {
+            self.append(*node, base, base, epoch, 10).flush(*node, base + 1);
+        }
+        self
+    }
+}
+
+/// What is found in a story that begins with three committed voters.
+fn claims_after(story: impl Fn(&mut QuorumFixture) -> &mut QuorumFixture) -> Vec<String> {
+    let mut fixture = QuorumFixture::new();
+    fixture.state(1, QuorumRole::Leader, 1, 1, -1).names(1, 0, &[1, 2, 3], &[1, 2, 3]).high_watermark(1, 1);
+    story(&mut fixture).verdicts().into_iter().map(|(_, claim)| claim).collect()
+}
+
+#[test]
+fn a_majority_is_one_of_the_voters_in_force() {
+    assert!(claims_after(|it| it.names(1, 1, &[1, 2], &[1, 2]).high_watermark(1, 2)).is_empty());
+    assert_eq!(claims_after(|it| it.names(1, 1, &[1, 2], &[1, 3]).high_watermark(1, 2)).len(), 2);
+    let replaced = || Fact::VotersAdopted { directory: Uuid::from_halves(8, 8), voters: [].into() };
+    assert_eq!(claims_after(|it| it.fact(2, replaced()).names(1, 1, &[1, 2], &[1, 2]).high_watermark(1, 2)).len(), 2);
+}
+
+#[test]
+fn voters_that_change_too_fast_are_found() {
+    assert_eq!(claims_after(|it| it.names(1, 1, &[1], &[1])), ["more than one voter changes at once"]);
+    assert_eq!(
+        claims_after(|it| it.names(1, 1, &[1, 2], &[1]).names(1, 2, &[1], &[1])),
+        ["the voters change before the last ones are committed"]
+    );
+    assert_eq!(
+        claims_after(|it| it.names(2, 1, &[1, 2], &[1])),
+        ["an epoch of the quorum begins with other voters than its log has"]
+    );
+}
+
+#[test]
+fn a_change_is_confirmed_only_after_its_commit() {
+    let confirmed = || Fact::VoterChangeConfirmed { node: NodeId(3), directory: DIRECTORY, is_added: false };
+    assert!(claims_after(|it| it.names(1, 1, &[1, 2], &[1, 2]).high_watermark(1, 2).fact(-1, confirmed())).is_empty());
+    assert_eq!(
+        claims_after(|it| it.names(1, 1, &[1, 2], &[1, 2]).fact(-1, confirmed())),
+        ["a change of the voters was confirmed and is not committed"]
+    );
 }

@@ -108,8 +108,7 @@ impl Budget {
         }
         if self.keep == Keep::Service {
             let reached = |id: &NodeId| !impact.away.contains(id) && self.nodes[id].reachable();
-            let voters = self.voters.keys().filter(|id| reached(id) && !self.forgetful.contains_key(id)).count();
-            if voters < self.majority() {
+            if !self.has_majority(|id| reached(&id) && !self.forgetful.contains_key(&id)) {
                 return Err(BudgetRefusal::NoMajority);
             }
             for (name, partition) in &self.partitions {
@@ -305,7 +304,15 @@ impl Budget {
             return refuse("a voter with a damaged disk would forget records at an unpredictable time");
         }
         let sound = || self.voters.iter().filter(|(id, _)| !harmed.contains(id) && !self.forgetful.contains_key(id));
-        if sound().count() < self.majority() {
+        if let Some(changing) = &self.changing_voters {
+            if harmed.iter().any(|id| !impact.harm.contains(&(*id, Harm::Wiped))) {
+                return refuse("a controller would forget records and keep the id of its directory");
+            }
+            if harmed.len() > 1 || harmed.iter().any(|id| !changing.may_lose_disk(*id)) {
+                return refuse("the others might be too few to remove a voter that has lost its disk");
+            }
+        }
+        if !self.has_majority(|id| sound().any(|(voter, _)| *voter == id)) {
             return refuse("no majority would remember everything");
         }
         // The others must have what a harmed voter has acknowledged, since that may have been committed only because

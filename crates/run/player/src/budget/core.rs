@@ -22,8 +22,11 @@ impl Budget {
         let mut core = BTreeSet::new();
         let (sound, unsound): (Vec<NodeId>, Vec<NodeId>) =
             self.voters.keys().partition(|id| !self.is_forgetful(**id) && !self.is_corrupt(**id));
-        let voters = drawn(sound, rng).into_iter().chain(drawn(unsound, rng));
-        core.extend(voters.take(self.majority()));
+        for voter in drawn(sound, rng).into_iter().chain(drawn(unsound, rng)) {
+            if !self.has_majority(|id| core.contains(&id)) {
+                core.insert(voter);
+            }
+        }
         for (name, partition) in &self.partitions {
             if !partition.electable().iter().any(|id| core.contains(id) && self.is_eligible(name, *id)) {
                 core.extend(self.eligible(name, rng));
@@ -67,6 +70,9 @@ impl Budget {
     /// The voters that a core also needs: while the disk of a voter is replaced, every other voter must remember what
     /// was committed.
     pub fn companions(&self, core: &BTreeSet<NodeId>) -> Vec<NodeId> {
+        if let Some(needed) = self.changing_voters.as_ref().and_then(|changing| changing.needed_by(core)) {
+            return vec![needed];
+        }
         let replaced = core.iter().any(|id| self.is_corrupt(*id) && self.voters.contains_key(id));
         self.voters.keys().filter(|id| replaced && !core.contains(id)).copied().collect()
     }

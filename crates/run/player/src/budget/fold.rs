@@ -70,6 +70,12 @@ impl Budget {
             Observation::QuorumFlushed { end } => self.quorum_flushed(node, *end),
             Observation::QuorumHighWatermark { offset } => {
                 self.quorum_high_watermark = self.quorum_high_watermark.max(*offset);
+                if let Some(changing) = &mut self.changing_voters
+                    && let Some(voter) = self.voters.get(&node)
+                    && voter.role == QuorumRole::Leader
+                {
+                    changing.committed(voter.epoch, *offset);
+                }
             }
             _ => {}
         }

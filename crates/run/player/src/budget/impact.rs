@@ -167,6 +167,8 @@ impl Impact {
             Action::ForceError(_) => impact.cut(sides, true, cluster),
             // Passwords and rights are those of clients. For a certificate see `Action::at_worst`.
             Action::Security(_) => {}
+            // For a lost disk see `Action::at_worst`. A leader that is removed hands over.
+            Action::Voters(_) => {}
         }
         // Clients have no replicas.
         impact.away.remove(&NodeId::NONE);
@@ -201,7 +203,11 @@ impl Impact {
         let to = ids(to);
         let voters: BTreeSet<NodeId> = cluster.controller_hosts().iter().map(|host| node_id(host)).collect();
         let rules = |side: &BTreeSet<NodeId>| 2 * side.intersection(&voters).count() > voters.len();
-        let divides = !one_way && from.is_disjoint(&to) && from.len() + to.len() == cluster.hosts().len();
+        // Which side has a majority of changing voters is not known here.
+        let divides = !one_way
+            && cluster.first_voters().is_none()
+            && from.is_disjoint(&to)
+            && from.len() + to.len() == cluster.hosts().len();
         if divides && (rules(&from) || rules(&to)) {
             self.away.extend(if rules(&from) { to } else { from });
             return;

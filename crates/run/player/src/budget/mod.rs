@@ -44,10 +44,12 @@ mod fold;
 pub mod impact;
 mod moving;
 mod state;
+mod voters;
 
 pub use ask::BudgetRefusal;
 pub use impact::{Harm, Impact};
 pub use state::{Budget, Config, FaultKey};
+pub use voters::ChangingVoters;
 
 #[cfg(test)]
 mod tests;

@@ -10,6 +10,7 @@ use runtime::observation::QuorumRole;
 use scenario::{Scenario, timers};
 
 use crate::budget::impact::{Harm, Impact};
+use crate::budget::voters::ChangingVoters;
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -162,6 +163,8 @@ pub struct Budget {
     pub(super) min_isr: BTreeMap<String, usize>,
     pub(super) nodes: BTreeMap<NodeId, BudgetNode>,
     pub(super) voters: BTreeMap<NodeId, Voter>,
+    /// Which of those controllers vote, if that can change.
+    pub changing_voters: Option<ChangingVoters>,
     pub(super) forgetful: BTreeMap<NodeId, Damage>,
     /// The highest high watermark of the quorum that any node reported.
     pub(super) quorum_high_watermark: Offset,
@@ -200,6 +203,7 @@ impl Budget {
             min_isr: min_isr.collect(),
             nodes,
             voters,
+            changing_voters: None,
             forgetful: BTreeMap::new(),
             quorum_high_watermark: Offset::ZERO,
             controller: None,
@@ -238,6 +242,11 @@ impl Budget {
                 Harm::Wiped => {
                     node.rot.clear();
                     node.lies.clear();
+                    if let Some(changing) = &mut self.changing_voters
+                        && self.voters.contains_key(id)
+                    {
+                        changing.disk_lost(*id);
+                    }
                 }
             }
         }
@@ -313,6 +322,14 @@ impl Budget {
 
     pub fn majority(&self) -> usize {
         self.voters.len() / 2 + 1
+    }
+
+    /// Whether the nodes that `counts` accepts are a majority of the voters.
+    pub fn has_majority(&self, counts: impl Fn(NodeId) -> bool) -> bool {
+        match &self.changing_voters {
+            Some(changing) => changing.has_majority(counts),
+            None => self.voters.keys().filter(|id| counts(**id)).count() >= self.majority(),
+        }
     }
 
     /// Whether this copy of a partition may lack committed records.

@@ -44,6 +44,26 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "a voter that misses its leader begins a new epoch without asking the others",
     },
     Plant {
+        name: "overlapping_reconfig",
+        source: "KIP-853",
+        about: "a leader changes the voters while its last change is not committed",
+    },
+    Plant {
+        name: "removed_leader_counts_itself",
+        source: "KAFKA-16530",
+        about: "a leader that has removed itself from the voters still counts its own log for the high watermark",
+    },
+    Plant {
+        name: "observer_stands_for_election",
+        source: "KAFKA-17067",
+        about: "a controller that is no voter stands for election",
+    },
+    Plant {
+        name: "removed_voter_rejoins",
+        source: "KAFKA-19850",
+        about: "with auto join, a voter that was removed adds itself again at once",
+    },
+    Plant {
         name: "vote_by_length",
         source: "noraft #22",
         about: "a voter compares the length of a candidate's log with its own, not the last epochs",

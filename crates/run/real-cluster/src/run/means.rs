@@ -43,6 +43,8 @@ pub enum UnsupportedFault {
     FollowsEvent,
     #[error("a change of the cluster's features needs the simulation")]
     Upgrade,
+    #[error("a change of the voters needs the simulation")]
+    Voters,
     #[error("a change of the brokers' properties needs the simulation")]
     BrokerConfig,
     #[error("a topic that stays deleted needs the simulation")]
@@ -128,6 +130,7 @@ impl Abilities {
             Action::Heal(_) => return Ok(Means::Player),
             Action::Client(_) => return Ok(Means::Clients),
             Action::Upgrade(_) => return Err(UnsupportedFault::Upgrade),
+            Action::Voters(_) => return Err(UnsupportedFault::Voters),
             Action::ForceError(_) | Action::Security(_) => return Err(UnsupportedFault::OnlySimulated { word }),
             Action::BrokerConfig(_) => return Err(UnsupportedFault::BrokerConfig),
             Action::Topic(_) if fault.details.for_good => return Err(UnsupportedFault::ForGood),

@@ -246,6 +246,10 @@ impl<'a> RunPast<'a> {
 
     /// Why no majority of the voters could act together.
     fn missing_voters(&self, at: u64) -> Option<String> {
+        // The events do not say who votes after a change.
+        if self.scene.faults.iter().any(|fault| fault.span.kind.ends_with("_voter")) {
+            return None;
+        }
         let voters = self.scene.setup.nodes.iter().filter(|node| node.controller);
         let voters: Vec<&str> = voters.map(|node| &*node.host).collect();
         let together = |one: &&str| -> Vec<&str> {
@@ -380,7 +384,8 @@ impl<'a> RunPast<'a> {
         };
         let runs = self.processes.get(host).and_then(|list| list.iter().rfind(|(since, _)| *since <= at));
         if runs.is_none_or(|(_, runs)| !runs) {
-            let fault = by(&["kill", "stop", "power_off", "wipe", "crash_at", "roll"]).or_else(|| by(&[]));
+            let fault =
+                by(&["kill", "stop", "power_off", "wipe", "replace_voter", "crash_at", "roll"]).or_else(|| by(&[]));
             return Some(fault.map_or("down".to_owned(), |(_, span)| format!("down ({})", span.label)));
         }
         if let Some((_, span)) = by(&["pause", "hang"]) {

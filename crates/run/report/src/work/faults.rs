@@ -120,6 +120,7 @@ const fn without_effect(action: &Action) -> Option<&'static str> {
         Action::Security(SecurityFault::ExpireCertificate(_)) => "no certificate expired",
         Action::Topic(_)
         | Action::Upgrade(_)
+        | Action::Voters(_)
         | Action::BrokerConfig(_)
         | Action::Security(SecurityFault::ChangePassword(_) | SecurityFault::Revoke(_)) => {
             "the cluster did not confirm the change"

@@ -22,6 +22,7 @@ mod security;
 mod service;
 pub(super) mod swarm;
 mod targets;
+mod voters;
 
 pub use plan::Plan;
 

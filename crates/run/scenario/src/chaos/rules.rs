@@ -13,10 +13,11 @@ use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, at_once, elect, held, lasting, returning};
 use crate::chaos::messages::Exchange;
 use crate::chaos::targets::{Targets, placeless};
+use crate::chaos::voters;
 use crate::chaos::{configs, errors, files};
 use crate::fault::{
     Action, ClientAction, ClockAction, DiskAction, ELR_FEATURE, NetworkAction, ProcessAction, Slower, Target,
-    TopicAction, TopicOrder, Upgrade,
+    TopicAction, TopicOrder, Upgrade, VoterOrder,
 };
 use crate::model::chaos::ChaosWord;
 use crate::term::NodeTerm;
@@ -67,6 +68,9 @@ impl ChaosWord {
             | Self::ElectLeaders
             | Self::Reassign
             | Self::AddPartitions => self.draw_topic(targets, dice)?,
+            Self::AddVoter => voters::draw(VoterOrder::Add, targets, dice)?,
+            Self::RemoveVoter => voters::draw(VoterOrder::Remove, targets, dice)?,
+            Self::ReplaceVoter => voters::draw(VoterOrder::Replace, targets, dice)?,
             Self::AlterConfig => configs::draw(targets, dice)?,
             Self::ForceError => errors::draw(targets, dice)?,
             Self::Upgrade => {

@@ -29,6 +29,7 @@ pub(super) struct Targets {
     /// The number of partitions of `__transaction_state`; 0 without transactions.
     transaction_partitions: u32,
     needs_cluster: bool,
+    pub voters_change: bool,
     pub has_unusual_loads: bool,
     pub has_programs: bool,
     /// `replica.lag.time.max.ms` in ns, within what fits a chain.
@@ -74,6 +75,7 @@ impl Targets {
             producers,
             transactors,
             needs_cluster: scenario.needs_cluster(),
+            voters_change: scenario.cluster.first_voters().is_some(),
             transaction_partitions: node::internal_partitions(scenario, TRANSACTIONS_TOPIC).unwrap_or(0),
             has_programs: !scenario.programs.is_empty(),
             has_unusual_loads: scenario.unusual().next().is_some(),

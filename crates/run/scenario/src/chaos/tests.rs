@@ -65,9 +65,9 @@ load.writers.arrivals = ["uniform", "poisson"]
 safety = "all"
 "#;
 
-/// The words that a cluster without `[security]` can draw.
+/// The words that a cluster with static voters and without `[security]` can draw.
 fn plain_words() -> impl Iterator<Item = &'static ChaosWord> {
-    ChaosWord::ALL.iter().filter(|word| !word.is_of_security())
+    ChaosWord::ALL.iter().filter(|word| !word.is_of_security() && !word.word().ends_with("_voter"))
 }
 
 /// The valid scenario with every word in its menu.

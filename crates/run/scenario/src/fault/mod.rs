@@ -21,6 +21,7 @@ mod topic;
 mod trigger;
 mod until;
 mod upgrade;
+mod voters;
 
 use std::ops::Range;
 
@@ -49,6 +50,7 @@ pub(crate) use trigger::event;
 pub use trigger::{Trigger, TriggerEvent};
 pub use until::{Awaited, Until};
 pub use upgrade::{ELR_FEATURE, Upgrade};
+pub use voters::{VoterFault, VoterOrder};
 
 /// Words of `faults` that are not in the world's vocabulary. `heal` ends faults, `run` is not supported by this
 /// version, `rest` is for the clients of loads.
@@ -78,6 +80,9 @@ fn reader_of(word: &str) -> Option<Reader> {
             |word, keys, problems, source| clock::read(word, keys, problems, source).map(Action::Clock)
         }
         broker_config::WORD => alter_config,
+        _ if voters::WORDS.contains(&word) => {
+            |word, keys, problems, source| voters::read(word, keys, problems, source).map(Action::Voters)
+        }
         _ if topic::WORDS.contains(&word) => {
             |word, keys, problems, source| topic::read(word, keys, problems, source).map(Action::Topic)
         }
@@ -171,6 +176,8 @@ pub enum Action {
     Heal(Heal),
     /// An administrator raises the level of a feature.
     Upgrade(Upgrade),
+    /// An administrator changes the voters of the quorum.
+    Voters(VoterFault),
     ForceError(ForcedError),
     /// A fault of certificates, passwords or rights.
     Security(SecurityFault),
@@ -237,6 +244,7 @@ impl Action {
             Self::Client(action) => action.word(),
             Self::Heal(_) => "heal",
             Self::Upgrade(_) => upgrade::WORD,
+            Self::Voters(fault) => fault.word(),
             Self::ForceError(_) => forced::WORD,
             Self::Security(fault) => fault.word(),
             Self::BrokerConfig(_) => broker_config::WORD,
@@ -251,6 +259,7 @@ impl Action {
             Self::Disk(action) => action.target(),
             Self::Clock(action) => action.target(),
             Self::Client(action) => action.target(),
+            Self::Voters(fault) => Target::Hosts(&fault.hosts),
             Self::Heal(Heal::Link(link)) => Target::Link(link),
             Self::ForceError(forced) => Target::Link(&forced.requests.link),
             Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) | Self::Security(_) | Self::BrokerConfig(_) => {
@@ -265,6 +274,7 @@ impl Action {
     pub fn at_worst(&self) -> Self {
         match self {
             Self::Security(SecurityFault::ExpireCertificate(hosts)) => NetworkAction::Hang(hosts.clone()).into(),
+            Self::Voters(VoterFault { order: VoterOrder::Replace, hosts }) => ProcessAction::Wipe(hosts.clone()).into(),
             _ => self.clone(),
         }
     }
@@ -286,6 +296,7 @@ impl Action {
     /// The hosts that stop serving. A host that is only cut off does not count.
     pub fn downs(&self) -> &[Spanned<NodeTerm>] {
         match self {
+            Self::Voters(VoterFault { order: VoterOrder::Replace, hosts }) => hosts,
             Self::Process(action) if action.downs() => match action.target() {
                 Target::Hosts(hosts) => hosts,
                 Target::Link(_) | Target::Nobody => &[],
@@ -297,6 +308,7 @@ impl Action {
             | Self::Topic(_)
             | Self::Client(_)
             | Self::Heal(_)
+            | Self::Voters(_)
             | Self::Upgrade(_)
             | Self::ForceError(_)
             | Self::BrokerConfig(_)
@@ -314,6 +326,7 @@ impl Action {
             | Self::Topic(_)
             | Self::Client(_)
             | Self::Heal(_)
+            | Self::Voters(_)
             | Self::Upgrade(_)
             | Self::ForceError(_)
             | Self::BrokerConfig(_)
@@ -328,7 +341,7 @@ impl Action {
             Self::Network(NetworkAction::LateMessage { nth, .. } | NetworkAction::LostMessage { nth, .. }) => {
                 nth.is_some()
             }
-            Self::Clock(_) | Self::Topic(_) | Self::ForceError(_) | Self::BrokerConfig(_) => true,
+            Self::Clock(_) | Self::Topic(_) | Self::ForceError(_) | Self::Voters(_) | Self::BrokerConfig(_) => true,
             Self::Network(_)
             | Self::Process(_)
             | Self::Disk(_)
@@ -348,6 +361,7 @@ impl Action {
             Self::Clock(action) => action.has_length(),
             Self::Topic(action) => action.has_length(),
             Self::Client(action) => action.has_length(),
+            Self::Voters(fault) => matches!(fault.order, VoterOrder::Remove),
             Self::ForceError(_) | Self::Security(_) | Self::BrokerConfig(_) => true,
             Self::Heal(_) | Self::Upgrade(_) => false,
         }
@@ -364,7 +378,7 @@ impl Action {
             Self::Upgrade(upgrade) => vec![format!("level = {}", upgrade.level)],
             Self::ForceError(forced) => forced.arguments(),
             Self::BrokerConfig(change) => vec![format!("config = {}", toml_text::properties(&change.config))],
-            Self::Client(_) | Self::Heal(_) | Self::Security(_) => Vec::new(),
+            Self::Client(_) | Self::Heal(_) | Self::Voters(_) | Self::Security(_) => Vec::new(),
         }
     }
 }

@@ -214,6 +214,7 @@ fn on_who_is_down(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<R
             | Action::Client(_)
             | Action::Heal(_)
             | Action::Upgrade(_)
+            | Action::Voters(_)
             | Action::ForceError(_)
             | Action::BrokerConfig(_)
             | Action::Security(_),

@@ -73,6 +73,7 @@ impl Lint<'_> {
                 | Action::Client(_)
                 | Action::Heal(_)
                 | Action::Upgrade(_)
+                | Action::Voters(_)
                 | Action::BrokerConfig(_)
                 | Action::Security(_) => Vec::new(),
             };
@@ -88,6 +89,7 @@ impl Lint<'_> {
         self.forced(fault);
         self.security_fault(fault);
         self.identity(fault);
+        self.voter_fault(fault);
         self.administered(fault);
     }
 

@@ -1,7 +1,7 @@
 //! Faults that leave the quorum without a majority.
 
 use crate::diagnostic::code;
-use crate::fault::FaultLine;
+use crate::fault::{Action, FaultLine, VoterOrder};
 use crate::lint::context::Lint;
 use crate::term::NodeTerm;
 
@@ -11,7 +11,14 @@ impl Lint<'_> {
         if self.scenario.allows("quorum-loss") {
             return;
         }
-        let voters = self.scenario.cluster.controller_hosts();
+        // Who votes after a change is known only in the run.
+        let cluster = &self.scenario.cluster;
+        let changes =
+            |fault: &FaultLine| matches!(&fault.action, Action::Voters(it) if it.order != VoterOrder::Replace);
+        let voters = match cluster.first_voters() {
+            Some(first) if !self.scenario.faults.iter().any(changes) => first,
+            _ => cluster.controller_hosts(),
+        };
         let may_fail = voters.len().saturating_sub(1) / 2;
         let end = self.starts.last().copied().unwrap_or_default();
         let window = |fault: &FaultLine| {

@@ -2,7 +2,7 @@
 
 use crate::diagnostic::Spanned;
 use crate::fault::{
-    Action, ClientAction, ClockAction, DiskAction, NetworkAction, ProcessAction, SecurityFault, TopicOrder,
+    Action, ClientAction, ClockAction, DiskAction, NetworkAction, ProcessAction, SecurityFault, TopicOrder, VoterOrder,
 };
 use crate::units::Distribution;
 
@@ -104,6 +104,9 @@ words! {
     DeleteRecords = "delete_records";
     ElectLeaders = "elect_leaders";
     Reassign = "reassign";
+    AddVoter = "add_voter";
+    RemoveVoter = "remove_voter";
+    ReplaceVoter = "replace_voter";
     Rest = "rest";
     LateMessage = "late_message";
     LostMessage = "lost_message";
@@ -187,6 +190,11 @@ impl ChaosWord {
             Action::ForceError(_) => Self::ForceError,
             Action::BrokerConfig(_) => Self::AlterConfig,
             Action::Upgrade(_) => Self::Upgrade,
+            Action::Voters(fault) => match fault.order {
+                VoterOrder::Add => Self::AddVoter,
+                VoterOrder::Remove => Self::RemoveVoter,
+                VoterOrder::Replace => Self::ReplaceVoter,
+            },
             Action::Client(ClientAction::Rest(_)) => Self::Rest,
             // `heal_at_end` decides when faults are healed.
             Action::Heal(_) => return None,

@@ -151,6 +151,12 @@ impl Cluster {
         }
     }
 
+    /// The controllers that vote at first, if the voters can change.
+    pub fn first_voters(&self) -> Option<Vec<String>> {
+        let count = self.config.get(crate::property::FIRST_VOTERS)?.trim().parse().ok()?;
+        Some(self.controller_hosts().into_iter().take(count).collect())
+    }
+
     /// The hosts of each rack that `broker.rack` names.
     pub fn racks(&self) -> BTreeMap<String, Vec<String>> {
         let mut racks: BTreeMap<String, Vec<String>> = BTreeMap::new();

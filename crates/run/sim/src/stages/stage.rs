@@ -63,12 +63,9 @@ impl<'a> Stage<'a> {
         // Without unusual clients their check has nothing to judge. It is left out unless the scenario names it.
         let is_named = |slug: &str| scenario.expect.safety.iter().any(|wanted| wanted == slug);
         checkers.retain(|it| it.id() != "C-API" || scenario.unusual().next().is_some() || is_named(it.slug()));
-        let watch = Arc::new(Mutex::new(Watch::new(
-            checkers,
-            Budget::new(&Config::of(scenario, setup.clone())),
-            &scenario.expect.reach,
-            options.trace.clone(),
-        )));
+        let mut budget = Budget::new(&Config::of(scenario, setup.clone()));
+        budget.changing_voters = scenario.cluster.first_voters().map(|_| Default::default());
+        let watch = Arc::new(Mutex::new(Watch::new(checkers, budget, &scenario.expect.reach, options.trace.clone())));
         let watched = || lock(&watch);
         watched().processes.registrations.set_timeouts(scenario);
         watched().surveyor = Surveyor::new(scenario);

@@ -97,7 +97,8 @@ impl StuckFacts<'_> {
         let voters = self.setup.nodes.iter().filter(|node| node.controller);
         let (acting, not): (Vec<_>, Vec<_>) = voters.partition(|node| self.acts(node.id));
         let names = |nodes: &[&NodeInfo]| nodes.iter().map(|node| self.state(node.id)).collect::<Vec<_>>().join(", ");
-        if 2 * acting.len() <= self.setup.voters() {
+        let budget = &self.watch.budget;
+        if !budget.has_majority(|node| self.acts(node)) {
             let class = if not.iter().any(|node| self.is_corrupt(node.id)) {
                 StuckClass::RottenData
             } else {
@@ -108,8 +109,7 @@ impl StuckFacts<'_> {
                 format!("{} of {} controllers act: {}", acting.len(), self.setup.voters(), names(&not)),
             ));
         }
-        let sound = acting.iter().filter(|node| !self.watch.budget.is_forgetful(node.id)).count();
-        if sound < self.watch.budget.majority()
+        if !budget.has_majority(|node| self.acts(node) && !budget.is_forgetful(node))
             && self.watch.cluster.controller.is_none_or(|(_, leader)| !self.acts(leader))
         {
             return Some((StuckClass::NoQuorum, "too many controllers have forgotten what was committed".to_owned()));

@@ -41,6 +41,13 @@ impl Driver<'_> {
             Action::ForceError(forced) => self.force_error(forced, links),
             // These begin once the timeline has them.
             Action::Security(_) => Vec::new(),
+            Action::Voters(fault) => {
+                self.change_voters(index, line, fault.order, hosts);
+                match line.action.at_worst() {
+                    Action::Process(wipe) => self.process(&wipe, line, hosts, index, &mut down),
+                    _ => Vec::new(),
+                }
+            }
             Action::Upgrade(upgrade) => {
                 self.upgrade(index, line, *upgrade);
                 Vec::new()

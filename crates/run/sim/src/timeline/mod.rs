@@ -16,6 +16,7 @@ mod state;
 mod status;
 mod target;
 mod topics;
+mod voters;
 
 pub use driver::Driver;
 

@@ -91,6 +91,8 @@ pub(super) struct TopicJobs {
     pub(super) jobs: Vec<Job>,
     /// By fault: the topic, and the order that undoes the change when the fault ends.
     pub(super) undo: BTreeMap<usize, (String, JobKind)>,
+    /// By fault: the hosts that are added to the voters again when it ends.
+    pub(super) removed_voters: BTreeMap<usize, Vec<String>>,
     /// The topics that are deleted for good, or will be when their jobs are done.
     pub(super) given_up: BTreeSet<String>,
 }
@@ -125,6 +127,8 @@ pub(super) enum JobKind {
     AddPartitions(u32),
     /// To this level.
     Upgrade(i16),
+    AddVoter,
+    RemoveVoter,
     Access(load::access::Change),
 }
 
@@ -160,6 +164,14 @@ pub(super) enum JobRefusal {
     NoSoundDisk,
     #[error("too few brokers may have a replica now")]
     TooFewBrokers,
+    #[error("the host is no controller")]
+    NoController,
+    #[error("the host is a voter already")]
+    AlreadyVoter,
+    #[error("the host is no voter")]
+    NoVoter,
+    #[error("the fault budget needs this voter")]
+    NeededVoter,
     #[error(transparent)]
     ByCluster(client::AdminError),
 }

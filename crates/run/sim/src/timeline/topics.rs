@@ -101,6 +101,7 @@ impl Driver<'_> {
 
     /// A fault ends, so its change to a topic is undone.
     pub(super) fn topics_end(&mut self, index: usize) {
+        self.voters_return(index);
         let Some((topic, order)) = self.topics.undo.remove(&index) else { return };
         let label = self.timeline.faults[index].span.label.clone();
         self.world.observe(None, Observation::FaultEnded { label });
@@ -208,6 +209,9 @@ impl Driver<'_> {
             JobKind::Elect { unclean: false } => vec![TopicRequest::Elect(partitions())],
             JobKind::Elect { unclean: true } => vec![TopicRequest::ElectUnclean(partitions())],
             JobKind::Access(change) => vec![TopicRequest::Access(change.clone())],
+            JobKind::AddVoter | JobKind::RemoveVoter => {
+                return self.request_voter_change(job, admin).unwrap_or_else(refused);
+            }
             JobKind::Upgrade(level) => vec![TopicRequest::Upgrade(*level)],
             JobKind::AddPartitions(more) => {
                 let is_guarded = job.index.is_some_and(|index| self.timeline.faults[index].within_budget);

@@ -333,6 +333,9 @@ impl Watch {
             }
         } else {
             self.topics.rename_fact(&mut stamped);
+            if let Some(changing) = &mut self.budget.changing_voters {
+                changing.observe_fact(&stamped);
+            }
             for checker in &mut self.checkers {
                 checker.observe_fact(&stamped);
             }

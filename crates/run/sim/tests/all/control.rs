@@ -14,7 +14,8 @@ const PATIENCE: Duration = Duration::from_secs(120);
 const SCENARIO: &str = r#"schema = 1
 name = "commands"
 about = "A cluster that gets its faults by commands."
-cluster = { brokers = 4, controllers = 3 }
+cluster.brokers = 4
+cluster.controllers = 3
 topics.orders = { partitions = 2, replicas = 3, config = { "min.insync.replicas" = 2 } }
 load.writers = { produce = "orders", rate = "20/s" }
 load.readers = { consume = "orders", group = "billing", commit = "every 200ms" }
@@ -173,6 +174,8 @@ fn every_fault_word_works_as_a_command() {
             "expire_certificate" => "security.protocol = 'SSL'",
             "change_password" => "security.mechanism = 'SCRAM-SHA-256'",
             "revoke" => "security.acls = ['needed']",
+            "add_voter" => "cluster.config.'wavetank.world.voters' = 2",
+            "remove_voter" | "replace_voter" => "cluster.config.'wavetank.world.voters' = 3",
             _ => "",
         };
         let result = commanded_with(security, async |control| {

@@ -1,7 +1,7 @@
 //! Carries out the effects of the machine, in order.
 
 use protocol::Chunks;
-use raft::{Content, Effect, Event, Records, RequestId, Response};
+use raft::{Effect, Event, Records, RequestId, Response};
 use runtime::{EffectPoint, Observation, effect};
 use storage::{LogEvent, Reading};
 
@@ -9,10 +9,8 @@ use super::state::{Appending, Driver};
 use crate::quorum::election::state_of;
 use crate::quorum::handle::Ended;
 use crate::quorum::host::HostEvent;
-use crate::quorum::message::NameVotersError;
 use crate::quorum::message::respond;
 use crate::quorum::records;
-use crate::quorum::voters::Voters;
 
 impl Driver {
     pub async fn carry_out(&mut self, effects: Vec<Effect>) {
@@ -88,57 +86,22 @@ impl Driver {
             Effect::Send { node, correlation, request } => self.peers.send(node, correlation, request),
             Effect::Reply { to, response } => self.reply(to, response),
             Effect::Elected { epoch, start } => self.feed.elected(epoch, start),
-            Effect::Lost { epoch } => self.feed.lost(epoch),
+            Effect::Lost { epoch } => {
+                self.awaited_change = None;
+                self.feed.lost(epoch);
+            }
             Effect::Proposed { ticket, last } => self.feed.notify(HostEvent::Appended { ticket, last }),
             Effect::Refused { ticket } => self.feed.notify(HostEvent::Refused { ticket }),
             Effect::Committed { offset } => {
                 self.env.observe(Observation::QuorumHighWatermark { offset });
                 self.feed.raise(offset);
+                if let Some((_, reply)) = self.awaited_change.take_if(|(change, _)| *change < offset) {
+                    let _ = reply.send(Ok(())); // the receiver may have stopped waiting
+                }
             }
             Effect::Fatal { why } => self.fail(why),
             Effect::Stopped => self.ended = Some(Ended::Stopped),
         }
-    }
-
-    /// The voters that a new leader names in its first batch.
-    fn name_again(&mut self, first: &raft::Batch) -> Voters {
-        if !matches!(first.content, Content::LeaderChange { .. }) {
-            return Voters::InFiles(Vec::new());
-        }
-        let voters = self.voters.restated();
-        if let Voters::InLog(named) = &voters {
-            self.history.note(first.base, named.clone());
-            self.voters.set(voters.clone());
-        }
-        voters
-    }
-
-    /// Applies a change of the voters that the log names.
-    pub fn voters_changed(&mut self) {
-        let voters = self.history.latest();
-        let keys = voters.keys();
-        let in_log = voters.kraft_version() > 0;
-        tracing::info!(voters = ?keys.iter().map(|key| key.id.0).collect::<Vec<_>>(), in_log, "the voters of the quorum");
-        self.voters.set(voters);
-        self.events.push_back(Event::Voters { voters: keys, in_log });
-    }
-
-    /// Begins an epoch in which the log names the voters. If another node wins it, the voters stay in the configuration
-    /// files: see `notice_changes`.
-    pub fn name_voters(&mut self) -> Result<(), NameVotersError> {
-        let known = self.machine.describe(self.env.now()).ok_or(NameVotersError::NotLeader)?;
-        let voters = self.history.latest();
-        if voters.kraft_version() > 0 {
-            return Ok(());
-        }
-        let directories = known.voters.iter().map(|voter| (voter.key.id, voter.key.directory)).collect();
-        let named = voters
-            .named(&directories, &self.voters.listener())
-            .map_err(|node| NameVotersError::UnknownDirectory { node })?;
-        let named = Voters::InLog(named);
-        self.events.push_back(Event::Voters { voters: named.keys(), in_log: true });
-        self.voters.set(named);
-        Ok(())
     }
 
     pub fn reply(&mut self, to: RequestId, response: Response) {

@@ -6,6 +6,7 @@
 //! | `effects` | what the machine orders |
 //! | `log_events` | what the metadata log reports |
 //! | `changes` | what observers, the host and the holders of handles hear |
+//! | `voters` | changes of the voters |
 //! | `room` | what happens while the disk is full or does not respond |
 //! | `snapshots` | snapshots as files, and the start of the log |
 //! | `state` | the fields that all of them work with |
@@ -17,6 +18,7 @@ mod room;
 mod snapshots;
 mod state;
 mod task;
+mod voters;
 
 pub use room::RoomIsComing;
 pub use state::{Driver, SnapshotStore, Start};

@@ -84,6 +84,9 @@ impl Driver {
         .await;
         self.unwritten.clear();
         self.unflushed = None;
+        if self.history.cut(start.end) {
+            self.voters_changed();
+        }
         self.remove_snapshots_below(start);
     }
 

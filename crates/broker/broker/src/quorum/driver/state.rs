@@ -11,9 +11,10 @@ use runtime::{Env, Inbox, Observation, Post};
 use storage::{Log, QuorumStateFile, SnapshotFiles, Ticket};
 use tokio::sync::oneshot;
 
+use crate::quorum::change::ChangeReply;
 use crate::quorum::feed::Feed;
 use crate::quorum::handle::{Ended, Status};
-use crate::quorum::message::{Message, Replied};
+use crate::quorum::message::{ChangeProposal, Message, Replied};
 use crate::quorum::peers::Peers;
 use crate::quorum::voters::{Electorate, History};
 
@@ -76,6 +77,10 @@ pub struct Driver {
     pub snapshots: SnapshotStore,
     /// The longest time that a leader waits for its disk.
     pub patience: Duration,
+    /// A change of the voters that the machine gets next.
+    pub proposed_change: Option<Box<ChangeProposal>>,
+    /// The offset of a change that is not committed, and who waits for it.
+    pub awaited_change: Option<(Offset, ChangeReply)>,
     pub seen: Option<View>,
     pub stopping: Vec<oneshot::Sender<()>>,
     pub ended: Option<Ended>,
@@ -108,6 +113,8 @@ impl Driver {
             unflushed: None,
             expects_room: false,
             resetting: None,
+            proposed_change: None,
+            awaited_change: None,
             seen: None,
             stopping: Vec::new(),
             ended: None,

@@ -63,6 +63,10 @@ impl Driver {
             Message::Propose { epoch, ticket, records } => {
                 self.events.push_back(Event::Propose { epoch, ticket, records });
             }
+            Message::CheckChange { change, reply } => {
+                let _ = reply.send(self.machine.check_change(change)); // the receiver may have stopped waiting
+            }
+            Message::ChangeVoters(proposal) => self.proposed_change = Some(proposal),
             Message::Resign { epoch } => self.events.push_back(Event::Resign { epoch }),
             Message::Shutdown { done } => {
                 self.stopping.push(done);
@@ -95,6 +99,8 @@ impl Driver {
                 self.wait_for_room().await;
             } else if let Some(event) = self.events.pop_front() {
                 self.step(event).await;
+            } else if let Some(proposal) = self.proposed_change.take() {
+                self.change_voters(*proposal).await;
             } else if !self.feed_on() {
                 break;
             }
@@ -102,6 +108,9 @@ impl Driver {
     }
 
     pub async fn step(&mut self, event: Event) {
+        if matches!(event, Event::Voters { .. }) {
+            self.report_voters();
+        }
         let mut effects = Vec::new();
         let span = tracing::trace_span!("quorum", event = %Variant(&event));
         span.in_scope(|| self.machine.step(self.env.now(), event, &mut effects));

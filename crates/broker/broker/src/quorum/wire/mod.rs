@@ -4,10 +4,13 @@
 //! This is also where the parts are checked that the machine does not know: the cluster id, the topic, and that there
 //! is exactly one partition.
 
+mod changes;
 pub mod describe;
 mod snapshots;
 #[cfg(test)]
 mod tests;
+
+use std::time::Duration;
 
 use config::Voter;
 use protocol::messages::{
@@ -33,6 +36,8 @@ pub struct Identity {
     pub voters: Electorate,
     /// The name of the controller listener.
     pub listener: Str,
+    /// `controller.quorum.request.timeout.ms`.
+    pub request_timeout: Duration,
 }
 
 /// The only partition of a message, or an error if there is not exactly one.
@@ -186,6 +191,13 @@ impl Identity {
     pub fn read_begin_request(&self, request: &BeginQuorumEpochRequest) -> Result<raft::BeginRequest, ErrorCode> {
         self.check_cluster(request.cluster_id.as_ref())?;
         let partition = only_partition!(request.topics)?;
+        // The voters in this node's log may lack the leader, or have a former address of it.
+        let leader = NodeId(partition.leader_id);
+        if (self.voters.kraft_version() > 0 || self.voters.address(leader).is_none())
+            && let Some(endpoint) = request.leader_endpoints.iter().find(|endpoint| endpoint.name == self.listener)
+        {
+            self.voters.learn(leader, Address::new(&*endpoint.host, endpoint.port));
+        }
         Ok(raft::BeginRequest {
             epoch: LeaderEpoch(partition.leader_epoch),
             leader: NodeId(partition.leader_id),

@@ -16,7 +16,8 @@ fn identity() -> Identity {
     Identity {
         cluster_id: Str::from_static("bzk1c2VuZC1tb3JlLXNoZQ"),
         node: NodeId(2),
-        voters: Electorate::new(Voters::InFiles(vec![voter(1), voter(2)]), &config),
+        voters: Electorate::new(Voters::InFiles(vec![voter(1), voter(2)]), &config, Uuid::ZERO),
+        request_timeout: Duration::from_secs(2),
         listener: Str::from_static("CONTROLLER"),
     }
 }

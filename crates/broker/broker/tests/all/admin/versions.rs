@@ -297,7 +297,7 @@ fn every_api_is_answered_in_every_version() {
             })
             .await;
 
-        // This version does not change voters, and refuses such requests with this very code.
+        // A quorum with static voters refuses such requests with this very code.
         let refused = [ApiKey::AddRaftVoter, ApiKey::RemoveRaftVoter];
         let served = Release::current().broker_apis.into_iter().map(|api| api.key).filter(|key| !refused.contains(key));
         let served: BTreeSet<i16> = served.map(ApiKey::code).collect();

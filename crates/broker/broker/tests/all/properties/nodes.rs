@@ -25,6 +25,11 @@ effects! {
     voters: "controller.quorum.voters", async |rig| brokers(rig, 1, &[("2:controller.quorum.voters", "{value}")]).await,
         ["1@b1:9093" => [1, 2], "1@b1:9099" => [0, 1]];
     bootstrap_servers: "controller.quorum.bootstrap.servers", bootstrapped, ["b1:9093" => [1, 2], "b1:9099" => [0, 1]];
+    initial_controllers: "wavetank.initial.controllers", listed_voters,
+        ["standalone" => 1, "1@b1:9093:AAAAAAAAAAEAAAAAAAAAAQ,2@b2:9093:AAAAAAAAAAEAAAAAAAAAAg" => 2];
+    auto_join: "controller.quorum.auto.join.enable",
+        async |rig| dynamic_voters(rig, &[("1:wavetank.initial.controllers", "standalone")]).await,
+        ["false" => 1, "true" => 2];
     cluster_id: "cluster.id", async |rig| metadata(rig).await.cluster_id.as_deref() == Some("own"),
         ["own" => true, "other" => false];
     rack: "broker.rack", async |rig| metadata(rig).await.brokers[0].rack.as_deref() == Some("east"),
@@ -73,6 +78,19 @@ async fn brokers(rig: &Rig, voters: i32, settings: &[(&str, &str)]) -> [i32; 2] 
     }
     ids.sort_unstable();
     ids
+}
+
+/// How many voters node 1 knows, if two controllers have only bootstrap servers.
+async fn dynamic_voters(rig: &Rig, settings: &[(&str, &str)]) -> usize {
+    let dynamic = [("controller.quorum.voters", ""), ("controller.quorum.bootstrap.servers", "b1:9093")];
+    rig.launch(2, 2, &[&dynamic, settings].concat());
+    rig.sleep(5_000).await;
+    let request = protocol::messages::DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
+    channel(&rig.client, 9093).send(request).await.expect("a response").brokers.len()
+}
+
+async fn listed_voters(rig: &Rig) -> usize {
+    dynamic_voters(rig, &[("1:wavetank.initial.controllers", "{value}")]).await
 }
 
 async fn bootstrapped(rig: &Rig) -> [i32; 2] {

@@ -1,8 +1,8 @@
 //! A node's disk: the content of its files, and what survives a power failure.
 
 use log::LeaderEpochCache;
-use protocol::{Chunks, Offset};
-use raft::{BatchHeader, Election, Records, Restored, RestoredLog, Snapshot, SnapshotId};
+use protocol::{Chunks, NodeId, Offset};
+use raft::{BatchHeader, Election, Records, Restored, RestoredLog, Snapshot, SnapshotId, VoterKey};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
@@ -10,6 +10,18 @@ use rand_chacha::ChaCha8Rng;
 pub struct Entry {
     pub header: BatchHeader,
     pub value: u64,
+}
+
+const NAMES_VOTERS: u64 = 1 << 62;
+
+impl Entry {
+    pub fn naming(header: BatchHeader, voters: &[VoterKey]) -> Self {
+        Self { header, value: voters.iter().fold(NAMES_VOTERS, |bits, voter| bits | 1 << voter.id.0) }
+    }
+
+    pub fn voters(&self) -> Option<Vec<NodeId>> {
+        (self.value & NAMES_VOTERS != 0).then(|| (1..10).filter(|id| self.value & 1 << id != 0).map(NodeId).collect())
+    }
 }
 
 #[derive(Debug)]

@@ -10,6 +10,7 @@ mod faults;
 mod process;
 mod promises;
 mod violation;
+mod voters;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
@@ -61,6 +62,8 @@ pub struct Life {
     /// The number of records between two snapshots of a node, which keeps two or three of them; `None` for no
     /// snapshots.
     pub snapshots: Option<u64>,
+    /// Whether leaders remove voters and add them again.
+    pub changes: bool,
 }
 
 #[derive(Debug)]
@@ -106,6 +109,7 @@ enum DiskDone {
 
 struct Process {
     quorum: Quorum,
+    voters: Vec<raft::VoterKey>,
     incarnation: u64,
     /// The barrier that is being carried out, and the effects behind it.
     barrier: Option<(Effect, VecDeque<Effect>)>,
@@ -286,6 +290,8 @@ impl Cluster {
     }
 
     fn send(&mut self, from: NodeId, to: NodeId, correlation: u64, request: Request) {
+        // The bootstrap server -n is node n.
+        let to = NodeId(to.0.abs());
         let incarnation = self.process(from).incarnation;
         // The connection fails after this time. If the response arrives first, the failure is ignored.
         let failure = Event::Response { correlation, result: Err(Failure::TimedOut) };

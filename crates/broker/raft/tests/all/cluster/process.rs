@@ -12,6 +12,12 @@ impl Cluster {
         config.snapshot_bytes = self.life.snapshots.unwrap_or(u64::MAX);
         config.snapshot_fetch_bytes_max = SNAPSHOT_BYTES as u32 / 3;
         config.retention.bytes = 2 * SNAPSHOT_BYTES as i64;
+        if self.life.changes {
+            config.voters = self.voters_on_disk(id);
+            config.voters_in_log = true;
+            config.bootstrap =
+                (1..=self.life.voters).filter(|other| *other != id.0).map(|other| NodeId(-other)).collect();
+        }
         config
     }
 
@@ -22,10 +28,13 @@ impl Cluster {
         let node = self.nodes.get_mut(&id).expect("known");
         node.incarnations += 1;
         let mut out = Effects::new();
-        let quorum = Quorum::new(config, node.disk.restored(), rng, clock, &mut out);
+        let voters = config.voters.clone();
+        let start = if id.0 <= self.life.voters { Quorum::of_controller } else { Quorum::new };
+        let quorum = start(config, node.disk.restored(), rng, clock, &mut out);
         node.disk_free = self.now;
         node.process = Some(Process {
             quorum,
+            voters,
             incarnation: node.incarnations,
             barrier: None,
             held: VecDeque::new(),
@@ -138,6 +147,9 @@ impl Cluster {
     pub(super) fn step(&mut self, id: NodeId, event: Event) -> Verdict {
         let clock = self.clock();
         let mut out = Effects::new();
+        if self.life.changes && !matches!(event, Event::Truncated { .. }) {
+            self.notice_voters(id, &mut out);
+        }
         let process = self.process(id);
         process.quorum.step(clock, event, &mut out);
         if !out.iter().any(|effect| matches!(effect, Effect::Fatal { .. })) {
@@ -290,6 +302,9 @@ impl Cluster {
             let ticket = self.next_value;
             let event = Event::Propose { epoch, ticket, records };
             self.step_or_hold(id, event)?;
+        }
+        if self.life.changes && self.chaos && self.rng.random_bool(0.3) {
+            self.change_voters(id, epoch)?;
         }
         let delay = self.micros(1_000..100_000);
         let at = self.now + delay;

@@ -9,7 +9,8 @@ use super::disk::{Disk, Entry};
 use super::violation::{Verdict, Violation};
 
 pub struct Promises {
-    voters: Vec<NodeId>,
+    /// The committed voters, by the offset of their entry.
+    voters: BTreeMap<Offset, Vec<NodeId>>,
     leaders: BTreeMap<LeaderEpoch, NodeId>,
     votes: BTreeMap<(NodeId, LeaderEpoch), NodeId>,
     /// The last durable election state of each node.
@@ -25,7 +26,7 @@ pub struct Promises {
 impl Promises {
     pub fn new(voters: Vec<NodeId>) -> Self {
         Self {
-            voters,
+            voters: BTreeMap::from([(Offset::NONE, voters)]),
             leaders: BTreeMap::new(),
             votes: BTreeMap::new(),
             persisted: BTreeMap::new(),
@@ -44,6 +45,10 @@ impl Promises {
         let last = self.committed.iter().find(|entry| entry.header.last.plus(1) == end)?;
         let id = SnapshotId { end, epoch: last.header.epoch };
         Some(Snapshot { id, size: super::SNAPSHOT_BYTES, timestamp: Timestamp(0) })
+    }
+
+    pub fn voters_below(&self, end: Offset) -> Vec<NodeId> {
+        self.voters.range(..end).next_back().expect("the first voters").1.clone()
     }
 
     pub fn started(&mut self, node: NodeId) {
@@ -112,7 +117,10 @@ impl Promises {
             match Disk::find(&self.committed, entry.header.base) {
                 Some(known) if known == entry => {}
                 Some(known) => return Err(Violation::Diverged { node, entry: *entry, known: *known }),
-                None if entry.header.base == self.committed_end() => self.committed.push(*entry),
+                None if entry.header.base == self.committed_end() => {
+                    self.committed.push(*entry);
+                    self.voters.extend(entry.voters().map(|voters| (entry.header.base, voters)));
+                }
                 None => return Err(Violation::Misplaced { node, entry: *entry }),
             }
         }
@@ -126,9 +134,10 @@ impl Promises {
     /// Checks that everything below `offset` is durable on a majority of the voters.
     fn majority_has(&self, offset: Offset, disks: &BTreeMap<NodeId, &Disk>) -> Verdict {
         let Some(last) = self.committed.iter().rfind(|entry| entry.header.last < offset) else { return Ok(()) };
-        let have = self.voters.iter().filter(|voter| disks[voter].has_durably(last)).count();
-        if have <= self.voters.len() / 2 {
-            return Err(Violation::NotDurable { last: *last, have, voters: self.voters.len() });
+        let voters = self.voters_below(self.committed_end());
+        let have = voters.iter().filter(|voter| disks[voter].has_durably(last)).count();
+        if have <= voters.len() / 2 {
+            return Err(Violation::NotDurable { last: *last, have, voters: voters.len() });
         }
         Ok(())
     }

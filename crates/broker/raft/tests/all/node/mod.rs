@@ -15,7 +15,7 @@ use rand_chacha::ChaCha8Rng;
 pub struct Node {
     id: NodeId,
     pub quorum: Quorum,
-    now: Now,
+    pub now: Now,
     pub out: Effects,
     requests: u64,
 }

@@ -56,6 +56,8 @@ struct BrokerRecord {
 pub struct Cluster {
     pub limits: BTreeMap<NodeId, Limits>,
     pub voters: Vec<NodeId>,
+    /// The voters on which each node acts instead, and since when, if the log names them.
+    pub adopted_voters: BTreeMap<NodeId, (Vec<NodeId>, Time)>,
     pub nodes: BTreeMap<NodeId, Node>,
     /// By the names that checkers use.
     pub logs: ByPartition<Log>,
@@ -259,6 +261,9 @@ impl Cluster {
                 Some(node) => node.damaged(path, next.as_deref()),
                 None => _ = known::of(&mut self.unclaimed_damage, &fact.host).insert(path.clone()),
             },
+            Fact::VotersAdopted { voters, .. } => {
+                self.adopted_voters.insert(fact.node, (voters.keys().copied().collect(), fact.at()));
+            }
             Fact::RequestGotMemory { client_id, correlation_id } => {
                 let client_id = client_id.as_ref().map(Str::detached).unwrap_or_default();
                 let key = RequestKey { node: fact.node, client_id, correlation_id: *correlation_id };

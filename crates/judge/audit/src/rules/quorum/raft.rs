@@ -175,13 +175,17 @@ impl Contacts {
     pub fn tick(&self, judge: &Judge<'_>) -> Ruling {
         let leads = &judge.node.voter.leads;
         let epoch = leads.now().or_no_item()?;
-        let others = judge.cluster.voters.iter().filter(|voter| **voter != judge.node.id);
+        let (voters, counted_since) = match judge.cluster.adopted_voters.get(&judge.node.id) {
+            Some((voters, since)) => (voters, leads.since().max(*since)),
+            None => (&judge.cluster.voters, leads.since()),
+        };
+        let others = voters.iter().filter(|voter| **voter != judge.node.id);
         let last =
-            |voter: &NodeId| self.0.get(&(judge.node.id, *voter)).copied().unwrap_or(Time::ZERO).max(leads.since());
+            |voter: &NodeId| self.0.get(&(judge.node.id, *voter)).copied().unwrap_or(Time::ZERO).max(counted_since);
         let mut fetches: Vec<Time> = others.map(last).collect();
         fetches.sort_unstable();
-        let needed = judge.cluster.voters.len() / 2;
-        let since = *fetches.get(fetches.len() - needed).or_no_item()?;
+        let needed = voters.len() / 2 + usize::from(!voters.contains(&judge.node.id));
+        let since = *fetches.get(fetches.len().saturating_sub(needed)).or_no_item()?;
         let timeout = judge.limits(Promise::Prompt)?.quorum_fetch * 3 / 2;
         judge.within(
             since,

@@ -63,9 +63,15 @@ async fn describe_quorum(caller: &mut Caller, to: To<'_>) -> Option<DescribeQuor
     let error = if partition_index == 0 { ErrorCode::None } else { ErrorCode::UnknownTopicOrPartition };
     caller.expect(own.error_code, &[error], CLAIM).filter(|()| error.is_ok())?;
     let voters = caller.scenario().cluster.controller_hosts().len();
-    let holding = own.current_voters.iter().filter(|voter| voter.log_end_offset >= own.high_watermark).count();
-    let is_whole =
-        own.current_voters.len() == voters && own.current_voters.iter().any(|voter| voter.replica_id == own.leader_id);
+    let mut described = Vec::from_iter(&own.current_voters);
+    let mut has_all = described.len() == voters;
+    if caller.scenario().cluster.first_voters().is_some() {
+        has_all = (1..=voters).contains(&described.len());
+        // A leader that has removed itself is an observer.
+        described.extend(own.observers.iter().filter(|observer| observer.replica_id == own.leader_id));
+    }
+    let holding = described.iter().filter(|voter| voter.log_end_offset >= own.high_watermark).count();
+    let is_whole = has_all && described.iter().any(|voter| voter.replica_id == own.leader_id);
     let claim = "a quorum is not described with its voters, of which the leader has what is committed";
     caller.judge(demand(is_whole && holding > 0, claim, format_args!("{voters} voters")))?;
     Some(response)

@@ -195,7 +195,8 @@ fn word_of(line: &Table) -> &'static str {
 /// A part of a scenario with one fault, and one that it may heal.
 fn with_fault(line: &Table) -> Table {
     let split = "{ at = \"steady\", cut = \"b1 | b2\", label = \"to-heal\" }";
-    let mut part = toml(&format!("cluster.controllers = 3\ntimeline.faults = [{split}]"));
+    let voters = "cluster.config.'wavetank.world.voters' = 3";
+    let mut part = toml(&format!("cluster.controllers = 3\n{voters}\ntimeline.faults = [{split}]"));
     let faults = part["timeline"]["faults"].as_array_mut().expect("a list");
     faults.push(changed(line, "at", Some("\"steady\"")).into());
     part

@@ -1,0 +1,81 @@
+//! A change of the voters with their endpoints, and why one fails.
+
+use protocol::ErrorCode;
+use protocol::messages::VotersRecord;
+use raft::{ChangeRefusal, VoterChange, VoterKey};
+use tokio::sync::oneshot;
+
+use super::voters::{Entry, key_of};
+
+#[derive(Clone, Debug)]
+pub enum Change {
+    Add(Entry),
+    Remove(VoterKey),
+    Update(Entry),
+}
+
+impl Change {
+    pub const fn for_machine(&self) -> VoterChange {
+        match self {
+            Self::Add(entry) => VoterChange::Add(key_of(entry)),
+            Self::Remove(key) => VoterChange::Remove(*key),
+            Self::Update(entry) => VoterChange::Update(key_of(entry)),
+        }
+    }
+
+    pub fn apply(self, record: &mut VotersRecord) {
+        match self {
+            Self::Remove(key) => record.voters.retain(|voter| key_of(voter) != key),
+            Self::Add(entry) | Self::Update(entry) => {
+                record.voters.retain(|voter| voter.voter_id != entry.voter_id);
+                record.voters.push(entry);
+                record.voters.sort_by_key(|voter| voter.voter_id);
+            }
+        }
+    }
+}
+
+/// Gets the outcome of a change. It is dropped if this node does not lead until then.
+pub type ChangeReply = oneshot::Sender<Result<(), ChangeRefusal>>;
+
+/// A change on its way to the log.
+pub struct ChangeOrder {
+    pub change: Change,
+    /// Whether the reply waits for the commit, or only for the append.
+    pub awaits_commit: bool,
+    pub reply: ChangeReply,
+}
+
+/// The error of a response.
+#[derive(Clone, Copy, Debug)]
+pub struct ChangeError {
+    pub code: ErrorCode,
+    pub why: &'static str,
+}
+
+impl ChangeError {
+    pub const fn new(code: ErrorCode, why: &'static str) -> Self {
+        Self { code, why }
+    }
+}
+
+impl From<ChangeRefusal> for ChangeError {
+    fn from(refusal: ChangeRefusal) -> Self {
+        use ErrorCode::{DuplicateVoter, NotLeaderOrFollower, RequestTimedOut, UnsupportedVersion, VoterNotFound};
+        match refusal {
+            ChangeRefusal::EpochUncommitted => Self::new(RequestTimedOut, "the leader has committed nothing yet"),
+            ChangeRefusal::StaticVoters => Self::new(
+                UnsupportedVersion,
+                "the voters are static: run `kafka-features upgrade --feature kraft.version=1` first",
+            ),
+            ChangeRefusal::ChangeUncommitted => Self::new(RequestTimedOut, "the last change is not committed yet"),
+            ChangeRefusal::Duplicate => Self::new(DuplicateVoter, "a voter has this id: remove that one first"),
+            ChangeRefusal::NotFound => Self::new(VoterNotFound, "no voter has this id and this directory id"),
+            ChangeRefusal::LastVoter => Self::new(VoterNotFound, "the last voter cannot be removed"),
+            ChangeRefusal::Behind => {
+                Self::new(RequestTimedOut, "no observer with this id and this directory id has caught up")
+            }
+            _ => Self::new(NotLeaderOrFollower, "this node does not lead the quorum"),
+        }
+    }
+}

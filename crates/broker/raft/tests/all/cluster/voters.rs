@@ -1,0 +1,45 @@
+//! Changes of the voters. The value of an entry that names voters has a bit for each of them.
+
+use raft::{VoterChange, VoterKey};
+
+use super::*;
+
+impl Cluster {
+    /// The voters by a node's log and its latest snapshot.
+    pub(super) fn voters_on_disk(&self, id: NodeId) -> Vec<VoterKey> {
+        let disk = &self.nodes[&id].disk;
+        let covered = disk.snapshots.last().map_or(Offset::ZERO, |latest| latest.id.end);
+        let named = disk.file.iter().rev().take_while(|entry| entry.header.base >= covered).find_map(Entry::voters);
+        named.unwrap_or_else(|| self.promises.voters_below(covered)).into_iter().map(VoterKey::of).collect()
+    }
+
+    /// Tells a node of other voters on its disk.
+    pub(super) fn notice_voters(&mut self, id: NodeId, out: &mut Effects) {
+        let voters = self.voters_on_disk(id);
+        let clock = self.clock();
+        let process = self.process(id);
+        if process.voters != voters {
+            process.voters.clone_from(&voters);
+            process.quorum.step(clock, Event::Voters { voters, in_log: true }, out);
+        }
+    }
+
+    /// Lets a leader add or remove a random controller.
+    pub(super) fn change_voters(&mut self, id: NodeId, epoch: LeaderEpoch) -> Verdict {
+        let key = VoterKey::of(NodeId(self.rng.random_range(1..=self.life.voters)));
+        let clock = self.clock();
+        let process = self.process(id);
+        if process.barrier.is_some() {
+            return Ok(());
+        }
+        let change = if process.voters.contains(&key) { VoterChange::Remove(key) } else { VoterChange::Add(key) };
+        let mut out = Effects::new();
+        let outcome = process.quorum.change_voters(clock, epoch, 0, change, &mut out);
+        self.carry_out(id, out.into())?;
+        if let Ok(batch) = outcome {
+            let header = BatchHeader { base: batch.offset, last: batch.offset, epoch, bytes: 8 };
+            self.append(id, batch.generation, vec![Entry::naming(header, &batch.voters)]);
+        }
+        self.step_or_hold(id, Event::Tick)
+    }
+}

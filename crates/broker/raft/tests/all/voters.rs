@@ -1,0 +1,87 @@
+//! The rules for a change of the voters, on one machine.
+
+use protocol::{NodeId, Offset};
+use raft::{ChangeRefusal, Config, Event, Failure, Records, RoleName, VoterChange, VoterKey};
+
+use crate::node::{Node, election, epoch, fetched, log, offset, vote};
+
+fn add(id: i32) -> VoterChange {
+    VoterChange::Add(VoterKey::of(NodeId(id)))
+}
+
+fn remove(id: i32) -> VoterChange {
+    VoterChange::Remove(VoterKey::of(NodeId(id)))
+}
+
+/// Node 1 as the leader of two or three voters, with the offsets below 3 committed.
+fn leader_of(voters: i32) -> Node {
+    let config = Config { voters_in_log: true, ..Config::new(NodeId(1), (1..=voters).map(NodeId)) };
+    let mut node = Node::start_with(config, None, log(&[], 0));
+    assert_eq!(node.quorum.check_change(remove(2)), Err(ChangeRefusal::NotLeader));
+    node.wait(2_000);
+    node.respond_to_all(|request| vote(request, true));
+    node.respond_to_all(|request| vote(request, true));
+    node.disk(3);
+    assert_eq!(node.quorum.check_change(remove(2)), Err(ChangeRefusal::EpochUncommitted));
+    node.fetch(2, 3, 1);
+    node.step(Event::Replayed { end: offset(3), bytes: 0 });
+    node
+}
+
+fn change(node: &mut Node, change: VoterChange) -> Result<Offset, ChangeRefusal> {
+    let batch = node.quorum.change_voters(node.now, epoch(1), 0, change, &mut node.out)?;
+    node.disk(batch.offset.0 + 1);
+    Ok(batch.offset)
+}
+
+#[test]
+fn an_observer_that_has_caught_up_counts_from_its_record_on() {
+    let mut node = leader_of(3);
+    assert_eq!(change(&mut node, add(2)), Err(ChangeRefusal::Duplicate));
+    assert_eq!(change(&mut node, remove(4)), Err(ChangeRefusal::NotFound));
+    node.fetch(4, 0, 0);
+    assert_eq!(change(&mut node, add(4)), Err(ChangeRefusal::Behind));
+    node.fetch(4, 3, 1);
+    assert_eq!(change(&mut node, add(4)), Ok(offset(3)));
+    node.fetch(2, 4, 1);
+    assert_eq!(change(&mut node, remove(3)), Err(ChangeRefusal::ChangeUncommitted), "two of four have it");
+    node.fetch(4, 4, 1);
+    assert_eq!(change(&mut node, remove(3)), Ok(offset(4)));
+}
+
+#[test]
+fn a_removed_leader_resigns_when_the_others_have_committed_that() {
+    let mut node = leader_of(3);
+    assert_eq!(change(&mut node, remove(1)), Ok(offset(3)));
+    node.fetch(2, 4, 1);
+    assert_eq!((node.role(), node.quorum.view().high_watermark), (RoleName::Leader, Some(offset(3))));
+    node.fetch(3, 4, 1);
+    assert_eq!((node.role(), node.quorum.view().high_watermark), (RoleName::Resigned, Some(offset(4))));
+    node.wait(10_000);
+    assert_eq!(node.role(), RoleName::Unattached, "it does not stand for election");
+}
+
+#[test]
+fn one_of_two_voters_leaves_its_removal_to_the_other() {
+    let mut node = leader_of(2);
+    assert_eq!(change(&mut node, remove(1)), Err(ChangeRefusal::NotLeader));
+    assert_eq!((node.role(), node.quorum.view().log_end), (RoleName::Resigned, offset(3)));
+}
+
+#[test]
+fn the_last_voter_stays_and_needs_no_fetches() {
+    let mut node = leader_of(2);
+    assert_eq!(change(&mut node, remove(2)), Ok(offset(3)));
+    node.wait(10_000);
+    assert_eq!(change(&mut node, remove(1)), Err(ChangeRefusal::LastVoter));
+}
+
+#[test]
+fn an_observer_grants_pre_votes_when_it_has_lost_its_leader() {
+    let mut node = Node::start_as(4, 1..=3, Some(election(3, 2, 0)), log(&[(3, 0)], 20));
+    node.respond_to_fetch(fetched(3, 2, Some(20), None, Records::None));
+    let (_, correlation, _) = node.sent().remove(0);
+    assert!(!node.vote(1, 3, (3, 21), true).granted);
+    node.step(Event::Response { correlation, result: Err(Failure::TimedOut) });
+    assert!(node.vote(1, 3, (3, 21), true).granted);
+}
