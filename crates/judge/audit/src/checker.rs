@@ -64,6 +64,11 @@ pub trait Checker: Send {
         let _ = disk;
     }
 
+    /// Whether it takes events and facts at all. One of several checkers with a common model may feed that for all.
+    fn follows_events(&self) -> bool {
+        true
+    }
+
     /// Whether [`Self::observe`] needs the events that each batch of records causes: `Appended`, `HighWatermark`,
     /// `Acknowledged` and `Served`. They are most of a run's events.
     fn follows_records(&self) -> bool {

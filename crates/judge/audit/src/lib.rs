@@ -95,7 +95,7 @@ pub fn all_with(
     let initial_delays = limits.iter().map(|(node, limits)| (*node, limits.initial_rebalance)).collect();
     checkers.extend(groups::all(setup, initial_delays, &witness));
     checkers.extend(transactions::checkers(&witness));
-    checkers.extend(rules::checkers(setup, limits, policy));
+    checkers.extend(rules::checkers(setup, limits, policy, &ledger));
     checkers.push(Box::<owed::WorkDone>::default());
     checkers.push(Box::new(conduct::ApiConduct::new(&witness)));
     checkers

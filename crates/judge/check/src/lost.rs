@@ -21,7 +21,7 @@ pub const FROM_DISK: Reason = Reason::excuse("a replica that had lost the offset
 const COPY: Reason = Reason::excuse("a power failure took a copy of the offset");
 
 /// The reason for what a [`history::Rollback`] leaves unjudged.
-pub(crate) const GROUP_CROSSED: Reason = Reason::unjudged("the group has crossed a border");
+pub const GROUP_CROSSED: Reason = Reason::unjudged("the group has crossed a border");
 /// The same for a transaction that a loss has upset.
 pub const ID_CROSSED: Reason = Reason::unjudged("the transactional id has crossed a border");
 

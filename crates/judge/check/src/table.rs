@@ -103,6 +103,15 @@ pub const CHECKS: &[Check] = &[
     check("C-ACL", "authorized", "decisions on rights", &[Messages, MetadataLog]),
     check("C-LOGIN", "authenticated", "logins and requests", &[Messages, MetadataLog]),
     check("C-QUOTA", "quotas-kept", "waits", &[Messages, MetadataLog]),
+    check("C-SHR-DONE", "share-done", "deliveries", &[Messages, Events]),
+    check("C-SHR-EXCL", "share-exclusive", "deliveries", &[Messages, Events]),
+    check("C-SHR-OWNER", "share-owner", "acknowledgements", &[Messages, Events]),
+    check("C-SHR-COUNT", "share-count", "delivery counts", &[Messages, Events]),
+    check("C-SHR-ALL", "share-complete", "fetches and finished ranges", &[Messages, Events]),
+    check("C-SHR-START", "share-start", "stored start offsets", &[Messages, Events]),
+    check("C-SHR-TRUE", "share-true", "delivered batches and ranges", &[Messages, Events]),
+    check("C-SHR-WINDOW", "share-window", "first deliveries", &[Messages, Events]),
+    check("C-SHR-REPLAY", "share-replay", "records and responses of share coordinators", &[Messages, Events]),
     check("C-OWED", "work-done", "pieces of work that became due", &[Events, MetadataLog, Disks]),
     check("C-API", "api-conduct", "expectations of unusual clients", &[Clients, Events]),
 ];
@@ -119,6 +128,11 @@ pub const NAMES: &[(&str, &str)] = &{
 };
 
 impl Check {
+    /// Whether the check with this id is about share groups.
+    pub fn is_of_share_groups(id: &str) -> bool {
+        id.starts_with("C-SHR-")
+    }
+
     /// The check with this id.
     pub fn of(id: &str) -> Option<&'static Self> {
         CHECKS.iter().find(|check| check.id == id)

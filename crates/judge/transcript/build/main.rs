@@ -34,6 +34,7 @@ fn main() -> Result<(), BuildError> {
         ("APIS", apis),
         ("GROUPS", family("group")),
         ("TRANSACTIONS", family("transaction")),
+        ("SHARES", family("share")),
         ("CONSUMERS", family("consumer_protocol")),
     ] {
         let _ = writeln!(out, "pub static {table}: &[Layout] = &[");
@@ -51,7 +52,7 @@ fn read(path: &Path) -> Result<String, BuildError> {
 }
 
 fn is_in_use(name: &str) -> bool {
-    !["Share", "Streams", "Telemetry", "Subscription"].iter().any(|part| name.contains(part))
+    !["Streams", "Telemetry", "Subscription"].iter().any(|part| name.contains(part))
 }
 
 fn layout(message: &Message) -> String {

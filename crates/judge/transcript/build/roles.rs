@@ -64,6 +64,8 @@ const NOISY_ENDS: &[&str] = &["AuthorizedOperations", "Bytes", "Ms", "Port", "Ti
 
 /// The words for the values 0, 1, 2 and so on of a field. An empty word is not shown.
 const WORDS: &[(&str, &[&str])] = &[
+    ("AcknowledgeTypes", &["gap", "accept", "release", "reject", "renew"]),
+    ("DeliveryState", &["available", "acquired", "acknowledged", "archiving", "archived"]),
     ("Committed", &["abort", "commit"]),
     ("TransactionResult", &["abort", "commit"]),
     ("IsolationLevel", &["", "read_committed"]),
@@ -79,6 +81,7 @@ const WORDS: &[(&str, &[&str])] = &[
 /// The labels that are not the words of their field's name.
 const LABELS: &[(&str, &[&str])] = &[
     ("aborted", &["AbortedTransactions"]),
+    ("acquired", &["AcquiredRecords"]),
     ("assigned", &["AssignedPartitions", "Assignment"]),
     ("diverging", &["DivergingEpoch"]),
     ("epoch", &["ProducerEpoch"]),
@@ -102,6 +105,7 @@ const LABELS: &[(&str, &[&str])] = &[
 /// The structs whose label stands before their content.
 const HEADED: &[&str] = &[
     "AbortedTransactions",
+    "AcquiredRecords",
     "AssignedPartitions",
     "Assignment",
     "DivergingEpoch",

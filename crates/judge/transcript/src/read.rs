@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use protocol::batch::{Batch, Batches, ControlRecord, ControlType, Record};
-use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC};
+use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, SHARE_GROUPS_TOPIC};
 use protocol::{ApiKey, Bytes, Chunks, Decoder, ErrorCode, NodeId, Str, TopicPartition, Uuid};
 use runtime::Frame;
 
 use crate::content::{BatchSpan, Content, Part, Value};
-use crate::layout::{self, APIS, CONSUMERS, Field, GROUPS, Layout, Role, TRANSACTIONS, Type};
+use crate::layout::{self, APIS, CONSUMERS, Field, GROUPS, Layout, Role, SHARES, TRANSACTIONS, Type};
 
 /// The names of topics by their ids.
 pub type Topics = BTreeMap<Uuid, Str>;
@@ -20,9 +20,13 @@ pub fn message(frame: Frame, version: i16, body: &Chunks, topics: &Topics) -> Co
     reader.finish(read)
 }
 
-/// The kind and the content of a record of `__consumer_offsets` or `__transaction_state`.
+/// The kind and the content of a coordinator's record.
 pub fn record(topic: &str, record: &Record, topics: &Topics) -> (&'static str, Content) {
-    let table = if topic == OFFSETS_TOPIC { GROUPS } else { TRANSACTIONS };
+    let table = match topic {
+        OFFSETS_TOPIC => GROUPS,
+        SHARE_GROUPS_TOPIC => SHARES,
+        _ => TRANSACTIONS,
+    };
     let mut reader = Reader::new(topics, false);
     let mut kind = "unknown";
     let mut read = || {

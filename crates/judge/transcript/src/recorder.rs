@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use protocol::batch::Batch;
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, Chunks, LeaderEpoch, Offset, TopicPartition};
 use runtime::observation::{ProcessEnd, ReplicaRole};
 use runtime::{Fact, Observation, WireMessage, lock};
@@ -120,7 +120,7 @@ impl Recorder {
             Fact::BatchWritten { partition, leader_epoch, base, batch }
                 if at_ns <= state.until_ns
                     && (batch.header.is_control()
-                        || [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&&*partition.topic)) =>
+                        || [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC].contains(&&*partition.topic)) =>
             {
                 state.written(at, host, partition, &batch.assign(*base, *leader_epoch));
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use protocol::messages::Message;
-use protocol::topics::TRANSACTIONS_TOPIC;
+use protocol::topics::{SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Bytes, Decoder, Offset, Str, TopicPartition};
 
 use crate::groups::log::{LogRecord, NO_PRODUCER};
@@ -45,6 +45,7 @@ impl Key {
         let mut text = || key.string(false).ok();
         let item = match kind {
             _ if topic == TRANSACTIONS_TOPIC => Item::Transaction,
+            _ if topic == SHARE_GROUPS_TOPIC => Item::Other,
             0 | 1 => Item::Offset(TopicPartition::new(text()?, key.i32().ok()?)),
             2 => Item::Classic,
             3 => Item::Epoch,

@@ -105,7 +105,9 @@ impl Witness {
 
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
-            Fact::Coordinator { partition, now, step } => self.step(fact, partition, *now, step),
+            Fact::Coordinator { partition, now, step } if is_internal(partition) => {
+                self.step(fact, partition, *now, step)
+            }
             Fact::ProducerExpired { partition, id, .. } => {
                 self.forgotten.entry((partition.clone(), *id)).or_default().push(fact.at());
             }

@@ -8,12 +8,13 @@ use check::Reason;
 use protocol::batch::Batch;
 use protocol::messages::{FetchRequest, FetchSnapshotRequest};
 use protocol::run_time::Time;
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use crate::event::{MessageTimes, Stamped, StampedFact};
+use crate::ledger;
 use crate::rules::access::Access;
 use crate::rules::connections::Connections;
 use crate::rules::exchange::Exchange;
@@ -34,6 +35,8 @@ use crate::rules::quorum::controller::Controller;
 use crate::rules::quorum::following::Followers;
 use crate::rules::quorum::raft::{self, Contacts};
 use crate::rules::quorum::sessions::BrokerSessions;
+use crate::rules::shares::dispatch::Shares;
+use crate::rules::shares::subject::Step;
 use crate::rules::transactions::markers::{self, Markers};
 use crate::rules::transactions::state::Transactions;
 use crate::rules::unanswered;
@@ -47,7 +50,9 @@ pub struct Dispatcher {
     pub cluster: Cluster,
     pub tallies: Tallies,
     pub access: Access,
+    pub ledger: ledger::Shared,
     rules: Rules,
+    shares: Shares,
     connections: Connections,
     next_tick_at: Time,
 }
@@ -86,7 +91,34 @@ impl Dispatcher {
         if let Some(judge) = judge((&self.cluster, &self.tallies), event.node, event.at(), event) {
             self.rules.observe(&judge, event);
         }
+        if let Observation::LogStart { partition, to, .. } = &event.what
+            && partition.topic == SHARE_GROUPS_TOPIC
+        {
+            self.judge_shares(event.node, &event.host, event.at(), event, |shares, step| {
+                shares.pruned(step, partition, *to)
+            });
+        }
         self.tick(event.id, event.at());
+    }
+
+    /// Gives a step to the rules of share groups, which also follow a process that is not its node.
+    #[inline(never)]
+    fn judge_shares(
+        &mut self,
+        node: NodeId,
+        host: &Arc<str>,
+        now: Time,
+        event: &dyn Event,
+        rule: impl FnOnce(&mut Shares, Step<'_>) -> Ruling,
+    ) {
+        let judge = judge((&self.cluster, &self.tallies), node, now, event);
+        let ledger = self.ledger.lock();
+        let step = Step { judge, host, now, cluster: &self.cluster, groups: &self.rules.groups, ledger: &ledger };
+        let ruling = rule(&mut self.shares, step);
+        match judge {
+            Some(judge) => _ = judge.count(ruling),
+            None => self.tallies.borrow_mut()[Promise::ShareDone as usize].excuse(1, Unknown::Superseded),
+        }
     }
 
     fn tick(&mut self, after: u64, at: Time) {
@@ -96,7 +128,20 @@ impl Dispatcher {
         self.next_tick_at = at + TICK;
         for node in self.cluster.nodes.values() {
             let step = Overdue { after, at, host: &node.host };
-            self.rules.tick(&Judge::new(&self.cluster, node, at, &self.tallies, &step));
+            let judge = Judge::new(&self.cluster, node, at, &self.tallies, &step);
+            self.rules.tick(&judge);
+            if !self.shares.is_empty() {
+                let ledger = &self.ledger.lock();
+                let groups = &self.rules.groups;
+                self.shares.tick(Step {
+                    judge: Some(judge),
+                    host: &node.host,
+                    now: at,
+                    cluster: &self.cluster,
+                    groups,
+                    ledger,
+                });
+            }
         }
     }
 
@@ -127,6 +172,11 @@ impl Dispatcher {
             judge.count(self.access.judge_fact(&judge, &fact.what));
         }
         self.access.observe_fact(fact, &self.cluster);
+        if Shares::follows(&fact.what) {
+            self.judge_shares(fact.node, &fact.host, fact.at(), fact, |shares, step| {
+                shares.observe_fact(step, &fact.what)
+            });
+        }
     }
 
     /// A forced response is not the node's, but those behind it on its connection wait for it all the same.
@@ -194,7 +244,7 @@ impl Dispatcher {
                 judge.count(self.rules.markers.submitted(&judge, partition, (log, view), producer));
             }
         }
-        if partition.topic == OFFSETS_TOPIC || partition.topic == TRANSACTIONS_TOPIC {
+        if [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC].contains(&&*partition.topic) {
             let records = log::records(batch);
             if let (Some(judge), None) = (judge, &records) {
                 judge.unjudged(Promise::Step, Unknown::Message);
@@ -209,6 +259,10 @@ impl Dispatcher {
                 let Rules { groups, classic, transactions, markers, .. } = &mut self.rules;
                 let ruling = if partition.topic == OFFSETS_TOPIC {
                     groups.write(&write, converts, classic)
+                } else if partition.topic == SHARE_GROUPS_TOPIC {
+                    let ledger = &self.ledger.lock();
+                    let step = Step { judge, host: &fact.host, now: fact.at(), cluster: &self.cluster, groups, ledger };
+                    self.shares.write(step, &write)
                 } else {
                     transactions.write(&write, markers)
                 };

@@ -9,7 +9,7 @@ use check::{Event, Reason, StoryLine, Tally, Violation};
 use history::Seconds;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
-use runtime::{Fact, WireMessage};
+use runtime::{Fact, ShareStep, WireMessage};
 
 use crate::event::{MessageTimes, StampedFact, nodes};
 use crate::rules::model::cluster::{Cluster, Node};
@@ -31,10 +31,19 @@ pub enum Promise {
     Acl,
     Login,
     Quota,
+    ShareDone,
+    ShareExclusive,
+    ShareOwner,
+    ShareCount,
+    ShareComplete,
+    ShareStart,
+    ShareTrue,
+    ShareWindow,
+    ShareReplay,
 }
 
 /// By [`Promise`].
-pub type Tallies = RefCell<[Tally; 10]>;
+pub type Tallies = RefCell<[Tally; 19]>;
 
 /// Judges one step of one node. It knows what the step is about, so a rule gives only its claim and its figures.
 #[derive(Clone, Copy)]
@@ -223,6 +232,10 @@ impl Event for StampedFact {
             Fact::CheckpointWritten { file, .. } => format!("writes {file}"),
             Fact::CleanerGaveUp { partition, .. } => format!("gives up the cleaning of {partition}"),
             Fact::Coordinator { partition, .. } => format!("acts as the coordinator of {partition}"),
+            Fact::Share { step: ShareStep::Acquired { member, offsets, delivery_count, .. }, .. } => {
+                let last = offsets.end.plus(-1);
+                format!("gives offsets {} to {last} to {member} as delivery {delivery_count}", offsets.start)
+            }
             // No rule judges the other facts.
             _ => "acts".to_owned(),
         };

@@ -3,7 +3,7 @@
 //! | module | has |
 //! |---|---|
 //! | `queue`, `dispatch` | when the rules run, and which gets which event, fact or message |
-//! | `partitions`, `quorum`, `groups`, `transactions`, `access`, `unanswered` | the rules |
+//! | `partitions`, `quorum`, `groups`, `shares`, `transactions`, `access`, `unanswered` | the rules |
 //! | `exchange`, `write`, `parts`, `connections` | a request with its response; a record of a coordinator |
 //! | `judge` | the counts, and the description of a breach |
 //! | `ruling`, `reasons` | why an item is not judged, and why one is excused |
@@ -22,6 +22,7 @@ mod queue;
 mod quorum;
 mod reasons;
 mod ruling;
+mod shares;
 mod transactions;
 mod unanswered;
 mod write;
@@ -39,6 +40,7 @@ use runtime::SpinLock;
 
 use crate::checker::{Checker, Hindered};
 use crate::event::{Stamped, StampedFact};
+use crate::ledger;
 use crate::run_end::{HostDisk, RunEnd};
 pub use access::Policy;
 use dispatch::Dispatcher;
@@ -48,7 +50,7 @@ use queue::Queue;
 pub use transactions::state::Phase as TransactionPhase;
 
 /// Each check with its id, and with why it may have nothing to judge.
-const CHECKS: [RuleCheck; 10] = [
+const CHECKS: [RuleCheck; 19] = [
     RuleCheck { promise: Promise::Fence, id: "C-FENCE", nothing: "no node accepted a request" },
     RuleCheck { promise: Promise::Valid, id: "C-VALID", nothing: "no node answered a request" },
     RuleCheck { promise: Promise::Early, id: "C-EARLY", nothing: "no node confirmed anything" },
@@ -59,6 +61,15 @@ const CHECKS: [RuleCheck; 10] = [
     RuleCheck { promise: Promise::Acl, id: "C-ACL", nothing: "no ordinary user made a request to an authorizer" },
     RuleCheck { promise: Promise::Login, id: "C-LOGIN", nothing: "no listener has SASL" },
     RuleCheck { promise: Promise::Quota, id: "C-QUOTA", nothing: "no client had a quota" },
+    RuleCheck { promise: Promise::ShareDone, id: "C-SHR-DONE", nothing: "no share group got a record" },
+    RuleCheck { promise: Promise::ShareExclusive, id: "C-SHR-EXCL", nothing: "no share group got a record" },
+    RuleCheck { promise: Promise::ShareOwner, id: "C-SHR-OWNER", nothing: "no share group acknowledged a record" },
+    RuleCheck { promise: Promise::ShareCount, id: "C-SHR-COUNT", nothing: "no share group got a record" },
+    RuleCheck { promise: Promise::ShareComplete, id: "C-SHR-ALL", nothing: "no share group fetched" },
+    RuleCheck { promise: Promise::ShareStart, id: "C-SHR-START", nothing: "no share group stored a start offset" },
+    RuleCheck { promise: Promise::ShareTrue, id: "C-SHR-TRUE", nothing: "no share group got a record" },
+    RuleCheck { promise: Promise::ShareWindow, id: "C-SHR-WINDOW", nothing: "no share group got a record" },
+    RuleCheck { promise: Promise::ShareReplay, id: "C-SHR-REPLAY", nothing: "no share group has a stored state" },
 ];
 
 /// The check under which the rules of a promise are reported.
@@ -70,9 +81,15 @@ struct RuleCheck {
 }
 
 /// The checkers. They share one dispatcher, which the first of them feeds.
-pub fn checkers(setup: &Setup, limits: BTreeMap<NodeId, Limits>, policy: Policy) -> Vec<Box<dyn Checker>> {
+pub fn checkers(
+    setup: &Setup,
+    limits: BTreeMap<NodeId, Limits>,
+    policy: Policy,
+    ledger: &ledger::Shared,
+) -> Vec<Box<dyn Checker>> {
     let mut dispatcher = Dispatcher::default();
     dispatcher.cluster.limits = limits;
+    dispatcher.ledger = ledger.clone();
     dispatcher.access.policy = policy;
     dispatcher.cluster.voters = setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
     let queue = Arc::new(SpinLock::new(Queue::new(dispatcher)));
@@ -102,6 +119,10 @@ impl RuleChecker {
 impl Checker for RuleChecker {
     fn id(&self) -> &'static str {
         self.id
+    }
+
+    fn follows_events(&self) -> bool {
+        self.feeds()
     }
 
     fn follows_records(&self) -> bool {

@@ -323,6 +323,7 @@ fn add_checks(
     let concerns = |id: &str| {
         (plan.groups().next().is_some() || !id.starts_with("C-GRP-"))
             && (plan.transacting().next().is_some() || !check::transactions::is_of_transactions(id))
+            && !check::Check::is_of_share_groups(id)
     };
     let mut found = findings.checks.clone();
     found.retain(|it| concerns(it.id) || is_named(it.slug) || matches!(it.judgement, Judgement::Violated(_)));

@@ -10,9 +10,10 @@ use check::{CHECKS, Input};
 
 use crate::result::ViolationRow;
 
-const TABLES: [&str; 5] = [
+const TABLES: [&str; 6] = [
     include_str!("of_runs.txt"),
     include_str!("of_messages.txt"),
+    include_str!("of_shares.txt"),
     include_str!("of_work.txt"),
     include_str!("of_conduct.txt"),
     include_str!("of_programs.txt"),
@@ -105,7 +106,7 @@ impl Rule {
 pub fn broad_checks() -> impl Iterator<Item = &'static str> {
     let is_broad =
         |it: &&check::Check| it.inputs.contains(&Input::Messages) || ["C-API", "C-LIVE", "C-OWED"].contains(&it.id);
-    CHECKS.iter().filter(is_broad).map(|check| check.slug)
+    CHECKS.iter().filter(is_broad).filter(|it| !check::Check::is_of_share_groups(it.id)).map(|check| check.slug)
 }
 
 /// The name of the rule that found a violation. A claim that the tables do not have is of the rule `unnamed`.

@@ -171,7 +171,8 @@ impl Stage<'_> {
             return !self.setup.transacted.is_empty();
         }
         let is_of_security = matches!(finding.id, "C-ACL" | "C-LOGIN" | "C-QUOTA");
-        !(is_of_security && matches!(finding.judgement, Judgement::NothingToJudge { .. }))
+        let is_optional = is_of_security || check::Check::is_of_share_groups(finding.id);
+        !(is_optional && matches!(finding.judgement, Judgement::NothingToJudge { .. }))
     }
 
     /// Writes into the result what the world and the watch have counted.

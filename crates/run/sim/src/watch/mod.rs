@@ -55,6 +55,8 @@ pub struct Watch {
     following: Vec<usize>,
     /// The indexes of those that follow messages.
     following_messages: Vec<usize>,
+    /// Those that take any events and facts.
+    following_events: Vec<usize>,
     /// Names of topics. Checkers get all events with these names; the runner uses the present topic of each name.
     topics: Topics,
     /// Which faults are still allowed.
@@ -100,6 +102,7 @@ impl Watch {
             world_name: Arc::from("world"),
             following: (0..checkers.len()).filter(|index| checkers[*index].follows_records()).collect(),
             following_messages: (0..checkers.len()).filter(|index| checkers[*index].follows_messages()).collect(),
+            following_events: (0..checkers.len()).filter(|index| checkers[*index].follows_events()).collect(),
             checkers,
             topics: Topics::default(),
             budget,
@@ -191,6 +194,7 @@ impl Watch {
     /// Takes the checkers out, so that they can judge.
     pub fn take_checkers(&mut self) -> Vec<Box<dyn Checker>> {
         self.following.clear();
+        self.following_events.clear();
         self.following_messages.clear();
         std::mem::take(&mut self.checkers)
     }
@@ -229,8 +233,8 @@ impl Watch {
             return;
         }
         self.fallen.observe(event);
-        for checker in &mut self.checkers {
-            checker.observe(event);
+        for index in &self.following_events {
+            self.checkers[*index].observe(event);
         }
     }
 
@@ -336,8 +340,8 @@ impl Watch {
             if let Some(changing) = &mut self.budget.changing_voters {
                 changing.observe_fact(&stamped);
             }
-            for checker in &mut self.checkers {
-                checker.observe_fact(&stamped);
+            for index in &self.following_events {
+                self.checkers[*index].observe_fact(&stamped);
             }
         }
         self.programs.fact(&stamped);

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use protocol::messages::OffsetCommitValue;
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{NodeId, Str, Uuid};
 use runtime::observation::ReplicaRole;
 
@@ -16,7 +16,7 @@ use crate::owed::node::{DAMAGED, FEW_FILES, Log, Node, Nodes, RECONNECT};
 pub const BACKOFF: Duration = Duration::from_millis(100);
 
 pub fn coordinate<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>) {
-    let is_internal = log.partition.topic == OFFSETS_TOPIC || log.partition.topic == TRANSACTIONS_TOPIC;
+    let is_internal = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC].contains(&&*log.partition.topic);
     if !is_internal || log.replica.role != ReplicaRole::Leader || !log.is_current() {
         return;
     }

@@ -208,6 +208,60 @@ fn of_groups(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
                 part(&[Right(Describe, Group(&it.group_id), Some(Describe))], 0);
             }
         }
+        _ => return of_share_groups(x, part),
+    }
+    Ok(())
+}
+
+fn of_share_groups(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
+    match x.request.frame.api {
+        ApiKey::ShareGroupHeartbeat => whole!(x, part, ShareGroupHeartbeatRequest, |it| {
+            let topics = it.subscribed_topic_names.iter().flatten().map(|name| on(Describe, Topic(name)));
+            Vec::from_iter(topics.chain([on(Read, Group(&it.group_id))]))
+        }),
+        ApiKey::ShareGroupDescribe => {
+            let groups = &x.response.decode::<m::ShareGroupDescribeResponse>().or_undecoded()?.groups;
+            // A denial does not tell which topic is hidden.
+            for it in groups.iter().filter(|it| it.error_code != TOPIC_DENIED) {
+                let assigned = it.members.iter().flat_map(|it| &it.assignment.topic_partitions);
+                let resources = assigned.map(|it| TopicId(it.topic_id)).chain([Group(&it.group_id)]);
+                part(&Vec::from_iter(resources.map(|resource| on(Describe, resource))), it.error_code);
+            }
+        }
+        ApiKey::ShareFetch => {
+            let (request, response) = x.decode::<m::ShareFetchRequest>()?;
+            part(&[on(Read, Group(request.group_id.as_ref().or_no_item()?))], response.error_code);
+            for topic in &response.responses {
+                // A partition that is only acknowledged has no error of a fetch.
+                for it in topic.partitions.iter().filter(|it| it.error_code != 0 || !it.acquired_records.is_empty()) {
+                    part(&[on(Read, TopicId(topic.topic_id))], it.error_code);
+                }
+            }
+        }
+        ApiKey::ShareAcknowledge => {
+            let (request, response) = x.decode::<m::ShareAcknowledgeRequest>()?;
+            part(&[on(Read, Group(request.group_id.as_ref().or_no_item()?))], response.error_code);
+            for topic in &response.responses {
+                for it in &topic.partitions {
+                    part(&[on(Read, TopicId(topic.topic_id))], it.error_code);
+                }
+            }
+        }
+        ApiKey::DescribeShareGroupOffsets => {
+            for group in &x.response.decode::<m::DescribeShareGroupOffsetsResponse>().or_undecoded()?.groups {
+                part(&[on(Describe, Group(&group.group_id))], group.error_code);
+                partitions!(part, group.topics, topic_name, partitions, [] Describe);
+            }
+        }
+        ApiKey::AlterShareGroupOffsets => {
+            let (request, response) = x.decode::<m::AlterShareGroupOffsetsRequest>()?;
+            part(&[on(Read, Group(&request.group_id))], response.error_code);
+            partitions!(part, response.responses, topic_name, partitions, [] Read);
+        }
+        ApiKey::DeleteShareGroupOffsets => {
+            whole!(x, part, DeleteShareGroupOffsetsRequest, |it| [on(Delete, Group(&it.group_id))]);
+            each!(x, part, DeleteShareGroupOffsetsResponse.responses, |it| on(Read, Topic(&it.topic_name)));
+        }
         _ => return of_transactions(x, part),
     }
     Ok(())

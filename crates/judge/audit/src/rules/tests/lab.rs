@@ -117,6 +117,8 @@ pub struct Lab {
     pub is_forced: bool,
     /// That of its messages. Without it each has its own.
     pub connection: Option<u64>,
+    /// Whether the ledger gets the events too.
+    pub has_ledger: bool,
 }
 
 /// What the rules know of a replica's log.
@@ -144,6 +146,7 @@ impl Lab {
             version: None,
             is_forced: false,
             connection: None,
+            has_ledger: false,
         };
         lab.event(Observation::ProcessStarted);
         lab.event(Observation::ReplicaAssigned { partition: partition(ORDERS), topic_id: ORDERS_ID });
@@ -160,7 +163,11 @@ impl Lab {
     pub fn event(&mut self, what: Observation) {
         self.now_ns += 1_000;
         let host = format!("b{}", self.node).into();
-        self.dispatcher.observe(&Stamped { id: 1, at_ns: self.now_ns, host, node: NodeId(self.node), cause: 0, what });
+        let event = Stamped { id: 1, at_ns: self.now_ns, host, node: NodeId(self.node), cause: 0, what };
+        if self.has_ledger {
+            self.dispatcher.ledger.lock().observe(&event);
+        }
+        self.dispatcher.observe(&event);
     }
 
     pub fn fact(&mut self, what: Fact) {

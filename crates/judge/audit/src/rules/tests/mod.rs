@@ -18,4 +18,5 @@ mod partitions;
 mod quorum;
 mod quotas;
 mod sessions;
+mod shares;
 mod transactions;

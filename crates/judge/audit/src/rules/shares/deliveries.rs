@@ -1,0 +1,139 @@
+//! A leader gives records to a member: none that is done or locked, with the next count, and within the window.
+
+use history::Seconds;
+use protocol::Str;
+use protocol::run_time::nanos;
+use runtime::ShareLimits;
+
+use crate::rules::judge::Promise;
+use crate::rules::ruling::Unknown;
+use crate::rules::shares::spans::{Offsets, Shown};
+use crate::rules::shares::state::{Delivery, Leader, Term};
+use crate::rules::shares::subject::Subject;
+use crate::rules::shares::{acknowledgements, progress};
+
+pub struct Acquired<'a> {
+    pub member: &'a Str,
+    pub offsets: Offsets,
+    pub count: i16,
+    pub limits: ShareLimits,
+}
+
+pub fn acquired(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, acquired: &Acquired<'_>) {
+    let Acquired { member, ref offsets, count, limits } = *acquired;
+    let now = subject.step.now;
+    leader.shortest_lock = leader.shortest_lock.min(limits.lock);
+    leader.longest_lock = leader.longest_lock.max(limits.lock);
+    term.reads_aborted = !limits.reads_committed;
+    judge_done(subject, leader, term, acquired);
+    judge_locks(subject, leader, acquired);
+    judge_count(subject, leader, term, acquired);
+    if offsets.end > term.counts.end() {
+        judge_window(subject, leader, term, acquired);
+    }
+    if offsets.start >= leader.end {
+        progress::passed_over(subject, leader, term, offsets.start, now);
+    }
+
+    let is_last = count >= limits.deliveries;
+    let delivery = Delivery {
+        member: member.clone(),
+        count,
+        is_last,
+        locked_earliest: now,
+        locked_latest: now,
+        acknowledgements: 0,
+        releases: 0,
+        is_returned: false,
+        has_session_ended: false,
+    };
+    leader.deliveries.set(offsets.clone(), delivery);
+    leader.unreleased.remove(offsets.clone());
+    leader.locked_at = now;
+    leader.end = leader.end.max(offsets.end);
+    leader.passed_over.take_if(|record| offsets.contains(&record.offset));
+    term.counts.raise(offsets.clone(), count);
+    if is_last {
+        term.add_ending(offsets.clone());
+    }
+    // A request that the leader has read before may reach the share-partition only now.
+    for request in leader.requests.values_mut().filter(|request| request.member == *member) {
+        acknowledgements::aim(request, offsets.clone(), &mut leader.deliveries, term, now);
+    }
+}
+
+/// A leader that was replaced cannot know what its successor has confirmed.
+fn judge_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
+    let done = term.done.within(acquired.offsets.clone()).find(|(_, epoch)| **epoch <= leader.epoch);
+    let offsets = done.as_ref().map_or(&acquired.offsets, |(offsets, _)| offsets);
+    subject.require(
+        Promise::ShareDone,
+        done.is_none(),
+        "a record was delivered again after its accept or reject was confirmed",
+        format_args!("{}, in leader epoch {}", Shown(offsets), leader.epoch),
+    );
+}
+
+fn judge_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) {
+    let lock = leader.shortest_lock;
+    let claim = "a record was delivered while a member had its lock";
+    for (offsets, before) in leader.deliveries.within(acquired.offsets.clone()) {
+        let is_given_up = before.releases > 0 || before.is_returned || before.has_session_ended;
+        let detail = format_args!(
+            "{} got the lock of {} at {} for {}",
+            before.member,
+            Shown(&offsets),
+            Seconds(before.locked_earliest.0),
+            Seconds(nanos(lock))
+        );
+        let is_free = is_given_up || subject.has_passed(before.locked_earliest, lock);
+        subject.require_always(Promise::ShareExclusive, is_free, claim, detail);
+    }
+    for offsets in leader.deliveries.gaps(acquired.offsets.clone()) {
+        subject.require_always(Promise::ShareExclusive, true, claim, format_args!("{}", Shown(&offsets)));
+    }
+}
+
+fn judge_count(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
+    let Acquired { ref offsets, count, limits, .. } = *acquired;
+    subject.require_always(
+        Promise::ShareCount,
+        (1..=limits.deliveries).contains(&count),
+        "a delivery count is not between 1 and the limit",
+        format_args!("{count} for {}; the limit is {}", Shown(offsets), limits.deliveries),
+    );
+    for (offsets, before) in leader.deliveries.within(offsets.clone()) {
+        let detail = format_args!("{count} after {} for {}", before.count, Shown(&offsets));
+        let claim = "a delivery count did not rise by one";
+        subject.require_always(Promise::ShareCount, count == before.count + 1, claim, detail);
+    }
+    for first in leader.deliveries.gaps(offsets.clone()) {
+        let is_new = !term.counts.gaps(first.clone()).is_empty();
+        let before = if is_new { 0 } else { term.counts.within(first.clone()).map(|(_, it)| *it).min().unwrap_or(0) };
+        let detail = format_args!("{count} after {before} for {}", Shown(&first));
+        let claim = "a delivery count includes deliveries that did not happen";
+        subject.require(Promise::ShareCount, count <= before + 1, claim, detail);
+        for (offsets, release) in term.released.within(first.clone()) {
+            if release.leader_epoch <= leader.epoch {
+                let detail = format_args!("{count} after {} for {}", release.count, Shown(&offsets));
+                let claim = "a delivery count is not above that of a confirmed release";
+                subject.require(Promise::ShareCount, count > release.count, claim, detail);
+            }
+        }
+    }
+}
+
+fn judge_window(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
+    let Some(source) = subject.source(Promise::ShareWindow) else { return };
+    let Some((base, _)) = source.batch_at(acquired.offsets.end - 1) else {
+        return subject.unjudged(Promise::ShareWindow, Unknown::Log);
+    };
+    let start = source.highest_start(leader, term);
+    let window = acquired.limits.window;
+    subject.require(
+        Promise::ShareWindow,
+        base - start < window,
+        "a batch was delivered that begins beyond the window of record locks",
+        format_args!("it begins at {base}, offset {start} is not finished, and the window has {window} records"),
+    );
+}

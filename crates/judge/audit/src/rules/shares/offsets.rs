@@ -1,0 +1,30 @@
+//! What an administrator is told of a share group's offsets.
+
+use protocol::run_time::Time;
+
+use crate::rules::judge::Promise;
+use crate::rules::shares::state::SharePartition;
+use crate::rules::shares::subject::Subject;
+
+/// A change of the start offset is confirmed. Only a new state epoch fences the writes from before it (KAFKA-20910).
+pub fn altered(subject: &Subject<'_>, share: &SharePartition, start: i64, read_at: Time) {
+    let mut initializations = share.terms.values().map(|term| term.initialized);
+    subject.require(
+        Promise::ShareStart,
+        initializations.any(|(at, stored)| at >= read_at && stored == start),
+        "an altered start offset was not stored with a new state epoch",
+        format_args!("offset {start}"),
+    );
+}
+
+/// A response has this start offset and lag. Negative ones are not known.
+pub fn described(subject: &Subject<'_>, share: &SharePartition, start: i64, lag: i64, read_at: Time) {
+    let Some(term) = share.terms.values().next_back() else { return };
+    let Some(end) = subject.source(Promise::ShareComplete).and_then(|source| source.log.committed) else { return };
+    // A share coordinator that was replaced may still answer with an earlier state.
+    let is_current = start == term.stored_start && term.last_done_at.max(term.initialized.0) < read_at;
+    if is_current && lag >= 0 && term.done.gaps(start..end.0).is_empty() {
+        let claim = "a share group has a lag although all its records are done";
+        subject.require(Promise::ShareComplete, lag == 0, claim, format_args!("{lag}, from {start} to {end}"));
+    }
+}

@@ -1,0 +1,116 @@
+//! Every record gets its turn: a leader releases the records of a session that ends, and passes over none for long.
+//!
+//! These rules need no end of the faults and no promise of the members, so they also hold beside a user's program.
+
+use std::time::Duration;
+
+use history::Seconds;
+use protocol::run_time::Time;
+use protocol::{Offset, Str};
+
+use crate::rules::judge::{Judge, Promise};
+use crate::rules::shares::acknowledgements::{is_surely_held, log_start};
+use crate::rules::shares::source::Source;
+use crate::rules::shares::spans::{ALL, Shown, Spans};
+use crate::rules::shares::state::{Leader, PassedOver, Term};
+use crate::rules::shares::subject::Subject;
+
+/// How long a leader may pass over a record that is available. Another member's fetch may be reading it.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// How often the records of a share-partition are looked through at most.
+const LOOK: Duration = Duration::from_millis(100);
+
+pub fn session_ended(subject: &Subject<'_>, leader: &mut Leader, member: &Str) {
+    let mut held = Vec::new();
+    for (offsets, delivery) in leader.deliveries.within(ALL) {
+        if delivery.member == *member && !delivery.is_returned {
+            held.push((offsets, is_surely_held(subject, leader, delivery)));
+        }
+    }
+    for (offsets, is_sure) in held {
+        leader.deliveries.change(offsets.clone(), |_, delivery| delivery.has_session_ended = true);
+        if is_sure {
+            leader.unreleased.set(offsets, subject.step.now);
+        }
+    }
+}
+
+/// Whether the node still has this share-partition, and none of its records waits for a write.
+fn is_idle(subject: &Subject<'_>, leader: &Leader) -> bool {
+    let leads = subject.replica().and_then(|replica| replica.leads_since()).is_some_and(|it| it <= leader.loaded_at);
+    leads && !leader.is_dropped && leader.writes == 0
+}
+
+pub fn judge_releases(subject: &Subject<'_>, leader: &mut Leader) {
+    let Some(judge) = subject.judge() else { return };
+    let Some((offsets, &ended_at)) = leader.unreleased.within(log_start(subject)..i64::MAX).next() else { return };
+    if is_idle(subject, leader) && !judge.is_in_time(judge.now, ended_at, Duration::ZERO) {
+        subject.require_always(
+            Promise::ShareComplete,
+            false,
+            "a leader does not release a record whose member's session has ended",
+            format_args!("{}; the session ended at {}", Shown(&offsets), Seconds(ended_at.0)),
+        );
+        leader.unreleased = Spans::default();
+    }
+}
+
+/// A fetch that began at `asked_at` has got nothing of this partition or of any other.
+pub fn got_nothing(subject: &Subject<'_>, leader: &mut Leader, term: &Term, asked_at: Time) {
+    let (Some(judge), Some(replica)) = (subject.judge(), subject.replica()) else { return };
+    let Some(source) = subject.source(Promise::ShareComplete) else { return };
+    let mut end = leader.end;
+    // While a lock may last, the window may be full.
+    if !judge.is_in_time(asked_at, leader.locked_at, leader.longest_lock)
+        && let Some(committed) = replica.high_watermark.at(asked_at)
+        && let Some(stable) = source.view().and_then(|view| source.log.last_stable(view, *committed))
+    {
+        end = end.max(stable.0);
+    }
+    passed_over(subject, leader, term, end, asked_at);
+}
+
+/// A fetch that began at `asked_at` has got none of the records below `end`.
+pub fn passed_over(subject: &Subject<'_>, leader: &mut Leader, term: &Term, end: i64, asked_at: Time) {
+    let Some(judge) = subject.judge() else { return };
+    if judge.now < leader.looked_at + LOOK || !is_idle(subject, leader) {
+        return;
+    }
+    let Some(source) = subject.source(Promise::ShareComplete) else { return };
+    leader.looked_at = judge.now;
+    let claim = "a leader does not deliver a record that is available";
+    let Some(offset) = first_available(&judge, source, leader, term, end) else {
+        leader.passed_over = None;
+        return subject.require(Promise::ShareComplete, true, claim, format_args!("none below {end}"));
+    };
+    let since = leader.passed_over.filter(|known| known.offset == offset).map_or(judge.now, |known| known.since);
+    leader.passed_over = Some(PassedOver { offset, since });
+    let damage = subject.replica().and_then(|replica| replica.damage.at(Offset(offset), since));
+    let count = leader.deliveries.within(offset..offset + 1).next().map_or(0, |(_, delivery)| delivery.count);
+    subject.require_unless(
+        Promise::ShareComplete,
+        judge.is_in_time(asked_at, since, GRACE),
+        damage.or(subject.why_deleted()),
+        claim,
+        format_args!("fetches have passed over offset {offset} since {}, after {count} deliveries", Seconds(since.0)),
+    );
+}
+
+/// The first record below `end` that is certainly neither finished nor locked.
+fn first_available(judge: &Judge<'_>, source: Source<'_>, leader: &Leader, term: &Term, end: i64) -> Option<i64> {
+    for open in term.stored_finished.gaps(leader.start.max(term.stored_start)..end) {
+        let mut taken = Spans::default();
+        for (offsets, delivery) in leader.deliveries.within(open.clone()) {
+            let is_locked =
+                !delivery.is_returned && judge.is_in_time(judge.now, delivery.locked_latest, leader.longest_lock);
+            if is_locked || delivery.is_last {
+                taken.set(offsets, ());
+            }
+        }
+        if let Some(offset) = taken.gaps(open).into_iter().find_map(|free| source.first_record(free, term)) {
+            return Some(offset);
+        }
+    }
+    None
+}

@@ -1,0 +1,107 @@
+//! What a ShareFetch response delivers was acquired for its member, is in the response, and is committed.
+
+use protocol::batch::{BatchHeader, Batches};
+use protocol::messages::share_fetch_response::PartitionData;
+use protocol::run_time::Time;
+use protocol::{Offset, Str};
+
+use crate::rules::judge::Promise;
+use crate::rules::model::log::TransactionEnd;
+use crate::rules::model::replica::Replica;
+use crate::rules::reasons::REMOVED;
+use crate::rules::ruling::Unknown;
+use crate::rules::shares::source::Source;
+use crate::rules::shares::spans::{ALL, Shown, Spans, inclusive};
+use crate::rules::shares::state::{Leader, Term};
+use crate::rules::shares::subject::Subject;
+use crate::words::Or;
+
+/// A later delivery may have taken the records before the response leaves.
+pub fn judge_acquired(subject: &Subject<'_>, leader: &Leader, term: &Term, member: &Str, data: &PartitionData) {
+    for range in &data.acquired_records {
+        let offsets = inclusive(range.first_offset, range.last_offset);
+        let count = range.delivery_count;
+        let is_known = leader.deliveries.gaps(offsets.clone()).into_iter().all(|gap| term.done.gaps(gap).is_empty());
+        let mut deliveries = leader.deliveries.within(offsets.clone());
+        subject.require_always(
+            Promise::ShareExclusive,
+            is_known && deliveries.all(|(_, it)| it.count > count || it.count == count && it.member == *member),
+            "a ShareFetch response delivers records that were not acquired for its member",
+            format_args!("{} with delivery count {count} to {member}", Shown(&offsets)),
+        );
+    }
+}
+
+pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, read_at: Time) {
+    let Some(source) = subject.source(Promise::ShareTrue) else { return };
+    let Some(replica) = subject.replica() else { return subject.unjudged(Promise::ShareTrue, Unknown::Change) };
+    let mut missing = Spans::default();
+    for range in &data.acquired_records {
+        missing.set(inclusive(range.first_offset, range.last_offset), ());
+    }
+    let end = Offset(missing.end());
+    subject.require_always(
+        Promise::ShareTrue,
+        replica.high_watermark.ever(read_at, |committed| end <= *committed),
+        "a share group got a record that is not below the high watermark",
+        format_args!("offset {}; the high watermark is {}", end.plus(-1), replica.high_watermark.now()),
+    );
+    for batch in Batches::new(data.records.clone().unwrap_or_default()).map_while(Result::ok) {
+        let header = &batch.header;
+        let offsets = header.base_offset.0..header.next_offset().0;
+        if missing.within(offsets.clone()).next().is_none() {
+            continue;
+        }
+        missing.remove(offsets);
+        let base = header.base_offset;
+        let committed = source.batch_at(base.0);
+        subject.require_unless(
+            Promise::ShareTrue,
+            committed.is_some_and(|(first, batch)| first == base.0 && batch.crc == header.crc),
+            source.log.is_removed(base).then_some(REMOVED).or(replica.damage.at(base, read_at)),
+            "a share group got another batch than the log has at its offset",
+            format_args!("at offset {base}"),
+        );
+        if !term.reads_aborted && !header.is_control() {
+            judge_isolation(subject, source, replica, header, read_at);
+        }
+    }
+    let absent = missing.within(ALL).find_map(|(offsets, ())| source.first_record(offsets, term));
+    subject.require_unless(
+        Promise::ShareTrue,
+        absent.is_none(),
+        absent.and_then(|offset| replica.damage.at(Offset(offset), read_at)),
+        "a ShareFetch response lacks a record that it names as acquired",
+        format_args!("offset {}", Or(absent, "none")),
+    );
+}
+
+fn judge_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica, batch: &BatchHeader, read_at: Time) {
+    let base = batch.base_offset;
+    let committed = Offset(replica.peaks.high_watermark);
+    let Some(view) = source.view() else { return subject.unjudged(Promise::ShareTrue, Unknown::Log) };
+    let Some(stable) = source.log.last_stable(view, committed) else {
+        return subject.unjudged(Promise::ShareTrue, Unknown::Log);
+    };
+    let damage = replica.damage.anywhere(read_at);
+    subject.require_unless(
+        Promise::ShareTrue,
+        base < stable,
+        source.log.is_removed(stable).then_some(REMOVED).or(damage),
+        "a share group with read_committed got a record beyond the last stable offset",
+        format_args!("offset {base}; the last stable one is {stable}"),
+    );
+    if batch.is_transactional()
+        && batch.count > 0
+        && let TransactionEnd::Marker(marker) = source.log.end_of(view, batch.producer_id, base, committed)
+    {
+        let is_missed = subject.step.judge.is_some_and(|judge| source.log.may_have_missed(judge.node.id, marker));
+        subject.require_unless(
+            Promise::ShareTrue,
+            marker.commits,
+            is_missed.then_some(REMOVED).or(damage),
+            "a share group with read_committed got an aborted record",
+            format_args!("offset {base} of producer {}, whose marker is at {}", batch.producer_id, marker.stamp.offset),
+        );
+    }
+}

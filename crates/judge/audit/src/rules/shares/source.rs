@@ -1,0 +1,65 @@
+//! The committed log of a partition that a share group reads: which of its offsets are records.
+
+use protocol::{LeaderEpoch, Offset};
+
+use crate::ledger::{self, FirstAppend};
+use crate::rules::model::lineage::View;
+use crate::rules::model::log::{Log, TransactionEnd};
+use crate::rules::shares::spans::Offsets;
+use crate::rules::shares::state::{Leader, Term};
+
+#[derive(Clone, Copy)]
+pub struct Source<'a> {
+    pub log: &'a Log,
+    pub ledger: &'a ledger::Log,
+}
+
+impl<'a> Source<'a> {
+    /// The log of the last leader.
+    pub fn view(self) -> Option<View<'a>> {
+        self.ledger.led.keys().rev().find_map(|epoch| self.log.lineage.view(*epoch))
+    }
+
+    /// The committed batch that has an offset, with its first offset.
+    pub fn batch_at(self, offset: i64) -> Option<(i64, &'a FirstAppend)> {
+        let epoch = self.ledger.origins.epoch_at(Offset(offset))?;
+        let mut before = self.ledger.first_seen.range(..=(Offset(offset), LeaderEpoch(i32::MAX)));
+        let ((base, _), batch) = before.rfind(|((_, of), _)| *of == epoch)?;
+        (batch.last.0 >= offset).then_some((base.0, batch))
+    }
+
+    /// `None` if that is not known.
+    pub fn is_aborted(self, producer: i64, offset: Offset) -> Option<bool> {
+        match self.log.end_of(self.view()?, producer, offset, Offset(i64::MAX)) {
+            TransactionEnd::Marker(marker) => Some(!marker.commits),
+            TransactionEnd::Open => Some(false),
+            TransactionEnd::Unknown => None,
+        }
+    }
+
+    /// The first of these offsets that the group must get: neither deletion nor compaction has passed it, it is no
+    /// marker, and the isolation level does not hide it.
+    pub fn first_record(self, offsets: Offsets, term: &Term) -> Option<i64> {
+        let mut next = offsets.start.max(self.log.removed_below.map_or(0, |below| below.0));
+        while next < offsets.end {
+            let Some((_, batch)) = self.batch_at(next) else { return Some(next) };
+            let is_hidden = !term.reads_aborted
+                && batch.producer.is_some_and(|producer| self.is_aborted(producer.id, batch.last) != Some(false));
+            if batch.marker_of().is_none() && !is_hidden {
+                return Some(next);
+            }
+            next = batch.last.0 + 1;
+        }
+        None
+    }
+
+    /// The first record of these that nothing can have finished.
+    pub fn first_unfinished(self, offsets: Offsets, term: &Term) -> Option<i64> {
+        term.endings.gaps(offsets).into_iter().find_map(|gap| self.first_record(gap, term))
+    }
+
+    /// The highest start offset that a leader may have in its memory.
+    pub fn highest_start(self, leader: &Leader, term: &Term) -> i64 {
+        self.first_unfinished(leader.start.max(term.stored_start)..i64::MAX, term).unwrap_or(i64::MAX)
+    }
+}
