@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::ApiKey;
-use report::{Activity, ApiUsed, GroupUsed, TopicRead, TopicUsed, TopicWritten};
+use report::{Activity, ApiUsed, Commits, GroupProtocol, GroupUsed, TopicRead, TopicUsed, TopicWritten};
 
 use crate::model::log::BatchOutcome;
 use crate::pace;
@@ -31,6 +31,12 @@ pub(crate) fn of(view: ProgramView<'_>) -> Activity {
     for (_, group) in view.groups.of(view.index) {
         activity.last_commit_ns = activity.last_commit_ns.max(group.advances.last().map(|at| at.0));
         *activity.committed.get_or_insert(0) += group.shares.values().map(|it| it.highest.unsigned_abs()).sum::<u64>();
+    }
+    for (_, queue) in view.queues.of(view.index) {
+        let acknowledged_at = queue.programs[&view.index].acknowledged_at;
+        activity.last_commit_ns = activity.last_commit_ns.max(acknowledged_at.map(|at| at.0));
+        let records = queue.partitions.values().flat_map(|partition| partition.records.values());
+        *activity.committed.get_or_insert(0) += records.filter(|record| record.settled_at.is_some()).count() as u64;
     }
     activity
 }
@@ -129,6 +135,16 @@ fn groups(view: ProgramView<'_>) -> Vec<GroupUsed> {
         row.session_ms = view.session(group).as_millis() as u64;
         row.commits = group.commits;
         row.topics = topics.into_iter().map(str::to_owned).collect();
+        rows.push(row);
+    }
+    for (name, queue) in view.queues.of(view.index) {
+        let membership = &queue.programs[&view.index];
+        let mut row = GroupUsed::default();
+        row.name = name.to_string();
+        row.protocol = GroupProtocol::Share;
+        row.session_ms = view.queues.session.as_millis() as u64;
+        row.commits = if membership.acknowledged_at.is_some() { Commits::Acknowledgements } else { Commits::Never };
+        row.topics = membership.subscription.iter().map(ToString::to_string).collect();
         rows.push(row);
     }
     rows

@@ -92,7 +92,7 @@ impl<'a> Live<'a> {
                 return false;
             }
         }
-        true
+        view.queues.of(view.index).all(|(_, queue)| queue.programs[&view.index].acknowledged_at.is_some())
     }
 
     /// Whether more time would not let it begin: its topics get no records, or it ends again and again.

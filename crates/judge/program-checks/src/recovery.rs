@@ -73,7 +73,7 @@ fn late_after(usual: Duration) -> Duration {
 /// A record that a group was to read.
 struct Delivery {
     written_at: Time,
-    /// When a commit passed it.
+    /// When a commit passed it, or its share group settled it.
     committed_at: Option<Time>,
 }
 
@@ -92,6 +92,17 @@ fn deliveries(view: ProgramView<'_>) -> Vec<Vec<Delivery>> {
                 }
                 while later.next_if(|commit| commit.offset <= record.offset).is_some() {}
                 let committed_at = later.peek().map(|commit| commit.at);
+                records.push(Delivery { written_at: record.write.at, committed_at });
+            }
+            partitions.push(records);
+        }
+    }
+    for (_, queue) in view.traffic.queues.of(view.index) {
+        for (log, partition) in &queue.partitions {
+            let Some(first_at) = partition.records.values().find_map(|record| record.settled_at) else { continue };
+            let mut records = Vec::new();
+            for record in view.visible(*log).filter(|record| record.write.at >= first_at) {
+                let committed_at = partition.records.get(&record.offset).and_then(|it| it.settled_at);
                 records.push(Delivery { written_at: record.write.at, committed_at });
             }
             partitions.push(records);

@@ -5,7 +5,7 @@ use report::ProgramRow;
 use scenario::{Life, PROGRAM_CHECKS, ProgramCheck, Promise};
 
 use crate::checks::copies::Copies;
-use crate::checks::{acked, commits, crashes, exits, inputs, outputs, positions, reading, retries, said};
+use crate::checks::{accepts, acked, commits, crashes, exits, inputs, outputs, positions, reading, retries, said};
 use crate::findings::Findings;
 use crate::model::log::Log;
 use crate::model::traffic::Traffic;
@@ -108,6 +108,7 @@ fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Stan
     commits::foreign(view, findings);
     let readings = reading::readings(view, findings);
     commits::skipped(view, findings, &readings);
+    let accepted = accepts::accepted(view, findings);
     let copies = Copies::of(view, findings);
     if let Some(copies) = &copies {
         outputs::unfounded(copies, findings);
@@ -120,6 +121,7 @@ fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Stan
         return findings.unjudged("stalled", "the run ended early, so what was left undone is not judged");
     }
     match &copies {
+        Some(copies) if view.reads_as_queue(&copies.pipeline.from) => accepts::inputs(copies, findings, &accepted),
         Some(copies) if view.keeps_offsets_elsewhere() => {
             positions::judge(copies, findings, standing.is_some_and(|standing| standing.has_caught_up(view)));
         }
@@ -128,7 +130,7 @@ fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Stan
     }
     crashes::judge(view, findings);
     said::accepted(view, findings);
-    said::done(view, findings, &readings);
+    said::done(view, findings, &readings, &accepted);
     exits::judge(view, findings);
     match standing {
         Some(standing) => standing.judge(view, findings),

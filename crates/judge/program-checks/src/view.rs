@@ -6,7 +6,7 @@ use std::time::Duration;
 use check::StoryLine;
 use history::Keep;
 use protocol::run_time::Time;
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use report::GroupProtocol;
 use report::measure::FaultSpan;
 
@@ -113,7 +113,16 @@ impl<'a> ProgramView<'a> {
     /// Whether committed offsets do not say how far it has come.
     pub fn keeps_offsets_elsewhere(self) -> bool {
         let subject = self.subject();
-        subject.keeps_offsets_elsewhere || subject.pipeline.is_some() && self.groups.of(self.index).next().is_none()
+        let has_group = self.groups.of(self.index).next().is_some() || self.queues.of(self.index).next().is_some();
+        subject.keeps_offsets_elsewhere || subject.pipeline.is_some() && !has_group
+    }
+
+    /// Whether it reads this topic of its inputs in a share group.
+    pub fn reads_as_queue(self, topic: &str) -> bool {
+        self.queues.of(self.index).any(|(name, queue)| {
+            self.subject().group.as_deref().is_none_or(|group| group == name.as_str())
+                && queue.programs[&self.index].subscription.contains(topic)
+        })
     }
 
     /// What the program has fetched of a partition.
@@ -153,7 +162,7 @@ impl<'a> ProgramView<'a> {
 
     /// A partition of these topics or of the coordinators that has lost committed records.
     pub fn lossy_partition(self, topics: &[&str]) -> Option<String> {
-        for topic in topics.iter().chain(&[OFFSETS_TOPIC, TRANSACTIONS_TOPIC]) {
+        for topic in topics.iter().chain(&[OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC]) {
             for log in self.traffic.logs.of_topic(topic) {
                 if self.has_lost(log) {
                     return Some(self.logs[log].name());

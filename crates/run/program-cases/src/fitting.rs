@@ -45,11 +45,13 @@ fn is_sent(profile: &Profile, api: ApiKey, state: ProgramState) -> bool {
         return api == OffsetForLeaderEpoch && state == ProgramState::Failover && knows_epochs;
     };
     let is_work = matches!(api, Produce | Fetch | Heartbeat | ConsumerGroupHeartbeat | OffsetCommit)
-        || matches!(api, AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | EndTxn);
+        || matches!(api, AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | EndTxn)
+        || matches!(api, ShareFetch | ShareGroupHeartbeat);
     match state {
         _ if matches!(api, GetTelemetrySubscriptions | PushTelemetry) => false,
         ProgramState::Steady => is_work || used.is_repeated,
-        ProgramState::Start => !is_work,
+        // A member that acknowledges within its fetches sends ShareAcknowledge only when it closes.
+        ProgramState::Start => !is_work && api != ShareAcknowledge,
         ProgramState::Rejoin => matches!(api, JoinGroup | SyncGroup | OffsetFetch | OffsetCommit),
         ProgramState::Failover => matches!(api, Metadata | FindCoordinator | ApiVersions | OffsetForLeaderEpoch),
     }
@@ -61,6 +63,7 @@ const fn changes_something(api: ApiKey) -> bool {
         api,
         Produce | OffsetCommit | JoinGroup | SyncGroup | ConsumerGroupHeartbeat | CreateTopics | DeleteRecords
     ) || matches!(api, InitProducerId | AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | EndTxn)
+        || matches!(api, ShareGroupHeartbeat | ShareFetch | ShareAcknowledge)
 }
 
 /// What each restart of a broker brings comes first. What takes long, or needs somebody's mistake, comes last.

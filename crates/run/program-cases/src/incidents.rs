@@ -121,7 +121,7 @@ pub(crate) fn script(profile: &Profile, incident: Incident) -> Option<Vec<Step>>
             ]
         }
         Incident::CoordinatorMoves => coordinator_moves(profile)?,
-        Incident::LeadersFlap if profile.input().is_some() => {
+        Incident::LeadersFlap if profile.input().is_some() && !profile.has_share_group() => {
             let not_yet = format!(r#"code = "UNKNOWN_LEADER_EPOCH", {ALL}"#);
             let asks = keys("force_error", &profile.requests("{OffsetForLeaderEpoch, ListOffsets}"), &not_yet);
             [&[Step::Fault(asks)][..], &change, &change].concat()
@@ -136,7 +136,8 @@ pub(crate) fn script(profile: &Profile, incident: Incident) -> Option<Vec<Step>>
         }
         Incident::ClusterRestart => vec![kill_all, sleep(4)],
         Incident::SilentBroker => vec![fault("isolate", &main.leader()), sleep(40), fault("reset_connections", &link)],
-        Incident::AbortedInputs if profile.input().is_some() => vec![sleep(5)],
+        // The isolation level of a share group is a property of the cluster, not of the program.
+        Incident::AbortedInputs if profile.input().is_some() && !profile.has_share_group() => vec![sleep(5)],
         Incident::WritesFail => vec![refuse_writes(profile, ALL)?, Step::AwaitEffect, Step::AwaitStart(seconds(40))],
         // A job ends by itself.
         _ if profile.activity.is_job() => return None,
@@ -177,7 +178,9 @@ fn of_instances(profile: &Profile, incident: Incident) -> Option<Vec<Step>> {
         Incident::Zombie if can_share => vec![fault("pause", &first), beyond_session, Step::AwaitWork],
         Incident::SecondInstance if can_share => vec![fault("kill", &second), beyond_session, sleep(3)],
         Incident::RebalanceAtFailover if can_share => {
-            let joins = keys("late_message", &profile.requests("{JoinGroup, ConsumerGroupHeartbeat}"), r#"by = "1ms""#);
+            let apis =
+                if profile.has_share_group() { "ShareGroupHeartbeat" } else { "{JoinGroup, ConsumerGroupHeartbeat}" };
+            let joins = keys("late_message", &profile.requests(apis), r#"by = "1ms""#);
             let kill = Step::OnStrike(Duration::from_millis(3), restarting("kill", &profile.group_coordinator()?));
             vec![
                 fault("stop", &second),
@@ -212,7 +215,7 @@ fn refuse_writes(profile: &Profile, which: &str) -> Option<Step> {
 
 fn coordinator_moves(profile: &Profile) -> Option<Vec<Step>> {
     let apis = "{JoinGroup, OffsetCommit, OffsetFetch, ConsumerGroupHeartbeat, InitProducerId, AddPartitionsToTxn, \
-                AddOffsetsToTxn, TxnOffsetCommit, EndTxn}";
+                AddOffsetsToTxn, TxnOffsetCommit, EndTxn, ShareGroupHeartbeat}";
     let loads =
         keys("force_error", &profile.requests(apis), &format!(r#"code = "COORDINATOR_LOAD_IN_PROGRESS", {ALL}"#));
     let mut steps = Vec::new();
@@ -227,7 +230,8 @@ fn lost_leader(profile: &Profile) -> Option<Vec<Step>> {
     let leader = profile.output()?.leader();
     let mut steps = Vec::new();
     if profile.input().is_some() {
-        let hold = keys("late_message", &profile.responses(ApiKey::Fetch), r#"by = "1200ms", for = "1s""#);
+        let api = if profile.has_share_group() { ApiKey::ShareFetch } else { ApiKey::Fetch };
+        let hold = keys("late_message", &profile.responses(api), r#"by = "1200ms", for = "1s""#);
         steps.extend([Step::Fault(hold), sleep(1)]);
     }
     steps.extend([fault("cut", &format!("{leader} | except({leader})")), sleep(1), fault("kill", &leader)]);

@@ -31,7 +31,14 @@ impl Profile {
 
     /// The group in which its instances share partitions.
     pub(crate) fn group(&self) -> Option<&GroupUsed> {
-        self.activity.groups.iter().find(|it| matches!(it.protocol, GroupProtocol::Classic | GroupProtocol::Consumer))
+        self.activity
+            .groups
+            .iter()
+            .find(|it| matches!(it.protocol, GroupProtocol::Classic | GroupProtocol::Consumer | GroupProtocol::Share))
+    }
+
+    pub(crate) fn has_share_group(&self) -> bool {
+        self.group().is_some_and(|group| group.protocol == GroupProtocol::Share)
     }
 
     pub(crate) fn session(&self) -> Duration {

@@ -50,7 +50,7 @@ pub(crate) fn script(profile: &Profile, api: ApiKey, fault: RequestFault, state:
 fn strike(profile: &Profile, api: ApiKey, fault: RequestFault) -> String {
     let strike = |word: &str, more: &str| {
         let keys = keys(word, &profile.responses(api), more);
-        if api == ApiKey::Fetch { format!(r#"{keys}, with = "records""#) } else { keys }
+        if matches!(api, ApiKey::Fetch | ApiKey::ShareFetch) { format!(r#"{keys}, with = "records""#) } else { keys }
     };
     match fault {
         // The second request is often the retry.
@@ -69,6 +69,7 @@ fn force(profile: &Profile, api: ApiKey, code: ErrorCode, times: u32) -> String 
 fn call_to_rejoin(profile: &Profile) -> Option<String> {
     Some(match profile.group()?.protocol {
         GroupProtocol::Consumer => force(profile, ApiKey::ConsumerGroupHeartbeat, ErrorCode::FencedMemberEpoch, 1),
+        GroupProtocol::Share => force(profile, ApiKey::ShareGroupHeartbeat, ErrorCode::FencedMemberEpoch, 1),
         _ => force(profile, ApiKey::Heartbeat, ErrorCode::RebalanceInProgress, 1),
     })
 }

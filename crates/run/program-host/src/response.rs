@@ -2,6 +2,7 @@
 
 use protocol::messages::{
     DescribeClusterResponse, FetchResponse, FindCoordinatorResponse, MetadataResponse, ProduceResponse,
+    ShareAcknowledgeResponse, ShareFetchResponse,
 };
 use protocol::{ApiKey, Chunks, Message, Str};
 use runtime::Address;
@@ -50,6 +51,8 @@ impl Response {
             ApiKey::DescribeCluster => self.rewrite(|it: &mut DescribeClusterResponse| each!(it.brokers)),
             ApiKey::Produce => self.rewrite(|it: &mut ProduceResponse| each!(it.node_endpoints)),
             ApiKey::Fetch => self.rewrite(|it: &mut FetchResponse| each!(it.node_endpoints)),
+            ApiKey::ShareFetch => self.rewrite(|it: &mut ShareFetchResponse| each!(it.node_endpoints)),
+            ApiKey::ShareAcknowledge => self.rewrite(|it: &mut ShareAcknowledgeResponse| each!(it.node_endpoints)),
             ApiKey::FindCoordinator => self.rewrite(|it: &mut FindCoordinatorResponse| {
                 replace(&mut it.host, &mut it.port);
                 each!(it.coordinators) || !it.host.is_empty()
@@ -110,5 +113,12 @@ mod tests {
             |host: &'static str, port| fetch_response::NodeEndpoint { host: host.into(), port, ..Default::default() };
         let fetched = FetchResponse { node_endpoints: vec![at("b2", 9092)], ..Default::default() };
         assert_eq!(sent(ApiKey::Fetch, 16, &fetched).node_endpoints, [at("127.0.0.1", 40_002)]);
+
+        let mut fetched = ShareFetchResponse { node_endpoints: vec![Default::default()], ..Default::default() };
+        fetched.node_endpoints[0].host = "b2".into();
+        assert_eq!(sent(ApiKey::ShareFetch, 1, &fetched).node_endpoints[0].port, 40_002);
+        let mut refused = ShareAcknowledgeResponse { node_endpoints: vec![Default::default()], ..Default::default() };
+        refused.node_endpoints[0].host = "b2".into();
+        assert_eq!(sent(ApiKey::ShareAcknowledge, 1, &refused).node_endpoints[0].port, 40_002);
     }
 }

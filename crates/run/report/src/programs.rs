@@ -202,6 +202,8 @@ pub enum GroupProtocol {
     Consumer,
     /// A classic group that shares out something else than partitions, like the workers of Kafka Connect.
     Other,
+    /// KIP-932.
+    Share,
 }
 
 /// How a group commits offsets.
@@ -215,4 +217,6 @@ pub enum Commits {
     Directly,
     /// With TxnOffsetCommit.
     InTransactions,
+    /// A share group acknowledges single records.
+    Acknowledgements,
 }

@@ -31,6 +31,10 @@ fn search(message: &WireMessage, content: Content) -> Option<bool> {
     let commits = content == Content::Commit;
     Some(match (content, message.frame.api) {
         (Content::Error, _) => has_error(message)?,
+        (Content::Records, ApiKey::ShareFetch) => {
+            let topics = &message.decode::<m::ShareFetchResponse>()?.responses;
+            topics.iter().flat_map(|it| &it.partitions).any(|it| !it.acquired_records.is_empty())
+        }
         (Content::Records, _) => fetched()?.any(|it| it.records.as_ref().is_some_and(|records| !records.is_empty())),
         (Content::DivergingEpoch, _) => fetched()?.any(|it| it.diverging_epoch.end_offset >= 0),
         (Content::SnapshotId, _) => fetched()?.any(|it| it.snapshot_id.end_offset >= 0),

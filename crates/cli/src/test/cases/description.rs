@@ -209,6 +209,7 @@ pub fn sentences(program: &Program, activity: &Activity) -> String {
         let commits = match it.commits {
             Commits::Never => "never commits",
             Commits::InTransactions => "commits in transactions",
+            Commits::Acknowledgements => "acknowledges single records",
             _ => "commits offsets",
         };
         let session = if it.session_ms > 0 {

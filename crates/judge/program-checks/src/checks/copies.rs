@@ -105,6 +105,28 @@ impl<'a> Copies<'a> {
         self.view.records.identity(&self.pipeline.to, &self.pipeline.output_by, id)
     }
 
+    /// The program's last send with an output for this input.
+    pub fn last_send_for(&self, input: RecordId) -> Option<&'a Send> {
+        let identity = self.of_input(input);
+        self.view.own_sends().rfind(|send| {
+            self.view.logs[send.log].topic() == self.pipeline.to
+                && send.records.clone().any(|id| self.of_output(id) == identity)
+        })
+    }
+
+    /// Lists as not judged so many inputs without an identity, and so many that share theirs.
+    pub fn note_unclear_inputs(&self, findings: &mut Findings, nameless: usize, alike: usize) {
+        let by = &self.pipeline.by;
+        if nameless > 0 {
+            findings.unjudged("input-lost", format!("{} without a {by}", counted(nameless, "input")));
+        }
+        if alike > 0 {
+            let inputs = counted(alike, "input");
+            let why = format!("{inputs} share a {by}, so one output counts for several; `match` something unique");
+            findings.unjudged("input-lost", why);
+        }
+    }
+
     /// The visible outputs that the program has written, with their sends.
     pub fn own<'b>(&'b self, family: &'b [Known<'a>]) -> impl Iterator<Item = (&'b Stored<'a>, &'a Send)> {
         visible(family).filter_map(|record| Some((record, self.view.own_send(record.write)?)))

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use check::Violation;
+use check::{StoryLine, Violation};
 use history::counted;
 use protocol::run_time::Time;
 
@@ -14,7 +14,8 @@ use crate::checks::retries::why_failed;
 use crate::findings::Findings;
 use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
-use crate::view::Stored;
+use crate::model::sends::Send;
+use crate::view::{ProgramView, Stored};
 use crate::words::{Evidence, duration, offsets, share, shown};
 
 const SLUG: &str = "input-lost";
@@ -61,22 +62,13 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
         }
     }
     let by = &pipeline.by;
-    if nameless > 0 {
-        findings.unjudged(SLUG, format!("{} without a {by}", counted(nameless, "input")));
-    }
+    copies.note_unclear_inputs(findings, nameless, alike);
     if under_way > 0 {
         findings
             .unjudged(SLUG, format!("{} that may still be in a topic between its stages", counted(under_way, "input")));
     }
     assert!(under_way + alike + lost.len() + early.len() <= judged, "an input is counted at most once");
     judged -= under_way;
-    if alike > 0 {
-        let inputs = counted(alike, "input");
-        findings.unjudged(
-            SLUG,
-            format!("{inputs} share a {by}, so one output counts for several; `match` something unique"),
-        );
-    }
     if pipeline.filters {
         return findings.count("inputs without an output", lost.len());
     }
@@ -161,25 +153,9 @@ fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (readin
         &format!("; no output is stored for {}", offsets(input.offset, last)),
     )];
     story.extend(reading.what_followed(view, commit, input.offset));
-    let identity = copies.of_input(input.id);
-    let sent = view.own_sends().rfind(|send| {
-        view.logs[send.log].topic() == copies.pipeline.to
-            && send.records.clone().any(|id| copies.of_output(id) == identity)
-    });
+    let sent = copies.last_send_for(input.id);
     let written = sent.and_then(|send| view.write_of(send));
-    if let Some(send) = sent {
-        let what = match written {
-            Some((_, BatchOutcome::Aborted(_))) => "its transaction is aborted".to_owned(),
-            Some(_) if send.acked_at().is_some() => "only the leader has it when it is acknowledged".to_owned(),
-            _ => why_failed(send),
-        };
-        story.push(view.by(send.at, send.by, format!("sends the output, but {what}")));
-        if let Some((write, outcome)) = written
-            && outcome.is_gone()
-        {
-            story.extend(successor(view, send, write));
-        }
-    }
+    story.extend(sent.into_iter().flat_map(|send| output_story(view, send)));
     let evidence = Evidence { claim, count: lost.len(), at: commit.at, story: view.with_incidents(story) };
     // A process that commits twice more has not crashed while it handled the input.
     let by = commit.committer.map(|it| it.by);
@@ -205,4 +181,21 @@ fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (readin
         _ => evidence
             .cure("Commit an offset only after its output is acknowledged (automatic commits do not wait for that)."),
     }
+}
+
+/// What became of an output that was sent and is not stored.
+pub(crate) fn output_story(view: ProgramView<'_>, send: &Send) -> Vec<StoryLine> {
+    let written = view.write_of(send);
+    let what = match written {
+        Some((_, BatchOutcome::Aborted(_))) => "its transaction is aborted".to_owned(),
+        Some(_) if send.acked_at().is_some() => "only the leader has it when it is acknowledged".to_owned(),
+        _ => why_failed(send),
+    };
+    let mut story = vec![view.by(send.at, send.by, format!("sends the output, but {what}"))];
+    if let Some((write, outcome)) = written
+        && outcome.is_gone()
+    {
+        story.extend(successor(view, send, write));
+    }
+    story
 }

@@ -1,5 +1,6 @@
 //! The checks of records and offsets. Each writes what it finds into the program's findings.
 
+pub(crate) mod accepts;
 pub(crate) mod acked;
 pub(crate) mod commits;
 pub(crate) mod copies;

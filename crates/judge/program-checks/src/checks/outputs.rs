@@ -83,6 +83,7 @@ pub(crate) fn unfounded(copies: &Copies<'_>, findings: &mut Findings) {
     let from = &copies.pipeline.from;
     let by = &copies.pipeline.by;
     let violation = match aborted_input {
+        Some(_) if view.reads_as_queue(from) => evidence.cure("Give the group share.isolation.level=read_committed."),
         Some(_) => evidence.cure("Read with isolation.level=read_committed."),
         None => {
             evidence.cure(&format!("No record of {from} has its {by}. Keep that unchanged, or `match` something else."))
@@ -207,7 +208,9 @@ pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
             commits_without_member |= committer.member.is_none();
         }
     }
-    let violation = if one.send.transaction.is_none() {
+    let violation = if view.reads_as_queue(&copies.pipeline.from) {
+        evidence.cure("A share group may deliver a record twice. Promise at-least-once, or read in a consumer group.")
+    } else if one.send.transaction.is_none() {
         evidence.cure("Write the outputs and commit the offsets in one transaction, or promise at-least-once.")
     } else if !commits_in_transactions {
         evidence.cure("Commit the offsets in the transaction of their outputs (sendOffsetsToTransaction).")
@@ -267,7 +270,9 @@ pub(crate) fn order(copies: &Copies<'_>, findings: &mut Findings) {
     let story = view.with_incidents(vec![writes(late), writes(early)]);
     let late_send = early.output.send;
     let evidence = Evidence { claim, count: swapped.len(), at: late_send.at, story };
-    let violation = if late_send.is_idempotent {
+    let violation = if view.reads_as_queue(&copies.pipeline.from) {
+        evidence.cure("A share group keeps no order. Read in a consumer group.")
+    } else if late_send.is_idempotent {
         evidence.cure("Handle the inputs of a key one after the other, and do not go on after a send has failed.")
     } else {
         evidence.cure("Enable idempotence, and handle the inputs of a key one after the other.")

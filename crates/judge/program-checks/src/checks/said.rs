@@ -6,6 +6,7 @@ use history::counted;
 use protocol::run_time::Time;
 use scenario::Pattern;
 
+use crate::checks::accepts::Accepted;
 use crate::checks::acked::successor;
 use crate::checks::reading::Reading;
 use crate::checks::retries::why_failed;
@@ -43,12 +44,28 @@ enum Found<'a> {
     Stored(Time),
 }
 
-/// A record that a group has committed.
+/// How a program has told the cluster that it needs a record no more.
+#[derive(Clone, Copy)]
+enum Settled<'a> {
+    Commit(&'a Reading<'a>),
+    Accept(&'a Accepted<'a>),
+}
+
+/// A record that a group has committed, or a share group accepted.
 struct Committed<'a> {
-    reading: &'a Reading<'a>,
+    settled: Settled<'a>,
     record: &'a Stored<'a>,
     /// Whether a line has called it done.
     is_done: bool,
+}
+
+impl Committed<'_> {
+    fn at(&self) -> Time {
+        match self.settled {
+            Settled::Commit(reading) => reading.passing(self.record.offset).at,
+            Settled::Accept(accepted) => accepted.acknowledgement.at,
+        }
+    }
 }
 
 /// The record that a line names, if the pattern matches it.
@@ -192,7 +209,12 @@ fn unmatched(view: ProgramView<'_>, key: &str, claims: &[(Name<'_>, &Said)], ver
     }
 }
 
-pub(crate) fn done(view: ProgramView<'_>, findings: &mut Findings, readings: &[Reading<'_>]) {
+pub(crate) fn done(
+    view: ProgramView<'_>,
+    findings: &mut Findings,
+    readings: &[Reading<'_>],
+    accepted: &[Accepted<'_>],
+) {
     let subject = view.subject();
     let Some(pattern) = &subject.says.done else {
         if subject.pipeline.is_none() && view.is_reader() {
@@ -205,14 +227,22 @@ pub(crate) fn done(view: ProgramView<'_>, findings: &mut Findings, readings: &[R
     let said: BTreeSet<Name<'_>> = claims.iter().map(|(name, _)| *name).collect();
     // By group and topic.
     let mut read: BTreeMap<(&str, &str), Vec<Committed<'_>>> = BTreeMap::new();
+    let is_done = |it: &Stored<'_>| names(view, it.log, it.id, Some(it.offset)).any(|name| said.contains(&name));
     for reading in readings {
         let topic = view.traffic.logs[reading.log].topic();
         if subject.must_handle(topic) && reading.is_exclusive_to(subject) {
             let records = read.entry((reading.name, topic)).or_default();
             for record in &reading.records {
-                let is_done = names(view, record.log, record.id, Some(record.offset)).any(|name| said.contains(&name));
-                records.push(Committed { reading, record, is_done });
+                records.push(Committed { settled: Settled::Commit(reading), record, is_done: is_done(record) });
             }
+        }
+    }
+    for it in accepted {
+        let topic = view.traffic.logs[it.record.log].topic();
+        if subject.must_handle(topic) {
+            let committed =
+                Committed { settled: Settled::Accept(it), record: &it.record, is_done: is_done(&it.record) };
+            read.entry((it.group, topic)).or_default().push(committed);
         }
     }
     // The lines may be about only one of several topics, and those may share some keys.
@@ -254,21 +284,27 @@ pub(crate) fn done(view: ProgramView<'_>, findings: &mut Findings, readings: &[R
         }
     }
     findings.judged(SLUG, judged);
-    let Some(Committed { reading, record, .. }) = lost.iter().min_by_key(|it| it.reading.passing(it.record.offset).at)
-    else {
-        return;
+    let Some(first) = lost.iter().min_by_key(|it| it.at()) else { return };
+    let record = first.record;
+    let evidence = |verb: &str, story| {
+        let records = share(lost.len(), judged, "record");
+        let place = view.place(record);
+        let claim = format!("{} {verb} {records} that it never called done, the first is {place}", view.name());
+        Evidence { claim, count: lost.len(), at: first.at(), story: view.with_incidents(story) }
     };
-    let commit = reading.passing(record.offset);
-    let claim = format!(
-        "{} committed {} that it never called done, the first is {}",
-        view.name(),
-        share(lost.len(), judged, "record"),
-        view.place(record)
-    );
-    let mut story = vec![view.commit_line(commit, record.log, &format!("; no line names offset {}", record.offset))];
-    story.extend(reading.what_followed(view, commit, record.offset));
-    let evidence = Evidence { claim, count: lost.len(), at: commit.at, story: view.with_incidents(story) };
-    let cure =
-        "Commit an offset only after its record is done; automatic commits do not wait for that. Flush each line.";
-    findings.report(SLUG, evidence.cure(cure));
+    let violation = match first.settled {
+        Settled::Commit(reading) => {
+            let commit = reading.passing(record.offset);
+            let mut story =
+                vec![view.commit_line(commit, record.log, &format!("; no line names offset {}", record.offset))];
+            story.extend(reading.what_followed(view, commit, record.offset));
+            evidence("committed", story).cure(
+                "Commit an offset only after its record is done; automatic commits do not wait for that. Flush each \
+                 line.",
+            )
+        }
+        Settled::Accept(accepted) => evidence("accepted", accepted.story(view, "no line names it"))
+            .cure("Accept a record only after it is done; by default the next poll accepts it. Flush each line."),
+    };
+    findings.report(SLUG, violation);
 }

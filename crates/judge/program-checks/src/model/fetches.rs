@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use protocol::Str;
 use protocol::batch::Batches;
-use protocol::messages::{FetchRequest, FetchResponse};
+use protocol::messages::{FetchRequest, FetchResponse, ShareFetchRequest, ShareFetchResponse};
 use protocol::run_time::Time;
 use runtime::WireMessage;
 
 use crate::model::instances::Process;
 use crate::model::logs::{LogId, Logs};
+use crate::model::queues::Queues;
 
 /// A response continues one of so many last stretches, since several consumers may read a partition side by side.
 const SIDE_BY_SIDE: usize = 8;
@@ -94,6 +96,47 @@ impl Fetches {
                         _ => span.start,
                     };
                     fetched.add(Stretch { by, at, offsets: from..span.end });
+                }
+            }
+        }
+        Some(())
+    }
+
+    /// A program has written a ShareFetch request.
+    pub fn asked_in_share_group(&mut self, by: Process, message: &WireMessage, logs: &Logs) -> Option<()> {
+        for topic in &message.decode::<ShareFetchRequest>()?.topics {
+            for part in &topic.partitions {
+                if let Some(log) = logs.find((&Str::EMPTY, topic.topic_id), part.partition_index) {
+                    self.all.entry((by.program, log)).or_default();
+                }
+            }
+        }
+        Some(())
+    }
+
+    /// Its host has read the response. Only the acquired records of the batches are the program's.
+    pub fn acquired(
+        &mut self,
+        at: Time,
+        by: Process,
+        message: &WireMessage,
+        logs: &Logs,
+        queues: &Queues,
+    ) -> Option<()> {
+        let group = message.request.as_ref()?.decode::<ShareFetchRequest>()?.group_id.as_ref()?;
+        for topic in &message.decode::<ShareFetchResponse>()?.responses {
+            for data in &topic.partitions {
+                let Some(log) = logs.find((&Str::EMPTY, topic.topic_id), data.partition_index) else { continue };
+                let fetched = self.all.entry((by.program, log)).or_default();
+                let batches = Batches::new(data.records.clone().unwrap_or_default()).map_while(Result::ok);
+                let markers = batches.filter(|it| it.header.is_control()).map(|it| it.header.base_offset.0);
+                let markers = Vec::from_iter(markers);
+                for range in &data.acquired_records {
+                    let offsets = range.first_offset..range.last_offset + 1;
+                    let without_record = markers.iter().filter(|marker| offsets.contains(marker)).count();
+                    fetched.records += offsets.end.abs_diff(offsets.start) - without_record as u64;
+                    fetched.reads_uncommitted |= !queues.reads_committed(group);
+                    fetched.add(Stretch { by, at, offsets });
                 }
             }
         }

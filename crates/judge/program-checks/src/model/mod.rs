@@ -6,6 +6,7 @@ pub(crate) mod instances;
 pub(crate) mod log;
 pub(crate) mod logs;
 pub(crate) mod parts;
+pub(crate) mod queues;
 pub(crate) mod records;
 pub(crate) mod requests;
 pub(crate) mod sends;

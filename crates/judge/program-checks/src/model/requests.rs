@@ -38,7 +38,8 @@ impl Request {
 
     /// Whether a request of the same API to this broker tries again what this one has asked for.
     fn is_repeated_at(&self, broker: &str) -> bool {
-        *self.broker == *broker || !matches!(self.api, ApiKey::Produce | ApiKey::Fetch | ApiKey::ListOffsets)
+        *self.broker == *broker
+            || !matches!(self.api, ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch | ApiKey::ListOffsets)
     }
 }
 
@@ -116,7 +117,7 @@ impl Requests {
         let is_repeated = |earlier: &Request| earlier.api == api && earlier.is_repeated_at(&request.broker);
         if codes.is_empty() {
             of_api.succeeded_at = Some(request.at);
-            if matches!(api, ApiKey::Produce | ApiKey::Fetch) {
+            if matches!(api, ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch) {
                 self.working_since.get_or_insert(at);
             }
             self.errors.retain(|error| !is_repeated(&error.request) || error.last_at > request.at);
@@ -143,7 +144,8 @@ impl Requests {
 
     /// It has got new records of all its partitions since this time, from whichever brokers.
     pub fn has_fetched_all_since(&mut self, since: Time) {
-        self.errors.retain(|error| error.request.api != ApiKey::Fetch || error.last_at >= since);
+        self.errors
+            .retain(|error| !matches!(error.request.api, ApiKey::Fetch | ApiKey::ShareFetch) || error.last_at >= since);
     }
 
     /// Since when it waits for its coordinator to end a rebalance.

@@ -11,7 +11,7 @@ use protocol::messages::{
     CreateTopicsRequest, CreateTopicsResponse, InitProducerIdRequest, MetadataResponse, ProduceRequest,
 };
 use protocol::run_time::Time;
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, Decoder, ErrorCode, LeaderEpoch, NodeId, Str, TopicPartition, remarks_of};
 use runtime::{Fact, Observation, WireMessage};
 use scenario::{Avro, Life};
@@ -21,6 +21,7 @@ use crate::model::groups::{Exchange, Groups};
 use crate::model::instances::{Instances, Process};
 use crate::model::log::{Kind, Write};
 use crate::model::logs::{LogId, Logs};
+use crate::model::queues::Queues;
 use crate::model::records::Records;
 use crate::model::sends::Sends;
 use crate::subject::Subject;
@@ -38,6 +39,7 @@ pub struct Traffic {
     pub(crate) sends: Sends,
     pub(crate) fetches: Fetches,
     pub(crate) groups: Groups,
+    pub(crate) queues: Queues,
     /// The partition of `__transaction_state` that has the records of each transactional id.
     pub transactions: BTreeMap<Str, TopicPartition>,
     /// The longest timeout for which a program has asked with each of its transactional ids.
@@ -61,6 +63,11 @@ impl Traffic {
     /// A topic that no program creates is compacted.
     pub fn compacts(&mut self, topic: &str) {
         self.logs.compacted.insert(topic.to_owned());
+    }
+
+    /// The cluster gives this session timeout to share groups.
+    pub fn set_share_session(&mut self, session: Duration) {
+        self.queues.session = session;
     }
 
     /// The values of a topic are Avro.
@@ -101,6 +108,12 @@ impl Traffic {
             Fact::MessageRead(message) if message.frame.is_answer => self.response_read(at, message),
             Fact::MessageRead(message) => self.request_read(at, message),
             Fact::RequestAbandoned(request) => self.abandoned(at, request),
+            Fact::Share { group, topic_id, partition, step } => {
+                if let Some(log) = self.logs.find((&Str::EMPTY, *topic_id), *partition) {
+                    self.queues.stepped(at, group, log, step);
+                }
+                None
+            }
             // A twin of a broker is no node until it takes over.
             Fact::BatchWritten { partition, leader_epoch, base, batch } if !node.is_none() => {
                 let log = self.logs.id(partition);
@@ -121,13 +134,17 @@ impl Traffic {
         if is_awaited && let Some(timed) = program.exchanges.timed(&request.route.to, request.frame.api) {
             timed.unanswered += 1;
         }
-        if matches!(request.frame.api, ApiKey::Fetch | ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat) {
+        if matches!(
+            request.frame.api,
+            ApiKey::Fetch | ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat | ApiKey::ShareGroupHeartbeat
+        ) {
             program.asked_at.get_or_insert(Time(request.written_ns));
         }
         self.instances.requests.entry(by).or_default().sent(request, is_awaited);
         match request.frame.api {
             ApiKey::Produce => self.sends.sent(by, request, &self.logs, &mut self.records),
             ApiKey::Fetch => self.fetches.asked(by, request, &self.logs),
+            ApiKey::ShareFetch => self.fetches.asked_in_share_group(by, request, &self.logs),
             ApiKey::EndTxn => self.sends.ending(request),
             ApiKey::InitProducerId => self.note_timeout(request.decode()?),
             _ => None,
@@ -146,6 +163,9 @@ impl Traffic {
         if client.is_some() && request.frame.api == ApiKey::Produce {
             self.sends.arrive(request);
         }
+        if let Some(by) = client {
+            self.queues.arrive(by, request, &self.logs);
+        }
         self.groups.arrive(&Exchange { at, client, request, logs: &self.logs })
     }
 
@@ -153,6 +173,7 @@ impl Traffic {
         let request = response.request.as_deref()?;
         let client = self.instances.on(&response.route.to);
         self.groups.answered(&Exchange { at, client, request, logs: &self.logs }, response);
+        self.queues.answered(at, request, response, &self.logs);
         let Process { program: index, .. } = client?;
         let program = &mut self.instances.programs[index];
         program.abandoned.insert((request.frame.api, request.version), None);
@@ -209,8 +230,12 @@ impl Traffic {
         }
         match response.frame.api {
             ApiKey::Produce => self.sends.responded(at, response, &self.logs),
-            ApiKey::Fetch => {
-                self.fetches.got(at, by, response, &self.logs);
+            api @ (ApiKey::Fetch | ApiKey::ShareFetch) => {
+                if api == ApiKey::Fetch {
+                    self.fetches.got(at, by, response, &self.logs);
+                } else {
+                    self.fetches.acquired(at, by, response, &self.logs, &self.queues);
+                }
                 let with_records = self.fetches.of(by.program).filter(|(_, fetched)| fetched.advances > 0);
                 let since = with_records.map(|(_, fetched)| fetched.farthest.0).min()?;
                 self.instances.requests.get_mut(&by)?.has_fetched_all_since(since);
@@ -254,6 +279,7 @@ impl Traffic {
         let mut write = Write { offsets, records: 0..0, epoch, at, kind, send: None };
         match log.topic() {
             _ if header.is_control() => {}
+            SHARE_GROUPS_TOPIC => {}
             TRANSACTIONS_TOPIC => {
                 self.transactions.extend(transactional_id(batch).map(|id| (id, log.partition.clone())))
             }

@@ -3,6 +3,7 @@
 //! Silence alone proves nothing, since a program may have finished. A violation needs work that is left undone.
 
 mod group;
+mod queue;
 mod reader;
 pub(crate) mod watched;
 mod writer;
@@ -36,8 +37,9 @@ impl Standing {
         let mut programs = Vec::new();
         for index in 0..traffic.instances.programs.len() {
             let view = ProgramView { traffic, ending, outcomes: &outcomes, index };
-            let is_due =
-                wait.length() >= view.subject().patience.saturating_add(view.longest_session() + backoff(ending, wait));
+            let hold_times = traffic.queues.of(index).map(|(_, it)| queue::hold_time(traffic.queues.session, it));
+            let session = hold_times.fold(view.longest_session(), Duration::max);
+            let is_due = wait.length() >= view.subject().patience.saturating_add(session + backoff(ending, wait));
             let watched = Watched { view, wait, is_due };
             let mut states = Vec::new();
             if view.subject().life == Life::Service {
@@ -46,6 +48,9 @@ impl Standing {
                 } else {
                     for (name, group) in traffic.groups.of(index) {
                         states.extend(group::state(watched, name, group));
+                    }
+                    for (name, queue) in traffic.queues.of(index) {
+                        states.extend(queue::state(watched, name, queue));
                     }
                 }
                 states.extend(writer::state(watched));

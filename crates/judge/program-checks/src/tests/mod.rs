@@ -6,4 +6,5 @@ mod groups;
 mod lab;
 mod links;
 mod progress;
+mod queues;
 mod writers;

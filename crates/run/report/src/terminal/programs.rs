@@ -95,10 +95,11 @@ fn activity(activity: &Activity) -> Vec<String> {
         let members = if group.protocol == GroupProtocol::Manual { "no members" } else { &session };
         let commits = match group.commits {
             Commits::Never => ", no commits",
-            Commits::Directly => "",
+            Commits::Directly | Commits::Acknowledgements => "",
             Commits::InTransactions => ", commits in transactions",
         };
-        format!("group {} ({members}{commits})", group.name.escape_debug())
+        let kind = if group.protocol == GroupProtocol::Share { "share group" } else { "group" };
+        format!("{kind} {} ({members}{commits})", group.name.escape_debug())
     });
     let writes = activity.writes.iter().map(|it| {
         let how = match (it.is_transactional, it.is_idempotent, it.acks) {

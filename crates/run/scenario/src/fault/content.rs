@@ -78,7 +78,8 @@ impl Content {
     pub const fn apis(self, answers: bool) -> &'static [ApiKey] {
         match (self, answers) {
             (Self::Error, true) => WITH_ERRORS,
-            (Self::Records | Self::DivergingEpoch | Self::SnapshotId, true) => &[ApiKey::Fetch],
+            (Self::Records, true) => &[ApiKey::Fetch, ApiKey::ShareFetch],
+            (Self::DivergingEpoch | Self::SnapshotId, true) => &[ApiKey::Fetch],
             (Self::Vote, true) => &[ApiKey::Vote],
             (Self::Commit | Self::Abort, false) => &[ApiKey::EndTxn, ApiKey::WriteTxnMarkers],
             (Self::Assignment, true) => &[ApiKey::SyncGroup, ApiKey::ConsumerGroupHeartbeat],

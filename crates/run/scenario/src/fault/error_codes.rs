@@ -110,6 +110,15 @@ pub fn forced_errors(api: ApiKey) -> Vec<ErrorCode> {
             &[UnknownMemberId, FencedMemberEpoch, FencedInstanceId, UnreleasedInstanceId],
             &[UnsupportedAssignor, InvalidRegularExpression, UnsupportedVersion],
         ],
+        ApiKey::ShareGroupHeartbeat => &[
+            COORDINATOR,
+            &[GroupAuthorizationFailed, TopicAuthorizationFailed, GroupMaxSizeReached],
+            &[UnknownMemberId, FencedMemberEpoch],
+        ],
+        // The error of a partition would have to raise the epoch of the broker's session.
+        ApiKey::ShareFetch | ApiKey::ShareAcknowledge => {
+            &[&[ShareSessionNotFound, InvalidShareSessionEpoch, GroupAuthorizationFailed]]
+        }
         ApiKey::OffsetCommit => &[COORDINATOR, GROUP, MEMBER, GENERATION, COMMIT, &[StaleMemberEpoch, GroupIdNotFound]],
         ApiKey::OffsetFetch => &[
             COORDINATOR,
@@ -172,7 +181,7 @@ pub const fn can_retry(api: ApiKey, code: ErrorCode) -> bool {
         // Kafka calls these retriable, but they also tell of damaged bytes, or of a topic that is gone for good.
         CorruptMessage | InconsistentTopicId => false,
         UnknownTopicOrPartition | UnknownTopicId => {
-            matches!(api, ApiKey::Produce | ApiKey::Fetch | ApiKey::ListOffsets)
+            matches!(api, ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch | ApiKey::ListOffsets)
         }
         ConcurrentTransactions => true,
         _ => code.is_retriable(),

@@ -15,6 +15,13 @@ pub fn response(refusal: &ForcedError<'_>) -> Option<Chunks> {
         ApiKey::LeaveGroup => refusal.of(leave_group),
         ApiKey::ConsumerGroupHeartbeat => refusal
             .of(|_: &ConsumerGroupHeartbeatRequest, error_code| m!(ConsumerGroupHeartbeatResponse { error_code })),
+        ApiKey::ShareGroupHeartbeat => {
+            refusal.of(|_: &ShareGroupHeartbeatRequest, error_code| m!(ShareGroupHeartbeatResponse { error_code }))
+        }
+        ApiKey::ShareFetch => refusal.of(|_: &ShareFetchRequest, error_code| m!(ShareFetchResponse { error_code })),
+        ApiKey::ShareAcknowledge => {
+            refusal.of(|_: &ShareAcknowledgeRequest, error_code| m!(ShareAcknowledgeResponse { error_code }))
+        }
         ApiKey::OffsetCommit => refusal.of(offset_commit),
         ApiKey::OffsetFetch => refusal.unless(|request, code| offset_fetch(request, code, refusal.version())),
         ApiKey::OffsetDelete => refusal.of(offset_delete),

@@ -39,6 +39,7 @@ pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: 
         return None;
     }
     let mut traffic = Traffic::default();
+    traffic.set_share_session(Duration::from_nanos(timers::ms(scenario, "group.share.session.timeout.ms")));
     for topic in setup::setup(scenario).compacted.keys() {
         traffic.compacts(topic);
     }

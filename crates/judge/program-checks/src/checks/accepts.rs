@@ -1,0 +1,133 @@
+//! The records that a program has accepted in a share group, and `input-lost` for those without an output.
+
+use check::{StoryLine, Violation};
+use history::counted;
+
+use crate::checks::copies::{Copies, visible};
+use crate::checks::inputs::output_story;
+use crate::findings::Findings;
+use crate::model::log::BatchOutcome;
+use crate::model::queues::Acknowledgement;
+use crate::view::{ProgramView, Stored};
+use crate::words::{Evidence, duration, share, shown};
+
+const SLUG: &str = "input-lost";
+
+/// A record that nobody will get again, because the program has accepted it.
+pub(crate) struct Accepted<'a> {
+    pub group: &'a str,
+    pub record: Stored<'a>,
+    pub acknowledgement: Acknowledgement,
+}
+
+impl Accepted<'_> {
+    /// The accept, and what ended its process.
+    pub fn story(&self, view: ProgramView<'_>, more: &str) -> Vec<StoryLine> {
+        let Acknowledgement { by, at, .. } = self.acknowledgement;
+        let mut story = vec![view.by(at, by, format!("accepts {}; {more}", view.place(&self.record)))];
+        story.extend(view.instances.end_of(by));
+        story
+    }
+}
+
+/// Those of the group in which it reads its inputs. Counts what became of the other records.
+pub(crate) fn accepted<'a>(view: ProgramView<'a>, findings: &mut Findings) -> Vec<Accepted<'a>> {
+    let mut accepted = Vec::new();
+    for (group, queue) in view.traffic.queues.of(view.index) {
+        let mut given_up = Vec::new();
+        for (log, partition) in &queue.partitions {
+            if view.has_lost(*log) {
+                findings.unjudged("skipped", format!("{} has lost committed records", view.logs[*log].name()));
+                continue;
+            }
+            for record in view.visible(*log) {
+                let Some(delivered) = partition.records.get(&record.offset) else { continue };
+                findings.count("records delivered again", usize::from(delivered.count > 1));
+                let is_last = queue.limits.is_some_and(|limits| delivered.count >= limits.deliveries);
+                match delivered.acknowledgement {
+                    _ if delivered.settled_at.is_none() => {}
+                    Some(acknowledgement) if acknowledgement.by.program != view.index => {}
+                    Some(acknowledgement) if !acknowledgement.accepts => findings.count("rejected records", 1),
+                    Some(acknowledgement) if delivered.is_accepted => {
+                        accepted.push(Accepted { group, record, acknowledgement });
+                    }
+                    _ if is_last && !delivered.is_accepted => given_up.push(record),
+                    _ => {}
+                }
+            }
+        }
+        if let Some(first) = given_up.first() {
+            findings.warn(format!(
+                "the share group {} gave up {} at share.delivery.count.limit, the first is {}",
+                shown(group),
+                counted(given_up.len(), "record"),
+                view.place(first)
+            ));
+        }
+    }
+    findings.count("accepted records", accepted.len());
+    accepted.retain(|it| view.subject().group.as_ref().is_none_or(|group| group == it.group));
+    accepted
+}
+
+pub(crate) fn inputs(copies: &Copies<'_>, findings: &mut Findings, accepted: &[Accepted<'_>]) {
+    let Copies { view, pipeline, .. } = *copies;
+    let mut judged = 0;
+    let mut nameless = 0;
+    let mut alike = 0;
+    let mut lost = Vec::new();
+    let mut early = Vec::new();
+    for input in accepted.iter().filter(|it| view.logs[it.record.log].topic() == pipeline.from) {
+        let Some(identity) = copies.of_input(input.record.id) else {
+            nameless += 1;
+            continue;
+        };
+        judged += 1;
+        let outputs = copies.outputs.with(identity);
+        if !outputs.iter().any(|(_, it)| matches!(it.outcome, BatchOutcome::Visible(_) | BatchOutcome::Open)) {
+            lost.push(input);
+        } else if visible(copies.inputs.with(identity)).nth(1).is_some() {
+            alike += 1;
+        } else if let Some(output) = visible(outputs).next().filter(|it| it.write.at > input.acknowledgement.at) {
+            early.push(output.write.at - input.acknowledgement.at);
+        }
+    }
+    let by = &pipeline.by;
+    copies.note_unclear_inputs(findings, nameless, alike);
+    if pipeline.filters {
+        return findings.count("inputs without an output", lost.len());
+    }
+    findings.judged(SLUG, judged);
+    if judged == 0 {
+        findings.inconclusive(SLUG, format!("{} has accepted no record of {} with a {by}", view.name(), pipeline.from));
+    } else if let Some(first) = lost.iter().min_by_key(|it| it.acknowledgement.at) {
+        let inputs = share(lost.len(), judged, "input");
+        let claim = format!("{} lost {inputs}, the first is {}", view.name(), view.place(&first.record));
+        findings.report(SLUG, violation(copies, claim, lost.len(), first));
+    } else if let Some(longest) = early.iter().max() {
+        findings.warn(format!(
+            "it accepted {} up to {} before their outputs were stored, so a crash can lose them",
+            counted(early.len(), "input"),
+            duration(*longest)
+        ));
+    }
+}
+
+fn violation(copies: &Copies<'_>, claim: String, count: usize, first: &Accepted<'_>) -> Violation {
+    let view = copies.view;
+    let mut story = first.story(view, "no output is stored for it");
+    let sent = copies.last_send_for(first.record.id);
+    let is_aborted = matches!(sent.and_then(|send| view.write_of(send)), Some((_, BatchOutcome::Aborted(_))));
+    story.extend(sent.into_iter().flat_map(|send| output_story(view, send)));
+    let evidence = Evidence { claim, count, at: first.acknowledgement.at, story: view.with_incidents(story) };
+    if is_aborted {
+        evidence.cure("Accept a record only after the transaction of its output is committed; else release it.")
+    } else if sent.is_some_and(|send| send.done_at().is_some()) {
+        evidence.cure("Write the outputs with acks=all.")
+    } else {
+        evidence.cure(
+            "Accept a record only after its output is acknowledged; else release it. Without \
+             share.acknowledgement.mode=explicit, each poll accepts all records of the one before.",
+        )
+    }
+}
