@@ -18,6 +18,8 @@ mod numbers;
 pub mod release;
 mod released;
 pub mod secure;
+pub mod share;
+mod share_names;
 mod texts;
 pub mod validation;
 pub mod values;
@@ -169,7 +171,10 @@ impl Config {
 
     /// Whether a node acts on this property.
     pub fn acts_on(name: &str) -> bool {
-        Numbers::NAMES.contains(&name) || Self::OTHER_NAMES.contains(&name) || Self::is_former(name)
+        Numbers::NAMES.contains(&name)
+            || Self::OTHER_NAMES.contains(&name)
+            || share_names::NAMES.contains(&name)
+            || Self::is_former(name)
     }
 
     fn is_former(name: &str) -> bool {
@@ -205,7 +210,7 @@ impl Config {
                     Ok(number) => *field = number,
                     Err(problem) => errors.push(invalid(name, value, &problem.to_string())),
                 }
-            } else if Self::OTHER_NAMES.contains(&name) || Self::is_former(name) {
+            } else if Self::acts_on(name) {
                 texts.insert(name, value);
             } else {
                 errors.push(ConfigError::Unknown(name.to_owned()));
@@ -254,6 +259,7 @@ impl Config {
             }
         }
         errors.extend(MemoryLimits::problems(&texts));
+        errors.extend(share_names::problems(&texts));
         let mut read = Texts { texts, errors };
         if read.conduct().is_kafka() && !given.contains_key("wavetank.connection.requests.max") {
             numbers.connection_requests_max = 1;
@@ -372,6 +378,9 @@ impl Config {
         let transactions = i16::try_from(self.numbers.transaction_version).expect("checked when it was read");
         let mut levels = bootstrap::levels_of_new(version, i16::from(self.numbers.elr_version > 0));
         levels.extend(bootstrap::transaction_level(version, transactions));
+        if self.number_of(share_names::LEVEL_OF_NEW) > 0.0 {
+            levels.extend(bootstrap::share_level(version));
+        }
         levels
     }
 

@@ -51,7 +51,7 @@ pub fn of_topic(name: &str) -> Standing {
 
 /// All properties that a node acts on.
 pub fn acted_of_node() -> impl Iterator<Item = &'static str> {
-    Numbers::NAMES.iter().chain(Config::OTHER_NAMES).copied()
+    Numbers::NAMES.iter().chain(Config::OTHER_NAMES).chain(super::share_names::NAMES).copied()
 }
 
 /// All keys of topics that a node acts on.

@@ -6,7 +6,7 @@
 use std::ops::RangeInclusive;
 
 use metadata::feature;
-use protocol::ApiKey;
+use protocol::{ApiKey, MetadataRecord};
 
 /// A request and its versions.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -48,9 +48,23 @@ impl Release {
         self.features.iter().any(|known| known.name == feature)
     }
 
+    /// The first records of a new cluster, without the levels of features that this release lacks.
+    pub fn known_levels(&self, mut records: Vec<MetadataRecord>) -> Vec<MetadataRecord> {
+        records.retain(|record| !matches!(record, MetadataRecord::FeatureLevel(level) if !self.knows(&level.name)));
+        records
+    }
+
     /// Whether producers may have transactions.
     pub fn has_transactions(&self) -> bool {
         self.broker_apis.iter().any(|api| api.key == ApiKey::EndTxn)
+    }
+
+    /// This release without the requests and the feature of share groups.
+    #[must_use]
+    pub fn without_share_groups(mut self) -> Self {
+        self.broker_apis.retain(|api| !api.key.name().contains("Share"));
+        self.features.retain(|known| known.name != feature::SHARE_VERSION);
+        self
     }
 
     /// The release of this source code.
@@ -114,8 +128,20 @@ impl Release {
                 ApiKey::ConsumerGroupDescribe,
                 ApiKey::ListConfigResources,
                 ApiKey::DescribeTopicPartitions,
+                ApiKey::ShareGroupHeartbeat,
+                ApiKey::ShareGroupDescribe,
+                ApiKey::ShareFetch,
+                ApiKey::ShareAcknowledge,
                 ApiKey::AddRaftVoter,
                 ApiKey::RemoveRaftVoter,
+                ApiKey::InitializeShareGroupState,
+                ApiKey::ReadShareGroupState,
+                ApiKey::WriteShareGroupState,
+                ApiKey::DeleteShareGroupState,
+                ApiKey::ReadShareGroupStateSummary,
+                ApiKey::DescribeShareGroupOffsets,
+                ApiKey::AlterShareGroupOffsets,
+                ApiKey::DeleteShareGroupOffsets,
             ]),
             controller_apis: all(&[
                 ApiKey::Fetch,
@@ -198,7 +224,7 @@ mod tests {
             vec![GetTelemetrySubscriptions, PushTelemetry],
         ]
         .concat();
-        let is_of_groups = |key: ApiKey| key.name().contains("Share") || key.name().contains("Streams");
+        let is_of_groups = |key: ApiKey| key.name().contains("Streams");
         let release = Release::current();
         for (served, on_listener) in [
             (&release.broker_apis, ApiKey::on_broker_listener as fn(ApiKey) -> bool),

@@ -1,4 +1,6 @@
-//! Which coordinator has a group or a transactional id.
+//! Which coordinator has a group, a transactional id or the state of a share-partition.
+
+use protocol::Uuid;
 
 /// The partition of `__consumer_offsets` that has the records of a group: Java's hash of the name, without its sign.
 /// The partitions of `__transaction_state` have transactional ids by the same rule.
@@ -6,6 +8,16 @@ pub fn partition_of(group: &str, partitions: i32) -> i32 {
     let hash = group.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
     // The least number has no positive counterpart, and counts as 0.
     hash.checked_abs().unwrap_or(0) % partitions.max(1)
+}
+
+/// The key of a share-partition in FindCoordinator.
+pub fn share_key(group: &str, topic: Uuid, partition: i32) -> String {
+    format!("{group}:{topic}:{partition}")
+}
+
+/// The partition of `__share_group_state`, which has `partitions` of them, with the state of a share-partition.
+pub fn share_partition_of(group: &str, topic: Uuid, partition: i32, partitions: i32) -> i32 {
+    partition_of(&share_key(group, topic, partition), partitions)
 }
 
 #[cfg(test)]

@@ -20,6 +20,9 @@ pub const GROUP_VERSION: &str = "group.version";
 /// epoch for each transaction (KIP-890). Transactions work at every level.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
+/// The feature for share groups (KIP-932), which are on from level 1.
+pub const SHARE_VERSION: &str = "share.version";
+
 /// The feature that tells where the quorum's voters are named: at level 0 in the file of every node, at level 1 in the
 /// metadata log (KIP-853). The quorum keeps its level, which no record of this log contains.
 pub const KRAFT_VERSION: &str = "kraft.version";
@@ -30,12 +33,12 @@ pub const FEATURES: &[(&str, RangeInclusive<i16>)] = &[
     (ELR_VERSION, 0..=1),
     (GROUP_VERSION, 0..=1),
     (KRAFT_VERSION, 0..=1),
+    (SHARE_VERSION, 0..=1),
     (TRANSACTION_VERSION, 0..=2),
 ];
 
 /// Features that this build does not implement. Their levels are stored for nodes that do.
-pub(crate) const IDLE_FEATURES: &[(&str, RangeInclusive<i16>)] =
-    &[("share.version", 0..=1), ("streams.version", 0..=1)];
+pub(crate) const IDLE_FEATURES: &[(&str, RangeInclusive<i16>)] = &[("streams.version", 0..=1)];
 
 /// The levels of a feature, if this build implements it.
 pub fn levels(feature: &str) -> Option<&'static RangeInclusive<i16>> {

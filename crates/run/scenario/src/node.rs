@@ -9,6 +9,7 @@ use protocol::Uuid;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::Address;
 
+use crate::fault::Action;
 use crate::model::shape::Unusual;
 use crate::model::{Scenario, Timers};
 use crate::property::{OF_SOCKETS, range_in_worlds};
@@ -48,13 +49,37 @@ pub const FAST: &[(&str, i64)] = &[
     ("transaction.abort.timed.out.transaction.cleanup.interval.ms", 700),
 ];
 
+/// The same for share groups.
+const FAST_OF_SHARE_GROUPS: &[(&str, i64)] = &[
+    ("group.share.session.timeout.ms", 3_000),
+    ("group.share.min.session.timeout.ms", 3_000),
+    ("group.share.heartbeat.interval.ms", 330),
+    ("group.share.min.heartbeat.interval.ms", 330),
+    ("group.share.assignment.interval.ms", 70),
+    ("group.share.record.lock.duration.ms", 2_000),
+    ("group.share.min.record.lock.duration.ms", 1_000),
+    ("share.coordinator.write.timeout.ms", 400),
+];
+
 /// The number of partitions of `__consumer_offsets` unless the scenario sets it. Kafka has 50, and a coordinator for
 /// each.
 const OFFSETS_PARTITIONS: u32 = 3;
 /// The same for `__transaction_state`.
 const TRANSACTION_PARTITIONS: u32 = 2;
+/// The same for `__share_group_state`.
+const SHARE_STATE_PARTITIONS: u32 = 2;
 /// Kafka's number of replicas of `__consumer_offsets`. A smaller cluster has fewer.
 const OFFSETS_REPLICAS: u32 = 3;
+
+/// Whether something in the scenario may use share groups. Otherwise simulated nodes do not offer them.
+pub fn has_share_groups(scenario: &Scenario) -> bool {
+    let cluster = &scenario.cluster;
+    let mut names = cluster.config.keys().chain(cluster.host_config.values().flat_map(BTreeMap::keys));
+    let is_upgrade = |action: &Action| matches!(action, Action::Upgrade(it) if it.feature == "share.version");
+    !scenario.programs.is_empty()
+        || names.any(|name| config::share::NAMES.contains(&name.as_str()))
+        || scenario.faults.iter().any(|line| is_upgrade(&line.action))
+}
 
 /// Every property of a host that differs from its default: timeouts, then `config`, then `config_HOST`.
 pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
@@ -80,7 +105,18 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
         properties.insert("replica.selector.class".to_owned(), selector.to_owned());
         properties.insert("broker.rack".to_owned(), host.to_owned());
     }
-    if transacts || scenario.groups().next().is_some() || has(Unusual::Groups) {
+    let shares = has_share_groups(scenario);
+    if shares {
+        for (name, value) in
+            [("num.partitions", SHARE_STATE_PARTITIONS), ("replication.factor", replicas), ("min.isr", replicas.min(2))]
+        {
+            properties.insert(format!("share.coordinator.state.topic.{name}"), value.to_string());
+        }
+        if scenario.cluster.timers == Timers::Fast {
+            properties.extend(FAST_OF_SHARE_GROUPS.iter().map(|(name, ms)| ((*name).to_owned(), ms.to_string())));
+        }
+    }
+    if transacts || shares || scenario.groups().next().is_some() || has(Unusual::Groups) {
         properties.insert("offsets.topic.num.partitions".to_owned(), OFFSETS_PARTITIONS.to_string());
         properties.insert("offsets.topic.replication.factor".to_owned(), replicas.to_string());
     }
@@ -106,7 +142,7 @@ pub(crate) fn distinct_hosts(scenario: &Scenario) -> Vec<String> {
 /// The value of a property that is a number, among the properties of a node.
 pub fn number(properties: &BTreeMap<String, String>, name: &str) -> i64 {
     let given = properties.get(name).and_then(|text| text.trim().parse().ok());
-    given.or_else(|| Numbers::default().get(name)).unwrap_or(0)
+    given.or_else(|| Numbers::default().get(name)).or_else(|| config::share::default_of(name)).unwrap_or(0)
 }
 
 /// The values that the nodes have for a property that is a number.

@@ -37,6 +37,7 @@ struct Process {
 
 pub struct Brokers {
     configs: BTreeMap<String, (Config, Properties)>,
+    release: Release,
     processes: BTreeMap<String, Arc<Process>>,
     /// Requests that were answered by processes that have ended.
     before: u64,
@@ -45,15 +46,20 @@ pub struct Brokers {
 }
 
 impl Brokers {
-    /// The brokers of a scenario.
-    pub fn new(scenario: &Scenario) -> Result<Self, node::BadConfiguration> {
+    /// The brokers of a scenario. `is_open`: whether clients from outside the world can reach them.
+    pub fn new(scenario: &Scenario, is_open: bool) -> Result<Self, node::BadConfiguration> {
         let mut configs = BTreeMap::new();
         for host in scenario.cluster.hosts() {
             let config = node::config(scenario, &host)?;
             let properties = node::node_properties(scenario, &host, &|host, port| Address::new(host, port));
             configs.insert(host, (config, Properties::from_iter(properties)));
         }
-        Ok(Self { configs, processes: BTreeMap::new(), before: 0, failures: Arc::default() })
+        // Each API and feature lengthens messages, which would change the events of every seed.
+        let mut release = Release::current();
+        if !is_open && !node::has_share_groups(scenario) {
+            release = release.without_share_groups();
+        }
+        Ok(Self { configs, release, processes: BTreeMap::new(), before: 0, failures: Arc::default() })
     }
 
     /// The configuration of a host. A twin has that of its original, except for the address.
@@ -97,7 +103,10 @@ impl Program for Brokers {
         if let Some(old) = self.processes.insert(host.to_owned(), Arc::clone(&process)) {
             self.before += old.responses.load(Relaxed);
         }
-        env.spawn_detached("main", main(env.clone(), config, security, process, Arc::clone(&self.failures)));
+        env.spawn_detached(
+            "main",
+            main(env.clone(), config, self.release.clone(), security, process, Arc::clone(&self.failures)),
+        );
     }
 
     fn stop(&mut self, host: &str) {
@@ -124,8 +133,15 @@ impl Program for Brokers {
 }
 
 /// The main task of a process: it serves until it is asked to stop or cannot go on.
-async fn main(env: Env, config: Config, security: NodeSecurity, process: Arc<Process>, failures: Arc<Notify>) {
-    let mut broker = match Broker::start_secured(env.clone(), config, Release::current(), security).await {
+async fn main(
+    env: Env,
+    config: Config,
+    release: Release,
+    security: NodeSecurity,
+    process: Arc<Process>,
+    failures: Arc<Notify>,
+) {
+    let mut broker = match Broker::start_secured(env.clone(), config, release, security).await {
         Ok(broker) => broker,
         Err(error) => {
             env.observe(Observation::Fatal { why: error.to_string() });

@@ -157,7 +157,7 @@ impl Broker {
         let mut host = None;
         let mut controllers = Vec::new();
         if config.is_controller {
-            let mut first = opened.take_formatted().unwrap_or_else(|| config.levels_of_new());
+            let mut first = opened.take_formatted().unwrap_or_else(|| release.known_levels(config.levels_of_new()));
             first.extend(security.first_users(&env).into_iter().map(Into::into));
             let found = controller::Found {
                 incarnation: broker.as_ref().map(|(lifecycle, _)| lifecycle.incarnation()),

@@ -1,10 +1,11 @@
-//! The configuration of groups: the 17 keys of Kafka 4.3.1. Those of consumer groups act, the others are only kept.
+//! The configuration of groups: the 17 keys of Kafka 4.3.1. Those of streams groups are only kept.
 //!
 //! Most keys have the name of a broker's property without `group.` at its beginning. They inherit its value, and its
 //! type and range are theirs.
 
 use protocol::Str;
 
+use super::offset_reset::OffsetReset;
 use crate::broker_configs::{ConfigType, broker_config};
 use crate::config_value::{ValueError, read, trimmed};
 use crate::resource::Configs;
@@ -108,14 +109,21 @@ pub fn validate_group(set: &Configs) -> Result<(), GroupConfigError> {
 
 fn check_value(config: &GroupConfig, value: &str) -> Result<(), ValueError> {
     if let Some(broker) = config.broker_name.and_then(broker_config) {
-        return broker.validate(value);
+        return match broker.validate(value) {
+            // A group may exceed the range of the broker's own value: see `validate_bounds`.
+            Err(_)
+                if config.name == "share.delivery.count.limit"
+                    && matches!(trimmed(value).parse(), Ok(2..=i32::MAX)) =>
+            {
+                Ok(())
+            }
+            checked => checked,
+        };
     }
     read(config.kind, value)?;
     let text = trimmed(value);
     match config.name {
-        "share.auto.offset.reset" if !["latest", "earliest"].contains(&text) && !text.starts_with("by_duration:P") => {
-            Err(ValueError::OffsetReset)
-        }
+        "share.auto.offset.reset" if OffsetReset::parse(text).is_none() => Err(ValueError::OffsetReset),
         "share.isolation.level" if !["read_committed", "read_uncommitted"].contains(&text) => {
             Err(ValueError::IsolationLevel)
         }

@@ -6,6 +6,7 @@
 
 mod docs;
 pub mod group_keys;
+mod offset_reset;
 mod operation;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use crate::resource::{Configs, ResourceKind};
 
 pub use crate::released::group;
 pub use docs::topic_doc;
+pub use offset_reset::OffsetReset;
 pub use operation::Operation;
 
 /// The valid values of a key.

@@ -6,7 +6,7 @@ use protocol::messages::feature_level_record::FeatureLevelRecord;
 use protocol::{Bytes, MetadataRecord as Record, Str};
 
 use crate::configs;
-use crate::feature::{GROUP_VERSION, TRANSACTION_VERSION};
+use crate::feature::{GROUP_VERSION, SHARE_VERSION, TRANSACTION_VERSION};
 use crate::level::MetadataVersion;
 use crate::resource::ConfigResource;
 
@@ -47,6 +47,12 @@ pub fn transaction_level(version: MetadataVersion, feature_level: i16) -> Option
     let record =
         FeatureLevelRecord { name: Str::from_static(TRANSACTION_VERSION), feature_level, ..Default::default() };
     (feature_level > 0 && version.level() >= 24).then(|| record.into())
+}
+
+/// The record with which a new cluster gets share groups. As in Kafka, a cluster that begins below 4.2-IV0 has none.
+pub fn share_level(version: MetadataVersion) -> Option<Record> {
+    let record = FeatureLevelRecord { name: Str::from_static(SHARE_VERSION), feature_level: 1, ..Default::default() };
+    (version.level() >= 28).then(|| record.into())
 }
 
 /// The last level that `records` set for a feature.
