@@ -21,7 +21,7 @@
 //! 4. `door`, `guard`: what a connection and a request pass before their handler
 //! 5. `handlers`: one file for each request of a client
 //! 6. `shard`: the partitions of this broker, their logs, and the copies from other brokers
-//! 7. `controller_link`: registration, heartbeats and requests to the active controller
+//! 7. `controller_link`, `share_state`: requests to the active controller, and to share coordinators
 //! 8. `controller`: the controller of this node
 //! 9. `access`: users, certificates, and what clients have used of their quotas
 //! 10. `image`: this node's copy of the metadata
@@ -46,6 +46,7 @@ mod refusal;
 mod released;
 mod service;
 pub mod shard;
+mod share_state;
 mod start;
 mod throttle;
 mod variant;
