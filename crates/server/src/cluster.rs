@@ -131,6 +131,8 @@ fn plan(env: &Env, program: &Program, given: &Arguments, count: u16) -> Result<P
             let in_sync = if replicas > 1 { replicas - 1 } else { 1 };
             option("set", format!("min.insync.replicas={in_sync}"));
             option("set", format!("transaction.state.log.min.isr={in_sync}"));
+            option("set", format!("share.coordinator.state.topic.replication.factor={replicas}"));
+            option("set", format!("share.coordinator.state.topic.min.isr={in_sync}"));
         }
         for set in &given.sets {
             option("set", set.clone());

@@ -388,6 +388,8 @@ impl Settling {
             "offsets.topic.replication.factor",
             "transaction.state.log.replication.factor",
             "transaction.state.log.min.isr",
+            "share.coordinator.state.topic.replication.factor",
+            "share.coordinator.state.topic.min.isr",
         ] {
             values.entry(name.to_owned()).or_insert_with(|| "1".to_owned());
         }

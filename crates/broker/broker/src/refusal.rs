@@ -141,6 +141,42 @@ impl RefusedRequest {
             ApiKey::DeleteGroups => self.with(|out, it: m::DeleteGroupsRequest| {
                 mirror!(out.results, it.groups_names, |out, it| out.group_id = it);
             }),
+            _ => self.of_share_groups(api),
+        }
+    }
+
+    fn of_share_groups(self, api: ApiKey) -> Option<Chunks> {
+        macro_rules! of_states {
+            ($request:ident) => {
+                self.with(|out, it: m::$request| {
+                    mirror!(out.results, it.topics, |out, it| out.topic_id = it.topic_id;
+                        mirror!(out.partitions, it.partitions, |out, it| out.partition = it.partition));
+                })
+            };
+        }
+        let is_of_topics = self.code == ErrorCode::TopicAuthorizationFailed;
+        match api {
+            ApiKey::ShareGroupHeartbeat => self.with(|_, _: m::ShareGroupHeartbeatRequest| ()),
+            ApiKey::ShareGroupDescribe => self.with(|out, it: m::ShareGroupDescribeRequest| {
+                mirror!(out.groups, it.group_ids, |out, it| out.group_id = it);
+            }),
+            ApiKey::DescribeShareGroupOffsets => self.with(|out, it: m::DescribeShareGroupOffsetsRequest| {
+                mirror!(out.groups, it.groups, |out, it| out.group_id = it.group_id);
+            }),
+            ApiKey::AlterShareGroupOffsets => self.with(|out, it: m::AlterShareGroupOffsetsRequest| {
+                let topics = if is_of_topics { it.topics } else { Vec::new() };
+                mirror!(out.responses, topics, |out, it| out.topic_name = it.topic_name;
+                    mirror!(out.partitions, it.partitions, |out, it| out.partition_index = it.partition_index));
+            }),
+            ApiKey::DeleteShareGroupOffsets => self.with(|out, it: m::DeleteShareGroupOffsetsRequest| {
+                let topics = if is_of_topics { it.topics } else { Vec::new() };
+                mirror!(out.responses, topics, |out, it| out.topic_name = it.topic_name);
+            }),
+            ApiKey::InitializeShareGroupState => of_states!(InitializeShareGroupStateRequest),
+            ApiKey::ReadShareGroupState => of_states!(ReadShareGroupStateRequest),
+            ApiKey::WriteShareGroupState => of_states!(WriteShareGroupStateRequest),
+            ApiKey::DeleteShareGroupState => of_states!(DeleteShareGroupStateRequest),
+            ApiKey::ReadShareGroupStateSummary => of_states!(ReadShareGroupStateSummaryRequest),
             _ => self.of_transactions(api),
         }
     }

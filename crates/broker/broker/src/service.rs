@@ -5,12 +5,12 @@ use std::sync::Arc;
 use config::Config;
 use config::release::{Release, ServedApi};
 use config::values::BrokerValues;
-use metadata::feature::KRAFT_VERSION;
+use metadata::feature::{KRAFT_VERSION, SHARE_VERSION};
 use protocol::messages::{
     AlterConfigsRequest, ApiVersionsRequest, DescribeClusterRequest, FindCoordinatorRequest,
     IncrementalAlterConfigsRequest, InitProducerIdRequest, MetadataRequest,
 };
-use protocol::{ApiKey, Request, Str};
+use protocol::{ApiKey, ErrorCode, Request, Str};
 use security::quota::Key;
 use transport::ApiRanges;
 use transport::server::{RequestContext, RequestFrame, ServiceResponse};
@@ -19,10 +19,11 @@ use crate::authorizer::Rights;
 use crate::controller::envelope::{self, Elsewhere};
 use crate::door::{Checks, Handlers};
 use crate::guard::{self, Call, Role, metering, mutations};
+use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::handlers::{self, HandlerContext, describe_access};
 use crate::image::ImageCell;
 use crate::shard::OFFSETS_TOPIC;
-use crate::{controller, controller_link, quorum};
+use crate::{controller, controller_link, quorum, refusal};
 
 /// What both kinds of listeners use.
 #[derive(Clone)]
@@ -94,6 +95,7 @@ pub fn ranges(apis: &[ServedApi]) -> ApiRanges {
 pub struct BrokerService {
     pub common: Common,
     pub broker: HandlerContext,
+    pub share_groups: Coordinators,
     pub link: controller_link::Handle,
 }
 
@@ -123,6 +125,16 @@ impl Handlers for BrokerService {
             | ApiKey::ListGroups
             | ApiKey::DescribeGroups
             | ApiKey::ConsumerGroupDescribe => self.groups(context, frame, rights),
+            ApiKey::ShareGroupHeartbeat
+            | ApiKey::ShareGroupDescribe
+            | ApiKey::DescribeShareGroupOffsets
+            | ApiKey::AlterShareGroupOffsets
+            | ApiKey::DeleteShareGroupOffsets => self.share_groups(context, frame),
+            ApiKey::InitializeShareGroupState
+            | ApiKey::ReadShareGroupState
+            | ApiKey::WriteShareGroupState
+            | ApiKey::DeleteShareGroupState
+            | ApiKey::ReadShareGroupStateSummary => self.share_states(context, frame),
             ApiKey::DescribeTopicPartitions => decoded(context, frame, |request| {
                 let limit = broker.config.numbers.max_request_partition_size_limit;
                 let limit = usize::try_from(limit).unwrap_or(usize::MAX);
@@ -207,10 +219,42 @@ impl BrokerService {
             ApiKey::OffsetCommit => decoded(context, frame, |request| commit::call(broker, context, request)),
             ApiKey::OffsetFetch => decoded(context, frame, |request| fetch::call(broker, context, request)),
             ApiKey::OffsetDelete => decoded(context, frame, |request| delete::offsets(broker, context, request)),
-            ApiKey::DeleteGroups => decoded(context, frame, |request| delete::groups(broker, context, request)),
+            ApiKey::DeleteGroups => decoded(context, frame, |request| {
+                let share = self.common.release.knows(SHARE_VERSION).then(|| self.share_groups.clone());
+                delete::groups_of_any_type(broker, share, context, request)
+            }),
             ApiKey::ListGroups => decoded(context, frame, |request| describe::list(broker, context, &request)),
             ApiKey::DescribeGroups => decoded(context, frame, |request| describe::describe(broker, context, request)),
             _ => decoded(context, frame, |request| describe::describe_consumers(broker, context, request)),
+        }
+    }
+
+    /// Requests about share groups and their offsets.
+    fn share_groups(&self, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
+        use handlers::share_groups::{lag, members, offsets};
+        if !config::share::is_enabled(&self.broker.image.load()) {
+            return refusal::reply(context, frame.body(), ErrorCode::UnsupportedVersion).into();
+        }
+        let share = &self.share_groups;
+        match context.api_key {
+            ApiKey::ShareGroupHeartbeat => decoded(context, frame, |it| members::heartbeat(share, context, it)),
+            ApiKey::ShareGroupDescribe => decoded(context, frame, |it| members::describe(share, context, it)),
+            ApiKey::DescribeShareGroupOffsets => decoded(context, frame, |it| lag::call(share, context, it)),
+            ApiKey::AlterShareGroupOffsets => decoded(context, frame, |it| offsets::alter(share, context, it)),
+            _ => decoded(context, frame, |it| offsets::delete(share, context, it)),
+        }
+    }
+
+    /// Requests to share coordinators.
+    fn share_states(&self, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
+        use handlers::share_groups::state;
+        let broker = &self.broker;
+        match context.api_key {
+            ApiKey::InitializeShareGroupState => decoded(context, frame, |it| state::initialize(broker, context, it)),
+            ApiKey::ReadShareGroupState => decoded(context, frame, |it| state::read(broker, context, it)),
+            ApiKey::WriteShareGroupState => decoded(context, frame, |it| state::write(broker, context, it)),
+            ApiKey::DeleteShareGroupState => decoded(context, frame, |it| state::delete(broker, context, it)),
+            _ => decoded(context, frame, |it| state::summarize(broker, context, it)),
         }
     }
 
@@ -238,10 +282,12 @@ impl BrokerService {
     }
 
     fn find_coordinator(&self, context: &RequestContext, request: &FindCoordinatorRequest) -> ServiceResponse {
-        use handlers::find_coordinator::handle;
+        use handlers::find_coordinator::{Kinds, handle_kinds};
         let image = self.common.image.load();
         let version = context.api_version;
-        let (response, missing) = handle(&image, &context.listener, request, version, self.broker.transactions);
+        let share_partitions = self.common.release.knows(SHARE_VERSION);
+        let kinds = Kinds { transactions: self.broker.transactions, share_partitions };
+        let (response, missing) = handle_kinds(&image, &context.listener, request, version, kinds);
         if let Some(missing) = missing {
             self.create_internal_topic(missing);
         }
@@ -253,7 +299,8 @@ impl BrokerService {
         let config = &self.broker.config;
         let mut topic = handlers::find_coordinator::internal_topic(config, name);
         let is_alone = self.common.votes_alone() && self.common.image.load().brokers().len() == 1;
-        if is_alone && config.chosen(controller_link::replication_property(name)).is_none() {
+        let property = controller_link::replication_property(name);
+        if is_alone && config.chosen(property).is_none() && !config.given.contains_key(property) {
             topic.replication_factor = 1;
             for in_sync in topic.configs.iter_mut().filter(|config| config.name == "min.insync.replicas") {
                 in_sync.value = Some(Str::from_static("1"));

@@ -144,7 +144,8 @@ impl StateClient {
         self.channel(topic.partitions.get(&coordinator::partition_of(key, count))?.leader)
     }
 
-    fn channel(&self, broker: NodeId) -> Option<Channel> {
+    /// The connection to a broker.
+    pub fn channel(&self, broker: NodeId) -> Option<Channel> {
         let image = self.image.load();
         let endpoint = image.broker(broker)?.endpoints.get(self.config.broker_listener_name.as_str())?;
         let address = Address::new(Arc::from(endpoint.host.as_str()), endpoint.port);

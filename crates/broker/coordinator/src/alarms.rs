@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 
 use protocol::{Monotonic, Str};
 
+use crate::record::MemberKey;
+
 /// What an alarm is about.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Alarm {
@@ -20,6 +22,8 @@ pub enum Alarm {
     Expiry,
     /// The resolution of regular expressions goes on.
     Resolve,
+    /// The session of a share group's member ends.
+    ShareSession(MemberKey),
 }
 
 /// The alarms by time.

@@ -6,17 +6,20 @@ use std::sync::Arc;
 
 use instrument::{Timer, TimerKind};
 use metadata::Image;
-use protocol::batch::Batch;
 use protocol::{ErrorCode, Monotonic, Now, Offset, Str, Uuid};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
 use crate::alarms::{Alarm, Alarms};
+use crate::any::{AnyEffect, AnyResponse};
 use crate::config::Config;
-use crate::event::{Effect, GroupChange, Token};
-use crate::journal::{Journal, Limits, Output, TooLarge};
+use crate::event::{GroupChange, Token};
+use crate::journal::{Journal, Limits, TooLarge};
 use crate::record::Record;
 use crate::request::{Response, TransactionEnd};
+use crate::share_groups::record::ShareRecord;
+use crate::share_groups::request::Response as ShareResponse;
+use crate::share_groups::tables::Tables;
 use crate::state::{NO_PRODUCER, State};
 
 const COMMIT: Timer =
@@ -29,6 +32,8 @@ pub struct Core {
     pub config: Config,
     pub image: Arc<Image>,
     pub state: State,
+    /// The part of the replicated state that is about share groups.
+    pub share: Tables,
     pub alarms: Alarms,
     /// Commits of partitions that were accepted.
     pub commits: u64,
@@ -40,23 +45,7 @@ pub struct Core {
     pub(crate) took_over: bool,
     pub(crate) saw_deletion: bool,
     random: ChaCha8Rng,
-    pub(crate) journal: Journal<Effect>,
-}
-
-impl Output for Effect {
-    type Response = Response;
-
-    fn append(base: Offset, end: Offset, batch: Batch) -> Self {
-        Self::Append { base, end, batch }
-    }
-
-    fn reply(token: Token, response: Response) -> Self {
-        Self::Reply { token, response }
-    }
-
-    fn failed(response: Response, error: ErrorCode) -> Response {
-        response.failed(error)
-    }
+    pub(crate) journal: Journal<AnyEffect>,
 }
 
 impl Core {
@@ -68,6 +57,7 @@ impl Core {
             config,
             image,
             state: State::default(),
+            share: Tables::default(),
             alarms: Alarms::default(),
             commits: 0,
             rebalances: 0,
@@ -103,6 +93,18 @@ impl Core {
         self.state.replay(at, producer, record);
     }
 
+    /// [`write`](Self::write) for a share group.
+    pub fn write_share(&mut self, record: ShareRecord) {
+        let (key, value) = record.encode().expect("the state has only what fits into a record");
+        let at = self.journal.write(key, value);
+        self.share.replay(at, record);
+    }
+
+    /// [`reply`](Self::reply) for a share group.
+    pub fn reply_to_share(&mut self, token: Token, response: ShareResponse) {
+        self.journal.reply(token, AnyResponse::Share(Box::new(response)));
+    }
+
     /// Ends the transaction of a producer, as its marker says.
     pub fn end_transaction(&mut self, end: &TransactionEnd) {
         let at = self.journal.mark(end.marker(self.now.wall));
@@ -114,12 +116,12 @@ impl Core {
         if matches!(response, Response::Commit(_)) && instrument::planted!(commit_before_replication) {
             return self.reply_now(token, response);
         }
-        self.journal.reply(token, response);
+        self.journal.reply(token, AnyResponse::Common(response));
     }
 
     /// Sends a response that depends on nothing uncommitted.
     pub fn reply_now(&mut self, token: Token, response: Response) {
-        self.journal.reply_now(token, response);
+        self.journal.reply_now(token, AnyResponse::Common(response));
     }
 
     /// Sends the response to a heartbeat that depends on nothing uncommitted.
@@ -133,7 +135,7 @@ impl Core {
     }
 
     pub fn report(&mut self, change: GroupChange) {
-        self.journal.out.push(Effect::Report(change));
+        self.journal.out.push(AnyEffect::Report(change));
     }
 
     /// Ends the operation: its records join the batch. If they are too large, the state is again what it was before,
@@ -142,6 +144,7 @@ impl Core {
         let ended = self.journal.end_operation(self.now);
         if ended.is_err() {
             self.state.revert(self.journal.next().plus(-1));
+            self.share.revert(self.journal.next().plus(-1));
         }
         ended
     }
@@ -160,6 +163,7 @@ impl Core {
     pub fn committed(&mut self, high_watermark: Offset) {
         if self.journal.committed(high_watermark) {
             self.state.commit(high_watermark.plus(-1));
+            self.share.commit(high_watermark.plus(-1));
         }
     }
 
@@ -175,6 +179,7 @@ impl Core {
     pub fn append_failed(&mut self, from: Offset) {
         self.journal.append_failed(from);
         self.state.revert(from.plus(-1));
+        self.share.revert(from.plus(-1));
     }
 
     /// Responds to all requests that wait.
@@ -223,5 +228,6 @@ impl Core {
     pub fn check_invariants(&self) {
         self.journal.check_invariants();
         self.state.check_invariants();
+        self.share.check_invariants();
     }
 }

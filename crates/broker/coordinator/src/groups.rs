@@ -14,6 +14,7 @@ use crate::machine::Coordinator;
 use crate::offsets::delete::keys_of;
 use crate::offsets::expire::{Since, expire};
 use crate::record::{OffsetKey, Record};
+use crate::share_groups::describe::list as list_share_groups;
 
 /// What a list of groups says about one.
 pub(crate) struct Entry {
@@ -81,7 +82,11 @@ impl Coordinator {
             protocol_type: entry.protocol,
             ..Default::default()
         });
-        listed.collect()
+        let mut share_groups = list_share_groups(&self.core);
+        share_groups.retain(|it| {
+            passes(states, &it.group_state) && passes(types, &it.group_type) && !self.exists(&it.group_id)
+        });
+        listed.chain(share_groups).collect()
     }
 
     /// Whether offsets of a group, or its classic record, are committed.

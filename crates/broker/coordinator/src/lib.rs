@@ -8,25 +8,28 @@
 //! Its host loads the log, passes requests, appends the batches and tells what is committed: see [`Input`] and
 //! [`Effect`].
 //!
-//! [`transactions`] has a machine of the same kind for transactional ids. Both write through one `journal`.
+//! [`transactions`] has a machine of the same kind for transactional ids, and [`share_state`] one for
+//! share-partitions. All write through one `journal`.
 //!
 //! Imports run downwards:
 //!
 //! - `transactions/`: transactional ids, producers and their transactions
-//! 1. `census`, `machine`, `groups`, `consumer/`: the coordinator, with its groups of both protocols
+//! - `share_state/`: the durable state of share-partitions
+//! 1. `census`, `machine`, `groups`, `consumer/`, `share_groups/`: the coordinator, with its groups of all types
 //! 2. `offsets/`: committed offsets
 //! 3. `classic/`: groups whose members join and sync
 //! 4. `core`, `load`: what each operation reads and writes; the log after an election
 //! 5. `state`: the tables that the records fill
 //! 6. `assignor/`: what each member of a consumer group should own
 //! 7. `journal`: the way of an operation into the log, and of its responses out of it; `pattern/`: regular expressions
-//! 8. `viewer`, `record`, `event`, `request`, `alarms`, `config`, `placement`: the types
+//! 8. `any`, `viewer`, `record`, `event`, `request`, `alarms`, `config`, `placement`: the types
 //!
-//! Deliberately absent: sockets, clocks and the log itself; share groups and streams groups, whose records are skipped.
+//! Deliberately absent: sockets, clocks and the log itself; streams groups, whose records are skipped.
 
 #![doc(hidden)]
 
 mod alarms;
+mod any;
 pub mod assignor;
 mod census;
 mod classic;
@@ -45,10 +48,13 @@ mod placement;
 mod record;
 mod released;
 mod request;
+pub mod share_groups;
+pub mod share_state;
 mod state;
 pub mod transactions;
 mod viewer;
 
+pub use any::{AnyEffect, AnyInput, AnyResponse};
 pub use census::Census;
 pub use config::Config;
 pub use event::{Effect, Effects, Event, GroupChange, GroupState, Input, Token, View};

@@ -4,6 +4,8 @@ use protocol::batch::{AnyBatch, BatchError, ControlRecord};
 use protocol::{Bytes, DecodeError, Str};
 
 use crate::record::Record;
+use crate::share_groups::record::ShareRecord;
+use crate::share_groups::tables::Tables;
 use crate::state::{NO_PRODUCER, State};
 
 /// Why a log cannot be loaded.
@@ -54,12 +56,12 @@ impl Names {
 }
 
 /// Replays the records of a batch.
-pub fn load(state: &mut State, names: &mut Names, batch: &AnyBatch) -> Result<(), LoadError> {
+pub fn load(state: &mut State, share: &mut Tables, names: &mut Names, batch: &AnyBatch) -> Result<(), LoadError> {
     let AnyBatch::Now(batch) = batch else {
         // Kafka wrote such batches before transactions and markers existed.
         let AnyBatch::Old(old) = batch else { unreachable!("there are two kinds of batches") };
         for record in old.records()? {
-            replay(state, names, NO_PRODUCER, record)?;
+            replay(state, share, names, NO_PRODUCER, record)?;
         }
         return Ok(());
     };
@@ -79,13 +81,14 @@ pub fn load(state: &mut State, names: &mut Names, batch: &AnyBatch) -> Result<()
     }
     let producer = if attributes.is_transactional() { batch.header.producer_id } else { NO_PRODUCER };
     for record in batch.records()? {
-        replay(state, names, producer, record?)?;
+        replay(state, share, names, producer, record?)?;
     }
     Ok(())
 }
 
 fn replay(
     state: &mut State,
+    share: &mut Tables,
     names: &mut Names,
     producer: i64,
     record: protocol::batch::Record,
@@ -94,7 +97,9 @@ fn replay(
     // The values of groups stay in memory, and must not keep the whole batch there.
     let is_offset = matches!(key.first_chunk(), Some([0, 0 | 1]));
     let value = record.value.map(|value| if is_offset { value } else { Bytes::copy_from_slice(&value) });
-    if let Some(mut decoded) = Record::decode(key, value)? {
+    if ShareRecord::has_key(&key) {
+        share.replay(record.offset, ShareRecord::decode(key, value)?);
+    } else if let Some(mut decoded) = Record::decode(key, value)? {
         if instrument::planted!(load_keeps_first_group)
             && matches!(&decoded, Record::Classic(group, _) if state.classic.contains_key(group))
         {

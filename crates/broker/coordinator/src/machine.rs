@@ -11,16 +11,19 @@ use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str};
 use rand_chacha::ChaCha8Rng;
 
 use crate::alarms::Alarm;
+use crate::any::{AnyEffect, AnyInput, AnyResponse};
 use crate::classic::subscription::subscription;
 use crate::classic::{CONSUMER, Group, Phase, leave_response};
 use crate::config::Config;
 use crate::consumer;
 use crate::core::Core;
-use crate::event::{Effects, Event, Input, Token, View};
+use crate::event::{Event, Input, Token, View};
 use crate::journal::Oversized;
 use crate::load::{LoadError, Names, load};
 use crate::offsets;
 use crate::request::{Caller, Request, Response, commit_response, sync_error};
+use crate::share_groups::groups::ShareGroups;
+use crate::share_groups::request as share;
 use crate::viewer::Principal;
 
 /// The most protocols of a classic member. Clients have a handful.
@@ -35,6 +38,7 @@ pub struct Coordinator {
     pub(crate) core: Core,
     pub(crate) classic: BTreeMap<Str, Group>,
     pub(crate) consumer: consumer::Groups,
+    share: ShareGroups,
     phase: Serving,
     names: Names,
 }
@@ -55,6 +59,7 @@ impl Coordinator {
             core: Core::new(config, image, now, random),
             classic: BTreeMap::new(),
             consumer: consumer::Groups::default(),
+            share: ShareGroups::default(),
             phase: Serving::Loading,
             names: Names::default(),
         }
@@ -74,24 +79,34 @@ impl Coordinator {
         self.core.config = config;
     }
 
+    /// Takes a new configuration for share groups.
+    pub const fn configure_share_groups(&mut self, config: share::Config) {
+        self.share.config = config;
+    }
+
     /// The last operation since the call before that was refused for its size.
     pub const fn take_oversized(&mut self) -> Option<Oversized> {
         self.core.journal.oversized.take()
     }
 
     /// Handles one event. An error means that the log cannot be loaded.
-    pub fn handle(&mut self, now: Now, input: Input, out: &mut Effects) -> Result<(), LoadError> {
+    pub fn handle_any(&mut self, now: Now, input: AnyInput, out: &mut Vec<AnyEffect>) -> Result<(), LoadError> {
         self.core.now = now;
-        let result = match input.event {
-            Event::Load { batches } => {
-                let result = batches.iter().try_for_each(|batch| load(&mut self.core.state, &mut self.names, batch));
+        let result = match input {
+            AnyInput::Common(Input { event: Event::Load { batches }, .. }) => {
+                let Core { state, share, .. } = &mut self.core;
+                let result = batches.iter().try_for_each(|batch| load(state, share, &mut self.names, batch));
                 if result.is_err() {
                     self.phase = Serving::Failed;
                 }
                 result
             }
-            event => {
-                self.take(event, input.principal);
+            AnyInput::ShareRequest { token, request } => {
+                self.share_request(token, *request);
+                Ok(())
+            }
+            AnyInput::Common(input) => {
+                self.take(input.event, input.principal);
                 Ok(())
             }
         };
@@ -114,6 +129,7 @@ impl Coordinator {
                 if matches!(self.phase, Serving::In(_)) {
                     offsets::delete::topics_removed(&mut self.core, &removed);
                     self.consumer.metadata_changed(&self.core, &before);
+                    self.share.metadata_changed(&mut self.core, &before);
                 }
             }
             Event::Flush => self.core.flush(),
@@ -149,6 +165,7 @@ impl Coordinator {
             }
         }
         self.consumer = consumer::Groups::load(&mut self.core);
+        self.share.load(&mut self.core);
         self.core.alarm(self.core.now.mono + self.core.config.offsets_check_interval, Alarm::Expiry);
     }
 
@@ -158,6 +175,7 @@ impl Coordinator {
             group.refuse_all(&mut self.core, error);
         }
         self.classic.clear();
+        self.share.clear();
         self.consumer = consumer::Groups::default();
         self.core.alarms.clear();
         self.phase = Serving::Loading;
@@ -177,13 +195,45 @@ impl Coordinator {
     fn request(&mut self, token: Token, request: Request, principal: Option<Principal>) {
         let error = match self.phase {
             Serving::In(_) if is_excessive(&request) => ErrorCode::InvalidRequest,
-            Serving::In(_) => return self.serve(token, request, principal),
+            Serving::In(_) => match self.check_type(&request) {
+                Ok(()) => return self.serve(token, request, principal),
+                Err(error) => error,
+            },
             // A member must not take this for the loss of its group.
             Serving::Loading if matches!(request, Request::Heartbeat(_)) => ErrorCode::None,
             Serving::Loading => ErrorCode::CoordinatorLoadInProgress,
             Serving::Failed => ErrorCode::NotCoordinator,
         };
         self.core.reply_now(token, request.refused(error));
+    }
+
+    /// Refuses a request that would make a group of another type under the name of a share group.
+    fn check_type(&self, request: &Request) -> Result<(), ErrorCode> {
+        if !self.core.share.is_used {
+            return Ok(());
+        }
+        let (name, error) = match request {
+            Request::Join(_, request) => (&request.group_id, ErrorCode::InconsistentGroupProtocol),
+            Request::ConsumerHeartbeat(_, request) => (&request.group_id, ErrorCode::GroupIdNotFound),
+            Request::Commit(_, request) | Request::CommitInTransaction { request, .. } => {
+                (&request.group_id, ErrorCode::GroupIdNotFound)
+            }
+            _ => return Ok(()),
+        };
+        // Builds without share groups may have given the name to another group, which keeps it.
+        if self.core.share.contains(name) && !self.exists(name) { Err(error) } else { Ok(()) }
+    }
+
+    fn share_request(&mut self, token: Token, request: share::Request) {
+        let error = match self.phase {
+            Serving::In(_) => {
+                let is_taken = self.exists(&request.group);
+                return self.share.serve(&mut self.core, token, request, is_taken);
+            }
+            Serving::Loading => ErrorCode::CoordinatorLoadInProgress,
+            Serving::Failed => ErrorCode::NotCoordinator,
+        };
+        self.core.journal.reply_now(token, AnyResponse::Share(Box::new(share::Response::refused(error))));
     }
 
     fn serve(&mut self, token: Token, request: Request, principal: Option<Principal>) {
@@ -390,6 +440,7 @@ impl Coordinator {
                 Alarm::Member { group, member } => {
                     self.consumer.member_due(core, &mut self.classic, &group, &member);
                 }
+                Alarm::ShareSession(member) => self.share.session_due(core, member),
                 Alarm::Resolve => self.consumer.resume_resolution(core, &mut self.classic),
                 Alarm::Expiry => {
                     self.expire_offsets();
@@ -432,6 +483,9 @@ impl Coordinator {
             group.check_members(&self.core, &sessions);
         }
         self.consumer.check_invariants(&self.core);
+        if matches!(self.phase, Serving::In(_)) {
+            self.share.check_invariants(&self.core);
+        }
     }
 }
 

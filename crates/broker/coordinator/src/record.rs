@@ -123,7 +123,7 @@ impl Record {
     }
 }
 
-fn key(kind: i16, names: &[&Str], partition: Option<i32>) -> Result<Bytes, EncodeError> {
+pub fn key(kind: i16, names: &[&Str], partition: Option<i32>) -> Result<Bytes, EncodeError> {
     let mut out = Encoder::new();
     out.i16(kind);
     for name in names {
@@ -136,10 +136,10 @@ fn key(kind: i16, names: &[&Str], partition: Option<i32>) -> Result<Bytes, Encod
     Ok(out.finish().into_contiguous())
 }
 
-fn read<M: Message>(value: Option<Bytes>) -> Result<Option<M>, DecodeError> {
+pub fn read<M: Message>(value: Option<Bytes>) -> Result<Option<M>, DecodeError> {
     value.as_ref().map(versioned::read).transpose()
 }
 
-fn written<M: Message>(value: &Option<M>, version: i16) -> Result<Option<Bytes>, EncodeError> {
+pub fn written<M: Message>(value: &Option<M>, version: i16) -> Result<Option<Bytes>, EncodeError> {
     value.as_ref().map(|value| versioned::write(value, version)).transpose()
 }

@@ -194,7 +194,7 @@ impl OffsetKey {
     }
 }
 
-fn set<K: Ord + Clone, V>(table: &mut TimelineMap<K, V>, at: Offset, key: K, value: Option<V>) {
+pub fn set<K: Ord + Clone, V>(table: &mut TimelineMap<K, V>, at: Offset, key: K, value: Option<V>) {
     match value {
         Some(value) => table.insert(at, key, value),
         None => table.remove(at, key),

@@ -218,9 +218,10 @@ fn a_formatted_directory_begins_as_requested() {
         ("eligible.leader.replicas.version", 1),
         ("group.version", 1),
         ("kraft.version", 1),
+        ("share.version", 1),
         ("transaction.version", 2),
     ];
-    begins("standalone-4.2", &levels, b"share.version");
+    begins("standalone-4.2", &levels, b"streams.version");
 }
 
 #[test]

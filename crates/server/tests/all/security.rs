@@ -207,3 +207,98 @@ fn what_real_clients_have_sent_is_refused_to_a_user_without_rights() {
         assert!(served.is_empty() && denied.len() >= 30, "{served:#?} {denied:?}");
     });
 }
+
+/// The errors of a heartbeat, of a description of the group, and of a description, a change and a deletion of its
+/// offsets. Errors that are not about rights count as 0.
+async fn denials_of_share_group(client: &Connection) -> [i16; 5] {
+    async fn denial<R: Request<Response: std::fmt::Debug>>(client: &Connection, request: R) -> i16 {
+        let response = format!("{:?}", client.send(&request).await.expect("a response"));
+        [29, 30].into_iter().find(|code| response.contains(&format!("error_code: {code},"))).unwrap_or(0)
+    }
+    let mut heartbeat = m::ShareGroupHeartbeatRequest { group_id: "g".into(), ..Default::default() };
+    heartbeat.subscribed_topic_names = Some(vec!["t".into()]);
+    let describe = m::ShareGroupDescribeRequest { group_ids: vec!["g".into()], ..Default::default() };
+    let mut offsets = m::DescribeShareGroupOffsetsRequest { groups: vec![Default::default()], ..Default::default() };
+    offsets.groups[0].group_id = "g".into();
+    let topics = offsets.groups[0].topics.insert(vec![Default::default()]);
+    topics[0].topic_name = "t".into();
+    topics[0].partitions.push(0);
+    let mut alter = m::AlterShareGroupOffsetsRequest {
+        group_id: "g".into(),
+        topics: vec![Default::default()],
+        ..Default::default()
+    };
+    alter.topics[0].topic_name = "t".into();
+    alter.topics[0].partitions.push(Default::default());
+    let mut delete = m::DeleteShareGroupOffsetsRequest {
+        group_id: "g".into(),
+        topics: vec![Default::default()],
+        ..Default::default()
+    };
+    delete.topics[0].topic_name = "t".into();
+    [
+        denial(client, heartbeat).await,
+        denial(client, describe).await,
+        denial(client, offsets).await,
+        denial(client, alter).await,
+        denial(client, delete).await,
+    ]
+}
+
+#[test]
+fn a_share_group_needs_rights_on_the_group_and_on_its_topics() {
+    const TOPIC: i8 = 2;
+    const GROUP: i8 = 3;
+    const READ: i8 = 3;
+    const DELETE: i8 = 6;
+    const DESCRIBE: i8 = 8;
+    let node = Secure::new(&[]);
+    os::run(".", None, async |env| {
+        let admin = node.admin(&env).await;
+        let guest = node.guest(&env, PASSWORD).await.expect("a login");
+        assert_eq!(denials_of_share_group(&guest).await, [30; 5]);
+        let steps = [
+            (GROUP, "g", DESCRIBE, [30, 0, 29, 30, 30]),
+            (GROUP, "g", READ, [29, 0, 29, 29, 30]),
+            (GROUP, "g", DELETE, [29, 0, 29, 29, 29]),
+            (TOPIC, "t", DESCRIBE, [0, 0, 0, 29, 29]),
+            (TOPIC, "t", READ, [0; 5]),
+        ];
+        let any = m::DescribeAclsRequest {
+            resource_type_filter: 1,
+            resource_name_filter: None,
+            pattern_type_filter: 1,
+            principal_filter: None,
+            host_filter: None,
+            operation: 1,
+            permission_type: 1,
+            ..Default::default()
+        };
+        for (resource_type, name, operation, expected) in steps {
+            let before = admin.send(&any).await.expect("a response");
+            let right = AclCreation {
+                resource_type,
+                resource_name: name.into(),
+                principal: "User:guest".into(),
+                host: "*".into(),
+                operation,
+                permission_type: 3,
+                ..Default::default()
+            };
+            let request = m::CreateAclsRequest { creations: vec![right], ..Default::default() };
+            assert_eq!(admin.send(&request).await.expect("a response").results[0].error_code, 0);
+            while admin.send(&any).await.expect("a response") == before {
+                env.sleep(Duration::from_millis(10)).await;
+            }
+            assert_eq!(denials_of_share_group(&guest).await, expected, "with operation {operation} on {name}");
+        }
+        let mut write = m::WriteShareGroupStateRequest {
+            group_id: "g".into(),
+            topics: vec![Default::default()],
+            ..Default::default()
+        };
+        write.topics[0].partitions.push(Default::default());
+        let response = guest.send(&write).await.expect("a response");
+        assert_eq!(response.results[0].partitions[0].error_code, ErrorCode::ClusterAuthorizationFailed.code());
+    });
+}

@@ -9,7 +9,7 @@ use std::time::Duration;
 use instrument::Scale;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::{EnvelopeRequest, ResponseHeader};
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, Chunks, Decoder, ErrorCode, Monotonic, Str};
 use runtime::{Env, Inbox, lock};
 use tokio::sync::oneshot;
@@ -189,6 +189,9 @@ fn properties(topic: &str) -> (&'static str, &'static str) {
     match topic {
         OFFSETS_TOPIC => ("offsets.topic.num.partitions", "offsets.topic.replication.factor"),
         TRANSACTIONS_TOPIC => ("transaction.state.log.num.partitions", "transaction.state.log.replication.factor"),
+        SHARE_GROUPS_TOPIC => {
+            ("share.coordinator.state.topic.num.partitions", "share.coordinator.state.topic.replication.factor")
+        }
         _ => ("num.partitions", "default.replication.factor"),
     }
 }

@@ -78,6 +78,8 @@ pub(super) fn with_wait(context: &RequestContext, reply: Reply, wait: Duration) 
     let raised = raise!(
         AddOffsetsToTxnRequest AddPartitionsToTxnRequest AlterClientQuotasRequest AlterConfigsRequest
         AlterPartitionReassignmentsRequest AlterReplicaLogDirsRequest AlterUserScramCredentialsRequest
+        AlterShareGroupOffsetsRequest DeleteShareGroupOffsetsRequest DescribeShareGroupOffsetsRequest
+        ShareGroupDescribeRequest ShareGroupHeartbeatRequest
         ApiVersionsRequest ConsumerGroupDescribeRequest ConsumerGroupHeartbeatRequest CreateAclsRequest
         CreatePartitionsRequest CreateTopicsRequest DeleteAclsRequest DeleteGroupsRequest DeleteRecordsRequest
         DeleteTopicsRequest DescribeAclsRequest DescribeClientQuotasRequest DescribeClusterRequest

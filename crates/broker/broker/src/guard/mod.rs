@@ -7,6 +7,7 @@ mod groups;
 pub mod metering;
 pub mod mutations;
 mod records;
+mod share_groups;
 mod table;
 mod transactions;
 

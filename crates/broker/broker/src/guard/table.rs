@@ -5,7 +5,7 @@ use security::acl::Operation;
 use transport::server::ServiceResponse;
 
 use super::call::{Call, Guarded};
-use super::{administration, groups, records, transactions};
+use super::{administration, groups, records, share_groups, transactions};
 
 /// Whose listener a request has come to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -51,6 +51,17 @@ pub(super) fn needs(api: ApiKey, role: Role) -> Option<Needs> {
         ConsumerGroupDescribe => Guard(groups::describe_consumers),
         ListGroups => Guard(groups::list),
         DeleteGroups => Guard(groups::delete),
+
+        ShareGroupHeartbeat => Guard(share_groups::heartbeat),
+        ShareGroupDescribe => Guard(share_groups::describe),
+        DescribeShareGroupOffsets => Guard(share_groups::describe_offsets),
+        AlterShareGroupOffsets => Guard(share_groups::alter_offsets),
+        DeleteShareGroupOffsets => Guard(share_groups::delete_offsets),
+        InitializeShareGroupState
+        | ReadShareGroupState
+        | WriteShareGroupState
+        | DeleteShareGroupState
+        | ReadShareGroupStateSummary => OnCluster(Operation::ClusterAction),
 
         InitProducerId => Guard(transactions::init),
         AddPartitionsToTxn => Guard(transactions::add_partitions),

@@ -1,9 +1,9 @@
-//! FindCoordinator: the broker that coordinates a group or a transactional id.
+//! FindCoordinator: the broker that coordinates a group, a transactional id or the state of a share-partition.
 //!
 //! The coordinator of a group leads the group's partition of `__consumer_offsets`, that of a transactional id its
-//! partition of `__transaction_state`. The first request creates the topic. A broker that serves no transactions gives
-//! the response that Kafka gives while a coordinator's partition has no leader: COORDINATOR_NOT_AVAILABLE, which
-//! clients retry.
+//! partition of `__transaction_state`, that of a share-partition its partition of `__share_group_state`. The first
+//! request creates the topic. A broker that does not serve a kind gives the response that Kafka gives while a
+//! coordinator's partition has no leader: COORDINATOR_NOT_AVAILABLE, which clients retry.
 
 use config::Config;
 use metadata::Image;
@@ -12,8 +12,8 @@ use protocol::messages::find_coordinator_response::Coordinator;
 use protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use protocol::{ErrorCode, NodeId, Str, Uuid};
 
-use super::{groups, transactions};
-use crate::shard::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use super::{groups, share_groups, transactions};
+use crate::shard::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 
 /// The key type of groups.
 const GROUP: i8 = 0;
@@ -44,13 +44,34 @@ pub fn handle(
     version: i16,
     transactions: bool,
 ) -> (FindCoordinatorResponse, Option<&'static str>) {
+    handle_kinds(image, listener, request, version, Kinds { transactions, share_partitions: false })
+}
+
+/// What a broker coordinates beside groups.
+#[derive(Clone, Copy)]
+pub(crate) struct Kinds {
+    pub transactions: bool,
+    pub share_partitions: bool,
+}
+
+/// [`handle`] for all kinds of keys.
+pub(crate) fn handle_kinds(
+    image: &Image,
+    listener: &str,
+    request: &FindCoordinatorRequest,
+    version: i16,
+    kinds: Kinds,
+) -> (FindCoordinatorResponse, Option<&'static str>) {
+    let has_share_key = || version >= SHARE_FROM && request.coordinator_keys.iter().any(|key| is_share_partition(key));
     let topic = match request.key_type {
         GROUP => Some(OFFSETS_TOPIC),
-        TRANSACTION if transactions => Some(TRANSACTIONS_TOPIC),
+        TRANSACTION if kinds.transactions => Some(TRANSACTIONS_TOPIC),
+        SHARE if kinds.share_partitions && has_share_key() => Some(SHARE_GROUPS_TOPIC),
         _ => None,
     };
     let missing = topic.filter(|topic| image.topic_named(topic).is_none());
     let find = |key: &Str| match topic {
+        Some(SHARE_GROUPS_TOPIC) if !is_share_partition(key) => Err(ErrorCode::InvalidRequest),
         Some(topic) => leader(image, listener, topic, key),
         None => other(request.key_type, version, key),
     };
@@ -90,7 +111,11 @@ pub fn handle(
 
 /// The leader of a key's partition of an internal topic.
 fn leader(image: &Image, listener: &str, topic: &str, key: &str) -> Found {
-    let partition = if topic == OFFSETS_TOPIC { groups::partition } else { transactions::partition };
+    let partition = match topic {
+        OFFSETS_TOPIC => groups::partition,
+        SHARE_GROUPS_TOPIC => share_groups::state::partition,
+        _ => transactions::partition,
+    };
     let leader = partition(image, key).and_then(|partition| Some(image.partition(partition)?.leader));
     let broker = leader.and_then(|leader| image.live_broker(leader));
     let found = broker.and_then(|broker| Some((broker.id, broker.endpoints.get(listener)?)));
@@ -122,9 +147,10 @@ fn parts(found: Found) -> (ErrorCode, Broker) {
     }
 }
 
-/// `__consumer_offsets` or `__transaction_state` as Kafka creates it.
+/// An internal topic as Kafka creates it.
 pub fn internal_topic(config: &Config, name: &'static str) -> CreatableTopic {
     let numbers = &config.numbers;
+    let of_share_state = |name: &str| config.number_of(&format!("share.coordinator.state.topic.{name}")) as i64;
     let config = |name, value: &str| CreatableTopicConfig {
         name: Str::from_static(name),
         value: Some(Str::from(value)),
@@ -135,6 +161,17 @@ pub fn internal_topic(config: &Config, name: &'static str) -> CreatableTopic {
         let segment = config("segment.bytes", &numbers.offsets_topic_segment_bytes.to_string());
         let configs = vec![compact, segment, config("compression.type", "producer")];
         (numbers.offsets_topic_num_partitions, numbers.offsets_topic_replication_factor, configs)
+    } else if name == SHARE_GROUPS_TOPIC {
+        let configs = vec![
+            config("cleanup.policy", "delete"),
+            config("retention.ms", "-1"),
+            // Unlike in Kafka, a broker's `log.retention.bytes` does not delete the state.
+            config("retention.bytes", "-1"),
+            config("segment.bytes", &of_share_state("segment.bytes").to_string()),
+            config("min.insync.replicas", &of_share_state("min.isr").to_string()),
+            config("compression.type", "producer"),
+        ];
+        (of_share_state("num.partitions"), of_share_state("replication.factor"), configs)
     } else {
         let configs = vec![
             compact,

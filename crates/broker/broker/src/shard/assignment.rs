@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use metadata::{Change, Image, PartitionRegistration, ResourceKind, TopicImage};
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Offset, Str, TopicIdPartition, TopicPartition, Uuid};
 use rand::Rng;
 use replication::{BrokerState, Event, FetcherEvent, Partition, PartitionState};
@@ -58,7 +58,10 @@ impl Shard {
         if instrument::planted!(offsets_of_deleted_topic_stay) {
             removed.clear();
         }
-        for topic in [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].into_iter().filter_map(|name| image.topic_named(name)) {
+        for topic in [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC]
+            .into_iter()
+            .filter_map(|name| image.topic_named(name))
+        {
             for partition in topic.partitions.keys() {
                 let id = TopicIdPartition { topic_id: topic.id, partition: *partition };
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) {

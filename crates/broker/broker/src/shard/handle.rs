@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use config::Config;
+use coordinator::share_state;
+use protocol::topics::SHARE_GROUPS_TOPIC;
 use protocol::{NodeId, TopicIdPartition};
 use runtime::{Env, Post, inbox};
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
@@ -18,7 +20,7 @@ use super::opening::Storage;
 use super::produce_order::ProduceOrder;
 use super::requests::RequestId;
 use super::requests::fetch::{FetchTicket, KeptFetch};
-use super::requests::groups::GroupRequest;
+use super::requests::groups::{GroupReplyTo, GroupRequest};
 use super::sessions::Sessions;
 use super::state::{Shard, Start};
 use super::throttles::ReplicationThrottle;
@@ -164,9 +166,20 @@ impl Shards {
         index: usize,
         partition: TopicIdPartition,
         request: GroupRequest,
-        reply: oneshot::Sender<coordinator::Response>,
+        reply: GroupReplyTo,
     ) {
         self.shared.posts[index].0.post(Mail::Coordinate { partition, request, reply });
+    }
+
+    /// Passes a request about a share-partition to the shard of its share coordinator.
+    pub(crate) fn coordinate_share_state(
+        &self,
+        partition: TopicIdPartition,
+        request: Box<share_state::Request>,
+        reply: oneshot::Sender<share_state::Response>,
+    ) {
+        let index = self.owner(SHARE_GROUPS_TOPIC, partition.partition);
+        self.shared.posts[index].0.post(Mail::CoordinateShareState { partition, request, reply });
     }
 
     /// Gives a fetch to the shard of its ticket.

@@ -1,5 +1,6 @@
 //! The inbox of a shard. It takes the released [`ShardMessage`], which cannot grow, and all newer messages.
 
+use coordinator::share_state;
 use protocol::TopicIdPartition;
 use runtime::Post;
 use tokio::sync::oneshot;
@@ -7,7 +8,7 @@ use tokio::sync::oneshot;
 use super::cleaning::request::LogId;
 use super::message::ShardMessage;
 use super::requests::fetch::{Fetch, FetchReply, FetchTicket, KeptFetch, ReplyTo};
-use super::requests::groups::GroupRequest;
+use super::requests::groups::{GroupReplyTo, GroupRequest};
 
 pub enum Mail {
     Message(ShardMessage),
@@ -15,7 +16,13 @@ pub enum Mail {
     Coordinate {
         partition: TopicIdPartition,
         request: GroupRequest,
-        reply: oneshot::Sender<coordinator::Response>,
+        reply: GroupReplyTo,
+    },
+    /// A request about a share-partition, for the partition of `__share_group_state` that has its records.
+    CoordinateShareState {
+        partition: TopicIdPartition,
+        request: Box<share_state::Request>,
+        reply: oneshot::Sender<share_state::Response>,
     },
     /// A fetch that this shard is to keep until its response is due.
     Keep(FetchTicket, Box<dyn KeptFetch>),

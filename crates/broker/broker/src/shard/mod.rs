@@ -65,8 +65,8 @@ pub use handle::{Settings, Shards};
 pub use hold::hold_logs;
 pub use message::{Opened, ShardMessage};
 pub use opening::Storage;
-pub use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-pub(crate) use requests::groups::GroupRequest;
+pub use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
+pub(crate) use requests::groups::{GroupReplyTo, GroupRequest};
 pub use sessions::{SessionKey, Sessions};
 
 #[doc(hidden)]

@@ -88,6 +88,9 @@ impl Shard {
         match mail {
             Mail::Message(message) => self.take_message(message),
             Mail::Coordinate { partition, request, reply } => self.coordinate::<Coordinator>(partition, request, reply),
+            Mail::CoordinateShareState { partition, request, reply } => {
+                self.coordinate::<coordinator::share_state::Coordinator>(partition, request, reply);
+            }
             Mail::Keep(ticket, fetch) => self.keep(ticket, fetch),
             Mail::Abandon(ticket) => drop(self.kept.remove(&ticket)),
             Mail::Read(fetch) => self.fetch(fetch),
@@ -132,7 +135,7 @@ impl Shard {
             ShardMessage::EndDeletions(request) => self.end_deletions(request),
             ShardMessage::LogSizes(reply) => reply.post(self.log_sizes()),
             ShardMessage::Coordinate { partition, request, reply } => {
-                self.coordinate::<Coordinator>(partition, request.into(), reply);
+                self.coordinate::<Coordinator>(partition, request.into(), reply.into());
             }
             ShardMessage::CommitInTransaction { partition, transaction, producer, request, reply } => {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
@@ -143,7 +146,7 @@ impl Shard {
                         UnverifiedCommit { producer, epoch_each: transaction.joins, leader_epoch, request, reply };
                     return hosted.verify_commit(&mut self.ctx, transaction, commit);
                 }
-                self.coordinate::<Coordinator>(partition, request.into(), reply);
+                self.coordinate::<Coordinator>(partition, request.into(), reply.into());
             }
             ShardMessage::CoordinateTransaction { partition, request, reply } => {
                 self.coordinate::<transactions::Coordinator>(partition, request, reply);

@@ -17,6 +17,7 @@ use super::reserve::Reserve;
 use crate::door::Door;
 use crate::guard::Role;
 use crate::handlers::HandlerContext;
+use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::image::ImageCell;
 use crate::service::{BrokerService, Common, ControllerService};
 use crate::shard::{Settings, Shards, Storage};
@@ -108,7 +109,8 @@ impl Builder<'_> {
         let env = self.env.clone();
         let config = Arc::clone(self.config);
         let broker = HandlerContext { env, config, image, shards, transactions };
-        let handlers = Box::new(BrokerService { common: common.clone(), broker, link: lifecycle });
+        let share_groups = Coordinators::new(&broker);
+        let handlers = Box::new(BrokerService { common: common.clone(), broker, share_groups, link: lifecycle });
         let service: Arc<dyn Service> = Arc::new(Door { checks: common.checks.clone(), role: Role::Broker, handlers });
         let apis = &common.release.broker_apis;
         let unopened = |it| Unopened::new(self.config, it, apis, self.quotas.of(it), Arc::clone(&service));

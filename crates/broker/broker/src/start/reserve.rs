@@ -22,7 +22,7 @@ use storage::{INDEX_CHECKSUMS, NoRoomToSpare};
 use tokio::sync::oneshot;
 
 use crate::quorum::{METADATA_TOPIC, RoomIsComing};
-use crate::shard::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::shard::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::throttle::Throttle;
 
 /// The number of files.
@@ -190,7 +190,9 @@ impl RawDisk for Guarded {
         let floor = match &op {
             DiskOp::Append { file, .. } => {
                 // Groups must be able to join and commit, or their members could not read.
-                let is_internal = is_of(&file.path, OFFSETS_TOPIC) || is_of(&file.path, TRANSACTIONS_TOPIC);
+                let is_internal = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC]
+                    .into_iter()
+                    .any(|topic| is_of(&file.path, topic));
                 let floor = is_of(&file.path, METADATA_TOPIC).then_some(0).or(is_internal.then_some(PIECES / 2));
                 return self.append(op, floor, done);
             }

@@ -7,7 +7,7 @@ use metadata::feature::downgrade_command;
 use protocol::NodeId;
 use runtime::Post;
 
-use crate::shard::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::shard::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::{controller_link, image};
 
 /// Passes images on until one says that another process has this node's id, and then ends the node. Otherwise this
@@ -61,7 +61,7 @@ pub fn names_idle_features(node: NodeId, release: Arc<Release>) -> image::Subscr
 /// For the only voter, which creates the internal topics with one replica while it is alone: warns once of each such
 /// topic when there are further brokers.
 pub fn names_single_replicas() -> image::Subscriber {
-    let mut untold = vec![OFFSETS_TOPIC, TRANSACTIONS_TOPIC];
+    let mut untold = vec![OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
     Box::new(move |changed| {
         let image = &changed.image;
         let brokers = changed.image.brokers().len();

@@ -39,13 +39,13 @@ mod leave;
 mod members;
 mod offsets;
 mod reconcile;
-mod refusal;
+pub mod refusal;
 mod repair;
 mod resolve;
-mod settings;
+pub mod settings;
 mod statics;
 mod target;
-mod topics;
+pub mod topics;
 mod upgrade;
 mod valid;
 

@@ -23,7 +23,8 @@ pub fn assignment_interval(core: &Core, group: &Str) -> Duration {
     value(core, group, "consumer.assignment.interval.ms", core.config.consumer.assignment_interval)
 }
 
-fn value(core: &Core, group: &Str, name: &str, broker: Bounded) -> Duration {
+/// The value in force of the key `name`.
+pub fn value(core: &Core, group: &Str, name: &str, broker: Bounded) -> Duration {
     let configs = core.image.configs(&ConfigResource::group(group.clone()));
     let own = configs.and_then(|configs| configs.get(name)).and_then(|value| value.trim().parse().ok());
     own.map_or(broker.default, |own| Duration::from_millis(own).max(broker.min).min(broker.max))

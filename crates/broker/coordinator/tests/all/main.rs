@@ -1,4 +1,5 @@
 //! The crate's tests as one program, which builds and links much faster than one for each file.
 
 mod groups;
+mod share_state;
 mod transactions;

@@ -34,7 +34,7 @@ use super::replica_limit::ReplicaLimit;
 use super::request::{heartbeat_refused, registration_refused};
 use super::session::Session;
 use crate::broker::{FENCE, UNFENCE};
-use crate::feature::{self, METADATA_VERSION};
+use crate::feature::METADATA_VERSION;
 
 const SESSION: Timer =
     Timer::of(TimerKind::Silence, "broker.session.timeout.ms", "the session of a silent broker to end");
@@ -185,7 +185,7 @@ impl Work<'_> {
         for (name, level) in self.state.features.iter() {
             let spoken = match range(name) {
                 Some(feature) => (feature.min_supported_version..=feature.max_supported_version).contains(level),
-                None => feature::levels(name).is_none(),
+                None => !self.is_implemented(name),
             };
             if !spoken {
                 return Err(ErrorCode::UnsupportedVersion);

@@ -16,7 +16,7 @@ use protocol::{ErrorCode, NodeId, Str};
 use super::Work;
 use crate::broker::VersionRange;
 use crate::configs::{self, topic_config};
-use crate::feature::{self, ELR_VERSION, GROUP_VERSION, IDLE_FEATURES, KRAFT_VERSION, METADATA_VERSION};
+use crate::feature::{self, ELR_VERSION, GROUP_VERSION, IDLE_FEATURES, KRAFT_VERSION, METADATA_VERSION, SHARE_VERSION};
 use crate::level::MetadataVersion;
 use crate::resource::{ConfigResource, ResourceKind};
 
@@ -104,13 +104,11 @@ impl Work<'_> {
         if !levels.contains(&level) {
             return Err(LevelError::OutOfRange { least: *levels.start(), greatest: *levels.end() });
         }
-        match idle {
-            None => self.check_nodes(feature, level)?,
-            Some(_) if level == 0 => {}
-            // Kafka's controller would refuse our brokers at their next start.
-            Some(_) if self.has_broker_with(feature) => self.check_nodes(feature, level)?,
-            Some(_) if all.iter().any(|it| *it.feature == *METADATA_VERSION) => {}
-            Some(_) => return Err(LevelError::NotImplemented),
+        // If one of Kafka's brokers has the feature, Kafka's controller would refuse ours at their next start.
+        if self.is_implemented(feature) || self.has_broker_with(feature) {
+            self.check_nodes(feature, level)?;
+        } else if level > 0 && !all.iter().any(|it| *it.feature == *METADATA_VERSION) {
+            return Err(LevelError::NotImplemented);
         }
         // Version 0 of the request has a flag instead of the type.
         let kind = if update.allow_downgrade && level < present { DOWNGRADE } else { update.upgrade_type };
@@ -141,6 +139,15 @@ impl Work<'_> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Whether the cluster acts on a feature. A release may leave out share groups, so for them the nodes must say so.
+    pub(super) fn is_implemented(&self, feature: &str) -> bool {
+        if feature != SHARE_VERSION {
+            return feature::levels(feature).is_some();
+        }
+        self.state.brokers.iter().any(|(_, broker)| broker.features.contains_key(feature))
+            || self.state.controllers.iter().any(|(_, controller)| controller.features.contains_key(feature))
     }
 
     /// Whether a broker that serves implements the feature.

@@ -113,4 +113,14 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KIP-848's rule",
         about: "a consumer gets a partition that its former owner has not given up yet",
     },
+    Plant {
+        name: "share_write_sets_epoch",
+        source: "KAFKA-19456",
+        about: "a write to the share coordinator changes the stored leader epoch and state epoch",
+    },
+    Plant {
+        name: "share_reset_same_epoch",
+        source: "KAFKA-20910",
+        about: "altered offsets of a share group keep their state epoch, so an earlier write is not fenced",
+    },
 ];

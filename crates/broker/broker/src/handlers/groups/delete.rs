@@ -13,8 +13,21 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 use super::ask;
 use super::many::{ask_each, merge};
 use crate::handlers::HandlerContext;
+use crate::handlers::share_groups::coordinators::Coordinators;
+use crate::handlers::share_groups::offsets::delete_groups;
 
+/// DeleteGroups at a broker without share groups.
 pub fn groups(broker: &HandlerContext, context: &RequestContext, request: DeleteGroupsRequest) -> ServiceResponse {
+    groups_of_any_type(broker, None, context, request)
+}
+
+/// A name that no classic or consumer group has may be that of a share group.
+pub(crate) fn groups_of_any_type(
+    broker: &HandlerContext,
+    share: Option<Coordinators>,
+    context: &RequestContext,
+    request: DeleteGroupsRequest,
+) -> ServiceResponse {
     let mut seen: BTreeSet<Str> = BTreeSet::new();
     let names: Vec<Str> = request.groups_names.into_iter().filter(|name| seen.insert(name.clone())).collect();
     let requested =
@@ -26,6 +39,15 @@ pub fn groups(broker: &HandlerContext, context: &RequestContext, request: Delete
         for (group_id, response) in names.into_iter().zip(responses) {
             let Response::Delete(error) = response else { return Reply::Close };
             results.push(DeletableGroupResult { group_id, error_code: error.code(), ..Default::default() });
+        }
+        if let Some(share) = share {
+            let not_found = ErrorCode::GroupIdNotFound.code();
+            let unknown: Vec<_> = results.iter_mut().filter(|result| result.error_code == not_found).collect();
+            let names = unknown.iter().map(|result| result.group_id.clone()).collect();
+            let Some(errors) = delete_groups(share, names).await else { return Reply::Close };
+            for (result, error) in unknown.into_iter().zip(errors) {
+                result.error_code = error.code();
+            }
         }
         context.reply(&DeleteGroupsResponse { results, ..Default::default() })
     })

@@ -25,6 +25,7 @@ const FILTER_WORDS: &[&str] = &[
     "empty",
     "preparingrebalance",
     "reconciling",
+    "share",
     "stable",
 ];
 

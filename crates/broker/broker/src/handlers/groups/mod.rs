@@ -26,7 +26,7 @@ use super::HandlerContext;
 use crate::shard::{GroupRequest, OFFSETS_TOPIC};
 
 /// The operations on a group: one bit for each `AclOperation`.
-const GROUP_OPERATIONS: i32 = 3400;
+pub(super) const GROUP_OPERATIONS: i32 = 3400;
 
 /// The partition with the records of a group; `None` before the topic exists.
 pub fn partition(image: &Image, group: &str) -> Option<TopicIdPartition> {
@@ -58,7 +58,7 @@ fn ask_as(
     principal: Option<Principal>,
 ) -> Submitted {
     match partition(image, group) {
-        Some(partition) => submit(broker, partition, GroupRequest { request: Box::new(request), principal }),
+        Some(partition) => submit(broker, partition, GroupRequest::Common { request: Box::new(request), principal }),
         None => Submitted::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
     }
 }
@@ -71,7 +71,7 @@ pub fn ask_partition(broker: &HandlerContext, partition: TopicIdPartition, reque
 fn submit(broker: &HandlerContext, partition: TopicIdPartition, request: GroupRequest) -> Submitted {
     let (reply, response) = oneshot::channel();
     let shard = broker.shards.owner(OFFSETS_TOPIC, partition.partition);
-    broker.shards.coordinate(shard, partition, request, reply);
+    broker.shards.coordinate(shard, partition, request, reply.into());
     Submitted::Soon(response)
 }
 
@@ -101,7 +101,7 @@ impl<R: Send + 'static> Submitted<R> {
 }
 
 /// The client, as a coordinator remembers it.
-fn caller(context: &RequestContext) -> Caller {
+pub(super) fn caller(context: &RequestContext) -> Caller {
     Caller {
         version: context.api_version,
         client_id: context.client_id.clone(),

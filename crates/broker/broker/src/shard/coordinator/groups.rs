@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{
-    Coordinator, Effect as GroupEffect, Event as GroupEvent, Input, LoadError, Oversized, Request, Response,
+    AnyEffect as GroupEffect, AnyInput, AnyResponse, Coordinator, Event as GroupEvent, Input, LoadError, Oversized,
+    Request, share_groups,
 };
 use metadata::Image;
 use protocol::{ErrorCode, Monotonic, Now};
@@ -12,16 +13,17 @@ use runtime::Observation;
 
 use super::hosted::Hostable;
 use super::machine::{Effect, Event, Hosted, Machine, View};
-use super::settings::settings;
+use super::settings::{settings, share_group_settings};
 use crate::shard::context::Context;
 use crate::shard::partition::state::HostedPartition;
-use crate::shard::requests::groups::GroupRequest;
+use crate::shard::requests::groups::{GroupReplyTo, GroupRequest};
 
 impl Hostable for Coordinator {
     fn new(ctx: &Context, image: &Arc<Image>, partition: &HostedPartition) -> Self {
         let config = settings(image, &ctx.config);
         let random = ctx.env.rng(&format!("groups-{}-{}", partition.name.partition, partition.view.leader_epoch));
-        let machine = Self::new(config, Arc::clone(image), ctx.now, random);
+        let mut machine = Self::new(config, Arc::clone(image), ctx.now, random);
+        machine.configure_share_groups(share_group_settings(image, &ctx.config));
         if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
     }
 
@@ -29,7 +31,7 @@ impl Hostable for Coordinator {
         &mut partition.coordinator
     }
 
-    fn act(partition: &HostedPartition, ctx: &mut Context, effect: GroupEffect) {
+    fn act(partition: &mut HostedPartition, ctx: &mut Context, effect: GroupEffect) {
         if let GroupEffect::Report(change) = effect {
             ctx.env.observe(Observation::GroupState {
                 partition: partition.name.clone(),
@@ -42,10 +44,12 @@ impl Hostable for Coordinator {
     }
 
     fn prepare(partition: &mut HostedPartition, ctx: &mut Context, request: &GroupRequest) -> Result<(), ErrorCode> {
-        if let Request::EndTransaction(end) = &*request.request {
+        if let GroupRequest::Common { request, .. } = request
+            && let Request::EndTransaction(end) = &**request
+        {
             // The log checks the marker, so it must have the offsets that were written before.
             if partition.coordinator.as_ref().is_some_and(|hosted| !hosted.machine.is_flushed()) {
-                partition.apply_own::<Self>(ctx, GroupEvent::Flush.into());
+                partition.apply_own::<Self>(ctx, Self::event(Event::Flush));
             }
             partition.check_marker(end)?;
             partition.refuse_ended(end);
@@ -56,8 +60,9 @@ impl Hostable for Coordinator {
 
 impl Machine for Coordinator {
     type Request = GroupRequest;
-    type Response = Response;
-    type Event = Input;
+    type Response = AnyResponse;
+    type ReplyTo = GroupReplyTo;
+    type Event = AnyInput;
     type LoadError = LoadError;
     type Effect = GroupEffect;
 
@@ -66,6 +71,7 @@ impl Machine for Coordinator {
 
     fn configure(&mut self, ctx: &Context, image: &Image) {
         self.configure(settings(image, &ctx.config));
+        self.configure_share_groups(share_group_settings(image, &ctx.config));
     }
 
     fn expiry(ctx: &Context, image: &Image) -> (Duration, Duration) {
@@ -77,41 +83,53 @@ impl Machine for Coordinator {
         self.take_oversized()
     }
 
-    fn event(event: Event<GroupRequest>) -> Input {
+    fn event(event: Event<GroupRequest>) -> AnyInput {
         let event = match event {
             Event::Load(batches) => GroupEvent::Load { batches },
             Event::Elected { epoch, start, high_watermark } => GroupEvent::Elected { epoch, start, high_watermark },
             Event::Committed(high_watermark) => GroupEvent::Committed { high_watermark },
             Event::AppendFailed(from) => GroupEvent::AppendFailed { from },
             Event::Lost => GroupEvent::Lost,
-            Event::Request(token, GroupRequest { request, principal }) => {
-                return Input::request(token, request, principal);
+            Event::Request(token, GroupRequest::Common { request, principal }) => {
+                return AnyInput::Common(Input::request(token, request, principal));
             }
+            Event::Request(token, GroupRequest::Share(request)) => return AnyInput::ShareRequest { token, request },
             Event::Metadata(image, removed) => GroupEvent::Metadata { image, removed },
             Event::Flush => GroupEvent::Flush,
             Event::Tick => GroupEvent::Tick,
         };
-        event.into()
+        AnyInput::Common(event.into())
     }
 
-    fn traced(input: &Input) -> &dyn std::fmt::Debug {
-        &input.event
+    fn traced(input: &AnyInput) -> &dyn std::fmt::Debug {
+        if let AnyInput::Common(input) = input { &input.event } else { input }
     }
 
-    fn step(&mut self, now: Now, input: Input, out: &mut Vec<GroupEffect>) -> Result<(), LoadError> {
-        self.handle(now, input, out)
+    fn step(&mut self, now: Now, input: AnyInput, out: &mut Vec<GroupEffect>) -> Result<(), LoadError> {
+        self.handle_any(now, input, out)
     }
 
     fn effect(effect: GroupEffect) -> Effect<Self> {
         match effect {
             GroupEffect::Append { base, end, batch } => Effect::Append { base, end, batch },
             GroupEffect::Reply { token, response } => Effect::Reply(token, response),
-            GroupEffect::Report(_) => Effect::Own(effect),
+            _ => Effect::Own(effect),
         }
     }
 
-    fn refused(request: &GroupRequest, error: ErrorCode) -> Response {
-        request.request.refused(error)
+    fn refused(request: &GroupRequest, error: ErrorCode) -> AnyResponse {
+        match request {
+            GroupRequest::Common { request, .. } => AnyResponse::Common(request.refused(error)),
+            GroupRequest::Share(_) => AnyResponse::Share(Box::new(share_groups::Response::refused(error))),
+        }
+    }
+
+    fn respond(to: GroupReplyTo, response: AnyResponse) {
+        match (to, response) {
+            (GroupReplyTo::Common(to), AnyResponse::Common(response)) => drop(to.send(response)),
+            (GroupReplyTo::Share(to), AnyResponse::Share(response)) => drop(to.send(*response)),
+            _ => unreachable!("a response is of the same kind as its request"),
+        }
     }
 
     fn view(&self) -> View {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::{Coordinator, Oversized, Token, transactions};
+use coordinator::{Coordinator, Oversized, Token, share_state, transactions};
 use instrument::{Timer, TimerKind};
 use metadata::{Image, LeaderRecovery};
 use protocol::batch::{AnyBatches, BatchError};
@@ -15,7 +15,6 @@ use protocol::{ErrorCode, Monotonic, Str, Uuid};
 use replication::{Event as PartitionEvent, Role};
 use runtime::{CoordinatorStep, EffectPoint, Fact, effect};
 use storage::{LogError, ReadData, Reading};
-use tokio::sync::oneshot;
 
 use super::machine::{Coordinated, Effect, Event, Hosted, Machine};
 use crate::shard::context::Context;
@@ -35,7 +34,7 @@ pub trait Hostable: Machine {
     fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>>;
 
     /// Carries out an effect that only this machine has.
-    fn act(partition: &HostedPartition, ctx: &mut Context, effect: Self::Effect);
+    fn act(partition: &mut HostedPartition, ctx: &mut Context, effect: Self::Effect);
 
     /// Prepares a request: gets what the machine needs for it, or refuses it for a reason that the machine cannot know.
     fn prepare(partition: &mut HostedPartition, ctx: &mut Context, request: &Self::Request) -> Result<(), ErrorCode>;
@@ -64,6 +63,7 @@ impl HostedPartition {
             Some(Coordinated::Transactions) if ctx.transactions => {
                 self.coordinate_with::<transactions::Coordinator>(ctx, image);
             }
+            Some(Coordinated::ShareStates) => self.coordinate_with::<share_state::Coordinator>(ctx, image),
             Some(Coordinated::Transactions) | None => {}
         }
     }
@@ -81,6 +81,7 @@ impl HostedPartition {
             });
             let skips = match self.coordinates {
                 Some(Coordinated::Groups) => instrument::planted!(unclean_leader_forgets_groups),
+                Some(Coordinated::ShareStates) => false,
                 _ => instrument::planted!(unclean_leader_forgets_transactions),
             };
             let skips =
@@ -162,6 +163,7 @@ impl HostedPartition {
         match self.coordinates {
             Some(Coordinated::Groups) => self.loaded_by::<Coordinator>(ctx, read),
             Some(Coordinated::Transactions) => self.loaded_by::<transactions::Coordinator>(ctx, read),
+            Some(Coordinated::ShareStates) => self.loaded_by::<share_state::Coordinator>(ctx, read),
             None => {}
         }
     }
@@ -281,8 +283,7 @@ impl HostedPartition {
             }
             Effect::Reply(token, response) => {
                 if let Some(reply) = M::of(self).as_mut().and_then(|hosted| hosted.replies.remove(&token)) {
-                    // The client may have disconnected.
-                    drop(reply.send(response));
+                    M::respond(reply, response);
                 }
             }
             Effect::Own(effect) => M::act(self, ctx, effect),
@@ -291,20 +292,15 @@ impl HostedPartition {
     }
 
     /// Passes a request to the coordinator.
-    pub fn coordinate_request<M: Hostable>(
-        &mut self,
-        ctx: &mut Context,
-        request: M::Request,
-        reply: oneshot::Sender<M::Response>,
-    ) {
+    pub fn coordinate_request<M: Hostable>(&mut self, ctx: &mut Context, request: M::Request, reply: M::ReplyTo) {
         if self.view.role != Role::Leader || self.closed {
-            return drop(reply.send(M::refused(&request, ErrorCode::NotCoordinator)));
+            return M::respond(reply, M::refused(&request, ErrorCode::NotCoordinator));
         }
         if let Err(error) = M::prepare(self, ctx, &request) {
-            return drop(reply.send(M::refused(&request, error)));
+            return M::respond(reply, M::refused(&request, error));
         }
         let Some(hosted) = M::of(self) else {
-            return drop(reply.send(M::refused(&request, ErrorCode::CoordinatorLoadInProgress)));
+            return M::respond(reply, M::refused(&request, ErrorCode::CoordinatorLoadInProgress));
         };
         hosted.next_token += 1;
         let token = Token(hosted.next_token);
@@ -327,6 +323,7 @@ impl HostedPartition {
     pub fn dismiss_coordinator(&mut self, ctx: &mut Context) {
         self.dismiss::<Coordinator>(ctx);
         self.dismiss::<transactions::Coordinator>(ctx);
+        self.dismiss::<share_state::Coordinator>(ctx);
     }
 
     fn dismiss<M: Hostable>(&mut self, ctx: &mut Context) {
@@ -344,6 +341,7 @@ impl HostedPartition {
     pub fn image_for_coordinator(&mut self, ctx: &mut Context, image: &Arc<Image>, removed: &[(Uuid, Str)]) {
         self.image_for::<Coordinator>(ctx, image, removed);
         self.image_for::<transactions::Coordinator>(ctx, image, &[]);
+        self.image_for::<share_state::Coordinator>(ctx, image, &[]);
     }
 
     fn image_for<M: Hostable>(&mut self, ctx: &mut Context, image: &Arc<Image>, removed: &[(Uuid, Str)]) {
@@ -358,8 +356,11 @@ impl HostedPartition {
 
     /// When the coordinator has something to do.
     pub fn coordinator_deadline(&self) -> Option<Monotonic> {
-        let groups = self.coordinator.as_ref().and_then(|hosted| hosted.deadline());
-        groups.or_else(|| self.transactions.as_ref().and_then(|hosted| hosted.deadline()))
+        match self.coordinates? {
+            Coordinated::Groups => self.coordinator.as_ref()?.deadline(),
+            Coordinated::Transactions => self.transactions.as_ref()?.deadline(),
+            Coordinated::ShareStates => self.share_states.as_ref()?.deadline(),
+        }
     }
 
     pub fn tick_coordinator(&mut self, ctx: &mut Context) {
@@ -367,6 +368,7 @@ impl HostedPartition {
             self.report_step(ctx, || CoordinatorStep::Woke);
             self.tick_with::<Coordinator>(ctx);
             self.tick_with::<transactions::Coordinator>(ctx);
+            self.tick_with::<share_state::Coordinator>(ctx);
             while self.transactions.as_ref().is_some_and(|hosted| hosted.machine.abort_lacks_id())
                 && let Some(id) = ctx.lifecycle.take_producer_id()
             {

@@ -1,4 +1,4 @@
-//! What the coordinators of groups and of transactions have in common, and what a partition keeps of one.
+//! What all coordinators have in common, and what a partition keeps of one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,14 +8,15 @@ use coordinator::{Oversized, Token};
 use metadata::Image;
 use protocol::batch::{AnyBatch, Batch};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str, Uuid};
-use tokio::sync::oneshot;
 
 use crate::shard::context::Context;
 
-/// A coordinator of groups or of transactions.
+/// A coordinator of groups, of transactions or of share-partitions.
 pub trait Machine: Sized + Send + 'static {
     type Request: Send;
     type Response: Send;
+    /// Where a response goes.
+    type ReplyTo: Send;
     type Event;
     /// Why its log cannot be loaded.
     type LoadError: std::error::Error;
@@ -29,7 +30,7 @@ pub trait Machine: Sized + Send + 'static {
     /// Gives it the configuration of this image.
     fn configure(&mut self, ctx: &Context, image: &Image);
 
-    /// After what time its offsets or ids expire, and how often it looks for them.
+    /// After what time its offsets, ids or snapshots expire, and how often it looks for them.
     fn expiry(ctx: &Context, image: &Image) -> (Duration, Duration);
 
     /// The last operation that was refused for its size, once.
@@ -46,6 +47,9 @@ pub trait Machine: Sized + Send + 'static {
     fn effect(effect: Self::Effect) -> Effect<Self>;
 
     fn refused(request: &Self::Request, error: ErrorCode) -> Self::Response;
+
+    /// Sends a response, unless the client has disconnected.
+    fn respond(to: Self::ReplyTo, response: Self::Response);
 
     fn view(&self) -> View;
 
@@ -99,7 +103,7 @@ pub struct Hosted<M: Machine> {
     /// Its appends that wait until the leader has begun a new epoch.
     pub(super) held: Vec<Effect<M>>,
     /// Where the responses go.
-    pub(super) replies: BTreeMap<Token, oneshot::Sender<M::Response>>,
+    pub(super) replies: BTreeMap<Token, M::ReplyTo>,
     pub(super) next_token: u64,
     /// The offset from which the log is still to be read; `None` once the coordinator serves or has failed.
     pub(super) load_from: Option<Offset>,
@@ -120,4 +124,5 @@ impl<M: Machine> Hosted<M> {
 pub enum Coordinated {
     Groups,
     Transactions,
+    ShareStates,
 }

@@ -77,7 +77,7 @@ impl Shard {
     pub fn group_moved(&mut self, partition: TopicIdPartition, group: Str) {
         // A group that had members is deleted after the next load, when their sessions are over.
         let (reply, _) = oneshot::channel();
-        self.coordinate::<coordinator::Coordinator>(partition, Box::new(Request::Delete(group)).into(), reply);
+        self.coordinate::<coordinator::Coordinator>(partition, Box::new(Request::Delete(group)).into(), reply.into());
     }
 }
 

@@ -13,7 +13,6 @@ use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, TopicIdPartition};
 use runtime::credentials::Peer;
 use runtime::{Env, Post};
-use tokio::sync::oneshot;
 use transport::client::{Channel, ChannelOptions, ChannelTimers, ClientOptions};
 
 use super::hosted::Hostable;
@@ -34,20 +33,14 @@ const JOIN_BACKOFF: Duration = Duration::from_millis(20);
 
 impl Shard {
     /// Passes a request about a group or a transactional id to the partition that has its records.
-    pub fn coordinate<M: Hostable>(
-        &mut self,
-        partition: TopicIdPartition,
-        request: M::Request,
-        reply: oneshot::Sender<M::Response>,
-    ) {
+    pub fn coordinate<M: Hostable>(&mut self, partition: TopicIdPartition, request: M::Request, reply: M::ReplyTo) {
         let error = match self.slots.get_mut(&partition) {
             _ if self.stopping.is_some() => ErrorCode::NotCoordinator,
             Some(Slot::Open(hosted, _)) => return hosted.coordinate_request::<M>(&mut self.ctx, request, reply),
             Some(Slot::Opening { .. }) => ErrorCode::CoordinatorLoadInProgress,
             Some(Slot::Failed) | None => ErrorCode::NotCoordinator,
         };
-        // The client may have disconnected.
-        drop(reply.send(M::refused(&request, error)));
+        M::respond(reply, M::refused(&request, error));
     }
 
     /// Passes a marker to its partition.

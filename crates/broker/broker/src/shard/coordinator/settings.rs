@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use config::values::BrokerValues;
-use config::{Config, assignor};
+use config::{Config, assignor, share};
 use coordinator::config::{Bounded, ClassicConfig, ConsumerConfig, Migration};
+use coordinator::{share_groups, share_state};
 use instrument::Scale;
 use metadata::Image;
 use metadata::feature::GROUP_VERSION;
 use protocol::Str;
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 
 use crate::shard::rules;
 
@@ -76,4 +77,42 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
             regex_refresh: Config::ms(numbers.group_consumer_regex_refresh_interval_ms),
         },
     }
+}
+
+/// The configuration of the share groups that this node coordinates.
+pub fn share_group_settings(image: &Image, config: &Config) -> share_groups::Config {
+    let values = BrokerValues::new(image, config);
+    let time = |name| Config::ms(share::number(&values, name));
+    let mut settings = share_groups::Config::default();
+    settings.session = Bounded {
+        default: time("group.share.session.timeout.ms"),
+        min: time("group.share.min.session.timeout.ms"),
+        max: time("group.share.max.session.timeout.ms"),
+    };
+    settings.heartbeat = Bounded {
+        default: time("group.share.heartbeat.interval.ms"),
+        min: time("group.share.min.heartbeat.interval.ms"),
+        max: time("group.share.max.heartbeat.interval.ms"),
+    };
+    settings.assignment_interval = Bounded {
+        default: time("group.share.assignment.interval.ms"),
+        min: time("group.share.min.assignment.interval.ms"),
+        max: time("group.share.max.assignment.interval.ms"),
+    };
+    settings.size_max = usize::try_from(share::number(&values, "group.share.max.size")).unwrap_or(usize::MAX);
+    settings
+}
+
+/// The configuration of the share coordinators on this node.
+pub fn share_state_settings(image: &Image, config: &Config) -> share_state::Config {
+    let values = BrokerValues::new(image, config);
+    let number = |name| share::number(&values, name);
+    let updates = number("share.coordinator.snapshot.update.records.per.snapshot");
+    let mut settings = share_state::Config::default();
+    settings.write_timeout = Config::ms(number("share.coordinator.write.timeout.ms"));
+    settings.updates_per_snapshot = u32::try_from(updates).unwrap_or(u32::MAX);
+    settings.prune_interval = Config::ms(number("share.coordinator.state.topic.prune.interval.ms"));
+    settings.renewal_interval = Config::ms(number("share.coordinator.cold.partition.snapshot.interval.ms"));
+    settings.batch_max = rules::max_batch(image, config, &Str::from_static(SHARE_GROUPS_TOPIC));
+    settings
 }

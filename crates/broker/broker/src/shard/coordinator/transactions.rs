@@ -9,6 +9,7 @@ use coordinator::transactions::{
 };
 use metadata::Image;
 use protocol::{ErrorCode, Monotonic, Now};
+use tokio::sync::oneshot;
 
 use super::hosted::Hostable;
 use super::machine::{Effect, Event, Hosted, Machine, View};
@@ -27,7 +28,7 @@ impl Hostable for Coordinator {
         &mut partition.transactions
     }
 
-    fn act(partition: &HostedPartition, ctx: &mut Context, effect: TransactionEffect) {
+    fn act(partition: &mut HostedPartition, ctx: &mut Context, effect: TransactionEffect) {
         if let TransactionEffect::SendMarkers { flight, broker, request } = effect {
             ctx.markers.push(Markers { partition: partition.id, flight, broker, request });
         }
@@ -45,6 +46,7 @@ impl Hostable for Coordinator {
 impl Machine for Coordinator {
     type Request = Box<Request>;
     type Response = Response;
+    type ReplyTo = oneshot::Sender<Response>;
     type Event = TransactionEvent;
     type LoadError = LoadError;
     type Effect = TransactionEffect;
@@ -99,6 +101,10 @@ impl Machine for Coordinator {
 
     fn refused(request: &Self::Request, error: ErrorCode) -> Response {
         request.refused(error)
+    }
+
+    fn respond(to: Self::ReplyTo, response: Response) {
+        drop(to.send(response));
     }
 
     fn view(&self) -> View {

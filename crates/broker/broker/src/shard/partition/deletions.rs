@@ -29,6 +29,16 @@ impl HostedPartition {
         self.store_start(ctx);
     }
 
+    /// Deletes the records below an offset for this partition's coordinator, which does not wait for the followers.
+    pub fn prune(&mut self, ctx: &mut Context, before: Offset) {
+        if before > self.view.log_start_offset && !self.closed {
+            let token = ctx.token();
+            self.run(ctx, Event::DeleteRecords { token, before: Some(before) });
+            self.run(ctx, Event::Unwatch { token });
+            self.store_start(ctx);
+        }
+    }
+
     /// No live replica has the records any more.
     pub fn deleted(&mut self, token: Token) {
         let low = self.machine.low_watermark();

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use coordinator::{Coordinator, transactions};
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TopicIdPartition, TopicPartition};
 use replication::{Effect, Event, LogFacts, Partition, Role, Token, View};
 use storage::{Log, Ticket};
@@ -69,6 +69,8 @@ pub struct HostedPartition {
     pub coordinator: Option<Box<Hosted<Coordinator>>>,
     /// The coordinator of the transactional ids, while this replica leads.
     pub transactions: Option<Box<Hosted<transactions::Coordinator>>>,
+    /// The same for a partition of `__share_group_state`.
+    pub share_states: Option<Box<Hosted<coordinator::share_state::Coordinator>>>,
 }
 
 impl HostedPartition {
@@ -93,6 +95,7 @@ impl HostedPartition {
             coordinates: match &*name.topic {
                 OFFSETS_TOPIC => Some(Coordinated::Groups),
                 TRANSACTIONS_TOPIC => Some(Coordinated::Transactions),
+                SHARE_GROUPS_TOPIC => Some(Coordinated::ShareStates),
                 _ => None,
             },
             name,
@@ -125,6 +128,7 @@ impl HostedPartition {
             verifications: Verifications::default(),
             coordinator: None,
             transactions: None,
+            share_states: None,
         }
     }
 

@@ -134,7 +134,7 @@ impl HostedPartition {
                     drop(reply.send(request.refused(ErrorCode::NotCoordinator)))
                 }
                 _ if self.is_fenced(producer) => drop(reply.send(request.refused(ErrorCode::InvalidProducerEpoch))),
-                ErrorCode::None => self.coordinate_request::<Coordinator>(ctx, request.into(), reply),
+                ErrorCode::None => self.coordinate_request::<Coordinator>(ctx, request.into(), reply.into()),
                 // The client looks for the coordinator again, and repeats the request.
                 ErrorCode::NotEnoughReplicas => drop(reply.send(request.refused(ErrorCode::CoordinatorNotAvailable))),
                 error => drop(reply.send(request.refused(error))),

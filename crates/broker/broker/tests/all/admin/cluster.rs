@@ -61,7 +61,8 @@ pub struct Cluster {
     pub hosts: Vec<HostId>,
     pub client: Env,
     pub channels: Vec<Channel>,
-    release: Release,
+    /// What nodes run from their next start on.
+    pub release: Release,
     /// The configuration of each node, and the signal that stops it.
     nodes: Vec<(Config, Arc<Notify>)>,
 }

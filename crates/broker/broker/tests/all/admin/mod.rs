@@ -6,6 +6,7 @@ pub mod groups;
 mod large_requests;
 mod log_dirs;
 mod mixed;
+pub mod share_groups;
 mod timeouts;
 pub mod transactions;
 mod transactions_under_faults;
@@ -346,7 +347,7 @@ fn an_unregistered_broker_is_unknown_until_it_restarts() {
         }
         known(3).await;
 
-        let update = FeatureUpdateKey { feature: "share.version".into(), max_version_level: 1, ..Default::default() };
+        let update = FeatureUpdateKey { feature: "streams.version".into(), max_version_level: 1, ..Default::default() };
         let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
         let refused = cluster.ask(2, &request).await;
         assert_eq!(ErrorCode::from_code(refused.error_code), ErrorCode::InvalidUpdateVersion);

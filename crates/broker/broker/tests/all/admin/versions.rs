@@ -36,7 +36,7 @@ use protocol::{ApiKey, Bytes, Request, Str, Timestamp, Uuid};
 use world::ProcessFault;
 
 use super::cluster::{Cluster, TOPIC, run};
-use super::{groups, transactions};
+use super::{groups, share_groups, transactions};
 
 /// Sends requests in every version, and records which ones it has sent.
 pub struct Requester<'a> {
@@ -88,6 +88,7 @@ fn every_api_is_answered_in_every_version() {
         }
         let mut requester = Requester { cluster: &cluster, asked: BTreeSet::new() };
         groups::ask(&mut requester, id).await;
+        share_groups::ask(&mut requester).await;
         transactions::ask(&mut requester).await;
         // Broker 3 is down and gets a replica, so that some replicas are offline and some are being added.
         cluster.world.apply(ProcessFault::Kill(cluster.hosts[2]));

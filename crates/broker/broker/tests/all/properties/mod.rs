@@ -8,6 +8,7 @@ mod nodes;
 mod quorum;
 mod replicas;
 mod rig;
+mod share_groups;
 mod transactions;
 
 use std::collections::BTreeSet;
@@ -85,6 +86,7 @@ fn the_listed_properties_are_those_with_a_test() {
         nodes::PROPERTIES,
         quorum::PROPERTIES,
         replicas::PROPERTIES,
+        share_groups::PROPERTIES,
         transactions::PROPERTIES,
     ]
     .concat();
