@@ -5,7 +5,7 @@
 //! which takes all attempts into account. [`Consumer`] reads assigned partitions with one fetch in flight for each
 //! leader, and reports truncated logs and missing offsets as events. [`GroupConsumer`] reads what its group assigns to
 //! it, and commits how far it has read. [`Admin`] makes single requests and repeats them. [`TransactionalProducer`]
-//! writes records and the offsets of a group as a whole or not at all.
+//! writes records and the offsets of a group as a whole or not at all. [`ShareConsumer`] reads topics as a queue.
 //!
 //! A producer has one task, and the others have none; no record and no request of theirs has a task. Consumers have no
 //! fetch sessions, and a send to a full buffer fails at once, unless a client is told to be like Java's
@@ -25,12 +25,13 @@ mod murmur2;
 mod older;
 mod producer;
 mod refresh;
+mod share;
 mod transaction;
 mod wake;
 
 #[doc(hidden)]
 pub use admin::ListedOffset as OffsetAnswer;
-pub use admin::{Admin, AdminError, ClusterDescription, ListedOffset, NewTopic, OffsetSpec};
+pub use admin::{Admin, AdminError, ClusterDescription, ListedOffset, NewTopic, OffsetSpec, ShareOffset};
 pub use cluster::{Cluster, ClusterError};
 pub use config::{
     Acks, Assignor, AutoOffsetReset, ClientConfig, ConfigError, GroupProtocol, IsolationLevel, Partitioner,
@@ -42,4 +43,5 @@ pub use murmur2::{murmur2, partition_of_key};
 pub use producer::{
     Delivered, Delivery, MAX_BLOCK, Outcome, Producer, ProducerCounters, ProducerLimits, ProducerRecord, SendError,
 };
+pub use share::{Acknowledge, Acquired, ShareConsumer, ShareEvent, SharedRecord};
 pub use transaction::{TransactionError, TransactionalProducer};

@@ -4,6 +4,7 @@ mod attempts;
 mod error;
 mod groups;
 mod removal;
+mod share_groups;
 mod topics;
 
 use std::collections::BTreeMap;
@@ -27,6 +28,7 @@ use crate::consumer::{EARLIEST, LATEST, MAX_TIMESTAMP};
 use crate::metadata::{Metadata, address};
 use attempts::{Attempts, passing};
 pub use error::AdminError;
+pub use share_groups::ShareOffset;
 
 /// A topic to create.
 #[derive(Clone, Debug)]

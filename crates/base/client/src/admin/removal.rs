@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteGroupsResponse, LeaveGroupRequest, ListGroupsRequest,
+ShareGroupHeartbeatRequest,
 };
 use protocol::{ErrorCode, Str};
 
@@ -72,6 +73,12 @@ impl Admin {
                 MemberIdentity { member_id, group_instance_id: member.group_instance_id, ..Default::default() };
             let leave = LeaveGroupRequest { group_id: group.clone(), members: vec![member], ..Default::default() };
             drop(self.call_translated(group, &leave, older::LEAVE_GROUP, i16::MAX, |it| it.error_code).await);
+        }
+        for member in self.describe_share_group(group).await.map(|it| it.members).unwrap_or_default() {
+            let group_id = group.clone();
+            let member_id = member.member_id;
+            let leave = ShareGroupHeartbeatRequest { group_id, member_id, member_epoch: LEAVES, ..Default::default() };
+            drop(self.call_coordinator(group, &leave, i16::MAX, |response| response.error_code).await);
         }
     }
 }

@@ -22,6 +22,8 @@ use crate::older;
 
 /// `ConfigResource.Type.TOPIC`.
 const TOPIC: i8 = 2;
+/// `ConfigResource.Type.GROUP`.
+const GROUP: i8 = 32;
 /// `AlterConfigOp.OpType.SET`.
 const SET: i8 = 0;
 /// `AlterConfigOp.OpType.DELETE`: the topic inherits the value again.
@@ -51,6 +53,15 @@ impl Admin {
 
     /// Sets properties of a topic. With `None` the topic inherits the value again.
     pub async fn alter_topic(&self, name: &Str, changes: &BTreeMap<String, Option<String>>) -> Result<(), AdminError> {
+        self.alter(TOPIC, name, changes).await
+    }
+
+    /// The same for a group, which need not exist.
+    pub async fn alter_group(&self, name: &Str, changes: &BTreeMap<String, Option<String>>) -> Result<(), AdminError> {
+        self.alter(GROUP, name, changes).await
+    }
+
+    async fn alter(&self, resource_type: i8, name: &Str, changes: &BTreeMap<String, Option<String>>) -> Result<(), AdminError> {
         let change = |(name, value): (&String, &Option<String>)| AlterableConfig {
             name: name.as_str().into(),
             config_operation: if value.is_some() { SET } else { DELETE },
@@ -58,7 +69,7 @@ impl Admin {
             ..AlterableConfig::default()
         };
         let resource = AlterConfigsResource {
-            resource_type: TOPIC,
+            resource_type,
             resource_name: name.clone(),
             configs: changes.iter().map(change).collect(),
             ..AlterConfigsResource::default()

@@ -469,12 +469,12 @@ impl GroupConsumer {
 const NONE: i32 = -1;
 
 /// A timeout in the unit of requests.
-fn milliseconds(time: Duration) -> i32 {
+pub(crate) fn milliseconds(time: Duration) -> i32 {
     i32::try_from(time.as_millis()).unwrap_or(i32::MAX)
 }
 
 /// A new id for a member, which it keeps as long as its process lives (KIP-1082).
-fn new_id(random: &mut ChaCha8Rng) -> Str {
+pub(crate) fn new_id(random: &mut ChaCha8Rng) -> Str {
     let mut bytes = [0; 16];
     random.fill_bytes(&mut bytes);
     Str::from(Uuid(bytes).to_string())

@@ -3,17 +3,13 @@
 //! As with Java's heartbeat thread, the member keeps its session meanwhile, but takes no part in a rebalance and gives
 //! up no partition. If the work takes longer than `max.poll.interval.ms`, it leaves the group: it is evicted.
 
-use instrument::{Timer, TimerKind};
 use protocol::{Monotonic, Str};
 
 use super::{Event, GroupConsumer, GroupEvent, HeartbeatState, Phase, new_id};
 use crate::config::GroupProtocol;
 use crate::consumer::ConsumerEvent;
 use crate::older::LEAVE_GROUP;
-use crate::wake::Wake;
-
-const POLL: Timer =
-    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a member that works too long to leave its group");
+use crate::wake::{POLL, Wake};
 
 impl GroupConsumer {
     /// The same member with this `max.poll.records`.

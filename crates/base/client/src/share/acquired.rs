@@ -1,0 +1,85 @@
+//! Finds the records that belong to a member among the whole batches of a response.
+
+use protocol::batch::{AnyBatch, AnyBatches, BatchError, Record};
+use protocol::messages::share_fetch_response::AcquiredRecords;
+use protocol::{Chunks, Monotonic, NodeId, Offset, TopicPartition, Uuid};
+
+/// The records of one batch that a member holds.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Acquired {
+    /// Their partition.
+    pub partition: TopicPartition,
+    /// The id of its topic.
+    pub topic_id: Uuid,
+    /// In the order of their offsets. There is at least one.
+    pub records: Vec<SharedRecord>,
+    /// When they arrived. Their locks began a moment earlier.
+    pub arrived: Monotonic,
+    /// The leader that has their locks.
+    pub(super) node: NodeId,
+}
+
+/// A record of a share group.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct SharedRecord {
+    /// The record.
+    pub record: Record,
+    /// 1 at its first delivery.
+    pub delivery_count: i16,
+}
+
+/// What stands at the acquired offsets of a partition.
+#[derive(Default)]
+pub(super) struct Found {
+    /// For each batch that has any.
+    pub batches: Vec<Vec<SharedRecord>>,
+    /// The offsets of markers, and of records that compaction has removed.
+    pub gaps: Vec<Offset>,
+}
+
+pub(super) fn find(bytes: Chunks, ranges: &mut [AcquiredRecords], check_crcs: bool) -> Result<Found, BatchError> {
+    ranges.sort_by_key(|range| range.first_offset);
+    let mut found = Found::default();
+    for batch in AnyBatches::new(bytes) {
+        let mut own = Vec::new();
+        for record in records_of(&batch?, check_crcs)? {
+            let range = ranges.get(ranges.partition_point(|range| range.last_offset < record.offset.0));
+            if let Some(range) = range.filter(|range| range.first_offset <= record.offset.0) {
+                own.push(SharedRecord { record, delivery_count: range.delivery_count });
+            }
+        }
+        if !own.is_empty() {
+            found.batches.push(own);
+        }
+    }
+    let mut present = found.batches.iter().flatten().map(|it| it.record.offset).peekable();
+    for offset in offsets(ranges) {
+        if present.next_if_eq(&offset).is_none() {
+            found.gaps.push(offset);
+        }
+    }
+    Ok(found)
+}
+
+pub(super) fn offsets(ranges: &[AcquiredRecords]) -> impl Iterator<Item = Offset> {
+    ranges.iter().flat_map(|range| range.first_offset..=range.last_offset).map(Offset)
+}
+
+fn records_of(batch: &AnyBatch, check_crcs: bool) -> Result<Vec<Record>, BatchError> {
+    match batch {
+        AnyBatch::Now(batch) => {
+            if check_crcs {
+                batch.verify_crc()?;
+            }
+            if batch.header.is_control() { Ok(Vec::new()) } else { batch.records()?.collect() }
+        }
+        AnyBatch::Old(batch) => {
+            if check_crcs {
+                batch.verify_crc()?;
+            }
+            batch.records()
+        }
+    }
+}
