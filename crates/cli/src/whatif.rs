@@ -63,6 +63,8 @@ const FIGURES: &[&str] = &[
     "expired",
     "evicted",
     "repeated",
+    "redelivered",
+    "archived",
     "crashes",
     "fencings",
     "leader-changes",

@@ -199,7 +199,14 @@ fn other_readers(subject: &Subject) -> Option<String> {
 
 /// What the partitions of their topic mean for the number of consumers.
 fn partitions(subject: &Subject, below: &[Trial], enough: Option<&Trial>) -> Option<String> {
-    let Subject::Consumers { topic, partitions, .. } = subject else { return None };
+    let Subject::Consumers { topic, partitions, queue_room, .. } = subject else { return None };
+    if queue_room.is_some() {
+        let rule =
+            format!("Members of a share group share partitions, so more can work than the {partitions} of {topic}.");
+        let limit = "A member takes whole batches unless share.acquire.mode is record_limit, and a partition has at most \
+                     share.partition.max.record.locks records under way.";
+        return Some(format!("{rule} {limit}"));
+    }
     let is_spare = |trial: &&Trial| !trial.size.adds_partitions && trial.size.count > *partitions;
     let rule = format!("each partition has one consumer at a time, and {topic} has {partitions}");
     if enough.is_some_and(|trial| is_spare(&trial)) {

@@ -82,8 +82,10 @@ impl HandlingTime {
             mean += (nanos as f64 - mean) / records as f64;
             square += ((nanos as f64).powi(2) - square) / records as f64;
         }
+        // If a share p of the deliveries is repeated, the number of a record's deliveries has a variation of up to p.
+        let again = load.queue().map_or(0.0, |queue| f64::from(queue.release + queue.ignore) / 1e6);
         let variation = if mean > 0.0 { (square / (mean * mean) - 1.0).max(0.0) } else { 0.0 };
-        Self { mean: Duration::from_nanos(mean.round() as u64), variation }
+        Self { mean: Duration::from_nanos(mean.round() as u64), variation: variation + again }
     }
 }
 

@@ -150,6 +150,9 @@ struct Search<'a> {
 impl Search<'_> {
     fn all(&mut self, least: u32) -> Result<(), Stop> {
         let most = self.most;
+        if let Subject::Consumers { queue_room: Some(room), .. } = *self.planner.subject {
+            return self.finds(least..=most.min(room), false).map(drop);
+        }
         let Subject::Consumers { partitions, .. } = *self.planner.subject else {
             return self.finds(least..=most, false).map(drop);
         };

@@ -252,7 +252,7 @@ pub fn is_doubtful(scenario: &Scenario, trials: &[Trial]) -> bool {
 fn record_time(scenario: &Scenario, slo: &Slo, load: &Load) -> Option<Obstacle> {
     let (Metric::EndToEnd(statistic), Limit::Duration(limit)) = (slo.metric, &slo.value) else { return None };
     let scope = Scope::of(slo, scenario)?;
-    let reader = load.group().map_or(&load.name.value, |group| &group.name);
+    let reader = load.reader();
     let topic = &load.consumed()?.value;
     let is_meant = |writer: &Load| {
         writer.written().is_some_and(|written| written.value == *topic) && scope.has_writer(&writer.name.value, topic)
@@ -285,6 +285,7 @@ fn too_few(scenario: &Scenario, subject: &Subject, load: &Load) -> Option<Obstac
     let working = match subject {
         Subject::Consumers { .. } => return None,
         Subject::Partitions { topic: sized } if *sized == topic.name.value => load.clients,
+        _ if load.queue().is_some() => load.clients,
         _ => load.clients.min(most_partitions(scenario, &topic.name.value)),
     };
     let mean = HandlingTime::of(load).mean;

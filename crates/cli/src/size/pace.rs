@@ -1,11 +1,11 @@
 //! Whether a size keeps up with its load, judged by how long it took for the records of a surge.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use protocol::run_time::nanos;
 use report::StoredResult;
-use report::measure::{BIN_NS, Bin, GroupRow, OUTAGE_NS};
+use report::measure::{BIN_NS, Bin, OUTAGE_NS};
 
 use super::surge::{PHASE, Surge};
 
@@ -37,8 +37,8 @@ impl Took {
     }
 
     /// Until a group had read all. It reads the last records in the bin after the last one with a lag.
-    fn of_group(group: &GroupRow, from_ns: u64, end_ns: u64) -> Self {
-        let last = group.lag.iter().rfind(|(_, records)| *records > 0);
+    fn of_group(lag: &BTreeMap<u64, u64>, from_ns: u64, end_ns: u64) -> Self {
+        let last = lag.iter().rfind(|(_, records)| **records > 0);
         let until_ns = last.map_or(0, |(at_ns, _)| at_ns + 2 * BIN_NS).max(from_ns);
         Self { time: Duration::from_nanos(until_ns.min(end_ns) - from_ns), is_bound: until_ns >= end_ns }
     }
@@ -95,8 +95,8 @@ impl Measurement {
         }
         // First records that wait for this long have waited in a queue.
         let first = Duration::from_micros(first_us).min(length / 4);
-        let mut groups = result.measured.groups.iter().flatten();
-        let all = match groups.find(|row| Some(row.group.as_str()) == surge.only_group()) {
+        let groups = delivery.lag_by_group(result.measured.groups.iter().flatten());
+        let all = match surge.only_group().and_then(|name| groups.get(name)) {
             Some(group) => {
                 let both = [took(&writes), Took::of_group(group, window.start_ns, window.end_ns)];
                 both.into_iter().max_by_key(|it| it.time)?
@@ -127,10 +127,12 @@ impl Measurement {
     /// The groups that are behind, and the other readers that had records left in the end.
     pub fn readers_behind(&self, result: &StoredResult) -> Vec<String> {
         let mut names = BTreeSet::new();
-        if let Some(window) = result.windows.iter().find(|window| window.name == PHASE) {
-            for group in result.measured.groups.iter().flatten() {
-                if Took::of_group(group, window.start_ns, window.end_ns).time > self.limit() {
-                    names.insert(group.group.clone());
+        if let Some(window) = result.windows.iter().find(|window| window.name == PHASE)
+            && let Some(delivery) = result.usage.as_ref().and_then(|usage| usage.delivery.as_ref())
+        {
+            for (group, lag) in delivery.lag_by_group(result.measured.groups.iter().flatten()) {
+                if Took::of_group(&lag, window.start_ns, window.end_ns).time > self.limit() {
+                    names.insert(group.to_owned());
                 }
             }
         }

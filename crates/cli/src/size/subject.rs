@@ -1,7 +1,7 @@
 //! What `simctl size` varies in a scenario.
 
 use history::counted;
-use scenario::{Action, GroupAssignor, Scenario, TopicOrder, closest, quoted};
+use scenario::{Action, GroupAssignor, Load, Scenario, TopicOrder, closest, node, quoted};
 
 use super::arguments::{Resource, SizeArguments};
 use crate::shared::answers::batch::CommandError;
@@ -16,6 +16,8 @@ pub enum Subject {
         load: String,
         topic: String,
         partitions: u32,
+        /// Of a share group, whose members all work: how many clients of the load it has room for.
+        queue_room: Option<u32>,
         /// The other loads that consume.
         others: Vec<String>,
     },
@@ -84,9 +86,16 @@ impl Subject {
                 let each = load.consumed_topics().map(|topic| most_partitions(scenario, &topic.value));
                 let is_by_topic = load.group().is_none_or(|group| group.assignor == GroupAssignor::Range);
                 let partitions = if is_by_topic { each.max().unwrap_or(1) } else { each.sum() };
+                let queue_room = if load.queue().is_some() { Some(room_in_queue(scenario, load)) } else { None };
                 let others = names.iter().filter(|it| **it != name).map(|it| (*it).to_owned()).collect();
                 Ok((
-                    Self::Consumers { load: name.to_owned(), topic: topic.value.clone(), partitions, others },
+                    Self::Consumers {
+                        load: name.to_owned(),
+                        topic: topic.value.clone(),
+                        partitions,
+                        queue_room,
+                        others,
+                    },
                     load.clients,
                 ))
             }
@@ -113,7 +122,9 @@ impl Subject {
     pub fn show(&self, Size { adds_partitions, count }: Size) -> String {
         let more = match self {
             _ if adds_partitions => format!(" and {count} partitions"),
-            Self::Consumers { partitions, .. } if count > *partitions => format!(" ({} idle)", count - partitions),
+            Self::Consumers { partitions, queue_room: None, .. } if count > *partitions => {
+                format!(" ({} idle)", count - partitions)
+            }
             _ => String::new(),
         };
         counted(count, self.noun()) + &more
@@ -157,11 +168,20 @@ impl Subject {
     /// The largest number that is tried without `--max`. `own` is that of the scenario.
     pub fn most(&self, own: u32) -> u32 {
         own.max(match self {
+            Self::Consumers { queue_room: Some(room), .. } => *room,
             Self::Consumers { partitions, .. } => (partitions + 1).clamp(MOST, 1_000),
             Self::Partitions { .. } => MOST,
             Self::Brokers => MOST_BROKERS,
         })
     }
+}
+
+/// `group.share.max.size`, without the members that other loads have in the group.
+fn room_in_queue(scenario: &Scenario, load: &Load) -> u32 {
+    let most = node::numbers(scenario, "group.share.max.size").min().unwrap_or(0) as u32;
+    let members: u32 =
+        scenario.loads.iter().filter(|it| it.group_name() == load.group_name()).map(|it| it.clients).sum();
+    most.saturating_sub(members - load.clients)
 }
 
 /// Those of a topic, and those that faults add to it.

@@ -146,7 +146,7 @@ impl Surge {
         if self.steady.loads.iter().all(|load| load.consumed().is_none() || self.is_judged(load)) {
             return None;
         }
-        Some(&self.sized_load()?.group()?.name)
+        self.sized_load()?.group_name().map(String::as_str)
     }
 
     fn sized_load(&self) -> Option<&Load> {
@@ -173,8 +173,8 @@ fn phase(name: &str, length: Duration, measure: bool) -> Phase {
 
 /// Whether two loads share the partitions of a topic.
 pub fn work_together(one: &Load, other: &Load) -> bool {
-    match (one.group(), other.group()) {
-        (Some(one), Some(other)) => one.name == other.name,
+    match (one.group_name(), other.group_name()) {
+        (Some(one), Some(other)) => one == other,
         _ => one.name.value == other.name.value,
     }
 }

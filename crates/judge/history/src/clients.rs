@@ -6,6 +6,7 @@ use protocol::{CommitOutcome, LeaderEpoch, Offset, Str, TopicPartition};
 
 use crate::applications::{Incident, Reset};
 use crate::ids::{ClientId, PartitionIndex};
+use crate::queues::Queues;
 use crate::reads::{Read, Reads};
 use crate::sends::{SendOutcome, SendRef, Sends, Value};
 use crate::topics::named;
@@ -180,6 +181,8 @@ pub struct History {
     pub resets: Vec<Reset>,
     /// In order of time. A file does not have them.
     pub incidents: Vec<Incident>,
+    /// A file does not have them.
+    pub queues: Queues,
     /// In the order in which they began.
     pub transactions: Vec<Transaction>,
     /// In order of time.
@@ -244,6 +247,17 @@ impl History {
     /// The group of a load's clients.
     pub fn group_of(&self, load: u16) -> Option<&GroupInfo> {
         self.loads.get(usize::from(load))?.group.as_ref()
+    }
+
+    /// The name under which reports have what a load reads: that of its consumer group or share group, or its own.
+    pub fn reader_of(&self, load: u16) -> &str {
+        let of_group = self.group_of(load).map(|group| &group.name).or(self.queues.groups.get(&load));
+        of_group.unwrap_or(&self.loads[usize::from(load)].name)
+    }
+
+    /// The reads of consumers, and then the records that members of share groups have finished.
+    pub fn processed(&self) -> impl Iterator<Item = Read> {
+        self.reads.iter().chain(self.queues.finished.iter())
     }
 
     pub fn partition(&self, index: PartitionIndex) -> &TopicPartition {

@@ -55,6 +55,7 @@ impl History {
             groups: self.groups.clone(),
             resets: Vec::new(),
             incidents: Vec::new(),
+            queues: Default::default(),
             transactions: self.transactions.clone(),
             takeovers: self.takeovers.clone(),
             reading_committed: self.reading_committed.clone(),

@@ -22,6 +22,7 @@ mod member;
 mod open_transactions;
 mod poisson;
 pub mod producer;
+pub mod queue;
 pub mod read_back;
 mod read_partitions;
 pub mod record;

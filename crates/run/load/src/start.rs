@@ -4,14 +4,14 @@ use std::cell::Cell;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::ClientConfig;
+use client::{Admin, ClientConfig};
 use history::{ClientId, LoadInfo};
 use protocol::TopicPartition;
 use protocol::batch::Codec;
 use protocol::run_time::Time;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Env};
-use scenario::{Conduct, Effective, Load, Produce, RateSource, Scenario, Work, client_host, setup};
+use scenario::{Conduct, Effective, Load, Produce, Queue, RateSource, Scenario, Work, client_host, setup};
 use transport::client::{Meters, install_meters};
 
 use crate::autoscaler::Autoscaler;
@@ -20,6 +20,8 @@ use crate::curve::Curve;
 use crate::dead_letters::{self, DeadLetters};
 use crate::member::{self, Member};
 use crate::producer::{Producing, RunningProducers};
+use crate::queue::member::QueueMember;
+use crate::queue::observer::observe;
 use crate::read_partitions::ReadPartitions;
 use crate::record::Recorder;
 use crate::records::{Compression, Records};
@@ -217,6 +219,9 @@ impl Loads<'_> {
             };
             let worker = Worker::new(&load.options.shape, self.origin);
             self.start_autoscaler(hosts, index, &input, &worker);
+            if let Some(queue) = load.queue() {
+                self.start_queue(hosts, index, queue);
+            }
             let mut compression = None;
             for number in 0..clients {
                 let host = client_host(&load.name.value, u32::from(number));
@@ -240,7 +245,10 @@ impl Loads<'_> {
                         member.dead_letters = self.dead_letters(&client, &entries, &effective);
                         self.start_member(hosts, &client, member, records.as_ref());
                     }
-                    Work::Consume { group: None, .. } => self.start_consumer(hosts, client, &input),
+                    Work::Consume { group: None, .. } => match load.queue() {
+                        Some(queue) => self.start_queue_member(hosts, client, queue, &input),
+                        None => self.start_consumer(hosts, client, &input),
+                    },
                     Work::Echo { .. } => {}
                 }
             }
@@ -369,6 +377,38 @@ impl Loads<'_> {
             let pipeline = transacting.as_ref().map(|transacting| transacting.start(env));
             env.spawn_detached("consuming in a group", member.clone().run(env.clone(), recorder.clone(), pipeline));
         };
+        hosts.run_client(&client.host, Box::new(run));
+    }
+
+    /// The first load of a share group starts its observer.
+    fn start_queue(self, hosts: &dyn ClientHosts, load: u16, queue: &Queue) {
+        let first = self.recorder.add_to_queue(load, &queue.group);
+        if let Some(env) = hosts.env(READER)
+            && first == load
+        {
+            let config = config::config(self.scenario, &format!("{}-lag", queue.group), self.bootstrap.to_vec());
+            let observing = observe(Admin::new(env, config), load, queue.group.clone(), self.recorder.clone());
+            env.spawn_detached("asking for the lag of a queue", observing);
+        }
+    }
+
+    fn start_queue_member(
+        self,
+        hosts: &mut dyn ClientHosts,
+        client: Client<'_>,
+        queue: &Queue,
+        input: &ReadPartitions,
+    ) {
+        let member = QueueMember {
+            id: client.id,
+            queue: queue.clone(),
+            shape: client.load.options.shape.clone(),
+            input: input.clone(),
+            config: client.config,
+            worker: client.worker,
+            recorder: self.recorder.clone(),
+        };
+        let run = move |env: &Env| env.spawn_detached("consuming in a share group", member.clone().run(env.clone()));
         hosts.run_client(&client.host, Box::new(run));
     }
 

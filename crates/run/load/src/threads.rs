@@ -14,9 +14,21 @@ pub(crate) struct Task<'a> {
     pub takes: Duration,
 }
 
-/// For each task: how long after the poll it is done, and so are the earlier ones of its partition. A free thread takes
-/// the task that has been free to begin for the longest time.
+/// For each task: how long after the poll it is done, and so are the earlier ones of its partition.
 pub(crate) fn done_after(tasks: &[Task<'_>], threads: u32, order: ThreadOrder) -> Vec<Duration> {
+    let mut done = each_done_after(tasks, threads, order);
+    let mut latest: BTreeMap<&TopicPartition, Duration> = BTreeMap::new();
+    for (task, done) in tasks.iter().zip(&mut done) {
+        let latest = latest.entry(task.partition).or_default();
+        *latest = (*latest).max(*done);
+        *done = *latest;
+    }
+    done
+}
+
+/// For each task: how long after the poll it is done. A free thread takes the task that has been free to begin for the
+/// longest time.
+pub(crate) fn each_done_after(tasks: &[Task<'_>], threads: u32, order: ThreadOrder) -> Vec<Duration> {
     // By task: the one that has to wait for it.
     let mut next = vec![None; tasks.len()];
     let mut ready = BinaryHeap::new();
@@ -39,12 +51,6 @@ pub(crate) fn done_after(tasks: &[Task<'_>], threads: u32, order: ThreadOrder) -
         done[index] = ready_after.max(free_after) + tasks[index].takes;
         free.push(Reverse(done[index]));
         ready.extend(next[index].map(|next| Reverse((done[index], next))));
-    }
-    let mut latest: BTreeMap<&TopicPartition, Duration> = BTreeMap::new();
-    for (task, done) in tasks.iter().zip(&mut done) {
-        let latest = latest.entry(task.partition).or_default();
-        *latest = (*latest).max(*done);
-        *done = *latest;
     }
     done
 }

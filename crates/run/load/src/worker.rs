@@ -3,19 +3,22 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use history::ClientId;
 use instrument::{Timer, TimerKind};
 use protocol::run_time::{Time, nanos};
 use protocol::{Monotonic, Offset, TopicPartition};
 use rand_chacha::ChaCha8Rng;
+use runtime::Env;
 use scenario::{Handling, Shape, SlowRecord};
 
 use crate::autoscaler::Replicas;
+use crate::record::Recorder;
 
 const WORK: Timer = Timer::of(TimerKind::Delay, "process", "the work on records");
 const SLOW_WORK: Timer = Timer::of(TimerKind::Delay, "slow_record", "the work on a slow record");
 
 /// Kafka's default of `max.poll.records`.
-const POLL_RECORDS: u64 = 500;
+pub(crate) const POLL_RECORDS: u64 = 500;
 
 /// Clones are for the clients of one load.
 #[derive(Clone)]
@@ -88,6 +91,20 @@ impl Worker {
             let timer = if is_slow { SLOW_WORK } else { WORK };
             timer.ran_out(waited);
         }
+    }
+
+    /// Whether `members` or the autoscaler lacks this client. After the loads their last number holds, but at least
+    /// one member stays.
+    pub(crate) fn is_absent(&self, id: ClientId, env: &Env, recorder: &Recorder) -> bool {
+        if !self.is_scaled() {
+            return false;
+        }
+        let is_absent = match recorder.ended_at() {
+            Some(ended_at) => id.client > 0 && !self.has_member(id.client, ended_at),
+            None => !self.has_member(id.client, Time(env.mono().0)),
+        };
+        recorder.set_absent(id, is_absent);
+        is_absent
     }
 
     /// Whether the number of members changes.

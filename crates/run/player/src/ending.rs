@@ -1,5 +1,6 @@
-//! The end of a run, which takes the same course on every target: heal, wait, read back, end the groups.
+//! The end of a run, which is the same on every target: heal, wait, read back, drain queues, end groups.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use history::{GroupEnd, ReadBack};
@@ -109,6 +110,9 @@ pub async fn end<C: Ending>(
         cluster.hold_logs(true);
     }
 
+    if plan.queues().next().is_some() {
+        drain_queues(cluster, plan, &read_back).await?;
+    }
     let has_groups = plan.groups().next().is_some();
     if has_groups {
         if plan.loads.iter().any(|load| load.options.shape.handling.works()) {
@@ -128,6 +132,34 @@ pub async fn end<C: Ending>(
         healed.bound = healed.bound.min(cluster.now() - healed.at);
     }
     Ok(Ended { healed, read_back, groups, groups_ended })
+}
+
+/// Lets the members of share groups accept all records, until the queues are empty or have stood still for too long.
+async fn drain_queues<C: Ending>(cluster: &mut C, plan: &Scenario, read_back: &ReadBack) -> Result<(), C::Error> {
+    let began = cluster.now();
+    let bound = scenario::queues::standstill_bound(plan);
+    cluster.recorder().stop_work(began.0);
+    let mut moved_at = began;
+    // The lowest lag so far, by group and partition.
+    let mut lowest = BTreeMap::new();
+    loop {
+        cluster.wait_until(cluster.now() + Duration::from_millis(250)).await?;
+        let now = cluster.now();
+        let drains = cluster.recorder().queue_drains(began..now, read_back);
+        for (group, drain) in drains.iter().enumerate() {
+            for (partition, lag) in &drain.lags {
+                let lowest = lowest.entry((group, partition.clone())).or_insert(i64::MAX);
+                if (0..*lowest).contains(lag) {
+                    *lowest = *lag;
+                    moved_at = now;
+                }
+            }
+        }
+        if drains.iter().all(|drain| drain.is_empty) || now >= moved_at + bound {
+            cluster.recorder().queues_drained(drains);
+            return Ok(());
+        }
+    }
 }
 
 /// Reads again until a reading is consistent, or has begun after `due`.

@@ -143,6 +143,12 @@ async fn delete_on_cluster(env: &Env, entries: &Entries) -> Result<Cleaned, Clea
     let mut kept = BTreeSet::new();
     let mut why_kept = ErrorCode::None;
     for group in groups.iter().flatten() {
+        // The properties of a group outlast it.
+        if found.versions.get(ApiKey::ShareGroupDescribe).is_some() && admin.describe_share_group(group).await.is_ok() {
+            let unset = scenario::queues::property_names().map(|name| (name.to_owned(), None)).collect();
+            let altered = admin.alter_group(group, &unset).await;
+            altered.map_err(|error| CleanError::DeleteGroup { name: group.clone(), error })?;
+        }
         match admin.remove_group(group).await {
             Ok(()) => {}
             Err(AdminError::Code {

@@ -272,8 +272,8 @@ impl Order {
             let replicas = counted(topic.replicas.value, "replica");
             line("topic", format!("{}: {partitions}, {replicas}{config}", self.names.real(&topic.name.value)));
         }
-        for group in plan.groups() {
-            line("group", self.names.real(&group.name));
+        for group in plan.group_names() {
+            line("group", self.names.real(group));
         }
         for load in plan.transacting() {
             line("transacts", format!("as {}-*", self.names.real(&load.name.value)));

@@ -219,7 +219,7 @@ impl Course<'_> {
 
     /// Whether a phase pauses all loads of a group, or a load without a group.
     fn pauses_reader(&self, reader: &str, phase: &str) -> bool {
-        let is_own = |load: &&Load| load.group().map_or(&load.name.value, |group| &group.name) == reader;
+        let is_own = |load: &&Load| load.reader() == reader;
         self.scenario.loads.iter().filter(is_own).all(|load| self.scenario.pauses(&load.name.value, phase))
     }
 

@@ -19,6 +19,8 @@ pub enum Of {
     ClassicMembers,
     ModernMembers,
     Committers,
+    /// Members of share groups.
+    ShareMembers,
 }
 
 /// How a value is written.
@@ -80,6 +82,7 @@ const PARTITIONERS: Form = Form::Words(&[
     ("DefaultPartitioner", "sticky"),
     ("UniformStickyPartitioner", "sticky"),
 ]);
+const ACQUIRE_MODES: Form = Form::Words(&[("batch_optimized", "batch_optimized"), ("record_limit", "record_limit")]);
 const ISOLATIONS: Form = Form::Words(&[("read_committed", "read_committed"), ("read_uncommitted", "read_uncommitted")]);
 
 /// Of two properties with one key, the first one counts.
@@ -135,6 +138,14 @@ pub const PROPERTIES: &[ClientProperty] = &[
         "assignor",
         Form::Words(&[("uniform", "uniform"), ("range", "range")]),
     ),
+    property("share.acquire.mode", Of::ShareMembers, "", ACQUIRE_MODES),
+    property("share.isolation.level", Of::ShareMembers, "isolation", ISOLATIONS),
+    property("share.auto.offset.reset", Of::ShareMembers, "", Form::Words(&[("earliest", "")])),
+    property("share.record.lock.duration.ms", Of::ShareMembers, "", Form::Count(1)),
+    property("share.delivery.count.limit", Of::ShareMembers, "", Form::Count(1)),
+    property("share.partition.max.record.locks", Of::ShareMembers, "", Form::Count(1)),
+    property("share.session.timeout.ms", Of::ShareMembers, "", Form::Count(1)),
+    property("share.heartbeat.interval.ms", Of::ShareMembers, "", Form::Count(1)),
     property("auto.offset.reset", Of::Committers, "reset", RESETS),
     property("enable.auto.commit", Of::Committers, "commit", Form::Words(&[("true", ""), ("false", "after work")])),
     property("auto.commit.interval.ms", Of::Committers, "commit", Form::Interval),
@@ -159,6 +170,7 @@ const IDLE: &[&str] = &[
     "partitioner.",
     "sasl.",
     "security.",
+    "share.acknowledgement.mode",
     "socket.",
     "ssl.",
     "transactional.id",

@@ -4,7 +4,7 @@ use crate::formula::show_distribution;
 use crate::model::autoscale::Autoscale;
 use crate::model::handling::{GiveUp, Handling, OffsetReset, Poison, SlowRecord};
 use crate::toml_text::{quoted, table};
-use crate::units::show_duration;
+use crate::units::{show_duration, show_share};
 
 fn time(key: &str, nanos: u64) -> String {
     format!("{key} = \"{}\"", show_duration(nanos))
@@ -20,6 +20,14 @@ fn which(records: SlowRecord) -> String {
 /// A line for each key that is set.
 pub(crate) fn lines(handling: &Handling) -> Vec<String> {
     let mut lines = Vec::new();
+    if let Some(queue) = &handling.queue {
+        lines.extend([format!("group = {}", quoted(&queue.group)), "protocol = \"share\"".to_owned()]);
+        for (key, share) in [("release", queue.release), ("reject", queue.reject), ("ignore", queue.ignore)] {
+            lines.push(format!("{key} = \"{}\"", show_share(share)));
+        }
+        lines.push(format!("renew = {}", queue.renews));
+        lines.extend(handling.commit.map(|at| format!("commit = \"{}\"", at.word())));
+    }
     if let Some(process) = &handling.time {
         lines.push(format!("process = {}", quoted(&show_distribution(process, show_duration))));
     }
@@ -34,7 +42,10 @@ pub(crate) fn lines(handling: &Handling) -> Vec<String> {
         lines.push(format!("autoscale = {}", autoscale_table(autoscale)));
     }
     if let Some(threads) = handling.threads {
-        lines.extend([format!("threads = {}", threads.count), format!("order = \"{}\"", threads.order.word())]);
+        lines.push(format!("threads = {}", threads.count));
+        if handling.queue.is_none() {
+            lines.push(format!("order = \"{}\"", threads.order.word()));
+        }
     }
     if let Some(poison) = &handling.poison {
         lines.push(format!("poison = {}", poison_table(poison)));

@@ -30,6 +30,7 @@ mod owed;
 mod precedence;
 mod presets;
 mod property;
+pub mod queues;
 mod racks;
 pub mod reach;
 mod reader;
@@ -74,6 +75,7 @@ pub use model::handling::{CommitAt, GiveUp, Handling, OffsetReset, Poison, SlowR
 pub use model::load_options::LoadOptions;
 pub use model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
 pub use model::program_checks::{PROGRAM_CHECKS, ProgramCheck};
+pub use model::queue::Queue;
 pub use model::rack_links::{RackLink, RackLinks};
 pub use model::scale::Scale;
 pub use model::security::{Right, Security};

@@ -57,7 +57,9 @@ impl LoadOption {
             {
                 Some("it is about transactions: give their number of records, like `transaction = 5`")
             }
-            Self::Silence | Self::Lifetime if load.group().is_some() => {
+            Self::Rack if load.queue().is_some() => Some("members of a share group read only from leaders"),
+            Self::Fetch if load.queue().is_some() => Some("a share fetch has only `fetch_max` and `max.poll.records`"),
+            Self::Silence | Self::Lifetime if load.group().is_some() || load.queue().is_some() => {
                 Some("members of a group come and go by the faults `rest` and `kill`")
             }
             _ => None,

@@ -154,7 +154,7 @@ pub fn numbers(scenario: &Scenario, name: &str) -> impl Iterator<Item = i64> {
 pub(crate) fn internal_partitions(scenario: &Scenario, topic: &str) -> Option<u32> {
     let transacts = scenario.transacting().next().is_some();
     let property = match topic {
-        OFFSETS_TOPIC if transacts || scenario.groups().next().is_some() => "offsets.topic.num.partitions",
+        OFFSETS_TOPIC if transacts || scenario.group_names().next().is_some() => "offsets.topic.num.partitions",
         TRANSACTIONS_TOPIC if transacts => "transaction.state.log.num.partitions",
         _ => return None,
     };

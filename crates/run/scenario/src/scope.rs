@@ -30,8 +30,8 @@ impl<'a> Scope<'a> {
         let mut named: Vec<_> = topics.map(|name| (name, Self { topic: Some(name), ..Self::default() })).collect();
         if takes_readers(metric) {
             let readers = || scenario.loads.iter().filter(|load| load.consumed().is_some());
-            let scope = |load| Self { reader: Some(reader_of(load)), ..Self::default() };
-            named.extend(readers().map(|load| (reader_of(load), scope(load))));
+            let scope = |load: &'a Load| Self { reader: Some(load.reader()), ..Self::default() };
+            named.extend(readers().map(|load| (load.reader(), scope(load))));
             named.extend(readers().map(|load| (load.name.value.as_str(), scope(load))));
         }
         if takes_writers(metric) {
@@ -59,19 +59,14 @@ impl<'a> Scope<'a> {
 
     /// Whether it has the reads of a load.
     pub(crate) fn has_reader(&self, load: &Load) -> bool {
-        self.reader.is_none_or(|reader| reader == reader_of(load))
+        self.reader.is_none_or(|reader| reader == load.reader())
     }
 }
 
 const fn takes_readers(metric: Metric) -> bool {
-    matches!(metric, Metric::EndToEnd(_) | Metric::Lag) || metric.is_of_groups()
+    matches!(metric, Metric::EndToEnd(_) | Metric::Lag) || metric.is_of_groups() || metric.is_of_queues()
 }
 
 const fn takes_writers(metric: Metric) -> bool {
     matches!(metric, Metric::EndToEnd(_) | Metric::Produce(_) | Metric::Throughput | Metric::Errors | Metric::Lost)
-}
-
-/// The loads of a group share its figures.
-fn reader_of(load: &Load) -> &str {
-    load.group().map_or(&load.name.value, |group| &group.name)
 }

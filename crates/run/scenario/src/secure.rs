@@ -52,8 +52,8 @@ impl Security {
         for topic in load.consumed_topics() {
             rights.push(right(Read, Topic, &topic.value));
         }
-        if let Some(group) = load.group() {
-            rights.push(right(Read, Group, &group.name));
+        if let Some(group) = load.group_name() {
+            rights.push(right(Read, Group, group));
         }
         if load.options.transacts() {
             rights.push(right(Write, TransactionalId, &format!("{name}-*")));

@@ -67,15 +67,24 @@ pub enum Metric {
     Repeated,
     /// How often a group began to share out its partitions.
     Rebalances,
+    /// How often a share group got a record with a delivery count above 1.
+    Redelivered,
+    /// Records that a share group gave up although no member had accepted or rejected them.
+    Archived,
 }
 
 impl Metric {
     /// Whether its value is a number of records or events.
     pub const fn is_count(self) -> bool {
-        matches!(self, Self::Errors | Self::Lag | Self::Lost) || self.is_of_groups()
+        matches!(self, Self::Errors | Self::Lag | Self::Lost) || self.is_of_groups() || self.is_of_queues()
     }
 
-    /// Whether only a consumer group has it.
+    /// Whether only a share group has it.
+    pub(crate) const fn is_of_queues(self) -> bool {
+        matches!(self, Self::Redelivered | Self::Archived)
+    }
+
+    /// Whether only a group has it.
     pub(crate) const fn is_of_groups(self) -> bool {
         matches!(self, Self::Evicted | Self::Repeated | Self::Rebalances)
     }
@@ -159,6 +168,8 @@ impl fmt::Display for Metric {
             Self::Lost => return f.write_str("lost"),
             Self::Evicted => return f.write_str("evicted"),
             Self::Repeated => return f.write_str("repeated"),
+            Self::Redelivered => return f.write_str("redelivered"),
+            Self::Archived => return f.write_str("archived"),
             Self::Rebalances => return f.write_str("rebalances"),
             Self::Availability => return f.write_str("availability"),
         };
@@ -199,6 +210,8 @@ const METRICS: &[&str] = &[
     "evicted",
     "repeated",
     "rebalances",
+    "redelivered",
+    "archived",
 ];
 
 const OPERATORS: &[(&str, Op)] =
@@ -306,6 +319,8 @@ fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, ParseError> 
         "lost" => return Ok(Metric::Lost),
         "evicted" => return Ok(Metric::Evicted),
         "repeated" => return Ok(Metric::Repeated),
+        "redelivered" => return Ok(Metric::Redelivered),
+        "archived" => return Ok(Metric::Archived),
         "rebalances" => return Ok(Metric::Rebalances),
         "availability" => return Ok(Metric::Availability),
         _ => {}

@@ -52,6 +52,8 @@ pub(super) enum NotFormed {
     Security(client::AdminError),
     #[error(transparent)]
     Topics(#[from] load::topics::CreateError),
+    #[error(transparent)]
+    ShareGroups(#[from] load::queue::ConfigureError),
     #[error("the topics were not whole within 60s")]
     Replicas,
 }
@@ -96,6 +98,10 @@ pub(super) async fn form(
         }
         // The other brokers hear of the last change.
         world.sleep(Duration::from_millis(500)).await;
+    }
+    if scenario.queues().next().is_some() {
+        let admin = client::Admin::new(&env, load::config::config(scenario, "admin", brokers::bootstrap(scenario)));
+        load::queue::configure_groups(&admin, scenario).await?;
     }
     if !scenario.topics.is_empty() {
         create_topics(scenario, &env, brokers::bootstrap(scenario)).await?;

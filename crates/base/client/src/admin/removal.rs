@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteGroupsResponse, LeaveGroupRequest, ListGroupsRequest,
-ShareGroupHeartbeatRequest,
+    ShareGroupHeartbeatRequest,
 };
 use protocol::{ErrorCode, Str};
 

@@ -29,7 +29,8 @@ impl Admin {
     pub async fn share_group_offsets(&self, group: &str) -> Result<Vec<ShareOffset>, AdminError> {
         let all = DescribeShareGroupOffsetsRequestGroup { group_id: group.into(), topics: None, ..Default::default() };
         let request = DescribeShareGroupOffsetsRequest { groups: vec![all], ..Default::default() };
-        let code = |response: &DescribeShareGroupOffsetsResponse| response.groups.first().map_or(-1, |it| it.error_code);
+        let code =
+            |response: &DescribeShareGroupOffsetsResponse| response.groups.first().map_or(-1, |it| it.error_code);
         let response = self.call_coordinator(group, &request, i16::MAX, code).await?;
         let mut offsets = Vec::new();
         for topic in response.groups.iter().flat_map(|group| &group.topics) {

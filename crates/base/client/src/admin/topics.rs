@@ -61,7 +61,12 @@ impl Admin {
         self.alter(GROUP, name, changes).await
     }
 
-    async fn alter(&self, resource_type: i8, name: &Str, changes: &BTreeMap<String, Option<String>>) -> Result<(), AdminError> {
+    async fn alter(
+        &self,
+        resource_type: i8,
+        name: &Str,
+        changes: &BTreeMap<String, Option<String>>,
+    ) -> Result<(), AdminError> {
         let change = |(name, value): (&String, &Option<String>)| AlterableConfig {
             name: name.as_str().into(),
             config_operation: if value.is_some() { SET } else { DELETE },

@@ -163,8 +163,8 @@ fn record(played: &Played, choice: &Choice) -> Option<Figure> {
     let mut arrivals: Vec<Option<Read>> = vec![None; history.sends.len()];
     let mut seen = BTreeSet::new();
     if choice.slowest == Slowest::E2e {
-        for read in history.reads.iter() {
-            let reader = history.group_of(read.load).map(|group| &group.name).ok_or(read.load);
+        for read in history.processed() {
+            let reader = (history.reader_of(read.load), history.group_of(read.load).is_some());
             if let Some(send) = history.send_of(read.value)
                 && seen.insert((send.id, reader))
             {

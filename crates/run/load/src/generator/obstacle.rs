@@ -29,6 +29,7 @@ fn key_of(load: &Load) -> Option<&'static str> {
     let keys = [
         (matches!(load.work, Work::Echo { .. }), "echo"),
         (load.unusual().is_some(), "unusual"),
+        (load.queue().is_some(), "protocol"),
         (options.copies_to.is_some(), "transact"),
         (options.transaction > 0, "transaction"),
         (options.burst > 1, "burst"),

@@ -28,10 +28,10 @@ const NEXT_COPY: Timer = Timer::of(TimerKind::Repeat, "commit", "a pipeline's ne
 const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "a member to look whether it is to join or leave");
 
 /// How often a client that is no member looks whether it is to join.
-const ABSENT_LOOK: Duration = Duration::from_millis(10);
+pub(crate) const ABSENT_LOOK: Duration = Duration::from_millis(10);
 
 /// How often a member looks whether its load pauses.
-const LOOK: Duration = Duration::from_millis(250);
+pub(crate) const LOOK: Duration = Duration::from_millis(250);
 
 /// A record that a member of a pipeline has read and not yet copied.
 #[derive(Clone)]
@@ -227,18 +227,8 @@ impl Member {
         }
     }
 
-    /// Whether `members` or the autoscaler lacks this client. After the loads their last number holds, but at least
-    /// one member stays.
     fn is_absent(&self, env: &Env, recorder: &Recorder) -> bool {
-        if !self.worker.is_scaled() {
-            return false;
-        }
-        let is_absent = match recorder.ended_at() {
-            Some(ended_at) => self.client > 0 && !self.worker.has_member(self.client, ended_at),
-            None => !self.worker.has_member(self.client, Time(env.mono().0)),
-        };
-        recorder.set_absent(ClientId::new(self.load, self.client), is_absent);
-        is_absent
+        self.worker.is_absent(ClientId::new(self.load, self.client), env, recorder)
     }
 
     fn note_heard(&mut self, member: &GroupConsumer, env: &Env, recorder: &Recorder) {

@@ -57,8 +57,9 @@ impl Recorder {
     }
 
     /// The members of all groups end their work at once, and take no more records for it. So none is evicted any more.
+    /// Members of share groups accept all that they get from now on.
     pub fn stop_work(&self, now_ns: u64) {
-        self.with(|state| state.work_stopped_at = Some(Time(now_ns)));
+        self.with(|state| _ = state.work_stopped_at.get_or_insert(Time(now_ns)));
     }
 
     /// From this time on, a read of the history may be of a record whose work was cut short.

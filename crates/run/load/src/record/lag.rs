@@ -16,6 +16,7 @@ impl Recorder {
             for latest in responses {
                 if state.gone[latest.partition as usize].is_none() {
                     state.ends_at(latest.partition as usize, latest.offset);
+                    state.queues.ends.insert(latest.partition, latest.offset);
                     state.history.latest.push(latest);
                 }
             }
@@ -55,7 +56,10 @@ impl Recorder {
                         let next = positions[place].max(state.starts.get(place).map_or(0, |start| start.0));
                         let surviving = state.surviving_ends.get(place).copied().flatten();
                         let end = state.acked_end[place].min(surviving.map_or(i64::MAX, |end| end.0));
-                        lag += u64::try_from(end - next).unwrap_or(0);
+                        lag += match state.queues.progress(index as u16, place as u32) {
+                            Some(progress) => progress.open_in(Offset(next)..Offset(end)),
+                            None => u64::try_from(end - next).unwrap_or(0),
+                        };
                     }
                 }
                 let most = slowest.entry(&load.topic).or_default();

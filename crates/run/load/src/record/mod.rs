@@ -5,6 +5,8 @@ mod control;
 mod exchanges;
 mod groups;
 mod lag;
+mod queue_state;
+mod queues;
 mod records;
 mod responses;
 mod state;

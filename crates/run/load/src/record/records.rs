@@ -119,7 +119,7 @@ impl Recorder {
 
 impl RecorderState {
     /// A tombstone has its value in a header. A plain text has the number of its send there, or is known by its key.
-    fn value_of_record(&self, record: &Record) -> Value {
+    pub(super) fn value_of_record(&self, record: &Record) -> Value {
         let header = record.headers.first();
         let of_header = header.and_then(|header| header.value.as_deref()).unwrap_or_default();
         let Some(value) = &record.value else { return self.value_of(of_header) };

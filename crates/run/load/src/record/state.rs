@@ -12,6 +12,8 @@ use protocol::{Offset, Str, TopicPartition};
 use runtime::lock;
 use runtime::surprise::Surprise;
 
+use crate::record::queue_state::QueueState;
+
 #[derive(Clone, Debug, Default)]
 pub struct Recorder(Arc<Mutex<RecorderState>>);
 
@@ -73,6 +75,7 @@ pub(super) struct RecorderState {
     pub refused: BTreeMap<ClientId, Time>,
     /// By member: the commit that has no outcome yet, with its generation.
     pub committing: BTreeMap<ClientId, (i32, GroupAct)>,
+    pub queues: QueueState,
     pub owned: BTreeSet<Ownership>,
     /// By the name of the load. Its brokers are known by their addresses.
     pub exchanges: BTreeMap<String, Arc<Mutex<LoadExchanges>>>,

@@ -87,7 +87,7 @@ pub(super) async fn ask(connection: &Connection, real: &Scenario, denials: &mut 
     note(READ_TOPIC, &topic, fetch(connection, &topic).await);
     note(DELETE_TOPIC, &topic, delete_records(connection, &topic).await);
     let with_offsets = real.transacting().find(|load| load.options.offsets > 0).map(|load| &load.name.value);
-    if let Some(group) = real.groups().map(|group| &group.name).next().or(with_offsets) {
+    if let Some(group) = real.group_names().next().or(with_offsets) {
         let group = Str::from(group.as_str());
         note(READ_GROUP, &group, heartbeat(connection, &group).await);
         note(DELETE_GROUP, &group, delete_group(connection, &group).await);

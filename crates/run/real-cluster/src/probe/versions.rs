@@ -31,6 +31,13 @@ const OF_CLASSIC_GROUPS: &[Need] = &[
 const OF_STATIC_MEMBERS: &[Need] =
     &[(ApiKey::JoinGroup, 5), (ApiKey::SyncGroup, 3), (ApiKey::Heartbeat, 3), (ApiKey::OffsetCommit, 7)];
 const OF_CONSUMER_GROUPS: &[Need] = &[(ApiKey::ConsumerGroupHeartbeat, 0), (ApiKey::ConsumerGroupDescribe, 0)];
+/// Kafka 4.2 brought the lag of a share group, renewals and the limit of records.
+const OF_SHARE_GROUPS: &[Need] = &[
+    (ApiKey::ShareGroupHeartbeat, 1),
+    (ApiKey::ShareFetch, 2),
+    (ApiKey::ShareAcknowledge, 2),
+    (ApiKey::DescribeShareGroupOffsets, 1),
+];
 const OF_IDEMPOTENCE: &[Need] = &[(ApiKey::InitProducerId, 0)];
 const OF_TRANSACTIONS: &[Need] = &[(ApiKey::FindCoordinator, 1), (ApiKey::AddPartitionsToTxn, 0), (ApiKey::EndTxn, 0)];
 const OF_OFFSETS_IN_TRANSACTIONS: &[Need] = &[(ApiKey::AddOffsetsToTxn, 0), (ApiKey::TxnOffsetCommit, 0)];
@@ -89,6 +96,7 @@ fn features(load: &Load) -> Vec<(&'static str, &'static [Need])> {
         (is_classic, "group", OF_CLASSIC_GROUPS),
         (is_classic && load.group().is_some_and(|group| group.is_static), "static", OF_STATIC_MEMBERS),
         (protocol == Some(GroupProtocol::Consumer), "protocol = \"consumer\"", OF_CONSUMER_GROUPS),
+        (load.queue().is_some(), "protocol = \"share\"", OF_SHARE_GROUPS),
         (is_idempotent, "idempotent", OF_IDEMPOTENCE),
         (options.transacts(), "transaction", OF_TRANSACTIONS),
         (options.offsets > 0, "offsets", OF_OFFSETS_IN_TRANSACTIONS),

@@ -23,6 +23,8 @@ pub enum RunError {
     CreateTopics(CreateError),
     #[error(transparent)]
     NoLeaders(AdminError),
+    #[error(transparent)]
+    ShareGroups(load::queue::ConfigureError),
     #[error("the cluster did not form within {}s: {lack}", within.as_secs())]
     NotFormed { within: Duration, lack: String },
     #[error("--metrics: cannot listen at {address}: {error}")]

@@ -139,6 +139,9 @@ impl Names {
             if let Some(Poison { then: GiveUp::DeadLetter(topic), .. }) = &mut load.options.shape.handling.poison {
                 rename(&mut topic.value);
             }
+            if let Some(queue) = &mut load.options.shape.handling.queue {
+                rename(&mut queue.group);
+            }
             match &mut load.work {
                 Work::Produce(produce) => rename(&mut produce.topic.value),
                 Work::Consume { topic, group } => {
@@ -175,6 +178,13 @@ impl Names {
             if let Some(group) = &mut load.group {
                 text(&mut group.name);
             }
+        }
+        for group in history.queues.groups.values_mut() {
+            text(group);
+        }
+        for drain in &mut history.queues.drains {
+            text(&mut drain.group);
+            self.show_keys(&mut drain.lags);
         }
         for transaction in &mut history.transactions {
             short(&mut transaction.id);

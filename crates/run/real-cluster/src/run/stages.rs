@@ -134,7 +134,7 @@ impl RealCluster<'_> {
             shrinking.retain(|it| expires(names.shown(&it.topic)) || deletes(names.shown(&it.topic)));
         }
         let is_calm = self.plan.faults.is_empty() && shrinking.is_empty() && !names.is_shard();
-        let mut groups: BTreeSet<Str> = self.real.groups().map(|group| group.name.as_str().into()).collect();
+        let mut groups: BTreeSet<Str> = self.real.group_names().map(|group| group.as_str().into()).collect();
         if self.plan.faults.is_empty() {
             groups.clear();
         }
@@ -187,6 +187,8 @@ impl RealCluster<'_> {
         while !matches!(metadata().await, Ok(Ok(it)) if it.brokers.len() >= brokers) {
             self.wait(Time::NEVER).await?;
         }
+        let configured = load::queue::configure_groups(admin, self.real).await;
+        configured.map_err(|error| Halt::Failed(RunError::ShareGroups(error)))?;
         let topics: Vec<NewTopic> = self.real.topics.iter().map(|topic| self.placed(new_topic(topic))).collect();
         let machines = &mut *self.machines;
         for topic in &topics {

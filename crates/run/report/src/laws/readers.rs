@@ -17,7 +17,7 @@ pub(super) fn records_add_up(input: &LawInput<'_>, records: &SingleRecords<'_>) 
     for (reader, row) in records.consumption.readers.iter().zip(&input.delivery.readers) {
         let acked: u64 = measured.phases.iter().filter(|it| it.topic == row.topic).map(|it| it.acked_within).sum();
         let mut is_read = vec![false; history.sends.len()];
-        let own = history.reads.iter().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
+        let own = history.processed().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
         for send in own.filter_map(|read| history.send_of(read.value)) {
             is_read[send.id as usize] = matches!(send.outcome, SendOutcome::Ok(_)) && send.done_ns < input.end_ns;
         }

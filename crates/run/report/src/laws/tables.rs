@@ -70,6 +70,11 @@ fn in_tables(input: &LawInput<'_>, slo: &Slo, topic: Option<&str>) -> Option<(f6
         Metric::Lost => Some((0.0, input.measured.lost as f64)),
         Metric::Evicted => Some((0.0, input.delivery.readers.iter().map(|row| row.evictions as f64).sum())),
         Metric::Repeated => Some((0.0, input.delivery.readers.iter().map(|row| row.repeated as f64).sum())),
+        Metric::Archived => Some((0.0, input.delivery.readers.iter().map(|row| row.archived as f64).sum())),
+        Metric::Redelivered => {
+            let queues = input.delivery.readers.iter().flat_map(|row| &row.queue);
+            Some((0.0, queues.map(|row| row.redelivered as f64).sum()))
+        }
         Metric::Rebalances => Some((0.0, input.measured.groups.iter().map(|row| row.rebalances.len() as f64).sum())),
         Metric::Throughput => {
             let windows = input.windows.iter().filter(|window| is_meant(&window.name, window.measured));

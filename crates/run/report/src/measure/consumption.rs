@@ -12,6 +12,7 @@ use protocol::Offset;
 use crate::measure::gaps::{Gap, Step, gaps_of};
 use crate::measure::input::Input;
 use crate::measure::logs::{Logs, Removed};
+use crate::measure::queue_progress::QueueProgress;
 
 /// What had become of a record when the loads ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,6 +34,8 @@ pub(crate) enum RecordOutcome {
     Skipped,
     /// `auto.offset.reset=latest` moved the reader past it.
     Reset,
+    /// A share group passed it although no member had accepted or rejected it, as after its last delivery.
+    Archived,
     /// The reader passed a record that is still in the log, and no event explains that.
     Unexplained,
 }
@@ -64,12 +67,14 @@ impl Wait {
     }
 }
 
-/// A consumer group, or a load without a group, as the reader of one topic.
+/// A consumer group, a share group or a load without a group, as the reader of one topic.
 #[derive(Debug)]
 pub(crate) struct Reader {
     /// That of the group, or else that of the load.
     pub name: String,
+    /// Whether it is a consumer group.
     pub is_group: bool,
+    pub is_queue: bool,
     pub topic: String,
     /// Indexes into [`History::loads`].
     pub loads: Vec<usize>,
@@ -104,7 +109,7 @@ impl Consumption {
         let history = input.history;
         let mut loads_of: BTreeMap<(&str, bool, &str), Vec<usize>> = BTreeMap::new();
         for (index, load) in history.loads.iter().enumerate().filter(|(_, it)| !it.produces && !it.topic.is_empty()) {
-            let name = load.group.as_ref().map_or(&load.name, |group| &group.name);
+            let name = history.reader_of(index as u16);
             loads_of.entry((name, load.group.is_some(), &load.topic)).or_default().push(index);
         }
         let offsets = if loads_of.is_empty() { Vec::new() } else { offsets(history, logs) };
@@ -115,6 +120,7 @@ impl Consumption {
             Reader {
                 name: name.to_owned(),
                 is_group,
+                is_queue: history.queues.groups.contains_key(&(loads[0] as u16)),
                 topic: topic.to_owned(),
                 paused: paused.map(|window| window.start_ns..window.end_ns).collect(),
                 stalls: waits.iter().map(|(place, waits)| (*place, stalls(waits, input.end_ns))).collect(),
@@ -179,7 +185,7 @@ fn reads_of(history: &History, loads: &[usize], end_ns: u64) -> impl Iterator<It
 /// By send: when one of these loads first got the record, or `u64::MAX`.
 fn first_reads(history: &History, loads: &[usize], end_ns: u64) -> Vec<u64> {
     let mut read_ns = vec![u64::MAX; history.sends.len()];
-    for (_, read) in reads_of(history, loads, end_ns) {
+    for read in history.processed().filter(|read| read.at_ns <= end_ns && loads.contains(&usize::from(read.load))) {
         if let Some(send) = history.index_of(read.value) {
             read_ns[send] = read.at_ns.min(read_ns[send]);
         }
@@ -196,6 +202,7 @@ struct Progress<'a> {
     advances: Vec<Vec<Advance>>,
     /// By partition, in order of time.
     resets: Vec<Vec<&'a Reset>>,
+    queue: Option<QueueProgress<'a>>,
 }
 
 /// Reads that follow each other, and so do their offsets.
@@ -233,7 +240,8 @@ impl<'a> Progress<'a> {
                 resets[reset.partition as usize].push(reset);
             }
         }
-        Self { reads: &history.reads, read_ns: first_reads(history, loads, end_ns), advances, resets }
+        let queue = QueueProgress::of(history, loads);
+        Self { reads: &history.reads, read_ns: first_reads(history, loads, end_ns), advances, resets, queue }
     }
 
     /// When a reset first moved the reader past an offset.
@@ -241,8 +249,11 @@ impl<'a> Progress<'a> {
         self.resets[place as usize].iter().find(|reset| reset.passed.contains(&offset)).map(|reset| reset.at_ns)
     }
 
-    /// The first read at or behind an offset.
+    /// The first read at or behind an offset. In a queue only one at the offset counts, and it may be after the loads.
     fn passing(&self, place: u32, offset: Offset) -> Option<Read> {
+        if let Some(queue) = &self.queue {
+            return queue.finished(place, offset);
+        }
         let advances = &self.advances[place as usize];
         let first = advances.get(advances.partition_point(|advance| advance.offsets.end <= offset))?;
         Some(self.reads.at(first.read_of(offset.max(first.offsets.start))))
@@ -296,6 +307,11 @@ impl Record<'_> {
         let was_ahead = passing.is_some_and(|read| read.at_ns <= acked_ns && read.value != Value::Of(self.send.id));
         let started_behind = log.start.passed(offset).is_some_and(|at| at < self.send.sent_ns);
         let passed_ns = if was_ahead && read_ns.is_some() { None } else { passing.map(|read| read.at_ns) };
+        let given_up_ns = progress.queue.as_ref().and_then(|queue| queue.passed_ns(self.place, offset));
+        // A member may still finish a record whose last lock has run out.
+        let archived_ns = if passing.is_none() && read_ns.is_none() { given_up_ns } else { None };
+        let passed_ns = passed_ns.or(archived_ns).filter(|at| *at <= end_ns);
+        let was_ahead = was_ahead || given_up_ns.is_some_and(|at| at < self.send.sent_ns);
         let expired_ns = log.start.passed(offset).filter(|at| *at <= end_ns && !started_behind);
         let deleted_ns = log.deleted_ns.filter(|at| *at <= end_ns);
         let dropped_ns = log.lost.lost_ns(self.send, offset);
@@ -316,12 +332,21 @@ impl Record<'_> {
             Some(at) => {
                 // The reader had the log of a leader that lacked the record.
                 let was_away = dropped_ns.is_some_and(|dropped_ns| dropped_ns <= at);
-                why_passed(log, offset, at, logs.kept(self.id) == Some(offset), was_ahead || started_behind || was_away)
+                let is_kept = logs.kept(self.id) == Some(offset);
+                // Retention may have removed it after the group gave it up.
+                let was_there =
+                    is_kept || !log.has_compacted(offset, at) && !logs.is_missing(self.id, self.place, offset);
+                if first == archived_ns && was_there && !was_ahead && !was_away {
+                    RecordOutcome::Archived
+                } else {
+                    why_passed(log, offset, at, is_kept, was_ahead || started_behind || was_away)
+                }
             }
         };
         wait.shows_in_offsets = self.send.acks != 0
             && dropped_ns.is_none()
             && !was_ahead
+            && given_up_ns.is_none_or(|at| at >= wait.until_ns || at > end_ns)
             && !started_behind
             && !logs.is_missing(self.id, self.place, offset);
         wait
@@ -330,7 +355,7 @@ impl Record<'_> {
 
 /// Why a reader passed an offset at this time without its record.
 fn why_passed(log: &Removed, offset: Offset, at_ns: u64, is_kept: bool, was_ahead: bool) -> RecordOutcome {
-    if log.compacted.passed(offset).is_some_and(|cleaned| cleaned <= at_ns) {
+    if log.has_compacted(offset, at_ns) {
         RecordOutcome::Compacted
     } else if !is_kept {
         RecordOutcome::Lost

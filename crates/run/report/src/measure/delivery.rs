@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use history::{ClientId, GroupAct};
+use history::{ClientId, GroupAct, QueueAct};
 use protocol::run_time::Time;
 use scenario::Statistic;
 use serde::{Deserialize, Serialize};
@@ -13,9 +13,11 @@ use crate::measure::buckets::Bucket;
 use crate::measure::consumption::{Reader, RecordOutcome};
 use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::group_sizes::GroupSize;
+use crate::measure::groups::GroupRow;
 use crate::measure::input::Input;
 use crate::measure::latency::Latency;
 use crate::measure::partitions::PartitionRow;
+use crate::measure::queues::{QueueRow, instants};
 use crate::measure::rows::PhaseRow;
 use crate::measure::totals::Totals;
 
@@ -38,6 +40,23 @@ pub struct Delivery {
 }
 
 impl Delivery {
+    /// The lag of these consumer groups and of the share groups, by their names and the beginnings of the bins.
+    pub fn lag_by_group<'a>(
+        &'a self,
+        groups: impl Iterator<Item = &'a GroupRow>,
+    ) -> BTreeMap<&'a str, BTreeMap<u64, u64>> {
+        let queues = self.readers.iter().filter_map(|row| Some((&row.reader, &row.queue.as_ref()?.lag)));
+        let mut all: BTreeMap<&str, BTreeMap<u64, u64>> = BTreeMap::new();
+        for (name, lag) in groups.map(|row| (&row.group, &row.lag)).chain(queues) {
+            let sums = all.entry(name).or_default();
+            for (at_ns, records) in lag {
+                let sum = sums.entry(*at_ns).or_default();
+                *sum = sum.saturating_add(*records);
+            }
+        }
+        all
+    }
+
     /// The readers with the highest lag.
     pub fn slowest_readers(&self, most: usize) -> Vec<&ReaderRow> {
         let mut readers: Vec<&ReaderRow> = self.readers.iter().collect();
@@ -122,7 +141,7 @@ pub struct FaultDelivery {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ReaderRow {
-    /// A consumer group, or a load without a group.
+    /// A consumer group, a share group, or a load without a group.
     pub reader: String,
     pub topic: String,
     pub acked: u64,
@@ -140,6 +159,12 @@ pub struct ReaderRow {
     /// `auto.offset.reset=latest` moved the reader past them.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub reset: u64,
+    /// A share group gave them up although no member had accepted or rejected them.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub archived: u64,
+    /// Only of a share group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue: Option<QueueRow>,
     /// They were still to be read.
     pub lag: u64,
     /// Of a group: how often a member had a record that the group had read before.
@@ -151,6 +176,10 @@ pub struct ReaderRow {
     pub(crate) repeated_at: Vec<Time>,
     #[serde(skip)]
     pub(crate) evicted_at: Vec<Time>,
+    #[serde(skip)]
+    pub(crate) redelivered_at: Vec<Time>,
+    #[serde(skip)]
+    pub(crate) archived_at: Vec<Time>,
     /// Its lag at the end of each bin.
     #[serde(skip)]
     pub lag_by_bin: Vec<u64>,
@@ -168,10 +197,15 @@ impl ReaderRow {
         row.lag_by_bin = (0..input.bins()).map(|bin| reader.lag_in(bin)).collect();
         if reader.is_group {
             row.repeated_at = repeated(reader, input);
-            row.repeated = row.repeated_at.len() as u64;
             row.evicted_at = evictions(reader, input);
-            row.evictions = row.evicted_at.len() as u64;
+        } else if reader.is_queue {
+            row.repeated_at = repeated(reader, input);
+            row.evicted_at = instants(reader, input, QueueAct::Evicted);
+            row.redelivered_at = instants(reader, input, QueueAct::Redelivered);
+            row.queue = Some(QueueRow::of(reader, input));
         }
+        row.repeated = row.repeated_at.len() as u64;
+        row.evictions = row.evicted_at.len() as u64;
         for wait in reader.waits.values().flatten() {
             row.acked += 1;
             match wait.outcome {
@@ -183,6 +217,11 @@ impl ReaderRow {
                 RecordOutcome::Lost | RecordOutcome::LostInElection => row.lost += 1,
                 RecordOutcome::Skipped => row.skipped += 1,
                 RecordOutcome::Reset => row.reset += 1,
+                RecordOutcome::Archived => {
+                    row.archived += 1;
+                    // It counts in the phase in which it was written.
+                    row.archived_at.push(Time(wait.acked_ns));
+                }
                 RecordOutcome::Unexplained => {}
             }
         }
@@ -195,7 +234,7 @@ impl ReaderRow {
     }
 
     /// The records that the reader will never get, by the reason.
-    pub(crate) const fn unread(&self) -> [(u64, &'static str); 6] {
+    pub(crate) const fn unread(&self) -> [(u64, &'static str); 7] {
         [
             (self.expired, "expired unread"),
             (self.deleted, "deleted with their topic"),
@@ -203,14 +242,14 @@ impl ReaderRow {
             (self.lost, "lost unread"),
             (self.skipped, "written below its position"),
             (self.reset, "passed over by auto.offset.reset=latest"),
+            (self.archived, "archived unprocessed"),
         ]
     }
 }
 
 fn repeated(reader: &Reader, input: &Input<'_>) -> Vec<Time> {
     let mut is_read = vec![false; input.history.sends.len()];
-    let own =
-        input.history.reads.iter().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
+    let own = input.history.processed().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
     let mut repeats = Vec::new();
     for read in own {
         if let Some(send) = input.history.index_of(read.value)

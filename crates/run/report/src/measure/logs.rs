@@ -71,6 +71,13 @@ pub(crate) struct Removed {
     pub is_successor: bool,
 }
 
+impl Removed {
+    /// Whether a replica had compacted the log beyond this offset by then.
+    pub(crate) fn has_compacted(&self, offset: Offset, at_ns: u64) -> bool {
+        self.compacted.passed(offset).is_some_and(|cleaned| cleaned <= at_ns)
+    }
+}
+
 /// The logs of a history. Topics that had one name after each other are kept apart.
 #[derive(Clone, Debug)]
 pub struct Logs {
@@ -163,7 +170,7 @@ impl Logs {
             _ => None,
         });
         let mut offsets: Vec<Option<Offset>> = known.collect();
-        for read in history.reads.iter() {
+        for read in history.processed() {
             if let Some(send) = history.index_of(read.value) {
                 offsets[send].get_or_insert(read.offset);
             }

@@ -1,4 +1,4 @@
-//! The values of the objectives `lost`, `evicted`, `repeated` and `rebalances`, as far as a run can know them.
+//! The values of the objective `lost` and of those that count events of groups, as far as a run can know them.
 
 use std::collections::BTreeSet;
 
@@ -57,6 +57,8 @@ impl Counting<'_> {
                 Kept::Counts { .. } => Count::unknown("the load generator does not count evictions"),
             }),
             Metric::Repeated => Some(self.repeated()),
+            Metric::Redelivered => Some(self.events_of_queues(|row| &row.redelivered_at)),
+            Metric::Archived => Some(self.events_of_queues(|row| &row.archived_at)),
             Metric::Rebalances => Some(self.rebalances()),
             _ => None,
         }
@@ -129,12 +131,20 @@ impl Counting<'_> {
         Count::Exact { number, samples }
     }
 
+    fn events_of_queues(&self, of: fn(&ReaderRow) -> &Vec<Time>) -> Count {
+        let number = self.groups().flat_map(of).filter(|at| self.covers(**at)).count() as u64;
+        match self.groups().flat_map(|row| &row.queue).map(|queue| queue.deliveries).sum() {
+            0 => Count::at_least(number, "no share group has got a record".to_owned()),
+            samples => Count::Exact { number, samples },
+        }
+    }
+
     /// The groups of the scope, once for each of their topics in it.
     fn groups(&self) -> impl Iterator<Item = &ReaderRow> {
         self.delivery.readers.iter().filter(|row| {
             self.scope.reader.is_none_or(|reader| reader == row.reader)
                 && self.scope.topic.is_none_or(|topic| topic == row.topic)
-                && self.measured.groups.iter().any(|group| group.group == row.reader)
+                && (row.queue.is_some() || self.measured.groups.iter().any(|group| group.group == row.reader))
         })
     }
 

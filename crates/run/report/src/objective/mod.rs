@@ -380,7 +380,12 @@ impl ObjectiveInput<'_> {
             Metric::Availability => self.availability(when, scope.topic),
             Metric::Recover if matches!(when, When::After(_)) => Some((self.recovery(slo)?.recover_ns? as f64, 1)),
             Metric::Recover => None,
-            Metric::Lost | Metric::Evicted | Metric::Repeated | Metric::Rebalances => match self.count(slo, when)? {
+            Metric::Lost
+            | Metric::Evicted
+            | Metric::Repeated
+            | Metric::Rebalances
+            | Metric::Redelivered
+            | Metric::Archived => match self.count(slo, when)? {
                 Count::Exact { number, samples } => Some((number as f64, samples)),
                 Count::AtLeast { number, .. } => Some((number as f64, 1)),
                 Count::Unknown { .. } => None,

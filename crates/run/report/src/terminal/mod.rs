@@ -15,6 +15,7 @@ mod judged;
 mod notes;
 mod page;
 mod programs;
+mod queues;
 mod racks;
 mod responses;
 mod sparklines;
@@ -100,6 +101,7 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     capacity::resources(&mut out, result);
     faults::faults(&mut out, result, bounds, style);
     groups(&mut out, result, bounds);
+    queues::queues(&mut out, result, bounds);
     applications::applications(&mut out, result, style);
     racks::racks(&mut out, result);
     responses::responses(&mut out, result, style, true);

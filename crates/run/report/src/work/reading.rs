@@ -38,13 +38,13 @@ impl Reading {
     }
 
     fn of_topic(scenario: &Scenario, load: &Load, topic: &str, source: LoadSource<'_>, result: &RunResult) -> Self {
-        let name = reader_of(load);
+        let name = load.reader();
         let has_writer = !scenario.programs.is_empty() || scenario.loads.iter().any(|other| other.writes_to(topic));
         let mut reading = Self { has_writer, ..Self::default() };
 
         // The first window is that of the setup.
         let is_active = |phase: &str| {
-            let mut own = scenario.loads.iter().filter(|other| reader_of(other) == name);
+            let mut own = scenario.loads.iter().filter(|other| other.reader() == name);
             own.any(|other| !scenario.pauses(&other.name.value, phase))
         };
         let active: Vec<_> = result.windows.iter().skip(1).filter(|window| is_active(&window.name)).collect();
@@ -77,14 +77,14 @@ impl Reading {
         let mut is_own = Vec::new();
         // The run writes records of its own to see that the cluster has recovered. Reading those is no work.
         let mut is_of_scenario = Vec::new();
-        for load in &history.loads {
+        for (load, index) in history.loads.iter().zip(0..) {
             is_of_scenario.push(load.produces);
-            let reader = load.group.as_ref().map_or(&load.name, |group| &group.name);
+            let reader = history.reader_of(index);
             is_own.push(!load.produces && reader == name && load.topic == topic);
         }
         let mut is_read = vec![false; history.sends.len()];
         let mut last = Time::ZERO;
-        for read in history.reads.iter().filter(|read| is_own.get(usize::from(read.load)) == Some(&true)) {
+        for read in history.processed().filter(|read| is_own.get(usize::from(read.load)) == Some(&true)) {
             // A record that no load has sent is a program's.
             let is_work = match history.index_of(read.value) {
                 Some(send) if !is_of_scenario[usize::from(history.sends.at(send).load)] => false,
@@ -113,9 +113,4 @@ impl Reading {
         let sentence = format!("`{name}` read {read} of {} in {topic}", counted(self.readable, "record"));
         Some(Lack { sentence, kind: LackKind::Undone })
     }
-}
-
-/// The name of its group, or else its own.
-fn reader_of(load: &Load) -> &str {
-    load.group().map_or(&load.name.value, |group| &group.name)
 }

@@ -137,5 +137,5 @@ impl Writing {
 
 /// Whether a reader got a record of this load.
 fn was_read(load: usize, history: &History) -> bool {
-    history.reads.iter().filter_map(|read| history.send_of(read.value)).any(|send| usize::from(send.load) == load)
+    history.processed().filter_map(|read| history.send_of(read.value)).any(|send| usize::from(send.load) == load)
 }

@@ -49,7 +49,7 @@ pub(super) struct DrawnPartition {
 impl Targets {
     /// The targets in a scenario whose values of `[swarm]` are already drawn.
     pub fn new(scenario: &Scenario) -> Self {
-        let mut groups = hosts_by(scenario, |load| Some(load.group()?.name.clone()));
+        let mut groups = hosts_by(scenario, |load| load.group_name().cloned());
         let mut producers = hosts_by(scenario, |load| match &load.work {
             Work::Produce(produce) => Some(produce.topic.value.clone()),
             _ => None,

@@ -14,6 +14,7 @@ pub(crate) struct Kind {
     transacts: bool,
     has_group: bool,
     is_modern: bool,
+    is_queue: bool,
 }
 
 impl Kind {
@@ -32,6 +33,7 @@ impl Kind {
             is_pipeline,
             transacts: is_pipeline || key("transaction").is_some(),
             has_group: is_pipeline || consumes && value("group", "group.id").is_some(),
+            is_queue: value("protocol", "group.protocol").is_some_and(|it| it == "share"),
             is_modern: value("protocol", "group.protocol").is_some_and(|it| it.trim().eq_ignore_ascii_case("consumer")),
         }
     }
@@ -51,9 +53,10 @@ impl Kind {
             Of::Readers => self.consumes || self.is_pipeline,
             Of::Consumers => self.consumes,
             Of::Members => self.has_group,
-            Of::ClassicMembers => self.has_group && !self.is_modern,
+            Of::ClassicMembers => self.has_group && !self.is_modern && !self.is_queue,
             Of::ModernMembers => self.has_group && self.is_modern,
-            Of::Committers => self.has_group && !self.is_pipeline,
+            Of::Committers => self.has_group && !self.is_pipeline && !self.is_queue,
+            Of::ShareMembers => self.has_group && self.is_queue,
         }
     }
 }

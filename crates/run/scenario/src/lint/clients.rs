@@ -37,6 +37,7 @@ impl Lint<'_> {
         }
         self.large_records(load, &client);
         self.poison(load);
+        self.queue(load);
         let mut warn = |title: String, label: &str| {
             self.problems.warning(code::IN_VAIN, name.span.clone(), title).label(label);
         };

@@ -219,10 +219,10 @@ impl Lint<'_> {
         // The groups of a program are known only when it runs.
         if let Some(group) = term.group()
             && self.scenario.programs.is_empty()
-            && !self.scenario.groups().any(|known| known.name == group)
+            && !self.scenario.group_names().any(|known| known == group)
         {
             let place = self.inside(&span, group);
-            let known: Vec<&str> = self.scenario.groups().map(|group| group.name.as_str()).collect();
+            let known: Vec<&str> = self.scenario.group_names().map(String::as_str).collect();
             let title = format!("no load has the group `{group}`");
             self.problems.error(code::NO_SUCH_LOAD, place, title).suggest(group, "groups", known);
         }

@@ -12,6 +12,7 @@ mod obstacles;
 mod pacing;
 mod programs;
 mod properties;
+mod queues;
 mod quorum;
 mod racks;
 mod security;

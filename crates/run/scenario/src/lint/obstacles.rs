@@ -14,6 +14,7 @@ use crate::effective::Effective;
 use crate::fault::{Action, ProcessAction};
 use crate::model::shape::RateSource;
 use crate::model::{Group, Load, Produce, Scenario, Work};
+use crate::queues::{GroupNumber, NUMBERS};
 use crate::timers::{client_config, client_of};
 use crate::units::show_duration;
 use crate::{hardware, node};
@@ -188,7 +189,8 @@ impl Node<'_> {
     fn internal_topics(&mut self) {
         let scenario = self.scenario;
         let brokers = i64::from(self.scenario.cluster.brokers);
-        let has_groups = scenario.groups().next().is_some() || scenario.transacting().any(|it| it.options.offsets > 0);
+        let has_groups =
+            scenario.group_names().next().is_some() || scenario.transacting().any(|it| it.options.offsets > 0);
         let transacts = scenario.transacting().next().is_some();
         const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";
         for (name, is_used, what) in [
@@ -223,6 +225,9 @@ impl Node<'_> {
         if let Some(group) = load.group() {
             self.coordinates(name, group, &client);
         }
+        if let Some(queue) = load.queue() {
+            self.shares(load, &queue.group);
+        }
         if load.options.transacts() {
             let timeout = match load.options.transaction_timeout {
                 0 => client.transaction_timeout.as_millis() as i64,
@@ -233,6 +238,21 @@ impl Node<'_> {
         if let Work::Produce(produce) = &load.work {
             let size = smallest_batch(load, produce);
             self.at_least("socket.request.max.bytes", size.cast_signed(), &format!("no record of `{name}` fits"));
+        }
+    }
+
+    fn shares(&mut self, load: &Load, group: &str) {
+        let loads = self.scenario.loads.iter().filter(|load| load.group_name().is_some_and(|name| name == group));
+        let members = loads.map(|load| i64::from(load.clients)).sum();
+        self.at_least("group.share.max.size", members, &format!("group `{group}` has so many members"));
+        let brokers = i64::from(self.scenario.cluster.brokers);
+        self.at_most("share.coordinator.state.topic.replication.factor", brokers, "the cluster has so many brokers");
+        for GroupNumber { name, least, most } in NUMBERS {
+            if let Some(value) = load.options.shape.number(name) {
+                let why = format!("that is `{name}` of `{}`", load.name.value);
+                self.at_most(least, value.cast_signed(), &why);
+                self.at_least(most, value.cast_signed(), &why);
+            }
         }
     }
 

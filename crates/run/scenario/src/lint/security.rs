@@ -178,7 +178,7 @@ impl Lint<'_> {
         let known: Vec<&str> = match right.resource {
             _ if name.ends_with('*') || !scenario.programs.is_empty() => return,
             Resource::Topic => scenario.topics.iter().map(|topic| &*topic.name.value).collect(),
-            Resource::Group => scenario.groups().map(|group| &*group.name).collect(),
+            Resource::Group => scenario.group_names().map(String::as_str).collect(),
             _ => return,
         };
         if !known.contains(&name) {

@@ -51,6 +51,8 @@ impl Lint<'_> {
         };
         let is_produced = written().next().is_some();
         let mut consumed = loads.iter().filter(|load| scope.has_reader(load)).flat_map(Load::consumed_topics);
+        let mut readers =
+            loads.iter().filter(|load| scope.has_reader(load) && scope.topic.is_none_or(|topic| load.consumes(topic)));
         let echoes = !self.scenario.needs_cluster();
         let mut phases = self.scenario.phases.iter().filter(|it| phase.is_none_or(|name| it.name.value == name));
         let fed = match slo.metric {
@@ -58,10 +60,9 @@ impl Lint<'_> {
             Metric::DrainTime => phases.any(|it| it.until_no_lag),
             Metric::Lag => consumed.next().is_some(),
             Metric::Produce(_) | Metric::Lost => is_produced,
-            Metric::Evicted | Metric::Repeated | Metric::Rebalances => loads.iter().any(|load| {
-                let reads = scope.topic.is_none_or(|topic| load.consumes(topic));
-                reads && load.group().is_some() && scope.has_reader(load)
-            }),
+            Metric::Evicted | Metric::Repeated => readers.any(|load| load.group_name().is_some()),
+            Metric::Rebalances => readers.any(|load| load.group().is_some()),
+            Metric::Redelivered | Metric::Archived => readers.any(|load| load.queue().is_some()),
             Metric::EndToEnd(_) => consumed.any(|topic| written().any(|written| written.value == topic.value)),
             Metric::Echo(_) => echoes,
             Metric::Throughput | Metric::Unavailable | Metric::Availability | Metric::Recover | Metric::Errors => {
@@ -78,6 +79,8 @@ impl Lint<'_> {
                 .label(match slo.metric {
                     Metric::Capacity => "it needs a phase whose `rate` is a ramp",
                     Metric::DrainTime => "it needs a phase with `until`",
+                    Metric::Rebalances if self.scenario.queues().next().is_some() => "a share group has no rebalances",
+                    metric if metric.is_of_queues() => "it needs a load with `protocol = \"share\"`",
                     metric if metric.is_of_groups() => "it needs a load that consumes with a `group`",
                     _ => "an SLO without samples is never met",
                 });

@@ -4,6 +4,7 @@ use world::Quantiles;
 
 use crate::diagnostic::Spanned;
 use crate::model::autoscale::Autoscale;
+use crate::model::queue::Queue;
 
 /// The default is clients that are always there, take no time, and commit by the clock.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -27,6 +28,8 @@ pub struct Handling {
     pub startup: Option<u64>,
     /// `reset`.
     pub reset: OffsetReset,
+    /// Invariant: a load has this or a consumer group, not both.
+    pub queue: Option<Queue>,
 }
 
 impl Handling {

@@ -13,6 +13,7 @@ pub mod handling;
 pub mod load_options;
 pub mod program;
 pub mod program_checks;
+pub mod queue;
 pub mod rack_links;
 pub mod scale;
 pub mod security;
@@ -34,6 +35,7 @@ use chaos::Chaos;
 use handling::GiveUp;
 use load_options::LoadOptions;
 use program::{Life, Program};
+use queue::Queue;
 use shape::Unusual;
 use swarm::SwarmLine;
 
@@ -293,7 +295,22 @@ impl Load {
         }
     }
 
-    /// The group of its clients.
+    /// The share group of its clients.
+    pub const fn queue(&self) -> Option<&Queue> {
+        self.options.shape.handling.queue.as_ref()
+    }
+
+    /// The name of its consumer group or share group.
+    pub fn group_name(&self) -> Option<&String> {
+        self.group().map(|group| &group.name).or(self.queue().map(|queue| &queue.group))
+    }
+
+    /// The name under which reports have what it reads. The loads of a group share their figures.
+    pub fn reader(&self) -> &str {
+        self.group_name().unwrap_or(&self.name.value)
+    }
+
+    /// The consumer group of its clients.
     pub const fn group(&self) -> Option<&Group> {
         match &self.work {
             Work::Consume { group, .. } => group.as_ref(),
@@ -561,12 +578,12 @@ impl Scenario {
 
     /// The hosts of the clients that a rolling deployment can replace: members of groups, and services.
     pub fn rollable_hosts(&self) -> Vec<String> {
-        [self.hosts_of(|load| load.group().is_some()), self.service_hosts()].concat()
+        [self.hosts_of(|load| load.group_name().is_some()), self.service_hosts()].concat()
     }
 
     /// The hosts of the clients that seeds kill: members of groups, transactional producers, and services.
     pub fn member_hosts(&self) -> Vec<String> {
-        [self.hosts_of(|load| load.group().is_some() || load.options.transacts()), self.service_hosts()].concat()
+        [self.hosts_of(|load| load.group_name().is_some() || load.options.transacts()), self.service_hosts()].concat()
     }
 
     fn hosts_of(&self, wanted: impl Fn(&&Load) -> bool) -> Vec<String> {
@@ -584,7 +601,17 @@ impl Scenario {
         self.loads.iter().filter_map(Load::unusual)
     }
 
-    /// The groups of all loads.
+    /// The share groups of all loads.
+    pub fn queues(&self) -> impl Iterator<Item = &Queue> {
+        self.loads.iter().filter_map(Load::queue)
+    }
+
+    /// The names of the consumer groups and share groups of all loads.
+    pub fn group_names(&self) -> impl Iterator<Item = &String> {
+        self.loads.iter().filter_map(Load::group_name)
+    }
+
+    /// The consumer groups of all loads.
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.loads.iter().filter_map(|load| load.group())
     }

@@ -39,7 +39,8 @@ pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, clients: Option<Spa
         if handling.autoscale.is_some() {
             let title = "`members` and `autoscale` both decide the number of members";
             cx.problems.error(code::NOT_TOGETHER, members.span, title).label("take one of them out");
-        } else if let Some(clients) = clients.filter(|it| load.group().is_some() && it.value != i64::from(load.clients))
+        } else if let Some(clients) =
+            clients.filter(|it| load.group_name().is_some() && it.value != i64::from(load.clients))
         {
             let title = format!("`members` decides the number of clients: {}", load.clients);
             cx.problems.error(code::NOT_TOGETHER, clients.span, title).label("take `clients` or `members` out");
@@ -49,7 +50,7 @@ pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, clients: Option<Spa
     load.options.shape.handling = handling;
     for key in OF_GROUPS {
         let Some(span) = fields.place_of(key) else { continue };
-        if load.group().is_none() {
+        if load.group_name().is_none() {
             cx.problems.error(code::NOT_TOGETHER, span, format!("`{key}` is about a group")).label("name the `group`");
         } else if load.options.copies_to.is_some() && NOT_OF_PIPELINES.contains(&key) {
             let title = format!("a pipeline cannot have `{key}`");

@@ -15,7 +15,7 @@ use crate::model::{
     Arrivals, GROUP_PROTOCOLS, Group, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Keys, Load, Pace, Produce, Work,
 };
 use crate::reader::context::Context;
-use crate::reader::{content, handling, racks, swarm};
+use crate::reader::{content, handling, queue, racks, swarm};
 use crate::units::{self, ParseError};
 use crate::{formula, term};
 
@@ -338,12 +338,21 @@ fn consume(
         shape.handling.commit = at.map(|(_, at)| *at);
         if at.is_some() { Ok(every) } else { commit(text, pipeline.is_some()) }
     });
-    let protocol = fields.word("protocol", GROUP_PROTOCOLS, &[], cx.problems);
+    // A share group has none of the protocols of consumer groups.
+    let mut protocols = Vec::from_iter(GROUP_PROTOCOLS.iter().map(|(word, protocol)| (*word, Some(*protocol))));
+    if pipeline.is_none() {
+        protocols.push(("share", None));
+    }
+    let protocol = fields.word("protocol", &protocols, &[], cx.problems);
     let assignor = fields.word("assignor", GroupAssignor::WORDS, &[], cx.problems);
     let is_static = fields.boolean("static", cx.problems);
-    let name = name.map(|name| name.value).or_else(|| pipeline.map(str::to_owned));
+    let mut name = name.map(|name| name.value).or_else(|| pipeline.map(str::to_owned));
+    if pipeline.is_none() {
+        let share_group = if fields.peek("protocol") == "share" { name.take() } else { None };
+        shape.handling.queue = queue::read(fields, share_group, cx);
+    }
     let group = name.map(|name| {
-        let protocol = protocol.as_ref().map_or(GroupProtocol::Classic, |found| found.value);
+        let protocol = protocol.as_ref().and_then(|found| found.value).unwrap_or(GroupProtocol::Classic);
         if let Some(wrong) = assignor.as_ref().filter(|found| !found.value.fits(protocol)) {
             let known =
                 GroupAssignor::WORDS.iter().filter(|(_, it)| it.fits(protocol)).map(|(word, _)| format!("`{word}`"));

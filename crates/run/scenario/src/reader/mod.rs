@@ -9,6 +9,7 @@ mod handling;
 pub(super) mod hardware;
 mod load;
 mod program;
+mod queue;
 mod racks;
 mod scale;
 mod security;

@@ -93,6 +93,8 @@ impl Metric {
             current::Metric::Lost
             | current::Metric::Evicted
             | current::Metric::Repeated
+            | current::Metric::Redelivered
+            | current::Metric::Archived
             | current::Metric::Rebalances => return None,
         })
     }

@@ -25,6 +25,9 @@ pub enum Work {
 impl Load {
     /// `None` for a newer kind of work, or a newer assignor.
     pub(super) fn of(load: current::Load) -> Option<Self> {
+        if load.queue().is_some() {
+            return None;
+        }
         let work = match load.work {
             current::Work::Produce(produce) => Work::Produce(produce),
             current::Work::Consume { topic, group: None } => Work::Consume { topic, group: None },

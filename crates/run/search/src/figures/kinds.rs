@@ -151,6 +151,8 @@ const KINDS: &[Fixed] = &[
     fixed("expired", Unit::Count, "Acknowledged records that were deleted before a consumer had read them"),
     fixed("evicted", Unit::Count, "How often a member left its group because a poll took too long"),
     fixed("repeated", Unit::Count, "How often a member got a record that its group had read before"),
+    fixed("redelivered", Unit::Count, "How often a share group got a record with a delivery count above 1"),
+    fixed("archived", Unit::Count, "Records that a share group gave up although no member had finished them"),
     fixed("crashes", Unit::Count, "How often a member crashed at a record, or at a position that is out of range"),
     fixed("fencings", Unit::Count, "How often a broker was fenced"),
     fixed("leader-changes", Unit::Count, "How often a partition got another leader"),

@@ -185,18 +185,22 @@ impl<'a> Taken<'a> {
         // The load generator does not count evictions.
         let is_generated = usage.real.iter().flat_map(|real| &real.notes).any(|(name, _)| name == "generator");
         let mut counts: BTreeMap<String, u64> = BTreeMap::new();
-        for group in self.measured.groups.iter().flatten() {
+        for (group, lag) in delivery.lag_by_group(self.measured.groups.iter().flatten()) {
             let is_measured = |at_ns: &u64| self.measured_rows().any(|row| (row.start_ns..row.end_ns).contains(at_ns));
-            let lag = group.lag.iter().filter(|(at_ns, _)| is_measured(at_ns)).map(|(_, records)| *records).max();
+            let lag = lag.iter().filter(|(at_ns, _)| is_measured(at_ns)).map(|(_, records)| *records).max();
             if let Some(lag) = lag {
-                self.add_count(&load_key("lag", &group.group), lag);
+                self.add_count(&load_key("lag", group), lag);
             }
-            for reader in delivery.readers.iter().filter(|reader| reader.reader == group.group) {
-                for (key, count) in [("evicted", reader.evictions), ("repeated", reader.repeated)] {
-                    if is_generated && key == "evicted" {
-                        continue;
-                    }
-                    for key in [key.to_owned(), load_key(key, &group.group)] {
+            for reader in delivery.readers.iter().filter(|reader| reader.reader == group) {
+                let mut own = vec![("repeated", reader.repeated)];
+                if !is_generated {
+                    own.push(("evicted", reader.evictions));
+                }
+                if let Some(queue) = &reader.queue {
+                    own.extend([("redelivered", queue.redelivered), ("archived", reader.archived)]);
+                }
+                for (key, count) in own {
+                    for key in [key.to_owned(), load_key(key, group)] {
                         let sum = counts.entry(key).or_default();
                         *sum = sum.saturating_add(count);
                     }

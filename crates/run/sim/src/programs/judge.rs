@@ -76,7 +76,9 @@ fn subject_of(load: &Load) -> Option<Subject> {
     let LoadOptions { shape, copies_to, .. } = &load.options;
     let patience = match &load.work {
         Work::Produce(produce) if produce.idempotent => None,
-        Work::Consume { .. } => (copies_to.is_none() && !shape.handling.works()).then_some(PATIENCE),
+        Work::Consume { .. } if load.queue().is_none() => {
+            (copies_to.is_none() && !shape.handling.works()).then_some(PATIENCE)
+        }
         _ => return None,
     };
     Some(Subject::guest(&load.name.value, patience))

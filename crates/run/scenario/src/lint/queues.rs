@@ -1,0 +1,30 @@
+//! Share groups that do not go with the rest of their scenario.
+
+use super::context::Lint;
+use crate::diagnostic::code;
+use crate::model::Load;
+use crate::queues::properties;
+
+impl Lint<'_> {
+    pub(super) fn queue(&mut self, load: &Load) {
+        let Some(queue) = load.queue() else { return };
+        let group = &queue.group;
+        let mut refuse = |title: String, label: &str| {
+            self.problems.error(code::NOT_TOGETHER, load.name.span.clone(), title).label(label);
+        };
+        if self.scenario.scale.records > 1 {
+            let title = format!("the share group `{group}` cannot be played with `records` of [scale]");
+            refuse(title, "its locks and delivery counts are those of single records");
+        }
+        for other in self.scenario.loads.iter().filter(|it| it.consumed().is_some() && it.reader() == group) {
+            let name = &other.name.value;
+            if other.queue().is_none() {
+                let title = format!("`{group}` is a share group, and the load `{name}` reads under that name too");
+                refuse(title, "give the group another name");
+            } else if *name < load.name.value && properties(other) != properties(load) {
+                let title = format!("`{name}` and `{}` give the group `{group}` different properties", load.name.value);
+                refuse(title, "`isolation` and the group's `share.*` in `config` must be the same");
+            }
+        }
+    }
+}
