@@ -26,8 +26,12 @@ pub(super) fn read(fields: &mut Fields<'_>, group: Option<String>, cx: &mut Cont
         SHARES.map(|key| fields.read(key, cx.problems, cx.source, units::share_or_none).map_or(0, |found| found.value));
     let renews = fields.boolean("renew", cx.problems).is_some_and(|found| found.value);
     let Some(group) = group else {
-        for key in SHARES.into_iter().chain(["renew"]) {
-            if let Some(span) = fields.place_of(key) {
+        for (key, is_used) in
+            [("release", release > 0), ("reject", reject > 0), ("ignore", ignore > 0), ("renew", renews)]
+        {
+            if let Some(span) = fields.place_of(key)
+                && is_used
+            {
                 let problem = cx.problems.error(code::NOT_TOGETHER, span, format!("`{key}` is about a share group"));
                 problem.label("it takes a `group` with `protocol = \"share\"`");
             }

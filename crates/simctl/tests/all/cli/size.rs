@@ -53,6 +53,14 @@ fn consumers_beyond_the_partitions_do_not_help_but_partitions_do() {
 }
 
 #[test]
+fn a_queue_needs_no_partition_for_each_member() {
+    let command = "size jobs.toml --seeds 1 --set cluster.timers=fast --set topics.jobs.partitions=1 \
+                   --set load.source.rate=25/s --set load.workers.group=workers --set load.workers.protocol=share \
+                   --set load.workers.config.max.poll.records=1";
+    workdir().run(command, 0, "\n3 CONSUMERS\n");
+}
+
+#[test]
 fn partitions_are_sized_for_the_consumers_that_there_are() {
     let command = "size clicks.toml --seeds 1 --of partitions --set load.dashboard.clients=8";
     workdir().run(command, 0, "\n3 PARTITIONS\n");

@@ -3,6 +3,7 @@
 mod applications;
 mod consumers;
 mod properties;
+mod queues;
 mod responses;
 mod values;
 mod zones;

@@ -27,6 +27,7 @@ const PAGE: &str = concat!(
     include_str!("../../../../../../docs/cost-model.md"),
     include_str!("../../../../../../docs/zones.md"),
     include_str!("../../../../../../docs/applications.md"),
+    include_str!("../../../../../../docs/queues.md"),
 );
 
 /// What stands around an example that is a part of a scenario.
@@ -81,6 +82,7 @@ const MORE_KEYS: &[(&str, &str)] = &[
     ("A load that produces", "Transactions"),
     ("A load that produces", "Special producers"),
     ("A load that consumes", "Special consumers"),
+    ("A load that consumes", "A load that reads a queue"),
     ("Timeline", "Timeline keys of plans"),
 ];
 
