@@ -408,7 +408,9 @@ impl Loads<'_> {
             worker: client.worker,
             recorder: self.recorder.clone(),
         };
-        let run = move |env: &Env| env.spawn_detached("consuming in a share group", member.clone().run(env.clone()));
+        let run = move |env: &Env| {
+            env.spawn_detached("consuming in a share group", member.clone().run(env.clone()));
+        };
         hosts.run_client(&client.host, Box::new(run));
     }
 

@@ -133,7 +133,7 @@ impl Counting<'_> {
 
     fn events_of_queues(&self, of: fn(&ReaderRow) -> &Vec<Time>) -> Count {
         let number = self.groups().flat_map(of).filter(|at| self.covers(**at)).count() as u64;
-        match self.groups().flat_map(|row| &row.queue).map(|queue| queue.deliveries).sum() {
+        match self.groups().flat_map(|row| &row.queue).map(|queue| queue.deliveries).sum::<u64>() {
             0 => Count::at_least(number, "no share group has got a record".to_owned()),
             samples => Count::Exact { number, samples },
         }

@@ -42,6 +42,10 @@ pub(super) enum Pair {
     Coordinator,
     /// A leader asks a coordinator of transactions.
     Verifier,
+    /// A member of a share group asks a broker.
+    QueueMember,
+    /// A leader asks a share coordinator.
+    QueueLeader,
 }
 
 /// Some requests between a pair of hosts.
@@ -91,6 +95,14 @@ const OF_TRANSACTIONS: &[Requests] = &[
     requests(1, Pair::Transactor, &[ApiKey::AddPartitionsToTxn, ApiKey::AddOffsetsToTxn]),
     requests(2, Pair::Verifier, &[ApiKey::AddPartitionsToTxn]),
     requests(4, Pair::Coordinator, &[ApiKey::WriteTxnMarkers]),
+];
+
+/// The same of share groups.
+const OF_QUEUES: &[Requests] = &[
+    requests(4, Pair::QueueMember, &[ApiKey::ShareFetch, ApiKey::ShareAcknowledge]),
+    requests(1, Pair::QueueMember, &[ApiKey::ShareGroupHeartbeat]),
+    requests(6, Pair::QueueLeader, &[ApiKey::WriteShareGroupState]),
+    requests(1, Pair::QueueLeader, &[ApiKey::ReadShareGroupState]),
 ];
 
 /// Requests whose responses change what a node stores or believes.
@@ -186,8 +198,11 @@ impl Exchange {
 
 impl Targets {
     /// Messages that are responses once in `answers_one_in` times. One time in three they are of transactions, if a
-    /// load has any. `None` if there are no hosts for them.
+    /// load has any, and every second time of share groups. `None` if there are no hosts for them.
     pub fn exchange(&self, answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {
+        if self.has_queues() && dice.one_in(2) {
+            return self.exchange_of(OF_QUEUES, answers_one_in, dice);
+        }
         let table = if self.transacts() && dice.one_in(3) { OF_TRANSACTIONS } else { OF_ALL_LOADS };
         self.exchange_of(table, answers_one_in, dice)
     }
@@ -230,6 +245,8 @@ impl Targets {
                 let coordinator = vec![NodeTerm::Coordinator(group.to_owned())];
                 (vec![NodeTerm::Host(dice.pick(members).clone())], coordinator.clone(), coordinator)
             }
+            Pair::QueueMember => (vec![NodeTerm::Host(self.queue_member(&topic, dice)?)], brokers, vec![leader]),
+            Pair::QueueLeader => (vec![leader.clone()], brokers, vec![leader]),
             Pair::Transactor => {
                 let role = match apis {
                     [ApiKey::Produce] => leader,

@@ -22,6 +22,8 @@ pub(super) struct Targets {
     members: Vec<String>,
     /// Each load of members: the group, and their hosts.
     groups: Vec<(String, Vec<String>)>,
+    /// Each load of a share group: its first topic, and the hosts of its members.
+    queues: Vec<(String, Vec<String>)>,
     /// Each load of producers: the topic, and their hosts.
     producers: Vec<(String, Vec<String>)>,
     /// The hosts of transactional producers.
@@ -49,7 +51,7 @@ pub(super) struct DrawnPartition {
 impl Targets {
     /// The targets in a scenario whose values of `[swarm]` are already drawn.
     pub fn new(scenario: &Scenario) -> Self {
-        let mut groups = hosts_by(scenario, |load| load.group_name().cloned());
+        let mut groups = hosts_by(scenario, |load| Some(load.group()?.name.clone()));
         let mut producers = hosts_by(scenario, |load| match &load.work {
             Work::Produce(produce) => Some(produce.topic.value.clone()),
             _ => None,
@@ -72,6 +74,7 @@ impl Targets {
             clients: scenario.client_hosts(),
             members: scenario.member_hosts(),
             groups,
+            queues: hosts_by(scenario, |load| load.queue().and(load.consumed()).map(|topic| topic.value.clone())),
             producers,
             transactors,
             needs_cluster: scenario.needs_cluster(),
@@ -125,6 +128,18 @@ impl Targets {
     pub fn producer(&self, topic: &str, dice: &mut Dice) -> Option<String> {
         let (_, hosts) = self.producers.iter().find(|(of, _)| of == topic)?;
         Some(dice.pick(hosts).clone())
+    }
+
+    /// Whether a load reads a queue.
+    pub const fn has_queues(&self) -> bool {
+        !self.queues.is_empty()
+    }
+
+    /// The host of a member of a share group that reads this topic.
+    pub fn queue_member(&self, topic: &str, dice: &mut Dice) -> Option<String> {
+        let own = self.queues.iter().filter(|(of, _)| of == topic);
+        let hosts: Vec<String> = own.flat_map(|(_, hosts)| hosts.clone()).collect();
+        (!hosts.is_empty()).then(|| dice.pick(&hosts).clone())
     }
 
     /// Whether a load writes transactions.
