@@ -77,6 +77,7 @@ pub fn has_share_groups(scenario: &Scenario) -> bool {
     let mut names = cluster.config.keys().chain(cluster.host_config.values().flat_map(BTreeMap::keys));
     let is_upgrade = |action: &Action| matches!(action, Action::Upgrade(it) if it.feature == "share.version");
     !scenario.programs.is_empty()
+        || scenario.queues().next().is_some()
         || names.any(|name| config::share::NAMES.contains(&name.as_str()))
         || scenario.faults.iter().any(|line| is_upgrade(&line.action))
 }
