@@ -19,7 +19,7 @@
 //! 2. `vitals`: the state of a node, for metrics
 //! 3. `service`: which handler answers which request
 //! 4. `door`, `guard`: what a connection and a request pass before their handler
-//! 5. `handlers`: one file for each request of a client
+//! 5. `handlers`, `share_leader`: one file for each request of a client; the share-partitions that two of them ask
 //! 6. `shard`: the partitions of this broker, their logs, and the copies from other brokers
 //! 7. `controller_link`, `share_state`: requests to the active controller, and to share coordinators
 //! 8. `controller`: the controller of this node
@@ -46,6 +46,7 @@ mod refusal;
 mod released;
 mod service;
 pub mod shard;
+mod share_leader;
 mod share_state;
 mod start;
 mod throttle;

@@ -54,7 +54,8 @@ impl RefusedRequest {
             AddOffsetsToTxnRequest AddRaftVoterRequest ApiVersionsRequest BeginQuorumEpochRequest
             ConsumerGroupHeartbeatRequest DescribeAclsRequest DescribeClusterRequest DescribeLogDirsRequest
             DescribeQuorumRequest EndQuorumEpochRequest EndTxnRequest EnvelopeRequest FetchRequest FetchSnapshotRequest
-            HeartbeatRequest LeaveGroupRequest ListConfigResourcesRequest ListGroupsRequest
+            HeartbeatRequest LeaveGroupRequest ListConfigResourcesRequest ListGroupsRequest ShareFetchRequest
+            ShareAcknowledgeRequest
             ListTransactionsRequest RemoveRaftVoterRequest SaslHandshakeRequest SyncGroupRequest UpdateRaftVoterRequest
             VoteRequest
         );

@@ -23,6 +23,7 @@ use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::handlers::{self, HandlerContext, describe_access};
 use crate::image::ImageCell;
 use crate::shard::OFFSETS_TOPIC;
+use crate::share_leader::ShareLeader;
 use crate::{controller, controller_link, quorum, refusal};
 
 /// What both kinds of listeners use.
@@ -94,6 +95,7 @@ pub fn ranges(apis: &[ServedApi]) -> ApiRanges {
 /// Responds to clients and followers.
 pub struct BrokerService {
     pub common: Common,
+    pub share_leader: ShareLeader,
     pub broker: HandlerContext,
     pub share_groups: Coordinators,
     pub link: controller_link::Handle,
@@ -108,6 +110,13 @@ impl Handlers for BrokerService {
         match context.api_key {
             ApiKey::Produce => handlers::produce::call(broker, context, frame),
             ApiKey::Fetch => handlers::fetch::call_as(broker, context, frame, rights, Some(&self.common.checks.quotas)),
+            ApiKey::ShareFetch => {
+                let quotas = &self.common.checks.quotas;
+                handlers::share_fetch::fetch(broker, &self.share_leader, context, frame, rights, quotas)
+            }
+            ApiKey::ShareAcknowledge => {
+                handlers::share_fetch::acknowledge(broker, &self.share_leader, context, frame, rights)
+            }
             ApiKey::ListOffsets => handlers::list_offsets::call(broker, context, frame),
             ApiKey::OffsetForLeaderEpoch => handlers::offset_for_leader_epoch::call(broker, context, frame),
             ApiKey::Metadata => decoded(context, frame, |request| self.metadata(context, &request, rights)),

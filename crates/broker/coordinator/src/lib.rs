@@ -13,6 +13,7 @@
 //!
 //! Imports run downwards:
 //!
+//! - `share_partition/`: the records of a share group at the leader of their partition
 //! - `transactions/`: transactional ids, producers and their transactions
 //! - `share_state/`: the durable state of share-partitions
 //! 1. `census`, `machine`, `groups`, `consumer/`, `share_groups/`: the coordinator, with its groups of all types
@@ -49,6 +50,7 @@ mod record;
 mod released;
 mod request;
 pub mod share_groups;
+pub mod share_partition;
 pub mod share_state;
 mod state;
 pub mod transactions;

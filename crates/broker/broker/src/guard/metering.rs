@@ -89,6 +89,7 @@ pub(super) fn with_wait(context: &RequestContext, reply: Reply, wait: Duration) 
         InitProducerIdRequest JoinGroupRequest LeaveGroupRequest ListConfigResourcesRequest ListGroupsRequest
         ListOffsetsRequest ListPartitionReassignmentsRequest ListTransactionsRequest MetadataRequest OffsetCommitRequest
         OffsetDeleteRequest OffsetFetchRequest OffsetForLeaderEpochRequest ProduceRequest SyncGroupRequest
+        ShareAcknowledgeRequest ShareFetchRequest
         TxnOffsetCommitRequest UnregisterBrokerRequest UpdateFeaturesRequest
     );
     (Reply::Response(raised.unwrap_or(body)), Duration::from_millis(ms.unsigned_abs().into()))

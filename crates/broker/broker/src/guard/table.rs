@@ -32,7 +32,7 @@ pub(super) fn needs(api: ApiKey, role: Role) -> Option<Needs> {
     let at_broker = role == Role::Broker;
     Some(match api {
         ApiVersions | SaslHandshake | SaslAuthenticate => Nothing,
-        Fetch | Metadata | DescribeTopicPartitions if at_broker => InHandler,
+        Fetch | ShareFetch | ShareAcknowledge | Metadata | DescribeTopicPartitions if at_broker => InHandler,
         CreateTopics | DeleteTopics | CreatePartitions if at_broker => AtController,
 
         Produce => Guard(records::produce),

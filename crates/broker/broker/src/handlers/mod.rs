@@ -23,6 +23,7 @@ pub mod metadata;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 mod scatter;
+pub(crate) mod share_fetch;
 pub(crate) mod share_groups;
 pub mod transactions;
 

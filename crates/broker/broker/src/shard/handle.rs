@@ -19,7 +19,7 @@ use super::message::{ShardMessage, owner};
 use super::opening::Storage;
 use super::produce_order::ProduceOrder;
 use super::requests::RequestId;
-use super::requests::fetch::{FetchTicket, KeptFetch};
+use super::requests::fetch::{Fetch, FetchTicket, KeptFetch, ReplyTo};
 use super::requests::groups::{GroupReplyTo, GroupRequest};
 use super::sessions::Sessions;
 use super::state::{Shard, Start};
@@ -185,6 +185,11 @@ impl Shards {
     /// Gives a fetch to the shard of its ticket.
     pub(crate) fn keep(&self, ticket: FetchTicket, fetch: Box<dyn KeptFetch>) {
         self.shared.posts[ticket.shard].0.post(Mail::Keep(ticket, fetch));
+    }
+
+    /// Has the shard with this index read partitions.
+    pub(crate) fn read(&self, index: usize, fetch: Fetch<ReplyTo>) {
+        self.shared.posts[index].0.post(Mail::Read(fetch));
     }
 
     /// Ends a kept fetch without a response.

@@ -28,7 +28,7 @@ pub enum Mail {
     Keep(FetchTicket, Box<dyn KeptFetch>),
     /// The connection of a kept fetch has ended.
     Abandon(FetchTicket),
-    /// Partitions of a fetch that another shard keeps.
+    /// Partitions of a fetch that another shard keeps, or a read of a share-partition.
     Read(Fetch<ReplyTo>),
     /// What a partition of another shard has for a kept fetch.
     Reply(FetchTicket, Box<FetchReply>),
@@ -52,6 +52,7 @@ impl ReplyTo {
         match self {
             Self::Keeper(ticket) => shards[ticket.shard].0.post(Mail::Reply(*ticket, Box::new(reply))),
             Self::Inbox(post) => post.post(reply),
+            Self::SharePartition(callback) => callback.0(reply),
         }
     }
 }

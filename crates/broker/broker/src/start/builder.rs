@@ -21,6 +21,7 @@ use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::image::ImageCell;
 use crate::service::{BrokerService, Common, ControllerService};
 use crate::shard::{Settings, Shards, Storage};
+use crate::share_leader::ShareLeader;
 use crate::{controller, controller_link, quorum};
 
 /// What all parts need.
@@ -108,9 +109,11 @@ impl Builder<'_> {
         let transactions = common.release.has_transactions();
         let env = self.env.clone();
         let config = Arc::clone(self.config);
+        let share_leader = ShareLeader::new(&env, &config, &image, &shards);
         let broker = HandlerContext { env, config, image, shards, transactions };
         let share_groups = Coordinators::new(&broker);
-        let handlers = Box::new(BrokerService { common: common.clone(), broker, share_groups, link: lifecycle });
+        let handlers =
+            Box::new(BrokerService { common: common.clone(), share_leader, broker, share_groups, link: lifecycle });
         let service: Arc<dyn Service> = Arc::new(Door { checks: common.checks.clone(), role: Role::Broker, handlers });
         let apis = &common.release.broker_apis;
         let unopened = |it| Unopened::new(self.config, it, apis, self.quotas.of(it), Arc::clone(&service));

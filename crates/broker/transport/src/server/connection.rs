@@ -125,7 +125,7 @@ impl Slot {
 
     /// Whether clients decide how long the request waits.
     const fn waits_for_peers(&self) -> bool {
-        matches!(self.api_key, ApiKey::Fetch | ApiKey::JoinGroup | ApiKey::SyncGroup)
+        matches!(self.api_key, ApiKey::Fetch | ApiKey::ShareFetch | ApiKey::JoinGroup | ApiKey::SyncGroup)
     }
 
     /// Whether the request collects a response whose size depends on the node's state, not on the request.

@@ -1,9 +1,10 @@
 //! A request as a service receives it, and the responses that a service may give.
 
+use std::any::Any;
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use protocol::{
     ApiKey, Chunks, DecodeError, Decoder, EncodeError, Encoder, ErrorCode, Message, Monotonic, Request, Str,
@@ -49,9 +50,15 @@ pub struct Feedback {
     pub(super) is_follower: AtomicBool,
     /// 0 if it is not muted.
     pub(super) muted_until: AtomicU64,
+    attachment: Mutex<Option<Box<dyn Any + Send>>>,
 }
 
 impl Feedback {
+    /// Keeps a value until the connection and its requests have ended. Only the first call makes one.
+    pub fn attach<T: Any + Send>(&self, make: impl FnOnce() -> T) {
+        runtime::lock(&self.attachment).get_or_insert_with(|| Box::new(make()));
+    }
+
     /// The connection begins no further request before this time.
     pub fn mute_until(&self, end: Monotonic) {
         self.muted_until.fetch_max(end.0, Ordering::Relaxed);

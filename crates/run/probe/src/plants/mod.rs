@@ -13,6 +13,7 @@ mod own;
 mod replication;
 mod row;
 mod security;
+mod share_partitions;
 mod table;
 mod transactions;
 mod undone;

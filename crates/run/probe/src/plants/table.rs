@@ -3,7 +3,7 @@
 use crate::plants::row::Plant;
 use crate::plants::{
     controllers, delayed, excused_groups, excused_records, groups, logs, nondeterminism, own, replication, security,
-    transactions, undone, unseen, unseen_again,
+    share_partitions, transactions, undone, unseen, unseen_again,
 };
 
 const PARTS: &[&[Plant]] = &[
@@ -19,6 +19,7 @@ const PARTS: &[&[Plant]] = &[
     excused_records::PLANTS,
     delayed::PLANTS,
     security::PLANTS,
+    share_partitions::PLANTS,
     undone::PLANTS,
     nondeterminism::PLANTS,
 ];

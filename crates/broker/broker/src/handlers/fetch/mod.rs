@@ -38,7 +38,7 @@ use limits::Limits;
 const NAME_BYTES_MAX: usize = 249;
 
 /// The longest wait of a request that holds scarce memory. Consumers of many idle partitions then take turns.
-const SCARCE_WAIT_MAX: Duration = Duration::from_millis(100);
+pub(super) const SCARCE_WAIT_MAX: Duration = Duration::from_millis(100);
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
     call_as(broker, context, frame, &Rights::ALL, None)
@@ -360,7 +360,7 @@ fn near(broker: &HandlerContext, rack: &Str) -> Arc<[NodeId]> {
     there.map(|broker| broker.id).collect()
 }
 
-fn size(number: i64) -> usize {
+pub(super) fn size(number: i64) -> usize {
     usize::try_from(number.max(0)).unwrap_or(usize::MAX)
 }
 

@@ -29,7 +29,10 @@ impl HostedPartition {
         };
         let offset = part.from.offset;
         let max_bytes = part.max_bytes.min(budget);
-        let reading = self.log.read_to_send(offset, limit, max_bytes as u64, min_one);
+        let reading = match fetch.reply {
+            ReplyTo::SharePartition(_) => self.log.read(offset, limit, max_bytes as u64, min_one),
+            _ => self.log.read_to_send(offset, limit, max_bytes as u64, min_one),
+        };
         self.count_follower(ctx, fetch, part);
         let (taken, watched) = match reading {
             Err(error) => {

@@ -58,6 +58,18 @@ pub(crate) enum ReplyTo {
     Keeper(FetchTicket),
     /// That of a program which posts [`Fetch`] itself.
     Inbox(Post<FetchReply>),
+    /// It looks at the headers of the batches, so these are read into memory.
+    SharePartition(ReplyCallback),
+}
+
+/// Called in the shard's task. It must not wait.
+#[derive(Clone)]
+pub(crate) struct ReplyCallback(pub Arc<dyn Fn(FetchReply) + Send + Sync>);
+
+impl std::fmt::Debug for ReplyCallback {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("ReplyCallback")
+    }
 }
 
 impl Fetch {

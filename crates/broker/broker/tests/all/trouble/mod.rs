@@ -7,3 +7,4 @@ mod partitions;
 mod reads;
 mod registration;
 mod rig;
+mod share_partitions;

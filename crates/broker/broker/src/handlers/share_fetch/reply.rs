@@ -1,0 +1,95 @@
+//! The responses to ShareFetch and ShareAcknowledge. They differ only in what they say of a partition.
+
+use std::collections::BTreeMap;
+
+use config::share::GroupSettings;
+use coordinator::share_partition::Acquired;
+use protocol::messages::{self, share_acknowledge_response, share_fetch_response};
+use protocol::{ErrorCode, Str};
+use transport::server::RequestContext;
+
+use crate::handlers::HandlerContext;
+use crate::handlers::lookup::current_leader;
+use crate::share_leader::{Answer, PartitionAnswer};
+
+macro_rules! responses {
+    ($module:ident, $response:ident, $types:ident :: $topic:ident, $partition_data:ident) => {
+        pub mod $module {
+            use super::*;
+
+            pub fn refused(error: ErrorCode) -> messages::$response {
+                messages::$response { error_code: error.code(), ..Default::default() }
+            }
+
+            pub fn response(
+                broker: &HandlerContext,
+                context: &RequestContext,
+                group: &Str,
+                answer: Answer,
+            ) -> messages::$response {
+                let image = broker.image.load();
+                let mut topics: Vec<$types::$topic> = Vec::new();
+                let mut endpoints = BTreeMap::new();
+                for (id, partition) in answer.partitions {
+                    let errors = [partition.fetch_error, partition.acknowledge_error];
+                    let mut data = $partition_data(id.partition, partition);
+                    if errors.contains(&Some(ErrorCode::NotLeaderOrFollower))
+                        && let Some(leader) = current_leader(&image, context, id)
+                    {
+                        let node_id = leader.id.0;
+                        data.current_leader.leader_id = node_id;
+                        data.current_leader.leader_epoch = leader.epoch.0;
+                        if let Some((endpoint, rack)) = leader.endpoint {
+                            let host = endpoint.host.clone();
+                            let port = i32::from(endpoint.port);
+                            let endpoint = $types::NodeEndpoint { node_id, host, port, rack, ..Default::default() };
+                            endpoints.insert(node_id, endpoint);
+                        }
+                    }
+                    let topic_id = id.topic_id;
+                    match topics.last_mut() {
+                        Some(topic) if topic.topic_id == topic_id => topic.partitions.push(data),
+                        _ => topics.push($types::$topic { topic_id, partitions: vec![data], ..Default::default() }),
+                    }
+                }
+                let lock = GroupSettings::of(&image, &broker.config, group).lock_duration;
+                messages::$response {
+                    acquisition_lock_timeout_ms: i32::try_from(lock.as_millis()).unwrap_or(i32::MAX),
+                    responses: topics,
+                    node_endpoints: endpoints.into_values().collect(),
+                    ..Default::default()
+                }
+            }
+        }
+    };
+}
+
+responses!(fetch, ShareFetchResponse, share_fetch_response::ShareFetchableTopicResponse, fetched);
+responses!(
+    acknowledge,
+    ShareAcknowledgeResponse,
+    share_acknowledge_response::ShareAcknowledgeTopicResponse,
+    acknowledged
+);
+
+fn fetched(partition_index: i32, answer: PartitionAnswer) -> share_fetch_response::PartitionData {
+    let entry = |acquired: &Acquired| share_fetch_response::AcquiredRecords {
+        first_offset: acquired.offsets.start,
+        last_offset: acquired.offsets.end - 1,
+        delivery_count: acquired.deliveries,
+        ..Default::default()
+    };
+    share_fetch_response::PartitionData {
+        partition_index,
+        error_code: answer.fetch_error.map_or(0, ErrorCode::code),
+        acknowledge_error_code: answer.acknowledge_error.map_or(0, ErrorCode::code),
+        acquired_records: answer.acquired.iter().map(entry).collect(),
+        records: Some(answer.records),
+        ..Default::default()
+    }
+}
+
+fn acknowledged(partition_index: i32, answer: PartitionAnswer) -> share_acknowledge_response::PartitionData {
+    let error_code = answer.acknowledge_error.map_or(0, ErrorCode::code);
+    share_acknowledge_response::PartitionData { partition_index, error_code, ..Default::default() }
+}
