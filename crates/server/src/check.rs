@@ -18,8 +18,7 @@ use crate::properties::placeholders::is_of_providers;
 use crate::properties::{DIRECTORIES, Property};
 
 /// Properties of Kafka that the reader of the settings processes. The node itself does not know them.
-const OURS: &[&str] =
-    &["broker.id", "listener.security.protocol.map", "log.dir", "metadata.log.dir", "security.inter.broker.protocol"];
+const OURS: &[&str] = &["broker.id", "listener.security.protocol.map", "log.dir", "security.inter.broker.protocol"];
 
 /// Java classes that refuse requests of clients. If a node ignored them, it would accept those requests.
 const GUARDS: &[&str] = &["alter.config.policy.class.name", "authorizer.class.name", "create.topic.policy.class.name"];

@@ -1,4 +1,4 @@
-//! One node in this process: locks its directory, starts it, waits for signals, and stops it.
+//! One node in this process: locks its directories, starts it, waits for signals, and stops it.
 
 use std::path::Path;
 use std::pin::pin;
@@ -11,7 +11,7 @@ use futures_util::future::{Either, select};
 use protocol::Uuid;
 use rand::Rng as _;
 use runtime::Env;
-use runtime::os::{self, DirLock, StopSignals};
+use runtime::os::{self, DirLock, LockError, StopSignals};
 use storage::MetaProperties;
 
 use crate::arguments::{Arguments, Program};
@@ -27,18 +27,33 @@ pub const READY: &str = "ready";
 
 /// Runs a node until it is asked to stop.
 pub fn run(program: &Program, arguments: &Arguments, settings: Settings, security: NodeSecurity) -> ExitCode {
-    // The lock is kept until the end, so that no other process uses the directory.
-    let lock = DirLock::take(&settings.data());
-    let lock = match lock {
-        Ok(lock) => lock,
+    // The locks are kept until the end, so that no other process uses the directories.
+    let locks = match lock_directories(&settings.config) {
+        Ok(locks) => locks,
         Err(error) => {
             print_error(&format!("{error}\n  another directory: --data DIR, or `log.dirs` in the configuration"));
             return ExitCode::FAILURE;
         }
     };
     let code = os::run(".", None, |env| live(program, arguments, settings, security, env));
-    drop(lock);
+    drop(locks);
     code
+}
+
+/// A broker starts without a directory that cannot be written, unless that is for the metadata log.
+fn lock_directories(config: &Config) -> Result<Vec<DirLock>, LockError> {
+    let layout = config.layout();
+    let mut locks = vec![DirLock::take(Path::new(&layout.for_metadata))?];
+    if config.is_broker {
+        for dir in layout.all().skip(1) {
+            match DirLock::take(Path::new(dir)) {
+                Ok(lock) => locks.push(lock),
+                Err(error @ LockError::InUse(_)) => return Err(error),
+                Err(error) => tracing::error!("{error}"),
+            }
+        }
+    }
+    Ok(locks)
 }
 
 /// Why the node ends.
@@ -207,7 +222,8 @@ async fn look_ahead(env: &Env, config: &Config, arguments: &Arguments) -> Result
 /// Checks that the directory belongs to this node, and for a new directory that its cluster is known.
 #[expect(clippy::disallowed_methods, reason = "only looks; the node itself reads it through its disk")]
 fn identity(env: &Env, config: &Config) -> Result<(), PreflightError> {
-    let path = Path::new(&config.log_dir).join("meta.properties");
+    let log_dir = config.layout().for_metadata;
+    let path = Path::new(&log_dir).join("meta.properties");
     if let Ok(text) = std::fs::read_to_string(&path) {
         let found = text
             .parse::<MetaProperties>()
@@ -222,14 +238,14 @@ fn identity(env: &Env, config: &Config) -> Result<(), PreflightError> {
         };
     }
     if config.is_controller && config.voters.is_empty() && config.initial_controllers().is_none() {
-        return Err(PreflightError::NoVoters { log_dir: config.log_dir.to_string() });
+        return Err(PreflightError::NoVoters { log_dir });
     }
     if (config.is_controller && config.voters.len() == 1) || config.cluster_id.is_some() {
         return Ok(());
     }
     let mut rng = env.rng("cluster-id");
     let fresh = Uuid::from_halves(rng.next_u64(), rng.next_u64());
-    Err(PreflightError::NoClusterId { log_dir: config.log_dir.to_string(), fresh })
+    Err(PreflightError::NoClusterId { log_dir, fresh })
 }
 
 /// The message for a failed start, with a suggestion.
@@ -248,7 +264,7 @@ fn explained(error: &StartError, config: &Config) -> String {
         StartError::Identity(_) => {
             "\n  start it with the configuration it was made with, or in another directory (--data DIR)".to_owned()
         }
-        StartError::Quorum(_) => format!("\n  the files are in {}", config.log_dir),
+        StartError::Quorum(_) => format!("\n  the files are in {}", config.layout().for_metadata),
         _ => String::new(),
     };
     format!("{error}{hint}")

@@ -45,8 +45,9 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// The directory of the metadata log.
     pub fn data(&self) -> PathBuf {
-        PathBuf::from(&self.config.log_dir)
+        PathBuf::from(self.config.layout().for_metadata)
     }
 }
 
@@ -354,14 +355,9 @@ impl Settling {
                 problem.label(doubt.to_string());
             }
         }
-        let dirs = self.text("log.dirs").unwrap_or(DATA).to_owned();
-        if dirs.split(',').filter(|dir| !dir.trim().is_empty()).count() != 1 {
+        if self.text("log.dirs").is_some_and(|dirs| dirs.split(',').all(|dir| dir.trim().is_empty())) {
             let at = self.at("log.dirs");
-            self.problems.error(at, "`log.dirs` must name one directory").label("several come with a later version");
-        }
-        if self.text("metadata.log.dir").is_some_and(|dir| dir != dirs) {
-            let at = self.at("metadata.log.dir");
-            self.problems.error(at, "the metadata log cannot have a directory of its own").label("it is in `log.dirs`");
+            self.problems.error(at, "`log.dirs` names no directory").label("name one, or several with commas");
         }
     }
 

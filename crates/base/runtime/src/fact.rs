@@ -34,6 +34,15 @@ pub enum Fact {
     /// long for a core. The present lies between the two true times.
     Busy { from: Time, until: Time, is_disk: bool },
 
+    /// Reported by the world: a fault has made an operation on this disk of the host fail.
+    DiskRefused { device: Arc<str> },
+    /// A broker has taken this entry of `log.dirs` out of service until its next start.
+    DirectoryOffline { directory: String, why: String },
+    /// A broker with several log directories has its log of a partition in this one from now on.
+    ReplicaPlaced { partition: TopicPartition, topic_id: Uuid, directory: String },
+    /// A broker does not serve this replica before its next start, because a log directory is offline.
+    ReplicaOffline { partition: TopicPartition, topic_id: Uuid },
+
     /// A node with this metadata directory acts on these voters from now on, each with its directory. A quorum
     /// whose voters stand in the configuration has no such facts.
     VotersAdopted { directory: Uuid, voters: BTreeMap<NodeId, Uuid> },
@@ -117,6 +126,7 @@ impl Fact {
             Self::BatchWritten { partition, .. } | Self::ProducerExpired { partition, .. } => Some(partition),
             Self::IsrProposed { partition, .. } | Self::FollowerThrottled { partition, .. } => Some(partition),
             Self::CleanerGaveUp { partition, .. } => Some(partition),
+            Self::ReplicaPlaced { partition, .. } => Some(partition),
             _ => None,
         }
     }

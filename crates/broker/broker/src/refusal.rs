@@ -51,7 +51,8 @@ impl RefusedRequest {
             )*};
         }
         one_code!(
-            AddOffsetsToTxnRequest AddRaftVoterRequest ApiVersionsRequest BeginQuorumEpochRequest
+            AddOffsetsToTxnRequest AddRaftVoterRequest ApiVersionsRequest AssignReplicasToDirsRequest
+            BeginQuorumEpochRequest
             ConsumerGroupHeartbeatRequest DescribeAclsRequest DescribeClusterRequest DescribeLogDirsRequest
             DescribeQuorumRequest EndQuorumEpochRequest EndTxnRequest EnvelopeRequest FetchRequest FetchSnapshotRequest
             HeartbeatRequest LeaveGroupRequest ListConfigResourcesRequest ListGroupsRequest ShareFetchRequest

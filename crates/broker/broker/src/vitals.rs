@@ -83,6 +83,11 @@ impl Watcher {
         &self.env
     }
 
+    /// How many entries of `log.dirs` are offline.
+    pub fn offline_directories(&self) -> usize {
+        self.broker.as_ref().map_or(0, |(_, shards)| shards.directories().offline_count())
+    }
+
     /// Collects the present state.
     pub async fn look(&self) -> Vitals {
         let mut shards = Vec::new();

@@ -8,6 +8,7 @@
 
 mod conduct;
 mod contradictions;
+pub mod directories;
 mod dynamic_quorum;
 mod endpoints;
 mod error;
@@ -77,7 +78,7 @@ pub struct Config {
     pub voters: Vec<Voter>,
     /// `controller.quorum.bootstrap.servers`: controllers to ask for the leader while no voter is known.
     pub bootstrap_servers: Vec<Address>,
-    /// `log.dirs`: one directory, relative to the environment's disk of the same name.
+    /// `log.dirs` as it was given. [`Self::layout`] has its entries, each the name of a disk of the environment.
     pub log_dir: String,
     /// `broker.rack`.
     pub rack: Option<String>,
@@ -125,6 +126,9 @@ impl Config {
         "controller.quorum.voters",
         "controller.quorum.bootstrap.servers",
         "log.dirs",
+        directories::METADATA_DIR,
+        directories::CORDONED,
+        directories::FAILURE_TIMEOUT,
         "broker.rack",
         "auto.create.topics.enable",
         "unclean.leader.election.enable",
@@ -316,7 +320,13 @@ impl Config {
         {
             read.reject(InitialControllers::PROPERTY, value, problem);
         }
+        read.errors.extend(config.layout().problems(&config.given));
         (config, read.errors)
+    }
+
+    /// The directories of this node. One that is only a controller uses only that of the metadata log.
+    pub fn layout(&self) -> directories::Layout {
+        directories::Layout::new(&self.log_dir, &self.given)
     }
 
     fn problem_of_initial_controllers(&self) -> Option<&'static str> {

@@ -177,6 +177,7 @@ impl Release {
                 ApiKey::UnregisterBroker,
                 ApiKey::AllocateProducerIds,
                 ApiKey::ControllerRegistration,
+                ApiKey::AssignReplicasToDirs,
                 ApiKey::AddRaftVoter,
                 ApiKey::RemoveRaftVoter,
                 ApiKey::UpdateRaftVoter,
@@ -220,7 +221,6 @@ mod tests {
         use ApiKey::*;
         let not_built = [
             vec![CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken, DescribeDelegationToken],
-            vec![AssignReplicasToDirs],
             vec![GetTelemetrySubscriptions, PushTelemetry],
         ]
         .concat();

@@ -17,6 +17,7 @@
 #![doc(hidden)]
 
 pub mod cleaning;
+pub mod copies;
 
 mod checkpoint;
 mod epochs;

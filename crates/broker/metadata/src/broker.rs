@@ -60,7 +60,7 @@ pub struct BrokerRegistration {
     pub in_controlled_shutdown: bool,
     /// The ids of its log directories.
     pub log_dirs: Vec<Uuid>,
-    /// The log directories that get no new partitions (KIP-1066). This build only stores them.
+    /// The log directories that get no new partitions (KIP-1066).
     pub cordoned: Option<Vec<Uuid>>,
     /// The offset of the record that created or last changed this registration. A broker whose image is older does not
     /// know of it (KAFKA-13959).

@@ -291,6 +291,11 @@ impl Image {
         self.broker(id).filter(|broker| !broker.fenced)
     }
 
+    /// Whether a broker's replica of a partition is in an offline log directory.
+    pub fn is_in_offline_directory(&self, id: NodeId, partition: &PartitionRegistration) -> bool {
+        self.broker(id).is_some_and(|broker| broker.has_offline(partition))
+    }
+
     /// All registered controllers.
     pub fn controllers(&self) -> impl ExactSizeIterator<Item = &Arc<ControllerRegistration>> {
         self.controllers.values()

@@ -19,6 +19,7 @@ pub mod configs;
 pub mod controller;
 mod delta;
 mod digest;
+pub mod directory;
 pub mod feature;
 mod image;
 mod kept;

@@ -62,6 +62,22 @@ pub struct FoundPartition {
     pub damage: Option<String>,
 }
 
+/// The directory of a copy that a move between log directories has left.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct FoundFuture {
+    pub dir: String,
+    pub partition: TopicPartition,
+    pub topic_id: Option<Uuid>,
+}
+
+impl FoundFuture {
+    /// The name that the original gets when this copy is complete and durable.
+    pub fn retired_original(&self) -> String {
+        format!("{}-delete", self.dir.trim_end_matches("-future"))
+    }
+}
+
 /// What a broker finds in a log directory at its start.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Startup {
@@ -119,6 +135,16 @@ impl Startup {
 pub struct LogDir {
     disk: Disk,
     checksums: Arc<IndexChecksums>,
+    futures: Arc<Vec<FoundFuture>>,
+    own_files: Arc<OwnFiles>,
+}
+
+/// Where the files are that Kafka does not have: in the directory of the metadata log, where Kafka removes them.
+#[derive(Debug)]
+struct OwnFiles {
+    disk: Disk,
+    claim: String,
+    checksums: String,
 }
 
 impl LogDir {
@@ -126,7 +152,8 @@ impl LogDir {
     ///
     /// A malformed checkpoint counts as empty, with a note, because the logs contain nearly all of it too.
     pub async fn open(disk: Disk) -> Result<(Self, Startup), OpenError> {
-        let mut dir = Self { disk, checksums: Arc::default() };
+        let own_files = OwnFiles { disk: disk.clone(), claim: CLAIM.to_owned(), checksums: INDEX_CHECKSUMS.to_owned() };
+        let mut dir = Self { disk, checksums: Arc::default(), futures: Arc::default(), own_files: Arc::new(own_files) };
         let clean = dir.take_clean().await?;
         let properties = match dir.text(META_PROPERTIES).await? {
             None => None,
@@ -149,7 +176,7 @@ impl LogDir {
             Err(OpenError::Malformed { .. }) => Some(OffsetCheckpoint::default()),
             read => read?.map(|text| OffsetCheckpoint::parse(text.as_bytes()).unwrap_or_default()),
         };
-        let is_claimed = cleaned.is_some() && dir.text(CLAIM).await.is_ok_and(|text| text.is_some());
+        let is_claimed = cleaned.is_some() && dir.is_claimed().await;
         let mut partitions = Vec::new();
         let mut to_delete = Vec::new();
         for entry in dir.disk.list("").await.map_err(|error| DiskError::new("list", "", None, error))? {
@@ -164,14 +191,12 @@ impl LogDir {
                     partitions.push(FoundPartition { dir: entry.name, partition, topic_id, is_nameless, damage });
                 }
                 Some(DirKind::Delete) => to_delete.push(entry.name),
-                Some(DirKind::Future | DirKind::Stray) | None => {}
+                Some(DirKind::Future) => dir.note_future(entry.name).await?,
+                Some(DirKind::Stray) | None => {}
             }
         }
         if !partitions.is_empty() {
-            match dir.read_checksums().await {
-                Err(OpenError::Malformed { path, why }) => notes.push(format!("{path}: {why}; read as empty")),
-                read => dir.checksums = Arc::new(read?),
-            }
+            dir.load_checksums(&mut notes).await?;
         }
         let startup = Startup {
             properties,
@@ -188,6 +213,37 @@ impl LogDir {
         Ok((dir, startup))
     }
 
+    /// For a directory without the metadata log: keeps its own files beside those of `home`, under its `id`.
+    pub async fn keep_own_files_in(&mut self, home: &Self, id: Uuid, startup: &mut Startup) -> Result<(), OpenError> {
+        self.own_files = Arc::new(OwnFiles {
+            disk: home.disk.clone(),
+            claim: format!("{CLAIM}.{id}.deleted"),
+            checksums: format!("{INDEX_CHECKSUMS}.{id}.deleted"),
+        });
+        startup.is_claimed = startup.cleaned.is_some() && self.is_claimed().await;
+        self.load_checksums(&mut startup.notes).await
+    }
+
+    async fn is_claimed(&self) -> bool {
+        read_text(&self.own_files.disk, &self.own_files.claim).await.is_ok_and(|text| text.is_some())
+    }
+
+    async fn note_future(&mut self, dir: String) -> Result<(), OpenError> {
+        let original = dir.rsplit_once('.').and_then(|(original, _)| DirKind::parse(original));
+        let Some(DirKind::Partition(partition)) = original else { return Ok(()) };
+        let topic_id = match self.topic_id(&dir).await {
+            Err(OpenError::Malformed { .. }) => None,
+            read => read?,
+        };
+        Arc::make_mut(&mut self.futures).push(FoundFuture { dir, partition, topic_id });
+        Ok(())
+    }
+
+    /// The copies that the directory had when it was opened.
+    pub fn futures(&self) -> &[FoundFuture] {
+        &self.futures
+    }
+
     pub const fn disk(&self) -> &Disk {
         &self.disk
     }
@@ -197,14 +253,23 @@ impl LogDir {
         &self.checksums
     }
 
+    async fn load_checksums(&mut self, notes: &mut Vec<String>) -> Result<(), OpenError> {
+        match self.read_checksums().await {
+            Err(OpenError::Malformed { path, why }) => notes.push(format!("{path}: {why}; read as empty")),
+            read => self.checksums = Arc::new(read?),
+        }
+        Ok(())
+    }
+
     async fn read_checksums(&self) -> Result<IndexChecksums, OpenError> {
-        let Some(text) = self.text(INDEX_CHECKSUMS).await? else { return Ok(IndexChecksums::new()) };
-        serde_json::from_str(&text).map_err(|error| malformed(INDEX_CHECKSUMS, error.to_string()))
+        let path = &self.own_files.checksums;
+        let Some(text) = read_text(&self.own_files.disk, path).await? else { return Ok(IndexChecksums::new()) };
+        serde_json::from_str(&text).map_err(|error| malformed(path, error.to_string()))
     }
 
     /// Writes the checksums of all logs durably.
     pub async fn write_checksums(&self, checksums: &IndexChecksums) -> Result<(), DiskError> {
-        self.replace_own(INDEX_CHECKSUMS, serde_json::to_string(checksums).expect("names and numbers")).await
+        self.replace_own(&self.own_files.checksums, serde_json::to_string(checksums).expect("names and numbers")).await
     }
 
     async fn take_clean(&self) -> Result<Option<BrokerEpoch>, OpenError> {
@@ -249,12 +314,12 @@ impl LogDir {
     /// The note is a file in the directory of the metadata log whose name ends with `.deleted`. Kafka removes such
     /// files when it opens a log, so the note is gone once Kafka has used the directory again.
     pub async fn claim_cleaner(&self) -> Result<(), DiskError> {
-        self.replace_own(CLAIM, String::new()).await
+        self.replace_own(&self.own_files.claim, String::new()).await
     }
 
     /// Writes a file that Kafka does not have. Without a metadata log the directory does without it, as Kafka's does.
     async fn replace_own(&self, path: &str, text: String) -> Result<(), DiskError> {
-        match self.replace(path, text).await {
+        match write_text(&self.own_files.disk, path, text).await {
             Err(error) if error.source.kind() == io::ErrorKind::NotFound => Ok(()),
             done => done,
         }
@@ -281,7 +346,11 @@ impl LogDir {
     /// its first batch only afterwards, because a replica without the topic's id is a stray at the next start. Returns
     /// the name of the directory, which may exist already with the same id.
     pub async fn create_partition(&self, partition: &TopicPartition, topic_id: Uuid) -> Result<String, OpenError> {
-        let dir = partition_dir(partition);
+        self.create(partition_dir(partition), topic_id).await
+    }
+
+    /// Like [`Self::create_partition`], for a directory of any name.
+    pub async fn create(&self, dir: String, topic_id: Uuid) -> Result<String, OpenError> {
         let failed = |error| DiskError::new("create", dir.as_str(), None, error);
         self.disk.create_dir(&dir).await.map_err(failed)?;
         let path = join(&dir, PARTITION_METADATA);
@@ -308,11 +377,22 @@ impl LogDir {
         self.rename(dir, renamed_dir(dir, id, "stray")).await
     }
 
-    async fn rename(&self, dir: &str, to: String) -> Result<String, DiskError> {
+    /// Gives a copy durably the name of its partition. Returns that name.
+    pub async fn promote(&self, future: &str, partition: &TopicPartition) -> Result<String, DiskError> {
+        self.rename(future, partition_dir(partition)).await
+    }
+
+    /// Renames a directory durably. Returns the new name.
+    pub async fn rename(&self, dir: &str, to: String) -> Result<String, DiskError> {
         let failed = |error| DiskError::new("rename", dir, None, error);
         self.disk.rename(dir, &to).await.map_err(failed)?;
         self.disk.sync_dir("").await.map_err(failed)?;
         Ok(to)
+    }
+
+    /// Makes the names in the log directory durable.
+    pub async fn sync_names(&self) -> Result<(), DiskError> {
+        self.disk.sync_dir("").await.map_err(|error| DiskError::new("sync", "the log directory", None, error))
     }
 
     /// Removes a directory with all its files.
@@ -343,19 +423,27 @@ impl LogDir {
     }
 
     async fn replace(&self, path: &str, text: String) -> Result<(), DiskError> {
-        let done = self.disk.replace(path, Chunks::from(text.into_bytes())).await;
-        done.map_err(|error| DiskError::new("write", path, None, error))
+        write_text(&self.disk, path, text).await
     }
 
     async fn text(&self, path: &str) -> Result<Option<String>, OpenError> {
-        match self.disk.read_all(path).await {
-            Ok(chunks) => match String::from_utf8(chunks.to_vec()) {
-                Ok(text) => Ok(Some(text)),
-                Err(_) => Err(malformed(path, "not UTF-8".to_owned())),
-            },
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(DiskError::new("read", path, None, error).into()),
-        }
+        read_text(&self.disk, path).await
+    }
+}
+
+async fn write_text(disk: &Disk, path: &str, text: String) -> Result<(), DiskError> {
+    let done = disk.replace(path, Chunks::from(text.into_bytes())).await;
+    done.map_err(|error| DiskError::new("write", path, None, error))
+}
+
+async fn read_text(disk: &Disk, path: &str) -> Result<Option<String>, OpenError> {
+    match disk.read_all(path).await {
+        Ok(chunks) => match String::from_utf8(chunks.to_vec()) {
+            Ok(text) => Ok(Some(text)),
+            Err(_) => Err(malformed(path, "not UTF-8".to_owned())),
+        },
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(DiskError::new("read", path, None, error).into()),
     }
 }
 
@@ -374,4 +462,4 @@ const META_PROPERTIES: &str = "meta.properties";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 const CLEANER: &str = "cleaner-offset-checkpoint";
 const CLAIM: &str = "__cluster_metadata-0/no-cleaner-of-kafka.deleted";
-const PARTITION_METADATA: &str = "partition.metadata";
+pub(crate) const PARTITION_METADATA: &str = "partition.metadata";

@@ -48,6 +48,15 @@ impl DiskError {
         self.source.kind() == io::ErrorKind::StorageFull
     }
 
+    /// Whether the error may concern the whole disk rather than one file.
+    pub fn is_of_disk(&self) -> bool {
+        use io::ErrorKind as Kind;
+        !matches!(
+            self.source.kind(),
+            Kind::NotFound | Kind::PermissionDenied | Kind::InvalidData | Kind::UnexpectedEof | Kind::IsADirectory
+        )
+    }
+
     /// Whether the data on the disk are damaged.
     pub fn is_damage(&self) -> bool {
         self.source.kind() == io::ErrorKind::InvalidData

@@ -4,6 +4,7 @@
 //! - [`Cleaning`] compacts a log in a task of its own; [`Log::replace`] puts its segments in the place of others.
 //! - [`Descriptors`] bounds the open files of all logs together.
 //! - [`LogDir`] is one log directory, as a broker finds it at its start and leaves it at its end.
+//! - [`MovableDisk`] and [`LogCopy`] take an open log to another log directory.
 //! - [`QuorumStateFile`] holds the vote of a quorum node, [`SnapshotFiles`] the snapshots of its log.
 //!
 //! All IO uses a [`runtime::Disk`]. Errors are values with path and position; [`DiskError`] tells which of them a log
@@ -22,6 +23,7 @@ mod event;
 mod io;
 mod load;
 mod log;
+mod moving;
 mod names;
 mod properties;
 mod quorum_state;
@@ -38,10 +40,11 @@ pub use checksums::{INDEX_CHECKSUMS, IndexChecksums, SegmentChecksums};
 pub use cleaning::{CleanedSegment, Cleaning, CleaningHow, CleaningPlan, CleaningStep, CleaningSummary};
 pub use config::{Cleaner, LogConfig, OpenHow};
 pub use descriptors::Descriptors;
-pub use dir::{Checkpoint, FoundPartition, LogDir, Startup};
+pub use dir::{Checkpoint, FoundFuture, FoundPartition, LogDir, Startup};
 pub use error::{AppendError, DiskError, LogError, NoRoomToSpare, OpenError};
 pub use event::{Assigned, LogEvent, Newest, ReadData, Reading, Ticket, Token};
 pub use load::{CutAt, Recovery};
+pub use moving::{CopyError, LogCopy, MovableDisk};
 pub use names::{DirKind, partition_dir, renamed_dir};
 pub use properties::{MetaProperties, PropertiesError, unescaped};
 pub use quorum_state::{QuorumState, QuorumStateError, QuorumStateFile};

@@ -161,6 +161,13 @@ pub const PROBES: &[Probe] = &[
     probe("log_flush_full", "a flush failed for lack of space"),
     probe("log_read_failed", "the disk failed a read for a fetch"),
     probe("log_read_spoilt", "a fetch reached a damaged batch, which was not returned"),
+    probe("directory_offline", "a broker took one of its log directories out of service and went on"),
+    probe("move_begun", "a broker made the future log of a replica in another directory"),
+    probe("move_caught_up", "a future log has caught up, and the controller is told its directory"),
+    probe("move_switching", "a future log is complete and durable, and its original is about to be retired"),
+    probe("move_retired", "the original of a future log is retired, and the future log is not renamed yet"),
+    probe("move_done", "a replica went on in another log directory"),
+    probe("future_promoted", "a start gave a future log the name of its partition"),
     probe("log_broken", "the disk failed a log, which takes no further requests"),
     // Clients.
     probe("producer_retried", "a producer sent a batch again"),

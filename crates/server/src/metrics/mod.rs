@@ -40,7 +40,7 @@ pub async fn serve(watcher: Watcher, address: Address) -> io::Result<()> {
 
 async fn collect(watcher: Watcher, windows: Arc<Mutex<Windows>>) -> Option<Lines> {
     let vitals = watcher.env().timeout(PATIENCE, watcher.look()).await.ok()?;
-    Some(text::lines(&vitals, &mut lock(&windows)))
+    Some(text::lines(&vitals, watcher.offline_directories(), &mut lock(&windows)))
 }
 
 /// Starts to respond with what `collect` gives, and with the metrics of this process.

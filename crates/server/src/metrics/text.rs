@@ -10,13 +10,13 @@ use super::network::{Windows, connections, requests};
 
 /// The metrics of a node, with quantiles of all requests since its start.
 pub fn text(vitals: &Vitals) -> String {
-    lines(vitals, &mut Windows::default()).0
+    lines(vitals, 0, &mut Windows::default()).0
 }
 
 /// The metrics of a node, with quantiles of the requests in `windows`.
-pub fn lines(vitals: &Vitals, windows: &mut Windows) -> Lines {
+pub fn lines(vitals: &Vitals, offline_directories: usize, windows: &mut Windows) -> Lines {
     let mut out = Lines::default();
-    node(&mut out, vitals);
+    node(&mut out, vitals, offline_directories);
     cluster(&mut out, vitals);
     replicas(&mut out, vitals);
     topics(&mut out, vitals);
@@ -29,7 +29,7 @@ pub fn lines(vitals: &Vitals, windows: &mut Windows) -> Lines {
     out
 }
 
-fn node(out: &mut Lines, vitals: &Vitals) {
+fn node(out: &mut Lines, vitals: &Vitals, offline_directories: usize) {
     if let Some(state) = vitals.state {
         // These are Kafka's numbers. Kafka has no number for a fenced broker, which counts as running.
         let number = match state {
@@ -43,8 +43,8 @@ fn node(out: &mut Lines, vitals: &Vitals) {
         out.gauge("kafka_server_kafkaserver_brokerstate", help, number);
         let fenced = u8::from(state == BrokerState::Fenced);
         out.gauge("wavetank_server_fenced", "1 if this broker was unfenced and is fenced now", fenced);
-        let help = "Always 0: a node ends when its only log directory fails";
-        out.gauge("kafka_log_logmanager_offlinelogdirectorycount", help, 0);
+        let help = "Log directories that have failed";
+        out.gauge("kafka_log_logmanager_offlinelogdirectorycount", help, offline_directories);
     }
     let quorum = &vitals.quorum;
     let leader = quorum.leader.map_or(-1, |leader| leader.0);

@@ -68,6 +68,10 @@ impl Rpc {
             ApiKey::AlterUserScramCredentials => {
                 self.change::<AlterUserScramCredentialsRequest>(context, frame, elsewhere)
             }
+            ApiKey::AssignReplicasToDirs => match frame.decode(context.api_version) {
+                Ok(request) => respond_when(self.controller.assign_directories(request), context, frame, elsewhere),
+                Err(_) => ServiceResponse::CLOSE,
+            },
             ApiKey::DescribeCluster => match frame.decode::<DescribeClusterRequest>(context.api_version) {
                 Ok(request) => context.respond(&self.describe_cluster(&request, context.api_version)),
                 Err(_) => ServiceResponse::CLOSE,
@@ -123,14 +127,7 @@ impl Rpc {
         elsewhere: Option<Elsewhere>,
     ) -> ServiceResponse {
         let Ok(request) = frame.decode::<R>(context.api_version) else { return ServiceResponse::CLOSE };
-        let context = context.clone();
-        let body = frame.body();
-        let committed = self.controller.change_access(request);
-        ServiceResponse::later(async move {
-            let response = committed.await;
-            elsewhere.inspect(|it| it.set(response.is_none()));
-            response.map_or_else(|| refusal::reply(&context, body, ErrorCode::NotController), |it| context.reply(&it))
-        })
+        respond_when(self.controller.change_access(request), context, frame, elsewhere)
     }
 
     /// The quorum responds to this request. If this node does not lead, its response says so at the partition.
@@ -186,4 +183,20 @@ impl Rpc {
             ..Default::default()
         }
     }
+}
+
+/// Responds once a change is committed. `committed` gives `None` if this node has not led until then.
+fn respond_when<M: protocol::Message + Send>(
+    committed: impl Future<Output = Option<M>> + Send + 'static,
+    context: &RequestContext,
+    frame: &RequestFrame,
+    elsewhere: Option<Elsewhere>,
+) -> ServiceResponse {
+    let context = context.clone();
+    let body = frame.body();
+    ServiceResponse::later(async move {
+        let response = committed.await;
+        elsewhere.inspect(|it| it.set(response.is_none()));
+        response.map_or_else(|| refusal::reply(&context, body, ErrorCode::NotController), |it| context.reply(&it))
+    })
 }

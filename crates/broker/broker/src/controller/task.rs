@@ -9,7 +9,8 @@ use metadata::controller::{
     self as machine, AccessChange, Draft, Effect, Effects, Event, Replies, Request, RequestId, Response, bootstrap,
 };
 use metadata::{Controller, Sampling};
-use protocol::{ErrorCode, MetadataRecord, Monotonic, Str, Uuid};
+use protocol::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsResponse};
+use protocol::{ErrorCode, MetadataRecord, Monotonic, Offset, Str, Uuid};
 use runtime::{Env, Inbox, Observation, Post, effect, inbox};
 use tokio::sync::oneshot;
 
@@ -54,6 +55,17 @@ impl Handle {
             .post(Message::Access { change: Box::new(move |draft| drop(reply.send(request.apply(draft)))), committed });
         async move { is_committed.await.and(response.await).ok() }
     }
+
+    /// Like [`Self::change_access`].
+    pub(crate) fn assign_directories(
+        &self,
+        request: AssignReplicasToDirsRequest,
+    ) -> impl Future<Output = Option<AssignReplicasToDirsResponse>> + use<> {
+        let (reply, response) = oneshot::channel();
+        let (committed, is_committed) = oneshot::channel();
+        self.0.post(Message::Directories { request, reply, committed });
+        async move { is_committed.await.and(response.await).ok() }
+    }
 }
 
 enum Message {
@@ -61,8 +73,19 @@ enum Message {
     Disk(Arc<AtomicBool>),
     Host(HostEvent),
     Voters(Box<ChangeOrder>),
-    Access { change: Box<dyn FnOnce(&mut Draft<'_>) + Send>, committed: oneshot::Sender<()> },
-    Request { request: Request, reply: oneshot::Sender<Response> },
+    Directories {
+        request: AssignReplicasToDirsRequest,
+        reply: oneshot::Sender<AssignReplicasToDirsResponse>,
+        committed: oneshot::Sender<()>,
+    },
+    Access {
+        change: Box<dyn FnOnce(&mut Draft<'_>) + Send>,
+        committed: oneshot::Sender<()>,
+    },
+    Request {
+        request: Request,
+        reply: oneshot::Sender<Response>,
+    },
 }
 
 /// The configuration of the machine, from the properties of this node and of its log directory.
@@ -197,9 +220,15 @@ impl Driver {
             }
             Message::Access { change, committed } => {
                 if let Some(last) = self.machine.change_access(self.env.now(), change, &mut self.effects) {
-                    self.carry_out(None);
-                    self.access_changes.push(last, committed);
-                    self.confirm_access_changes();
+                    self.confirm_when_committed(last, committed);
+                }
+            }
+            Message::Directories { request, reply, committed } => {
+                if let Some((response, last)) =
+                    self.machine.assign_directories(self.env.now(), &request, &mut self.effects)
+                {
+                    drop(reply.send(response));
+                    self.confirm_when_committed(last, committed);
                 }
             }
             Message::Voters(order) => {
@@ -209,6 +238,12 @@ impl Driver {
             Message::Disk(is_full) => self.is_disk_full = is_full,
             Message::Host(event) => self.news(event),
         }
+    }
+
+    fn confirm_when_committed(&mut self, last: Offset, committed: oneshot::Sender<()>) {
+        self.carry_out(None);
+        self.access_changes.push(last, committed);
+        self.confirm_access_changes();
     }
 
     fn news(&mut self, event: HostEvent) {

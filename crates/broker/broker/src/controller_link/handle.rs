@@ -1,13 +1,16 @@
 //! The interface to the tasks of the link, and their start.
 
+use std::sync::Arc;
+
 use config::Config;
 use protocol::messages::create_topics_request::CreatableTopic;
-use protocol::{BrokerEpoch, Decoder, ErrorCode, Message as _, Request, Str, Uuid};
+use protocol::{BrokerEpoch, Decoder, ErrorCode, Message as _, Request, Str, TopicIdPartition, Uuid};
 use runtime::{Env, Observation, Post, inbox};
 use tokio::sync::oneshot;
 use transport::server::{RequestContext, RequestFrame, ServiceResponse};
 
 use super::alter_partition::{self, IsrChange};
+use super::assignments::Assignments;
 use super::channel::{ControllerChannel, ControllerOptions};
 use super::registration::{self, OnFatal, Start};
 use super::status::{BrokerState, BrokerStatus, Shared};
@@ -19,6 +22,7 @@ pub struct Handle {
     shared: Shared,
     broker: Post<registration::Message>,
     alters: Post<IsrChange>,
+    assignments: Arc<Assignments>,
     forwards: Post<forwarding::Message>,
     creating: forwarding::Creating,
     auto: forwarding::AutoTopics,
@@ -53,6 +57,21 @@ impl Handle {
     /// flight.
     pub fn alter_partition(&self, alter: IsrChange) {
         self.alters.post(alter);
+    }
+
+    /// Tells the controller the directory of a replica.
+    pub(crate) fn assign_directory(&self, partition: TopicIdPartition, directory: Uuid) {
+        self.assignments.send(&self.env, partition, directory);
+    }
+
+    /// Names a directory as offline in all further heartbeats. `reported` is used when a controller has taken one.
+    pub(crate) fn directory_failed(&self, directory: Uuid, reported: oneshot::Sender<()>) {
+        self.broker.post(registration::Message::DirectoryFailed { directory, reported });
+    }
+
+    /// Names these directories as cordoned in all further heartbeats.
+    pub(crate) fn cordon(&self, directories: Vec<Uuid>) {
+        self.broker.post(registration::Message::Cordon(directories));
     }
 
     /// Sends a client's request to the active controller in an Envelope. The response is the controller's response, or
@@ -161,5 +180,17 @@ pub fn start(start: Start<'_>, on_fatal: OnFatal) -> Handle {
     let life = registration::Life::new(&start, shared.clone(), channel(), producer_ids.clone(), on_fatal);
     let incarnation = life.incarnation();
     env.spawn_detached("lifecycle", life.run(broker_inbox));
-    Handle { shared, broker, alters, forwards, creating, auto, producer_ids, env: env.clone(), incarnation }
+    let assignments = Arc::new(Assignments::new(node, shared.clone(), channel()));
+    Handle {
+        shared,
+        broker,
+        alters,
+        assignments,
+        forwards,
+        creating,
+        auto,
+        producer_ids,
+        env: env.clone(),
+        incarnation,
+    }
 }

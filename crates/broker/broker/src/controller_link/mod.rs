@@ -2,11 +2,12 @@
 //! that only the controller can respond.
 //!
 //! The other parts of the broker use a [`Handle`]: shards change ISRs, handlers forward requests, and every part can
-//! read the [`BrokerStatus`]. Four tasks do the work, each with its own connection, so that a slow request of one kind
-//! does not delay the others: `lifecycle` (registration and heartbeats), `alter-partition`, `forwarding` and
-//! `producer-ids`.
+//! read the [`BrokerStatus`]. Five tasks do the work, each with its own connection, so that a slow request of one kind
+//! does not delay the others: `lifecycle` (registration and heartbeats), `alter-partition`, `forwarding`,
+//! `producer-ids` and `assign-directories`.
 
 mod alter_partition;
+mod assignments;
 pub mod channel;
 pub(crate) mod controller_registration;
 mod forwarding;

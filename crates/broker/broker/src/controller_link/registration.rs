@@ -83,6 +83,11 @@ pub enum Message {
     Ready,
     /// Repeat the registration.
     RegisterAgain,
+    DirectoryFailed {
+        directory: Uuid,
+        reported: oneshot::Sender<()>,
+    },
+    Cordon(Vec<Uuid>),
     /// Begin a controlled shutdown, and respond when it has ended.
     Shutdown(oneshot::Sender<()>),
 }
@@ -102,6 +107,10 @@ pub struct Life {
     producer_ids: ProducerIds,
     /// What each heartbeat says of the room for replicas.
     limit: Option<ReplicaLimit>,
+    offline: Vec<Uuid>,
+    /// Those who wait until a controller knows all of `offline`.
+    unreported: Vec<oneshot::Sender<()>>,
+    cordoned: Option<Vec<Uuid>>,
     ready: bool,
     /// Whether the registration must be repeated.
     amends: bool,
@@ -172,6 +181,9 @@ impl Life {
             registration,
             producer_ids,
             limit: ReplicaLimit::new(FileBudget::of(config).replicas, config.descriptors_max),
+            offline: Vec::new(),
+            unreported: Vec::new(),
+            cordoned: None,
             ready: false,
             amends: false,
             caught_up: false,
@@ -330,6 +342,12 @@ impl Life {
         match message {
             Message::Ready => !std::mem::replace(&mut self.ready, true),
             Message::RegisterAgain => !std::mem::replace(&mut self.amends, true),
+            Message::DirectoryFailed { directory, reported } => {
+                self.offline.push(directory);
+                self.unreported.push(reported);
+                true
+            }
+            Message::Cordon(directories) => self.cordoned.replace(directories) != self.cordoned,
             Message::Shutdown(done) => {
                 let since = self.env.mono();
                 let first = self.shutdown.is_none();
@@ -344,7 +362,7 @@ impl Life {
         if self.shutdown.is_some() {
             self.enter(BrokerState::PendingControlledShutdown);
         }
-        let request = BrokerHeartbeatRequest {
+        let mut request = BrokerHeartbeatRequest {
             broker_id: self.registration.broker_id,
             broker_epoch: self.shared.status().epoch.0,
             current_metadata_offset: self.image.applied().0,
@@ -353,10 +371,23 @@ impl Life {
             unknown_tagged_fields: self.limit.map(ReplicaLimit::field).into_iter().collect(),
             ..Default::default()
         };
+        if !self.offline.is_empty() && self.image.load().version().has_directories() {
+            request.offline_log_dirs.clone_from(&self.offline);
+        }
+        if self.cordoned.is_some() && self.image.load().version().has_cordoned_directories() {
+            request.cordoned_log_dirs.clone_from(&self.cordoned);
+        }
         let give_up = self.env.mono() + self.interval;
         let not_controller = ErrorCode::NotController.code();
         match self.channel.ask(&request, give_up, |it| it.error_code == not_controller).await {
-            Ok(response) if response.error_code == 0 => Some(response),
+            Ok(response) if response.error_code == 0 => {
+                if !request.offline_log_dirs.is_empty() {
+                    for reported in self.unreported.drain(..) {
+                        reported.send(()).unwrap_or_default();
+                    }
+                }
+                Some(response)
+            }
             Ok(response) => {
                 let code = ErrorCode::from_code(response.error_code);
                 tracing::warn!(%code, "heartbeat refused");

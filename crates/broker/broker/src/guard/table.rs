@@ -107,6 +107,7 @@ pub(super) fn needs(api: ApiKey, role: Role) -> Option<Needs> {
         | BrokerHeartbeat
         | ControllerRegistration
         | AllocateProducerIds
+        | AssignReplicasToDirs
         | Envelope => OnCluster(Operation::ClusterAction),
         _ => return None,
     })

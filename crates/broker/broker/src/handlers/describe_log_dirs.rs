@@ -1,72 +1,93 @@
-//! DescribeLogDirs: the log directory of this broker, the sizes of its partitions, and the size of the volume.
+//! DescribeLogDirs: the log directories of this broker, the sizes of their logs, and the sizes of the volumes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
-use protocol::Str;
 use protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use protocol::{ErrorCode, Str};
 use runtime::{DiskSpace, inbox};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::HandlerContext;
-use crate::shard::ShardMessage;
-use crate::shard::requests::describe::LogSize;
+use crate::shard::requests::directories::{DirectoryRequest, PlacedLog};
 
 /// Starts a DescribeLogDirs request. Every shard reports its partitions.
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: DescribeLogDirsRequest) -> ServiceResponse {
-    let sizes = log_sizes(broker);
-    let dir = path(broker);
-    let disk = broker.env.disk(&broker.config.log_dir);
+    // The inbox needs no bound: each shard sends one response.
+    let (reply, mut inbox) = inbox(usize::MAX);
+    let shards = broker.shards.clone();
+    for shard in 0..shards.count() {
+        shards.ask_about_directories(shard, DirectoryRequest::Describe(reply.clone()));
+    }
+    let entries = entries(broker);
+    let shows_cordons = broker.image.load().version().has_cordoned_directories();
     let context = context.clone();
     ServiceResponse::later(async move {
-        let Some(sizes) = sizes.await else { return Reply::Close };
-        context.reply(&respond(dir.into(), disk.space().await.ok(), &request, sizes))
+        let mut logs = Vec::new();
+        for _ in 0..shards.count() {
+            let Some(more) = inbox.recv().await else { return Reply::Close };
+            logs.extend(more);
+        }
+        let directories = shards.directories();
+        let mut results = Vec::new();
+        for Entry { path, online } in entries {
+            let mut result = DescribeLogDirsResult { log_dir: path.into(), ..Default::default() };
+            if let Some(index) = online {
+                let space = directories.dir(index).disk().space().await.ok();
+                describe(&mut result, space, &request, logs.extract_if(.., |log| log.directory == index).collect());
+                result.is_cordoned = shows_cordons && directories.is_cordoned(index);
+            } else {
+                result.error_code = ErrorCode::KafkaStorageError.code();
+            }
+            results.push(result);
+        }
+        context.reply(&DescribeLogDirsResponse { results, ..Default::default() })
     })
 }
 
-/// The absolute path of the log directory.
-pub(super) fn path(broker: &HandlerContext) -> String {
-    broker.env.disk(&broker.config.log_dir).0.root().unwrap_or_else(|| broker.config.log_dir.clone())
+/// An entry of `log.dirs`.
+pub(super) struct Entry {
+    /// Absolute, and without a slash at its end.
+    pub path: String,
+    /// Its index, unless it is offline.
+    pub online: Option<usize>,
 }
 
-/// Asks all shards for their logs. The future gives `None` if a shard has ended.
-pub(super) fn log_sizes(broker: &HandlerContext) -> impl Future<Output = Option<Vec<LogSize>>> + Send + use<> {
-    // The inbox needs no bound: each shard sends one response.
-    let (reply, mut inbox) = inbox(usize::MAX);
-    let shards = broker.shards.count();
-    for shard in 0..shards {
-        broker.shards.post(shard, ShardMessage::LogSizes(reply.clone()));
+pub(super) fn entries(broker: &HandlerContext) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    for name in broker.config.layout().for_replicas {
+        let online = broker.shards.directories().online(&name);
+        let opened = broker.shards.directories().all.iter().find(|directory| directory.name == name);
+        let disk = opened.map_or_else(|| broker.env.disk(&name), |directory| directory.storage.dir.disk().clone());
+        let path = disk.0.root().unwrap_or(name);
+        entries.push(Entry { path: PathBuf::from_iter(Path::new(&path).components()).display().to_string(), online });
     }
-    async move {
-        let mut sizes = Vec::new();
-        for _ in 0..shards {
-            sizes.extend(inbox.recv().await?);
-        }
-        Some(sizes)
-    }
+    entries
 }
 
-fn respond(
-    dir: Str,
+fn describe(
+    result: &mut DescribeLogDirsResult,
     space: Option<DiskSpace>,
     request: &DescribeLogDirsRequest,
-    sizes: Vec<LogSize>,
-) -> DescribeLogDirsResponse {
+    logs: Vec<PlacedLog>,
+) {
     let bytes = |bytes: Option<u64>| bytes.map_or(-1, |bytes| i64::try_from(bytes).unwrap_or(i64::MAX));
     let requested: Option<BTreeSet<(&Str, i32)>> = request.topics.as_ref().map(|topics| {
         topics.iter().flat_map(|topic| topic.partitions.iter().map(move |index| (&topic.topic, *index))).collect()
     });
-    let wanted = |size: &LogSize| {
+    let wanted = |PlacedLog { size, .. }: &PlacedLog| {
         requested.as_ref().is_none_or(|requested| requested.contains(&(&size.name.topic, size.name.partition)))
     };
     let mut topics: BTreeMap<Str, BTreeMap<i32, DescribeLogDirsPartition>> = BTreeMap::new();
-    for size in sizes.into_iter().filter(wanted) {
+    for PlacedLog { size, is_future, .. } in logs.into_iter().filter(wanted) {
         let partition = DescribeLogDirsPartition {
             partition_index: size.name.partition,
             partition_size: i64::try_from(size.bytes).unwrap_or(i64::MAX),
             offset_lag: size.lag,
+            is_future_key: is_future,
             ..Default::default()
         };
         topics.entry(size.name.topic).or_default().insert(size.name.partition, partition);
@@ -76,14 +97,7 @@ fn respond(
         partitions: partitions.into_values().collect(),
         ..Default::default()
     };
-    DescribeLogDirsResponse {
-        results: vec![DescribeLogDirsResult {
-            log_dir: dir,
-            total_bytes: bytes(space.map(|space| space.total)),
-            usable_bytes: bytes(space.map(|space| space.free)),
-            topics: topics.into_iter().map(topic).collect(),
-            ..Default::default()
-        }],
-        ..Default::default()
-    }
+    result.total_bytes = bytes(space.map(|space| space.total));
+    result.usable_bytes = bytes(space.map(|space| space.free));
+    result.topics = topics.into_iter().map(topic).collect();
 }

@@ -123,7 +123,8 @@ fn described(
     let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
     let partition = |index: &i32| {
         let state = &topic.partitions[index];
-        let offline: Vec<NodeId> = state.replicas.iter().filter(|node| !reachable(node)).copied().collect();
+        let is_offline = |node: &&NodeId| !reachable(node) || image.is_in_offline_directory(**node, state);
+        let offline: Vec<NodeId> = state.replicas.iter().filter(is_offline).copied().collect();
         DescribeTopicPartitionsResponsePartition {
             partition_index: *index,
             leader_id: if reachable(&state.leader) { state.leader.0 } else { -1 },

@@ -176,7 +176,8 @@ impl Lookup<'_> {
         } else {
             (ErrorCode::LeaderNotAvailable, -1)
         };
-        let offline: Vec<NodeId> = state.replicas.iter().filter(|node| !reachable(node)).copied().collect();
+        let is_offline = |node: &&NodeId| !reachable(node) || self.image.is_in_offline_directory(**node, state);
+        let offline: Vec<NodeId> = state.replicas.iter().filter(is_offline).copied().collect();
         let mut partition = MetadataResponsePartition {
             error_code: error.code(),
             partition_index: index,
@@ -189,11 +190,11 @@ impl Lookup<'_> {
         };
         if self.requester.version == 0 && error == ErrorCode::None {
             // Version 0 lists only live replicas, and reports an error if some are missing.
-            let missing = |nodes: &[i32]| nodes.iter().any(|id| offline.contains(&NodeId(*id)));
+            let missing = |nodes: &[i32]| nodes.iter().any(|id| !reachable(&NodeId(*id)));
             if missing(&partition.replica_nodes) || missing(&partition.isr_nodes) {
                 partition.error_code = ErrorCode::ReplicaNotAvailable.code();
-                partition.replica_nodes.retain(|id| !offline.contains(&NodeId(*id)));
-                partition.isr_nodes.retain(|id| !offline.contains(&NodeId(*id)));
+                partition.replica_nodes.retain(|id| reachable(&NodeId(*id)));
+                partition.isr_nodes.retain(|id| reachable(&NodeId(*id)));
             }
         }
         partition

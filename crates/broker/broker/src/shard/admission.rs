@@ -8,10 +8,10 @@ use std::fmt::Display;
 use std::sync::atomic::Ordering;
 
 use protocol::{Monotonic, TopicIdPartition, TopicPartition, Uuid};
-use storage::Startup;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::allowance::Allowance;
+use super::directories::Directories;
 use super::message::owner;
 use super::opening::{Opening, RETRY};
 use crate::quorum::METADATA_TOPIC;
@@ -20,10 +20,8 @@ use crate::throttle::Throttle;
 /// The logs of one shard that are not open yet, and the descriptors of all.
 pub struct Admission {
     allowance: Allowance,
-    /// The logs of the last process that were neither opened nor removed since.
-    stored: BTreeMap<TopicPartition, Stored>,
-    /// Whether that process stopped cleanly.
-    is_clean: bool,
+    /// For each log directory, the logs of the last process that were neither opened nor removed since.
+    stored: Vec<BTreeMap<TopicPartition, Stored>>,
     /// The descriptor of each log, by the number of its opening.
     descriptors: BTreeMap<u64, OwnedSemaphorePermit>,
     queue: VecDeque<Opening>,
@@ -36,29 +34,34 @@ pub struct Admission {
 
 struct Stored {
     topic_id: Option<Uuid>,
+    /// Whether that process has closed the log.
+    is_clean: bool,
     /// It is taken before any shard runs, so that no new log displaces one that was served.
     descriptor: Option<OwnedSemaphorePermit>,
 }
 
 impl Admission {
     /// For the shard `index` of `count`.
-    pub fn new(allowance: Allowance, startup: &Startup, index: usize, count: usize) -> Self {
+    pub fn new(allowance: Allowance, directories: &Directories, index: usize, count: usize) -> Self {
         let is_own =
             |name: &TopicPartition| name.topic != METADATA_TOPIC && owner(&name.topic, name.partition, count) == index;
-        let stored: BTreeMap<_, _> = (startup.partitions.iter())
-            .filter(|found| is_own(&found.partition))
-            .map(|found| {
-                (found.partition.clone(), Stored { topic_id: found.topic_id, descriptor: allowance.descriptor() })
-            })
-            .collect();
-        let is_clean = startup.clean.is_some();
-        if !is_clean {
-            allowance.unrecovered.fetch_add(stored.len(), Ordering::Relaxed);
+        let mut stored = Vec::new();
+        for directory in &directories.all {
+            let startup = &directory.storage.startup;
+            let is_clean = startup.clean.is_some();
+            let mut logs = BTreeMap::new();
+            for found in startup.partitions.iter().filter(|found| is_own(&found.partition)) {
+                let log = Stored { topic_id: found.topic_id, is_clean, descriptor: allowance.descriptor() };
+                logs.insert(found.partition.clone(), log);
+            }
+            if !is_clean {
+                allowance.unrecovered.fetch_add(logs.len(), Ordering::Relaxed);
+            }
+            stored.push(logs);
         }
         Self {
             allowance,
             stored,
-            is_clean,
             descriptors: BTreeMap::new(),
             queue: VecDeque::new(),
             running: 0,
@@ -69,20 +72,27 @@ impl Admission {
     }
 
     /// Whether the last process has left a log of this name and topic.
-    pub fn is_stored(&self, name: &TopicPartition, topic_id: Uuid) -> bool {
-        self.stored.get(name).is_some_and(|stored| stored.topic_id == Some(topic_id))
+    pub fn is_stored(&self, name: &TopicPartition, directory: usize, topic_id: Uuid) -> bool {
+        self.stored[directory].get(name).is_some_and(|stored| stored.topic_id == Some(topic_id))
     }
 
     /// Notes that the directory of this name is no longer as the last process has left it.
-    pub fn taken_over(&mut self, name: &TopicPartition) {
-        if self.stored.remove(name).is_some() && !self.is_clean {
+    pub fn taken_over(&mut self, name: &TopicPartition, directory: usize) {
+        if self.stored[directory].remove(name).is_some_and(|stored| !stored.is_clean) {
             self.allowance.unrecovered.fetch_sub(1, Ordering::Relaxed);
         }
     }
 
+    /// Forgets the logs of a directory that has failed. It gets no mark of a clean stop anyway.
+    pub fn give_up(&mut self, directory: usize) {
+        let unrecovered = std::mem::take(&mut self.stored[directory]).values().filter(|it| !it.is_clean).count();
+        self.allowance.unrecovered.fetch_sub(unrecovered, Ordering::Relaxed);
+    }
+
     /// Queues an opening. Returns `false` if there is no descriptor for the log.
     pub fn admit(&mut self, opening: Opening) -> bool {
-        let kept = self.stored.get_mut(&opening.name).and_then(|stored| stored.descriptor.take());
+        let kept =
+            self.stored[opening.place.directory].get_mut(&opening.name).and_then(|stored| stored.descriptor.take());
         let Some(descriptor) = kept.or_else(|| self.allowance.descriptor()) else { return false };
         self.descriptors.insert(opening.opening, descriptor);
         self.queue.push_back(opening);

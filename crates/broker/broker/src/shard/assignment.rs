@@ -14,12 +14,11 @@ use tokio::sync::oneshot;
 use super::checkpoint::Report;
 use super::copying::source::address;
 use super::message::{Opened, owner};
-use super::opening::{Opening, Removal, delete_after};
+use super::opening::{Disposal, Opening, Removal, delete_after};
 use super::partition::state::HostedPartition;
 use super::rules;
-use super::state::{Shard, Slot};
+use super::state::{MoveStage, ReplicaMove, Shard, Slot};
 use crate::image::ImageChanged;
-use crate::quorum::METADATA_TOPIC;
 
 impl Shard {
     pub fn image_changed(&mut self, changed: &ImageChanged) {
@@ -27,15 +26,27 @@ impl Shard {
             return;
         }
         let image = Arc::clone(&changed.image);
-        let first = self.image.replace(Arc::clone(&image)).is_none();
+        let before = self.image.replace(Arc::clone(&image));
+        let first = before.is_none();
+        if before.is_some_and(|before| before.version() != image.version()) {
+            self.align_all();
+        }
         if first {
-            self.sweep(&image);
+            self.ctx.directories.configure(&image, &self.ctx.config);
+            self.choose_copies(&image);
+            for directory in 0..self.ctx.directories.all.len() {
+                self.sweep(&image, directory);
+            }
         }
         if first || changed.delta.brokers().next().is_some() {
             self.brokers_changed(&image);
         }
         if changed.delta.changes.iter().any(|changed| matches!(changed.change, Change::Config { .. })) {
             self.configs_changed(&image);
+            self.ctx.directories.configure(&image, &self.ctx.config);
+            if self.ctx.directories.is_cordoned(0) {
+                self.align_all();
+            }
             if instrument::planted!(defaults_replace_overrides) && !first {
                 self.forget_overrides(changed);
             }
@@ -51,7 +62,9 @@ impl Shard {
         }
         for (topic_id, name, partitions) in changed.delta.removed_topics() {
             for partition in partitions.keys() {
-                self.remove(TopicIdPartition { topic_id, partition: *partition }, name);
+                let id = TopicIdPartition { topic_id, partition: *partition };
+                self.placement.wishes.remove(&id);
+                self.remove(id, name);
             }
         }
         let mut removed: Vec<_> = changed.delta.removed_topics().map(|(id, name, _)| (id, name.clone())).collect();
@@ -158,21 +171,39 @@ impl Shard {
             Some(Slot::Opening { .. } | Slot::Failed) => {}
             None => self.open(id, TopicPartition::new(topic.clone(), id.partition)),
         }
+        self.align(id);
     }
 
     pub fn open(&mut self, id: TopicIdPartition, name: TopicPartition) {
         self.openings += 1;
         let opening = self.openings;
-        self.slots.insert(id, Slot::Opening { opening, name: name.clone(), waiting: Vec::new() });
-        if let Some(waits) = self.leaving.get_mut(&name) {
-            *waits = Some(id);
+        if let Some(leaving) = self.leaving.get_mut(&name) {
+            leaving.waiting = Some(id);
+            self.slots.insert(id, Slot::Opening { opening, name, place: None, waiting: Vec::new() });
             return;
         }
+        let directory = self.directory_for(id, &name);
+        if self.ctx.directories.is_offline(directory) {
+            return self.take_offline(id, &name);
+        }
+        let place = self.ctx.directories.place_in(directory);
+        self.slots
+            .insert(id, Slot::Opening { opening, name: name.clone(), place: Some(place.clone()), waiting: Vec::new() });
         let image = self.image.as_ref().expect("an image assigned the partition");
-        let is_named = self.admission.is_stored(&name, id.topic_id);
+        let future = self.placement.promotions.get(&name).cloned();
+        let is_named = self.admission.is_stored(&name, directory, id.topic_id) || future.is_some();
         let found = is_named || self.named.contains(&name) && !self.spent.contains(&name);
         let config = rules::log_config(image, &self.ctx.config, &name.topic);
-        if self.admission.admit(Opening { partition: id, name: name.clone(), opening, config, found, is_named }) {
+        if self.admission.admit(Opening {
+            partition: id,
+            name: name.clone(),
+            opening,
+            config,
+            found,
+            is_named,
+            place,
+            future,
+        }) {
             return self.start_openings();
         }
         let limit = self.ctx.config.descriptors_max;
@@ -186,14 +217,14 @@ impl Shard {
 
     fn start_openings(&mut self) {
         while let Some(opening) = self.admission.next_opening() {
-            opening.start(&self.ctx.env, &self.storage, self.ctx.post.clone());
+            opening.start(&self.ctx.env, &self.ctx.directories, self.ctx.post.clone());
         }
     }
 
     /// Tries again to open the postponed log that has waited longest.
     pub fn open_postponed(&mut self) {
         while let Some((id, name)) = self.admission.next_postponed(self.ctx.now.mono) {
-            if matches!(self.slots.get(&id), Some(Slot::Failed)) {
+            if matches!(self.slots.get(&id), Some(Slot::Failed)) && !self.placement.offline.contains(&id) {
                 return self.open(id, name);
             }
         }
@@ -203,41 +234,50 @@ impl Shard {
         let Opened { partition: id, opening, result } = opened;
         self.admission.ended();
         self.start_openings();
-        let (name, waiting) = match self.slots.get_mut(&id) {
-            Some(Slot::Opening { opening: current, name, waiting }) if *current == opening => {
-                (name.clone(), std::mem::take(waiting))
+        let (name, place, waiting) = match self.slots.get_mut(&id) {
+            Some(Slot::Opening { opening: current, name, place: Some(place), waiting }) if *current == opening => {
+                (name.clone(), place.clone(), std::mem::take(waiting))
             }
             // The partition was removed while its log was being opened.
             _ => {
                 drop(result);
                 self.admission.release(opening);
                 if let Some(name) = self.doomed.remove(&id) {
-                    self.take_out(name, false);
+                    self.take_out(name.clone(), false);
+                    self.removed(&name, None);
                 }
                 return;
             }
         };
+        let directory = place.directory;
         let (mut log, high_watermark) = match result {
+            _ if self.ctx.directories.is_offline(directory) => {
+                self.admission.release(opening);
+                self.take_offline(id, &name);
+                return self.again(waiting);
+            }
             Ok(opened) => opened,
             Err(error) => {
                 self.admission.release(opening);
-                self.not_opened(id, name, &error);
+                self.not_opened(id, name, directory, &error);
                 return self.again(waiting);
             }
         };
         log.limit_files(&self.ctx.allowance.descriptors);
-        self.admission.taken_over(&name);
+        self.admission.taken_over(&name, directory);
+        self.placement.promotions.remove(&name);
+        self.report_place(id, &name, directory);
         let image = Arc::clone(self.image.as_ref().expect("an image assigned the partition"));
         let config = rules::partition_config(&image, &self.ctx.config, &name.topic);
         let upkeep = rules::log_upkeep(&image, &self.ctx.config, &name.topic);
         let node = self.ctx.node;
         let brokers = Arc::clone(&self.brokers);
         let make = |facts| Partition::new(node, config, brokers, facts);
-        let mut hosted = HostedPartition::new(id, name, opening, log, upkeep, make, high_watermark);
+        let mut hosted = HostedPartition::new(id, name, opening, (log, place), upkeep, make, high_watermark);
         // The configuration may have changed since the opening began.
         hosted.log.configure(rules::log_config(&image, &self.ctx.config, &hosted.name.topic));
         if !self.spent.contains(&hosted.name) {
-            let cleaned = self.storage.startup.cleaned.as_ref();
+            let cleaned = self.ctx.directories.all[directory].storage.startup.cleaned.as_ref();
             let cleaned = cleaned.and_then(|cleaned| cleaned.offsets.get(&hosted.name)).copied();
             let active = hosted.log.segment_bases().last().expect("a log has a segment");
             hosted.cleaning.restore(cleaned, hosted.log.log_start_offset(), active);
@@ -254,21 +294,26 @@ impl Shard {
         if let Some(registration) = image.partition(id) {
             self.notify(id, Event::Metadata(state(registration)));
         }
+        self.align(id);
+        self.follow_wish(id);
         // There may be room for others, too. With two for each success they soon open side by side.
         self.open_postponed();
         self.open_postponed();
     }
 
-    fn not_opened(&mut self, id: TopicIdPartition, name: TopicPartition, error: &OpenError) {
+    fn not_opened(&mut self, id: TopicIdPartition, name: TopicPartition, directory: usize, error: &OpenError) {
         self.slots.insert(id, Slot::Failed);
         if matches!(error, OpenError::Disk(error) if error.is_full()) {
             instrument::sometimes!("log_open_full");
             if self.stopping.is_none() {
                 self.admission.postpone(self.ctx.now.mono, id, name, error);
             }
-        } else if of_disk(error) {
+        } else if matches!(error, OpenError::Disk(error) if error.is_of_disk()) {
             tracing::error!(partition = %name, %error, "log not opened");
-            self.ctx.fatal.get_or_insert(format!("log of {name}: {error}"));
+            self.ctx.fail_directory(directory, format!("log of {name}: {error}"));
+            if self.ctx.directories.is_offline(directory) {
+                self.take_offline(id, &name);
+            }
         } else {
             tracing::error!(
                 partition = %name,
@@ -279,14 +324,11 @@ impl Shard {
     }
 
     /// Puts out of service every directory that the metadata does not assign to this broker.
-    pub fn sweep(&mut self, image: &Image) {
-        let storage = self.storage.clone();
+    pub fn sweep(&mut self, image: &Image, directory: usize) {
+        let storage = self.ctx.directories.all[directory].storage.clone();
         for found in &storage.startup.partitions {
-            if owner(&found.partition.topic, found.partition.partition, self.count) != self.index {
-                continue;
-            }
-            // The metadata log of the quorum lies in the same directory and belongs to no shard.
-            if found.partition.topic == METADATA_TOPIC {
+            let is_chosen = self.placement.places.get(&found.partition) == Some(&directory);
+            if !is_chosen || self.placement.promotions.contains_key(&found.partition) {
                 continue;
             }
             let is_here = |topic: &&Arc<TopicImage>| {
@@ -315,12 +357,16 @@ impl Shard {
         }
         if self.index == 0 {
             for dir in storage.startup.to_delete.clone() {
-                let allowance = self.ctx.allowance.clone();
-                let deletion =
-                    delete_after(self.ctx.env.clone(), storage.dir.clone(), dir, self.delete_delay(), allowance);
-                self.ctx.env.spawn_detached("remove-deleted", deletion);
+                self.delete_later(directory, dir);
             }
         }
+    }
+
+    pub fn delete_later(&self, directory: usize, dir: String) {
+        let log_dir = self.ctx.directories.dir(directory).clone();
+        let allowance = self.ctx.allowance.clone();
+        let deletion = delete_after(self.ctx.env.clone(), log_dir, dir, self.delete_delay(), allowance);
+        self.ctx.env.spawn_detached("remove-deleted", deletion);
     }
 
     /// Handles a log whose `partition.metadata` does not say to which topic it belongs. If this node was in sync last,
@@ -356,60 +402,111 @@ impl Shard {
 
     pub fn remove(&mut self, id: TopicIdPartition, topic: &Str) {
         let name = TopicPartition::new(topic.clone(), id.partition);
-        match self.slots.remove(&id) {
-            None => {}
-            Some(Slot::Failed) => self.take_out(name, false),
-            Some(Slot::Opening { waiting, .. }) => {
-                match self.leaving.get_mut(&name) {
-                    // This partition waited for its name to become free, and waits no longer.
-                    Some(waits) => *waits = None,
-                    // The directory is removed once its log is open.
-                    None => {
-                        self.leaving.insert(name.clone(), None);
-                        self.doomed.insert(id, name);
-                    }
+        let Some(slot) = self.slots.remove(&id) else { return };
+        self.placement.offline.remove(&id);
+        self.placement.wishes.remove(&id);
+        self.cancel_move(id);
+        match slot {
+            Slot::Failed => self.take_out_after_move(id, name),
+            Slot::Opening { waiting, place: None, .. } => {
+                // This partition waited for its name to become free, and waits no longer.
+                self.leaving.entry(name.clone()).or_default().waiting = None;
+                let is_in_use = || {
+                    self.placement.moves.values().any(|it| it.name == name)
+                        || self.doomed.values().any(|it| *it == name)
+                };
+                if self.placement.places.contains_key(&name) && !is_in_use() {
+                    self.take_out(name, false);
                 }
                 self.again(waiting);
             }
-            Some(Slot::Open(mut hosted, waiting)) => {
-                self.gone += hosted.traffic;
-                hosted.run(&mut self.ctx, Event::Deleted);
-                hosted.forget_deletions();
-                hosted.refuse_reads(&mut self.ctx);
+            Slot::Opening { waiting, .. } => {
+                // The directory is removed once its log is open.
+                self.leaving.entry(name.clone()).or_default().tasks += 1;
+                self.doomed.insert(id, name);
+                self.again(waiting);
+            }
+            Slot::Open(mut hosted, waiting) => {
+                self.unhost(&mut hosted, Event::Deleted);
                 self.ctx.past.has_removal = true;
-                if let Some(source) = hosted.following.and_then(|from| self.sources.get_mut(&from)) {
-                    source.step(self.ctx.now, FetcherEvent::Unfollow { partition: id });
-                }
-                if let Some(at) = hosted.timer {
-                    self.timers.remove(&(at, id));
-                }
-                self.admission.release(hosted.opening);
                 drop(hosted);
-                self.take_out(name, false);
+                self.take_out_after_move(id, name);
                 self.again(waiting);
             }
         }
     }
 
-    pub fn take_out(&mut self, name: TopicPartition, stray: bool) {
-        self.ctx.env.observe(Observation::LogRemoved { partition: name.clone() });
-        let (done, forgotten) = oneshot::channel();
-        self.checkpoints.post(Report::Gone(name.clone(), done));
-        self.leaving.entry(name.clone()).or_insert(None);
-        self.spent.insert(name.clone());
-        self.admission.taken_over(&name);
-        let mut id = [0; 16];
-        self.random.fill_bytes(&mut id);
-        let delay = (!stray).then(|| self.delete_delay());
-        let removal = Removal { name, id: Uuid(id), delay, forgotten };
-        removal.start(&self.ctx.env, &self.storage, self.ctx.allowance.clone(), self.ctx.post.clone());
+    /// Ends all work of a partition that has left its slot. `event` tells its machine why.
+    pub fn unhost(&mut self, hosted: &mut HostedPartition, event: Event) {
+        self.gone += hosted.traffic;
+        hosted.run(&mut self.ctx, event);
+        hosted.forget_deletions();
+        hosted.refuse_reads(&mut self.ctx);
+        if let Some(source) = hosted.following.and_then(|from| self.sources.get_mut(&from)) {
+            source.step(self.ctx.now, FetcherEvent::Unfollow { partition: hosted.id });
+        }
+        if let Some(at) = hosted.timer {
+            self.timers.remove(&(at, hosted.id));
+        }
+        self.admission.release(hosted.opening);
     }
 
+    fn take_out_after_move(&mut self, id: TopicIdPartition, name: TopicPartition) {
+        if let Some(ReplicaMove { stage: MoveStage::Switching { is_removed }, .. }) = self.placement.moves.get_mut(&id)
+        {
+            *is_removed = true;
+            self.leaving.entry(name).or_default().tasks += 1;
+        } else {
+            self.take_out(name, false);
+        }
+    }
+
+    /// Takes the log of this name out of service. In an offline directory it stays until a start finds it.
+    pub fn take_out(&mut self, name: TopicPartition, stray: bool) {
+        self.spent.insert(name.clone());
+        self.placement.promotions.remove(&name);
+        let disposal = if stray { Disposal::Stray } else { Disposal::After(self.delete_delay()) };
+        let place = self.placement.places.remove(&name);
+        self.ctx.directories.recount(place, None);
+        // A replica without a place was never opened, because it was not clear which copy is its log.
+        let directories = place.map_or(0..self.ctx.directories.all.len(), |place| place..place + 1);
+        if place.is_some_and(|place| !self.ctx.directories.is_offline(place)) {
+            self.ctx.env.observe(Observation::LogRemoved { partition: name.clone() });
+        }
+        for directory in directories {
+            self.admission.taken_over(&name, directory);
+            self.discard(name.clone(), directory, storage::partition_dir(&name), disposal);
+        }
+    }
+
+    /// Takes `dir` in a log directory out of service. No log of this name is opened meanwhile.
+    pub fn discard(&mut self, name: TopicPartition, directory: usize, dir: String, disposal: Disposal) {
+        let (done, forgotten) = oneshot::channel();
+        if self.placement.places.get(&name) != Some(&directory) {
+            self.checkpoints[directory].post(Report::Gone(name.clone(), done));
+        }
+        self.leaving.entry(name.clone()).or_default().tasks += 1;
+        let removal = Removal { name, id: self.fresh_id(), directory, dir, disposal, forgotten };
+        let directories = Arc::clone(&self.ctx.directories);
+        removal.start(&self.ctx.env, directories, self.ctx.allowance.clone(), self.ctx.post.clone());
+    }
+
+    /// An id that makes the name of a directory unique.
+    pub fn fresh_id(&mut self) -> Uuid {
+        let mut id = [0; 16];
+        self.random.fill_bytes(&mut id);
+        Uuid(id)
+    }
+
+    /// One of the tasks that use a directory of this name has ended.
     pub fn removed(&mut self, name: &TopicPartition, error: Option<storage::DiskError>) {
         if let Some(error) = error {
             self.ctx.fatal.get_or_insert(format!("directory of {name}: {error}"));
         }
-        if let Some(Some(id)) = self.leaving.remove(name)
+        let Some(leaving) = self.leaving.get_mut(name) else { return };
+        leaving.tasks -= 1;
+        if leaving.tasks == 0
+            && let Some(id) = self.leaving.remove(name).and_then(|leaving| leaving.waiting)
             && let Some(Slot::Opening { waiting, .. }) = self.slots.remove(&id)
         {
             if self.stopping.is_none() {
@@ -418,16 +515,6 @@ impl Shard {
             self.again(waiting);
         }
     }
-}
-
-/// Whether the error may concern the whole disk rather than one file.
-fn of_disk(error: &OpenError) -> bool {
-    use std::io::ErrorKind as Kind;
-    let OpenError::Disk(error) = error else { return false };
-    !matches!(
-        error.source.kind(),
-        Kind::NotFound | Kind::PermissionDenied | Kind::InvalidData | Kind::UnexpectedEof | Kind::IsADirectory
-    )
 }
 
 fn state(registration: &PartitionRegistration) -> PartitionState {

@@ -1,4 +1,4 @@
-//! One task writes the checkpoints of the log directory for all shards.
+//! One task writes the checkpoints of a log directory for all shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,12 +10,9 @@ use storage::{Checkpoint, DiskError, IndexChecksums, SegmentChecksums, Startup, 
 use tokio::sync::oneshot;
 
 use super::cleaning::request::LogId;
+use super::directories::{Directories, Storage};
 use super::mail::{Mail, ShardPost};
 use super::message::ShardMessage;
-use super::opening::Storage;
-
-/// Called with the reason when this broker cannot continue.
-pub type FatalCallback = Arc<dyn Fn(String) + Send + Sync>;
 
 /// A new log start that the checkpoint does not have yet.
 pub struct LogStart {
@@ -23,6 +20,7 @@ pub struct LogStart {
     pub of: (protocol::TopicIdPartition, u64),
     pub name: protocol::TopicPartition,
     pub start: Offset,
+    pub directory: usize,
 }
 
 /// The offsets of one log that the checkpoints record.
@@ -42,7 +40,7 @@ pub struct Ends {
 
 pub enum Report {
     /// The offsets of a shard's logs. If they contain recovery points, the writer responds with
-    /// [`ShardMessage::Checkpointed`].
+    /// [`Mail::Checkpointed`].
     Ends { ends: Vec<Ends>, shard: ShardPost },
     /// New log starts. The writer responds to each with [`ShardMessage::StartStored`].
     Starts { starts: Vec<LogStart>, shard: ShardPost },
@@ -52,11 +50,14 @@ pub enum Report {
     /// A log is about to be removed. The writer responds once the checkpoints no longer mention it (or the disk has no
     /// room to write them): an old entry must not apply to the next log of the same name.
     Gone(TopicPartition, oneshot::Sender<()>),
+    /// A log is about to move here. The writer responds if its offsets are durable.
+    Adopt(Ends, oneshot::Sender<()>),
     /// Write everything, then respond. A full disk is then a failure, since no later attempt follows.
     Stop(oneshot::Sender<()>),
 }
 
-pub fn start(env: &Env, storage: &Storage, fatal: FatalCallback) -> Post<Report> {
+pub fn start(env: &Env, directories: &Arc<Directories>, directory: usize) -> Post<Report> {
+    let storage = &directories.all[directory].storage;
     let (post, inbox) = inbox(usize::MAX);
     let startup = Arc::clone(&storage.startup);
     let mut writer = Writer {
@@ -70,7 +71,8 @@ pub fn start(env: &Env, storage: &Storage, fatal: FatalCallback) -> Post<Report>
         changed: [false; 4],
         checksums: storage.dir.checksums().clone(),
         has_new_checksums: false,
-        fatal,
+        directories: Arc::clone(directories),
+        directory,
     };
     if !instrument::planted!(stale_checkpoint_entry_kept) {
         for name in writer.names_without_log(&startup) {
@@ -99,7 +101,9 @@ struct Writer {
     changed: [bool; 4],
     checksums: IndexChecksums,
     has_new_checksums: bool,
-    fatal: FatalCallback,
+    directories: Arc<Directories>,
+    /// The index of its own.
+    directory: usize,
 }
 
 impl Writer {
@@ -109,6 +113,9 @@ impl Writer {
         let mut names: BTreeSet<TopicPartition> = all.into_iter().flat_map(BTreeMap::keys).cloned().collect();
         for found in &startup.partitions {
             names.remove(&found.partition);
+        }
+        for future in self.storage.dir.futures() {
+            names.remove(&future.partition);
         }
         names
     }
@@ -121,6 +128,7 @@ impl Writer {
             let mut durable = Vec::new();
             let mut begun = Vec::new();
             let mut waiting = Vec::new();
+            let mut adopted = Vec::new();
             while let Some(report) = next {
                 match report {
                     Report::Ends { ends, shard } => {
@@ -130,7 +138,7 @@ impl Writer {
                         }
                     }
                     Report::Starts { starts, shard } => {
-                        for LogStart { of, name, start } in starts {
+                        for LogStart { of, name, start, .. } in starts {
                             self.changed[2] |= self.log_starts.insert(name, start) != Some(start);
                             begun.push((shard.clone(), of, start));
                         }
@@ -146,12 +154,20 @@ impl Writer {
                         self.changed[3] |= self.cleaned.remove(&name).is_some();
                         waiting.push(done);
                     }
+                    Report::Adopt(ends, done) => {
+                        self.changed[3] |= self.cleaned.remove(&ends.name).is_some();
+                        self.take(ends);
+                        adopted.push(done);
+                    }
                     Report::Stop(done) => {
                         is_last = true;
                         waiting.push(done);
                     }
                 }
                 next = inbox.try_recv();
+            }
+            if self.directories.is_offline(self.directory) {
+                continue;
             }
             let written = self.write().await;
             for (shard, of, start) in begun {
@@ -160,15 +176,18 @@ impl Writer {
             match written {
                 Ok(()) => {
                     for (shard, points) in durable {
-                        shard.post(ShardMessage::Checkpointed(points));
+                        shard.0.post(Mail::Checkpointed(self.directory, points));
                     }
                     for (shard, logs) in lowered.drain(..) {
                         shard.0.post(Mail::LoweredStored(logs));
                     }
+                    for done in adopted {
+                        let _ = done.send(());
+                    }
                     self.write_checksums().await;
                 }
                 Err(error) if error.is_full() && !is_last => tracing::warn!(%error, "checkpoint not written"),
-                Err(error) => (self.fatal)(format!("checkpoint: {error}")),
+                Err(error) => self.directories.fail(self.directory, format!("checkpoint: {error}")),
             }
             for done in waiting {
                 let _ = done.send(());
@@ -184,7 +203,7 @@ impl Writer {
         }
     }
 
-    /// A full disk fails no stop here, since a start does not need the checksums.
+    /// A full disk fails no stop here, since a start does not need the checksums. They lie beside the metadata log.
     async fn write_checksums(&mut self) {
         if !self.has_new_checksums {
             return;
@@ -192,7 +211,7 @@ impl Writer {
         match self.storage.dir.write_checksums(&self.checksums).await {
             Ok(()) => self.has_new_checksums = false,
             Err(error) if error.is_full() => tracing::warn!(%error, "checksums of indexes not written"),
-            Err(error) => (self.fatal)(format!("checkpoint: {error}")),
+            Err(error) => (self.directories.fatal)(format!("checkpoint: {error}")),
         }
     }
 

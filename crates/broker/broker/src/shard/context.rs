@@ -7,11 +7,12 @@ use config::Config;
 use protocol::{BrokerEpoch, NodeId, Now, TopicIdPartition};
 use replication::{Effects, SessionEntry, Token};
 use runtime::cause::{self, Cause};
-use runtime::{Disk, Env, Inbox, Post};
+use runtime::{Env, Inbox, Post};
 
 use super::allowance::Allowance;
 use super::checkpoint::LogStart;
 use super::conditions::Past;
+use super::directories::Directories;
 use super::mail::ShardPost;
 use super::partition::scan::Unfinished;
 use super::requests::RequestId;
@@ -70,8 +71,7 @@ pub struct Context {
     pub shards: Arc<[ShardPost]>,
     /// The replies of this shard's partitions to the fetches that it keeps.
     pub replies: VecDeque<QueuedReply>,
-    /// The disk of the log directory.
-    pub disk: Disk,
+    pub directories: Arc<Directories>,
     pub allowance: Allowance,
     pub now: Now,
     pub next_token: u64,
@@ -106,6 +106,13 @@ pub struct Context {
 }
 
 impl Context {
+    /// Takes a log directory offline, or else ends the broker.
+    pub fn fail_directory(&mut self, directory: usize, why: String) {
+        if !self.directories.take_offline(directory, &why) {
+            self.fatal.get_or_insert(why);
+        }
+    }
+
     #[inline]
     pub fn reply(&mut self, to: &ReplyTo, reply: FetchReply) {
         match to {

@@ -4,7 +4,8 @@ use protocol::messages::describe_producers_response::ProducerState;
 use protocol::{ErrorCode, TopicIdPartition};
 
 use super::requests::describe::LogSize;
-use super::state::{Shard, Slot};
+use super::requests::directories::PlacedLog;
+use super::state::{MoveStage, Shard, Slot};
 use super::vitals::{PartitionVitals, ShardVitals};
 
 impl Shard {
@@ -32,6 +33,28 @@ impl Shard {
             Slot::Failed => None,
         };
         self.slots.values().filter_map(size).collect()
+    }
+
+    /// The logs and the future logs, each with its directory.
+    pub fn placed_logs(&self) -> Vec<PlacedLog> {
+        let mut logs = Vec::new();
+        for size in self.log_sizes() {
+            // A log that waits for its name has no place yet, unless there is only one.
+            let only = (self.ctx.directories.all.len() == 1).then_some(0);
+            if let Some(directory) = self.placement.places.get(&size.name).copied().or(only) {
+                logs.push(PlacedLog { directory, is_future: false, size });
+            }
+        }
+        for (id, moving) in &self.placement.moves {
+            if let Some(Slot::Open(hosted, _)) = self.slots.get(id)
+                && !matches!(moving.stage, MoveStage::Cancelled)
+            {
+                let (bytes, lag) = moving.disk.progress(&hosted.log);
+                let size = LogSize { name: hosted.name.clone(), bytes, lag };
+                logs.push(PlacedLog { directory: moving.to, is_future: true, size });
+            }
+        }
+        logs
     }
 
     pub fn vitals(&self) -> ShardVitals {

@@ -6,19 +6,20 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use config::Config;
 use coordinator::share_state;
 use protocol::topics::SHARE_GROUPS_TOPIC;
-use protocol::{NodeId, TopicIdPartition};
+use protocol::{NodeId, TopicIdPartition, Uuid};
 use runtime::{Env, Post, inbox};
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
 use super::allowance::Allowance;
-use super::checkpoint::{self, FatalCallback};
+use super::checkpoint;
 use super::cleaning::cleaner::Cleaner;
 use super::context::Lifecycle;
+use super::directories::{Directories, Directory, FatalCallback, Storage};
 use super::mail::{Mail, ShardPost};
 use super::message::{ShardMessage, owner};
-use super::opening::Storage;
 use super::produce_order::ProduceOrder;
 use super::requests::RequestId;
+use super::requests::directories::DirectoryRequest;
 use super::requests::fetch::{Fetch, FetchTicket, KeptFetch, ReplyTo};
 use super::requests::groups::{GroupReplyTo, GroupRequest};
 use super::sessions::Sessions;
@@ -61,7 +62,8 @@ pub struct Shards {
 
 struct Shared {
     posts: Arc<[ShardPost]>,
-    checkpoints: Post<checkpoint::Report>,
+    checkpoints: Arc<[Post<checkpoint::Report>]>,
+    directories: Arc<Directories>,
     requests: AtomicU64,
     look_ups: Semaphore,
     cleaner: Arc<Cleaner>,
@@ -80,29 +82,38 @@ impl Shards {
     /// [`Lifecycle::ready`].
     pub fn start(settings: Settings<impl Lifecycle>) -> Self {
         let room = FileBudget::of(&settings.config).room();
-        Self::start_within(settings, &room, Arc::default())
+        let only = Directory {
+            name: settings.config.layout().for_metadata,
+            id: Uuid::ZERO,
+            storage: settings.storage.clone(),
+        };
+        Self::start_within(settings, vec![only], None, &room, Arc::default())
     }
 
     /// Like [`start`](Self::start). Each log takes a descriptor from `room`, and files are deleted without delay while
-    /// `is_disk_full` is set.
+    /// `is_disk_full` is set. The logs are in `directories`, about which `link` tells the controller.
     pub(crate) fn start_within(
         settings: Settings<impl Lifecycle>,
+        directories: Vec<Directory>,
+        link: Option<controller_link::Handle>,
         room: &Arc<Semaphore>,
         is_disk_full: Arc<AtomicBool>,
     ) -> Self {
-        let Settings { env, node, config, storage, lifecycle, fatal, transactions } = settings;
+        let Settings { env, node, config, lifecycle, fatal, transactions, .. } = settings;
         let lifecycle: Arc<dyn Lifecycle> = Arc::new(lifecycle);
         let count = usize::try_from(config.numbers.shards).unwrap_or(1).max(1);
-        let checkpoints = checkpoint::start(&env, &storage, Arc::clone(&fatal));
         let unready = Arc::new(AtomicUsize::new(count));
         // The inboxes need no bound: connections limit their requests in flight, and these limit completions and
         // responses.
         let (posts, inboxes): (Vec<_>, Vec<_>) = (0..count).map(|_| inbox(usize::MAX)).unzip();
         let posts: Arc<[ShardPost]> = posts.into_iter().map(ShardPost).collect();
+        let directories = Directories::new(&env, &config, directories, link, Arc::clone(&posts), Arc::clone(&fatal));
+        let directories = Arc::new(directories);
+        let checkpoints: Arc<[_]> =
+            (0..directories.all.len()).map(|index| checkpoint::start(&env, &directories, index)).collect();
         let slots = usize::try_from(config.numbers.max_incremental_fetch_session_cache_slots).unwrap_or(usize::MAX);
         let sessions = Sessions::of_shards(slots, env.rng("fetch-sessions"), Arc::clone(&posts));
-        let disk = storage.dir.disk().clone();
-        let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), disk, posts.to_vec()));
+        let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), posts.to_vec()));
         let allowance = Allowance::new(FileBudget::of(&config), room, count, is_disk_full);
         let [leader, follower] = ["leader", "follower"].map(|side| ReplicationThrottle::new(&config, side));
         // All shards take the descriptors of their logs before the first one gets an image.
@@ -113,7 +124,7 @@ impl Shards {
                 env: env.clone(),
                 node,
                 config: Arc::clone(&config),
-                storage: storage.clone(),
+                directories: Arc::clone(&directories),
                 lifecycle: Arc::clone(&lifecycle),
                 fatal: Arc::clone(&fatal),
                 shards: Arc::clone(&posts),
@@ -130,8 +141,16 @@ impl Shards {
         }
         let requests = AtomicU64::new(0);
         let look_ups = Semaphore::new(LOOK_UPS_MAX);
-        let shared =
-            Shared { posts, checkpoints, requests, look_ups, cleaner, produce_order: Arc::default(), allowance };
+        let shared = Shared {
+            posts,
+            checkpoints,
+            directories,
+            requests,
+            look_ups,
+            cleaner,
+            produce_order: Arc::default(),
+            allowance,
+        };
         Self { shared: Arc::new(shared), sessions }
     }
 
@@ -197,6 +216,14 @@ impl Shards {
         self.shared.posts[ticket.shard].0.post(Mail::Abandon(ticket));
     }
 
+    pub(crate) fn directories(&self) -> &Directories {
+        &self.shared.directories
+    }
+
+    pub(crate) fn ask_about_directories(&self, index: usize, request: DirectoryRequest) {
+        self.shared.posts[index].0.post(Mail::Directory(request));
+    }
+
     /// What the cleaner of compacted logs has done.
     pub fn cleaner(&self) -> CleanerVitals {
         self.shared.cleaner.vitals()
@@ -239,8 +266,10 @@ impl Shards {
         for receiver in stopped {
             drop(receiver.await);
         }
-        let (sender, receiver) = oneshot::channel();
-        self.shared.checkpoints.post(checkpoint::Report::Stop(sender));
-        drop(receiver.await);
+        for writer in self.shared.checkpoints.iter() {
+            let (sender, receiver) = oneshot::channel();
+            writer.post(checkpoint::Report::Stop(sender));
+            drop(receiver.await);
+        }
     }
 }

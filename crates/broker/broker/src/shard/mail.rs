@@ -1,12 +1,13 @@
 //! The inbox of a shard. It takes the released [`ShardMessage`], which cannot grow, and all newer messages.
 
 use coordinator::share_state;
-use protocol::TopicIdPartition;
+use protocol::{Offset, TopicIdPartition};
 use runtime::Post;
 use tokio::sync::oneshot;
 
 use super::cleaning::request::LogId;
 use super::message::ShardMessage;
+use super::requests::directories::DirectoryRequest;
 use super::requests::fetch::{Fetch, FetchReply, FetchTicket, KeptFetch, ReplyTo};
 use super::requests::groups::{GroupReplyTo, GroupRequest};
 
@@ -34,6 +35,11 @@ pub enum Mail {
     Reply(FetchTicket, Box<FetchReply>),
     /// The checkpoint has the lower first dirty offsets of these logs.
     LoweredStored(Vec<LogId>),
+    /// The checkpoint of this log directory has these recovery points.
+    Checkpointed(usize, Vec<(TopicIdPartition, Offset)>),
+    /// This log directory is offline now.
+    DirectoryFailed(usize),
+    Directory(DirectoryRequest),
 }
 
 /// Sends to one shard.

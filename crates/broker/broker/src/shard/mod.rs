@@ -9,6 +9,8 @@
 //! | `handle` | [`Shards`], for the rest of the process |
 //! | `task` | the loop of a shard |
 //! | `assignment` | partitions that the metadata assigns to this broker or takes from it |
+//! | `directories`, `placement` | the log directories, their failures, and which one has a replica |
+//! | `moves`, `mover` | replicas on their way to another log directory |
 //! | `admission`, `stopping`, `allowance` | when logs open and close: a few at a time, within the limit of open files |
 //! | `dispatch`, `describe` | requests on the way to their partition |
 //! | `keeping` | fetches until their responses are due |
@@ -38,14 +40,18 @@ mod context;
 mod coordinator;
 mod copying;
 mod describe;
+mod directories;
 mod dispatch;
 mod handle;
 mod hold;
 mod keeping;
 mod mail;
 mod message;
+mod mover;
+mod moves;
 mod opening;
 mod partition;
+mod placement;
 pub(crate) mod produce_order;
 mod released;
 pub mod requests;
@@ -59,12 +65,12 @@ mod throttles;
 mod upkeep;
 pub mod vitals;
 
-pub use checkpoint::FatalCallback;
 pub use context::Lifecycle;
+pub(crate) use directories::{Directory, announce_offline};
+pub use directories::{FatalCallback, Storage};
 pub use handle::{Settings, Shards};
 pub use hold::hold_logs;
 pub use message::{Opened, ShardMessage};
-pub use opening::Storage;
 pub use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 pub(crate) use requests::groups::{GroupReplyTo, GroupRequest};
 pub use sessions::{SessionKey, Sessions};

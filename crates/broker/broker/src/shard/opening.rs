@@ -6,22 +6,16 @@ use std::time::Duration;
 use protocol::{Offset, TopicIdPartition, TopicPartition, Uuid};
 use runtime::observation::ProducerEnd;
 use runtime::{Env, Observation};
-use storage::{DiskError, Log, LogConfig, LogDir, OpenError, OpenHow, Startup};
+use storage::{DiskError, Log, LogConfig, LogDir, OpenError, OpenHow};
 use tokio::sync::oneshot;
 
 use super::allowance::Allowance;
+use super::directories::{Directories, Place, Storage};
 use super::mail::ShardPost;
 use super::message::{Opened, ShardMessage};
 
 /// The time between two attempts while there is no room.
 pub const RETRY: Duration = Duration::from_millis(500);
-
-/// A log directory, and what it contained at the start of the process.
-#[derive(Clone, Debug)]
-pub struct Storage {
-    pub dir: LogDir,
-    pub startup: Arc<Startup>,
-}
 
 /// What is needed to open a log.
 pub struct Opening {
@@ -34,13 +28,16 @@ pub struct Opening {
     pub found: bool,
     /// Whether its `partition.metadata` was found, too.
     pub is_named: bool,
+    pub place: Place,
+    /// The future log that becomes this log.
+    pub future: Option<String>,
 }
 
 impl Opening {
     /// Opens the log in a task of its own, which sends [`ShardMessage::Opened`] to the shard.
-    pub fn start(self, env: &Env, storage: &Storage, post: ShardPost) {
+    pub fn start(self, env: &Env, directories: &Directories, post: ShardPost) {
         let env_ = env.clone();
-        let storage = storage.clone();
+        let storage = directories.all[self.place.directory].storage.clone();
         env.spawn_detached("open-log", async move {
             let partition = self.partition;
             let opening = self.opening;
@@ -50,6 +47,14 @@ impl Opening {
     }
 
     pub async fn open(&self, env: &Env, storage: &Storage, post: ShardPost) -> Result<(Log, Offset), OpenError> {
+        if let Some(future) = &self.future {
+            match storage.dir.promote(future, &self.name).await {
+                Ok(_) => instrument::sometimes!("future_promoted"),
+                // An earlier attempt to open the log has renamed it.
+                Err(error) if error.source.kind() == std::io::ErrorKind::NotFound => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
         // The names of what was found are durable by a clean shutdown, or else by the opening of the metadata log and
         // the recovery of this one.
         let dir = if self.is_named {
@@ -57,15 +62,16 @@ impl Opening {
         } else {
             storage.dir.create_partition(&self.name, self.partition.topic_id).await?
         };
-        let (how, high_watermark) = if self.found {
+        let (mut how, high_watermark) = if self.found {
             (storage.startup.how(&self.name), storage.startup.high_watermark(&self.name))
         } else {
             (OpenHow::UNKNOWN, Offset::ZERO)
         };
+        how.clean &= self.future.is_none();
         let partition = self.partition;
         let opening = self.opening;
         let completions = move |token, result| post.post(ShardMessage::Disk { partition, opening, token, result });
-        let disk = storage.dir.disk().clone();
+        let disk = self.place.disk.clone();
         let checksums = match storage.dir.checksums().get(&dir) {
             Some(checksums) if self.found => checksums.as_slice(),
             _ => &[],
@@ -100,31 +106,56 @@ fn known((id, state): (i64, &::log::ProducerState)) -> ProducerEnd {
     ProducerEnd { id, epoch: state.epoch, last_sequence: state.last_sequence() }
 }
 
+/// What becomes of a directory that is taken out of service.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Disposal {
+    /// It is only renamed, as in Kafka, since its `partition.metadata` may be damaged.
+    Stray,
+    /// Its files are deleted after this time.
+    After(Duration),
+    Now,
+}
+
 /// What is needed to take the directory of a partition out of service.
 pub struct Removal {
     pub name: TopicPartition,
     /// Makes the new name of the directory unique.
     pub id: Uuid,
-    /// The time until the files are deleted. Without one the log is a stray, which is only renamed, as in Kafka, since
-    /// its `partition.metadata` may be damaged.
-    pub delay: Option<Duration>,
+    pub directory: usize,
+    /// Its name in that log directory.
+    pub dir: String,
+    pub disposal: Disposal,
     /// Resolves when the checkpoints no longer mention the log.
     pub forgotten: oneshot::Receiver<()>,
 }
 
 impl Removal {
     /// Removes the directory in a task of its own, which sends [`ShardMessage::Removed`] to the shard.
-    pub fn start(self, env: &Env, storage: &Storage, allowance: Allowance, post: ShardPost) {
-        let Self { name, id, delay, forgotten } = self;
+    pub fn start(self, env: &Env, directories: Arc<Directories>, allowance: Allowance, post: ShardPost) {
+        let Self { name, id, directory, dir: from, disposal, forgotten } = self;
         let clock = env.clone();
-        let dir = storage.dir.clone();
         env.spawn_detached("remove-log", async move {
+            let dir = directories.dir(directory).clone();
             let _ = forgotten.await;
             let turn = allowance.removals.acquire().await;
-            let renamed = rename(&clock, &dir, &name, id, delay.is_none()).await;
+            let renamed = if directories.is_offline(directory) {
+                Ok(None)
+            } else {
+                let suffix = if disposal == Disposal::Stray { "stray" } else { "delete" };
+                rename(&clock, &dir, &from, storage::renamed_dir(&storage::partition_dir(&name), id, suffix)).await
+            };
             drop(turn);
-            post.post(ShardMessage::Removed { name: name.clone(), error: renamed.as_ref().err().cloned() });
-            if let (Ok(Some(renamed)), Some(delay)) = (renamed, delay) {
+            let error = match &renamed {
+                Err(error) if !directories.take_offline(directory, &error.to_string()) => Some(error.clone()),
+                _ => None,
+            };
+            post.post(ShardMessage::Removed { name, error });
+            let delay = match disposal {
+                Disposal::Stray => return,
+                Disposal::After(delay) => delay,
+                Disposal::Now => Duration::ZERO,
+            };
+            if let Ok(Some(renamed)) = renamed {
                 delete_after(clock, dir, renamed, delay, allowance).await;
             }
         });
@@ -144,16 +175,9 @@ pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duratio
 }
 
 /// The new name; `None` if there is no directory, because there never was room for the log.
-async fn rename(
-    env: &Env,
-    dir: &LogDir,
-    name: &TopicPartition,
-    id: Uuid,
-    stray: bool,
-) -> Result<Option<String>, DiskError> {
-    let from = storage::partition_dir(name);
+async fn rename(env: &Env, dir: &LogDir, from: &str, to: String) -> Result<Option<String>, DiskError> {
     loop {
-        match if stray { dir.rename_to_stray(&from, id).await } else { dir.rename_to_delete(&from, id).await } {
+        match dir.rename(from, to.clone()).await {
             Err(error) if error.source.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             Err(error) if error.is_full() => env.sleep(RETRY).await,
             renamed => return renamed.map(Some),

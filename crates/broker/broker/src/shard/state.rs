@@ -6,24 +6,26 @@ use std::sync::atomic::AtomicUsize;
 
 use config::{Config, MemoryLimits};
 use metadata::Image;
-use protocol::{Monotonic, NodeId, TopicIdPartition, TopicPartition};
+use protocol::{Monotonic, NodeId, TopicIdPartition, TopicPartition, Uuid};
 use rand_chacha::ChaCha8Rng;
 use replication::{Brokers, Event, Token};
 use runtime::{Env, Post};
 use smallvec::SmallVec;
+use storage::MovableDisk;
 use tokio::sync::oneshot;
 use transport::client::Channel;
 
 use super::admission::Admission;
 use super::allowance::Allowance;
 use super::backlog::{Backlog, Slice};
-use super::checkpoint::{FatalCallback, Report};
+use super::checkpoint::Report;
 use super::cleaning::cleaner::Cleaner;
 use super::conditions::Past;
 use super::context::{Context, Lifecycle};
 use super::copying::source::{Source, SourceResponse};
+use super::directories::{Directories, FatalCallback, Place};
 use super::mail::ShardPost;
-use super::opening::Storage;
+use super::mover::Cancel;
 use super::partition::state::HostedPartition;
 use super::requests::RequestId;
 use super::requests::fetch::{Fetch, FetchTicket, KeptFetch, Reads, ReplyTo};
@@ -41,11 +43,11 @@ pub struct Start {
     pub env: Env,
     pub node: NodeId,
     pub config: Arc<Config>,
-    pub storage: Storage,
+    pub directories: Arc<Directories>,
     pub lifecycle: Arc<dyn Lifecycle>,
     pub fatal: FatalCallback,
     pub shards: Arc<[ShardPost]>,
-    pub checkpoints: Post<Report>,
+    pub checkpoints: Arc<[Post<Report>]>,
     /// The number of shards that are not ready yet.
     pub unready: Arc<AtomicUsize>,
     pub sessions: Sessions,
@@ -60,16 +62,17 @@ pub struct Shard {
     pub ctx: Context,
     pub index: usize,
     pub count: usize,
-    pub storage: Storage,
+    pub placement: Placement,
     pub fatal: FatalCallback,
-    pub checkpoints: Post<Report>,
+    /// The writer of each log directory.
+    pub checkpoints: Arc<[Post<Report>]>,
     pub random: ChaCha8Rng,
     /// `None` before the first image.
     pub image: Option<Arc<Image>>,
     pub brokers: Arc<Brokers>,
     pub slots: BTreeMap<TopicIdPartition, Slot>,
-    /// Directories that are being taken out of service, each with the partition that waits for the name.
-    pub leaving: BTreeMap<TopicPartition, Option<TopicIdPartition>>,
+    /// Names whose directories are being taken out of service.
+    pub leaving: BTreeMap<TopicPartition, Leaving>,
     /// Logs that are being opened although their partition was removed.
     pub doomed: BTreeMap<TopicIdPartition, TopicPartition>,
     /// Names of partitions that were taken out of service. The checkpoints of the previous process do not apply to
@@ -112,16 +115,62 @@ pub struct Shard {
     pub stopping: Option<Stopping>,
 }
 
+#[derive(Default)]
+pub struct Leaving {
+    /// The number of tasks that still use a directory of this name.
+    pub tasks: usize,
+    /// The partition that waits for the name.
+    pub waiting: Option<TopicIdPartition>,
+}
+
+/// The log directories of a shard's replicas, as indexes of [`Directories::all`].
+#[derive(Default)]
+pub struct Placement {
+    pub places: BTreeMap<TopicPartition, usize>,
+    /// The future logs that become the logs of their partitions when those are opened.
+    pub promotions: BTreeMap<TopicPartition, String>,
+    /// Where clients want replicas that cannot begin to move yet.
+    pub wishes: BTreeMap<TopicIdPartition, usize>,
+    /// The moves whose tasks run.
+    pub moves: BTreeMap<TopicIdPartition, ReplicaMove>,
+    /// The replicas that are offline because of a directory.
+    pub offline: BTreeSet<TopicIdPartition>,
+}
+
+pub struct ReplicaMove {
+    pub name: TopicPartition,
+    pub disk: MovableDisk,
+    pub from: usize,
+    pub to: usize,
+    /// The id in the name of the future log.
+    pub id: Uuid,
+    pub stage: MoveStage,
+    pub cancel: Option<oneshot::Sender<Cancel>>,
+}
+
+pub enum MoveStage {
+    Copying,
+    /// The controller is told the new directory. The task may wait for the metadata to show it.
+    Announced(Option<oneshot::Sender<()>>),
+    /// The move cannot be called off any more, so the removal of its replica waits.
+    Switching {
+        is_removed: bool,
+    },
+    Cancelled,
+}
+
 /// A partition that is assigned to this broker.
 pub enum Slot {
     /// The log is being opened.
     Opening {
         opening: u64,
         name: TopicPartition,
+        /// `None` while the partition waits for its name.
+        place: Option<Place>,
         waiting: Vec<Waiting>,
     },
     Open(Box<HostedPartition>, Vec<Waiting>),
-    /// The log could not be opened. If it only lacks room, [`Admission`] tries again.
+    /// The log is offline, or could not be opened. If it only lacks room, [`Admission`] tries again.
     Failed,
 }
 
@@ -149,7 +198,7 @@ impl Shard {
                 shard: start.index,
                 shards: start.shards,
                 replies: VecDeque::new(),
-                disk: start.storage.dir.disk().clone(),
+                directories: Arc::clone(&start.directories),
                 allowance: start.allowance.clone(),
                 now,
                 next_token: 0,
@@ -172,7 +221,7 @@ impl Shard {
             },
             index: start.index,
             count: start.count,
-            storage: start.storage.clone(),
+            placement: Placement::default(),
             fatal: start.fatal,
             checkpoints: start.checkpoints,
             image: None,
@@ -183,7 +232,7 @@ impl Shard {
             spent: BTreeSet::new(),
             named: BTreeSet::new(),
             openings: 0,
-            admission: Admission::new(start.allowance, &start.storage.startup, start.index, start.count),
+            admission: Admission::new(start.allowance, &start.directories, start.index, start.count),
             timers: BTreeSet::new(),
             kept: BTreeMap::new(),
             next_fetch_deadline: Monotonic::NEVER,

@@ -33,6 +33,9 @@ impl Shard {
         }
         let patience_ends = self.ctx.now.mono + CUT_PATIENCE;
         self.stopping = Some(Stopping { done: Some(done), queue, closing: Vec::new(), patience_ends, failed: None });
+        for id in Vec::from_iter(self.placement.moves.keys().copied()) {
+            self.cancel_move(id);
+        }
         self.again(waiting);
     }
 
@@ -51,7 +54,9 @@ impl Shard {
                     *requested = true;
                     hosted.close(&mut self.ctx);
                 }
-                if let Some(why) = hosted.close_error.take() {
+                if let Some(why) = hosted.close_error.take()
+                    && !self.ctx.directories.is_offline(hosted.place.directory)
+                {
                     stopping.failed.get_or_insert_with(|| (0, format!("{}: {why}", hosted.name))).0 += 1;
                 }
                 !hosted.closed
@@ -68,7 +73,7 @@ impl Shard {
     pub fn maybe_stopped(&mut self) {
         let Some(stopping) = &mut self.stopping else { return };
         let is_over = stopping.closing.is_empty() && stopping.queue.is_empty() && self.admission.is_idle();
-        if !is_over {
+        if !is_over || !self.placement.moves.is_empty() {
             return;
         }
         let Some(done) = stopping.done.take() else { return };

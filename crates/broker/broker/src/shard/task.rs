@@ -10,7 +10,6 @@ use replication::Event;
 use runtime::{Alarm, Elapsed, Inbox, Observation, Turn, Work};
 
 use super::backlog::Slice;
-use super::checkpoint::Report;
 use super::mail::Mail;
 use super::message::ShardMessage;
 use super::partition::waiting::UnverifiedCommit;
@@ -95,6 +94,9 @@ impl Shard {
             Mail::Abandon(ticket) => drop(self.kept.remove(&ticket)),
             Mail::Read(fetch) => self.fetch(fetch),
             Mail::Reply(ticket, reply) => self.step_fetch(ticket, FetchEvent::Reply(*reply)),
+            Mail::Checkpointed(directory, points) => self.checkpointed(directory, points),
+            Mail::DirectoryFailed(directory) => self.directory_failed(directory),
+            Mail::Directory(request) => self.directory_request(request),
             Mail::LoweredStored(logs) => {
                 for log in logs {
                     self.lowered_stored(log);
@@ -182,14 +184,7 @@ impl Shard {
             ShardMessage::Ranged { source, generation, partition, leader_epoch, which, result } => {
                 self.ranged(source, generation, (partition, leader_epoch), which, result);
             }
-            ShardMessage::Checkpointed(points) => {
-                for (partition, point) in points {
-                    if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
-                        hosted.log.recovery_point_checkpointed(point);
-                        hosted.settle(&mut self.ctx);
-                    }
-                }
-            }
+            ShardMessage::Checkpointed(points) => self.checkpointed(0, points),
             ShardMessage::StartStored { of: (partition, opening), start, done } => {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
                     && hosted.opening == opening
@@ -255,8 +250,8 @@ impl Shard {
                 let Some(Slot::Open(hosted, waiting)) = self.slots.get_mut(&id) else { continue };
                 hosted.touched = false;
                 self.tails.note(id, hosted.log.tail_memory());
-                if hosted.cleaning.take_lowered() {
-                    lowered.push((id, hosted.opening));
+                if !hosted.is_switching && hosted.cleaning.take_lowered() {
+                    lowered.push((hosted.place.directory, (id, hosted.opening)));
                 }
                 // A shard that stops has dismissed its coordinators, although their partitions may still lead.
                 if let Some(image) = &self.image
@@ -304,13 +299,8 @@ impl Shard {
             self.call_coordinators();
             self.move_groups();
         }
-        if !lowered.is_empty() {
-            self.report(true);
-            self.checkpoints.post(Report::Lowered { logs: lowered, shard: self.ctx.post.clone() });
-        }
-        if !self.ctx.starts.is_empty() {
-            let starts = std::mem::take(&mut self.ctx.starts);
-            self.checkpoints.post(Report::Starts { starts, shard: self.ctx.post.clone() });
+        if !(lowered.is_empty() && self.ctx.starts.is_empty()) {
+            self.report_changes(&lowered);
         }
         self.maybe_ready();
         if let Some(why) = self.ctx.fatal.take() {
@@ -330,7 +320,8 @@ impl Shard {
         if let Some(unready) = self.unready.take()
             && unready.fetch_sub(1, Ordering::Relaxed) == 1
         {
-            tracing::info!(clean = self.storage.startup.clean.is_some(), "all logs are open");
+            let clean = self.ctx.directories.all.iter().all(|it| it.storage.startup.clean.is_some());
+            tracing::info!(clean, "all logs are open");
             self.ctx.lifecycle.ready();
         }
     }

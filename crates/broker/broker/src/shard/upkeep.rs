@@ -6,9 +6,11 @@ use std::time::Duration;
 use config::Config;
 use config::values::BrokerValues;
 use metadata::Image;
-use protocol::Offset;
+use protocol::{Offset, TopicIdPartition};
 
 use super::checkpoint::{Ends, Report};
+use super::cleaning::request::LogId;
+use super::partition::state::HostedPartition;
 use super::rules;
 use super::state::{Shard, Slot};
 
@@ -65,34 +67,49 @@ impl Shard {
 
     /// Reports the offsets of all logs to the checkpoints.
     pub fn report(&mut self, recovery_points: bool) {
-        let ends: Vec<_> = self
-            .slots
-            .values_mut()
-            .filter_map(|slot| match slot {
-                Slot::Open(hosted, _)
-                    if instrument::planted!(follower_not_checkpointed)
-                        && hosted.view.role == replication::Role::Follower =>
-                {
-                    None
-                }
-                Slot::Open(hosted, _) => Some(hosted),
-                _ => None,
-            })
-            .map(|hosted| Ends {
-                partition: hosted.id,
-                name: hosted.name.clone(),
-                high_watermark: hosted.view.high_watermark,
-                cleaned: hosted.cleaning.cleaned,
-                checksums: recovery_points.then(|| hosted.log.index_checksums()),
-                recovery_point: recovery_points.then(|| {
-                    let start = hosted.log.log_start_offset();
-                    let implied = start <= hosted.log.first_segment_on_disk();
-                    (hosted.log.recovery_point_to_checkpoint(), if implied { Offset::NONE } else { start })
-                }),
-            })
-            .collect();
-        if !ends.is_empty() {
-            self.checkpoints.post(Report::Ends { ends, shard: self.ctx.post.clone() });
+        let mut by_directory = vec![Vec::new(); self.checkpoints.len()];
+        for slot in self.slots.values_mut() {
+            let Slot::Open(hosted, _) = slot else { continue };
+            let is_forgotten =
+                instrument::planted!(follower_not_checkpointed) && hosted.view.role == replication::Role::Follower;
+            if !is_forgotten && !hosted.is_switching {
+                by_directory[hosted.place.directory].push(hosted.ends(recovery_points));
+            }
+        }
+        for (writer, ends) in self.checkpoints.iter().zip(by_directory) {
+            if !ends.is_empty() {
+                writer.post(Report::Ends { ends, shard: self.ctx.post.clone() });
+            }
+        }
+    }
+
+    /// Reports new log starts, and the logs whose first dirty offsets were lowered, each with its log directory.
+    pub fn report_changes(&mut self, lowered: &[(usize, LogId)]) {
+        if !lowered.is_empty() {
+            self.report(true);
+        }
+        for (directory, writer) in self.checkpoints.iter().enumerate() {
+            let logs: Vec<_> = lowered.iter().filter(|(of, _)| *of == directory).map(|(_, log)| *log).collect();
+            if !logs.is_empty() {
+                writer.post(Report::Lowered { logs, shard: self.ctx.post.clone() });
+            }
+            let starts: Vec<_> = self.ctx.starts.extract_if(.., |start| start.directory == directory).collect();
+            if !starts.is_empty() {
+                writer.post(Report::Starts { starts, shard: self.ctx.post.clone() });
+            }
+        }
+    }
+
+    /// The checkpoint of a log directory has these recovery points.
+    pub fn checkpointed(&mut self, directory: usize, points: Vec<(TopicIdPartition, Offset)>) {
+        for (partition, point) in points {
+            if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
+                && hosted.place.directory == directory
+                && !hosted.is_switching
+            {
+                hosted.log.recovery_point_checkpointed(point);
+                hosted.settle(&mut self.ctx);
+            }
         }
     }
 
@@ -111,5 +128,23 @@ impl Shard {
 
     pub fn recovery_point_interval(&self) -> Duration {
         Config::ms(self.ctx.config.numbers.log_flush_offset_checkpoint_interval_ms).max(Duration::from_millis(1))
+    }
+}
+
+impl HostedPartition {
+    /// The offsets of this log for the checkpoints.
+    pub fn ends(&mut self, recovery_points: bool) -> Ends {
+        Ends {
+            partition: self.id,
+            name: self.name.clone(),
+            high_watermark: self.view.high_watermark,
+            cleaned: self.cleaning.cleaned,
+            checksums: recovery_points.then(|| self.log.index_checksums()),
+            recovery_point: recovery_points.then(|| {
+                let start = self.log.log_start_offset();
+                let implied = start <= self.log.first_segment_on_disk();
+                (self.log.recovery_point_to_checkpoint(), if implied { Offset::NONE } else { start })
+            }),
+        }
     }
 }

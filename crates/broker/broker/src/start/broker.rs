@@ -10,12 +10,11 @@ use config::secure::NodeSecurity;
 use futures_util::future::{Either, select};
 use protocol::{NodeId, Str};
 use runtime::{Address, Env, Inbox, Observation, inbox};
-use storage::{LogDir, MetaProperties};
 use transport::server::Server;
 
 use super::builder::Builder;
+use super::directories;
 use super::error::{StartError, StopError};
-use super::identity::Identity;
 use super::listeners::{Quotas, Signal, signal_when_unfenced};
 use super::reserve::Reserve;
 use super::subscribers::{names_directories, names_idle_features, names_single_replicas, unless_superseded};
@@ -47,7 +46,6 @@ pub struct Broker {
     /// `broker.session.timeout.ms`.
     session: Duration,
     image: ImageCell,
-    dir: LogDir,
     reserve: Reserve,
     serves: Vec<Server>,
     config: Arc<Config>,
@@ -90,17 +88,10 @@ impl Broker {
         let config = Arc::new(config);
         let release = Arc::new(release);
         let node = config.node_id;
-        let reserve = Reserve::open(&env, &config, env.disk(&config.log_dir)).await;
-        let (dir, startup) = LogDir::open(reserve.disk()).await?;
-        for note in &startup.notes {
-            tracing::warn!(%node, "{note}");
-        }
-        let identity = Identity::of(&env, &config, &dir, &startup).await?;
-        let properties = MetaProperties {
-            cluster_id: identity.cluster_id.to_string(),
-            node_id: node,
-            directory_id: Some(identity.directory_id),
-        };
+        let reserve = Reserve::open(&env, &config, env.disk(&config.layout().for_metadata)).await;
+        let directories::Opened { home: dir, identity, for_replicas } =
+            directories::open(&env, &config, reserve.disk()).await?;
+        let properties = identity.properties();
         let mut opened = quorum::open(&env, &config, &dir, &properties).await?;
         reserve.restore().await;
         let quorum = opened.handle();
@@ -126,7 +117,7 @@ impl Broker {
         let parts = Builder { env: &env, config: &config, fatal, quotas, room, reserve: &reserve };
 
         let broker = if config.is_broker {
-            Some(parts.broker(&release, identity, dir.clone(), startup, quorum.clone(), cell.clone()))
+            Some(parts.broker(&release, identity, for_replicas, quorum.clone(), cell.clone()))
         } else {
             None
         };
@@ -189,7 +180,6 @@ impl Broker {
             hands_over: config.controlled_shutdown_enable,
             session: Config::ms(config.numbers.broker_session_timeout_ms),
             image: common.image,
-            dir,
             reserve,
             serves,
             config,
@@ -257,7 +247,7 @@ impl Broker {
         }
     }
 
-    /// Stops in good order: hands over leadership, closes the logs, and marks the log directory as clean.
+    /// Stops in good order: hands over leadership, closes the logs, and marks the log directories as clean.
     pub async fn try_stop(mut self) -> Result<(), StopError> {
         self.reserve.stopping();
         let failure = match self.failure.take() {
@@ -276,7 +266,7 @@ impl Broker {
         if let Some((lifecycle, shards)) = &self.broker {
             let has_recovered = shards.has_recovered() || instrument::planted!(clean_flag_before_recovery);
             shards.stop().await;
-            clean_epoch = has_recovered.then(|| lifecycle.status().epoch);
+            clean_epoch = has_recovered.then(|| (shards, lifecycle.status().epoch));
         }
         self.see_others_off().await;
         self.quorum.shutdown().await;
@@ -286,7 +276,7 @@ impl Broker {
         // The next process trusts the logs and their indexes if it finds the mark. So no log may have failed meanwhile.
         let stopped = match (failure.or_else(|| self.failed.try_recv()), clean_epoch) {
             (Some(why), _) => Err(StopError::Failed(why)),
-            (None, Some(epoch)) => self.dir.mark_clean(epoch).await.map_err(StopError::from),
+            (None, Some((shards, epoch))) => directories::mark_clean(shards, epoch).await.map_err(StopError::from),
             (None, None) => Ok(()),
         };
         self.env.observe(Observation::BrokerStopped);

@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use config::Config;
 use config::release::Release;
-use protocol::BrokerEpoch;
 use runtime::{Env, Post};
-use storage::{LogDir, Startup};
 use tokio::sync::Semaphore;
 use transport::server::Service;
 
+use super::directories::previous_epoch;
 use super::error::StartError;
 use super::identity::Identity;
 use super::listeners::{Quotas, Unopened};
@@ -20,7 +19,7 @@ use crate::handlers::HandlerContext;
 use crate::handlers::share_groups::coordinators::Coordinators;
 use crate::image::ImageCell;
 use crate::service::{BrokerService, Common, ControllerService};
-use crate::shard::{Settings, Shards, Storage};
+use crate::shard::{Directory, Settings, Shards};
 use crate::share_leader::ShareLeader;
 use crate::{controller, controller_link, quorum};
 
@@ -41,8 +40,7 @@ impl Builder<'_> {
         &self,
         release: &Release,
         identity: Identity,
-        dir: LogDir,
-        startup: Startup,
+        directories: Vec<Directory>,
         quorum: quorum::Handle,
         image: ImageCell,
     ) -> (controller_link::Handle, Shards) {
@@ -53,8 +51,8 @@ impl Builder<'_> {
                 config: self.config,
                 release,
                 cluster_id: identity.cluster_id,
-                log_dirs: vec![identity.directory_id],
-                previous_epoch: startup.clean.unwrap_or(BrokerEpoch::NONE),
+                log_dirs: directories.iter().map(|directory| directory.id).collect(),
+                previous_epoch: previous_epoch(self.config, &directories),
                 quorum,
                 image,
             },
@@ -65,12 +63,13 @@ impl Builder<'_> {
             env: self.env.clone(),
             node: identity.node_id,
             config: Arc::clone(self.config),
-            storage: Storage { dir, startup: Arc::new(startup) },
+            storage: directories[0].storage.clone(),
             lifecycle: lifecycle.clone(),
             fatal: Arc::new(move |why| fatal.post(why)),
             transactions: release.has_transactions(),
         };
-        (lifecycle, Shards::start_within(settings, &self.room, self.reserve.shortage()))
+        let link = Some(lifecycle.clone());
+        (lifecycle, Shards::start_within(settings, directories, link, &self.room, self.reserve.shortage()))
     }
 
     pub fn controller(

@@ -46,32 +46,46 @@ impl Identity {
     /// comes from the configuration, or is generated.
     pub async fn of(env: &Env, config: &Config, dir: &LogDir, startup: &Startup) -> Result<Self, IdentityError> {
         let mut rng = env.rng("identity");
-        let mut fresh = || Uuid::from_halves(rng.next_u64(), rng.next_u64());
-        let own = config.node_id;
+        let fresh = || Uuid::from_halves(rng.next_u64(), rng.next_u64());
+        let listed = config.initial_controllers().and_then(|initial| initial.directory_of(config.node_id));
+        Self::settle(config.node_id, config.cluster_id.as_ref(), listed, dir, startup, fresh).await
+    }
+
+    /// Like [`Self::of`], for the node `own` of this cluster. A new directory gets the id `listed`, if there is one.
+    pub(super) async fn settle(
+        own: NodeId,
+        cluster_id: Option<&Str>,
+        listed: Option<Uuid>,
+        dir: &LogDir,
+        startup: &Startup,
+        mut fresh: impl FnMut() -> Uuid,
+    ) -> Result<Self, IdentityError> {
         let found = startup.properties.as_ref();
         if let Some(found) = found.filter(|found| found.node_id != own) {
             return Err(IdentityError::OtherNode { found: found.node_id, own });
         }
         let formatted = found.map(|found| Str::from(found.cluster_id.as_str()));
-        if let (Some(found), Some(own)) = (&formatted, &config.cluster_id)
+        if let (Some(found), Some(own)) = (&formatted, cluster_id)
             && found != own
         {
             return Err(IdentityError::OtherCluster { found: found.to_string(), own: own.clone() });
         }
-        let cluster_id = formatted.or_else(|| config.cluster_id.clone());
+        let cluster_id = formatted.or_else(|| cluster_id.cloned());
         let cluster_id = cluster_id.unwrap_or_else(|| Str::from(fresh().to_string()));
         // Directories that Kafka formatted before 3.7 have no id.
         if let Some(directory_id) = found.and_then(|found| found.directory_id) {
             return Ok(Self { node_id: own, cluster_id, directory_id });
         }
-        let listed = config.initial_controllers().and_then(|initial| initial.directory_of(own));
         let identity = Self { node_id: own, cluster_id, directory_id: listed.unwrap_or_else(fresh) };
-        let properties = MetaProperties {
-            cluster_id: identity.cluster_id.to_string(),
-            node_id: own,
-            directory_id: Some(identity.directory_id),
-        };
-        dir.write_properties(&properties).await?;
+        dir.write_properties(&identity.properties()).await?;
         Ok(identity)
+    }
+
+    pub(super) fn properties(&self) -> MetaProperties {
+        MetaProperties {
+            cluster_id: self.cluster_id.to_string(),
+            node_id: self.node_id,
+            directory_id: Some(self.directory_id),
+        }
     }
 }

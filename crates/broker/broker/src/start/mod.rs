@@ -2,6 +2,7 @@
 
 mod broker;
 mod builder;
+mod directories;
 mod error;
 mod identity;
 mod listeners;

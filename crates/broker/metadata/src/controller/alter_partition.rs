@@ -78,7 +78,7 @@ impl Work<'_> {
             self.push(PartitionChangeRecord { partition_id, topic_id, isr, ..Default::default() }.into());
         }
         checked?;
-        let acceptable = |node| self.state.is_active(node);
+        let acceptable = |node| self.state.can_lead(node, &partition);
         let change = PartitionChange {
             target_isr: members.iter().map(|(member, _)| *member).collect(),
             target_recovery: LeaderRecovery::from_code(wish.leader_recovery_state).ok_or(ErrorCode::InvalidRequest)?,
@@ -129,7 +129,7 @@ impl Work<'_> {
         // A member must be able to lead, and must not have restarted since its last fetch (KIP-903).
         let eligible = |(id, epoch): &(NodeId, BrokerEpoch)| {
             self.state.brokers.get(id).is_some_and(|it| {
-                let may_lead = it.is_active() || instrument::planted!(fenced_joins_isr);
+                let may_lead = it.is_active() && !it.has_offline(partition) || instrument::planted!(fenced_joins_isr);
                 may_lead && (epoch.is_none() || *epoch == it.epoch)
             })
         };

@@ -92,6 +92,7 @@ impl Work<'_> {
         // The same incarnation registers again, because it did not get the response. Its state stays the same
         // (KAFKA-16952).
         let again = known.is_some();
+        let had_several = known.as_ref().is_some_and(|known| known.log_dirs.len() > 1);
         let same = known.filter(|known| {
             known.incarnation == request.incarnation_id && !instrument::planted!(repeated_registration_is_new)
         });
@@ -136,10 +137,19 @@ impl Work<'_> {
             rack: request.rack.clone(),
             fenced: same.as_ref().is_none_or(|known| known.fenced),
             in_controlled_shutdown: same.as_ref().is_some_and(|known| known.in_controlled_shutdown),
-            log_dirs: request.log_dirs.clone(),
+            log_dirs: match &same {
+                // A directory that has failed since stays offline.
+                Some(known) if !known.log_dirs.is_empty() => known.log_dirs.clone(),
+                _ => request.log_dirs.clone(),
+            },
+            cordoned_log_dirs: same.and_then(|known| known.cordoned.clone()),
             ..Default::default()
         };
         self.push(record.into());
+        // At later levels a heartbeat tells that the broker reports its directories, before it is unfenced.
+        if had_several && !self.state.version().has_cordoned_directories() {
+            self.take_out_offline_replicas(id);
+        }
         Ok(epoch)
     }
 
@@ -201,6 +211,7 @@ impl Work<'_> {
             instrument::sometimes!("heartbeat_stale_epoch");
             return heartbeat_refused(ErrorCode::StaleBrokerEpoch);
         };
+        self.directories_reported(request);
         let now = self.now.mono;
         let known_to = Offset(request.current_metadata_offset);
         let session = self.active.sessions.entry(id).or_insert(Session::new(epoch, now));

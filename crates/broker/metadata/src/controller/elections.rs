@@ -1,7 +1,8 @@
 //! The leader and the ISR of partitions when brokers come and go (Kafka: `PartitionChangeBuilder`).
 //!
-//! A replica is *acceptable* if its broker is unfenced and not shutting down. It is *valid* if it is also in the target
-//! ISR. If eligible leader replicas are on (KIP-966) and the target ISR is empty, an eligible replica is valid too.
+//! A replica is *acceptable* if its broker is unfenced and not shutting down, and its directory is online. It is
+//! *valid* if it is also in the target ISR. If eligible leader replicas are on (KIP-966) and the target ISR is empty,
+//! an eligible replica is valid too.
 //!
 //! | | off | on |
 //! |---|---|---|
@@ -143,7 +144,7 @@ impl PartitionChange<'_> {
             if assignment.replicas != before.replicas {
                 let (replicas, directories) =
                     assignment.replicas.iter().map(|(id, directory)| (id.0, *directory)).unzip();
-                record.replicas = Some(replicas);
+                record.replicas = Some(replicas).filter(|replicas| *replicas != ids(&partition.replicas));
                 record.directories = Some(directories);
             }
             record.adding_replicas = (assignment.adding != before.adding).then(|| ids(&assignment.adding));
@@ -221,7 +222,7 @@ impl Work<'_> {
         let picked: Vec<_> = self.state.partitions.iter().filter(|(_, it)| concerned(it)).map(|(id, _)| *id).collect();
         for id in picked {
             let partition = self.state.partitions.get(&id).expect("picked just now");
-            let acceptable = |node: NodeId| node != removed && self.state.is_active(node);
+            let acceptable = |node: NodeId| node != removed && self.state.can_lead(node, partition);
             let mut change = self.change_of(id, partition, &acceptable);
             change.target_isr.retain(|member| *member != removed);
             change.unclean = if unclean { removed } else { NodeId::NONE };
@@ -238,7 +239,7 @@ impl Work<'_> {
         let picked: Vec<_> = self.state.partitions.iter().filter(|(_, it)| astray(it)).map(|(id, _)| *id).collect();
         for id in picked {
             let partition = self.state.partitions.get(&id).expect("picked just now");
-            let acceptable = |node| self.state.is_active(node);
+            let acceptable = |node| self.state.can_lead(node, partition);
             let change =
                 PartitionChange { election: Election::Preferred, ..self.change_of(id, partition, &acceptable) };
             if let Some(record) = change.build() {

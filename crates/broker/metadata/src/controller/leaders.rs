@@ -71,7 +71,7 @@ impl Work<'_> {
         if is_good {
             return Err((ErrorCode::ElectionNotNeeded, "the partition has the leader that is wanted"));
         }
-        let acceptable = |node| self.state.is_active(node);
+        let acceptable = |node| self.state.can_lead(node, partition);
         let change = PartitionChange { election, ..self.change_of(id, partition, &acceptable) };
         let record = change.build().ok_or(failure)?;
         if self.active.batch.len() == BATCH_RECORDS_MAX {

@@ -13,6 +13,7 @@
 //! | `room`, `replica_limit` | the limits of brokers for their replicas |
 //! | `alter_partition` | changes of the ISR, which leaders ask for |
 //! | `reassignment`, `assignment` | partitions that move to other replicas |
+//! | `directories` | the log directories of brokers and replicas |
 //! | `producer_ids` | blocks of producer ids |
 //! | `elections`, `leaders` | the leaders of partitions when brokers come and go; ElectLeaders |
 //! | `bootstrap`, `features` | the first records of a cluster; changes of its features' levels |
@@ -29,6 +30,7 @@ mod assignment;
 pub mod bootstrap;
 mod cluster;
 mod deletion;
+mod directories;
 mod elections;
 mod event;
 pub mod features;
@@ -53,6 +55,7 @@ use std::time::Duration;
 use instrument::{Scale, Timer, TimerKind};
 use protocol::messages::abort_transaction_record::AbortTransactionRecord;
 use protocol::messages::no_op_record::NoOpRecord;
+use protocol::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsResponse};
 use protocol::{ErrorCode, LeaderEpoch, MetadataRecord as Record, Monotonic, NodeId, Now, Offset, Str};
 use rand_chacha::ChaCha8Rng;
 
@@ -215,6 +218,20 @@ impl Controller {
             work.push(NoOpRecord::default().into());
             work.finish(None, out);
         }
+    }
+
+    /// Notes in which directories a broker has its replicas. The offset and `None` are those of
+    /// [`Self::change_access`].
+    pub fn assign_directories(
+        &mut self,
+        now: Now,
+        request: &AssignReplicasToDirsRequest,
+        out: &mut Effects,
+    ) -> Option<(AssignReplicasToDirsResponse, Offset)> {
+        let mut work = self.work(now)?;
+        let response = work.assign_directories(request);
+        work.finish(None, out);
+        Some((response, work.active.next_offset.plus(-1)))
     }
 
     fn elected(&mut self, now: Now, epoch: LeaderEpoch, start: Offset, out: &mut Effects) {

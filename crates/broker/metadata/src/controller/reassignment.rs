@@ -62,7 +62,7 @@ impl Work<'_> {
         let topic_id = *self.state.ids.get(topic).ok_or_else(unknown)?;
         let id = TopicIdPartition { topic_id, partition: requested.partition_index };
         let partition = self.state.partitions.get(&id).cloned().ok_or_else(unknown)?;
-        let acceptable = |node| self.state.is_active(node);
+        let acceptable = |node| self.state.can_lead(node, &partition);
         let change = self.change_of(id, &partition, &acceptable);
         let change = match &requested.replicas {
             Some(target) => self.begin(change, target.iter().copied().map(NodeId).collect(), allow_factor)?,

@@ -265,6 +265,11 @@ impl State {
         self.brokers.get(&id).is_some_and(|broker| broker.is_active())
     }
 
+    /// Whether a broker is active, and its replica of the partition is not in an offline directory.
+    pub(super) fn can_lead(&self, id: NodeId, partition: &PartitionRegistration) -> bool {
+        self.brokers.get(&id).is_some_and(|broker| broker.is_active() && !broker.has_offline(partition))
+    }
+
     /// The level at which records are written; the newest one until the level is known.
     pub(super) fn version(&self) -> MetadataVersion {
         MetadataVersion::finalized(self.features.get(METADATA_VERSION))
@@ -328,7 +333,7 @@ impl State {
                 continue; // a checker is to find it
             }
             if partition.leader.is_none() {
-                let could_lead = complete.iter().any(|member| self.is_active(**member));
+                let could_lead = complete.iter().any(|member| self.can_lead(**member, partition));
                 assert!(!could_lead, "no leader although a replica could lead: {}", context());
                 assert!(partition.isr.len() <= 1, "leaderless, and not only the last member stays: {}", context());
             } else {

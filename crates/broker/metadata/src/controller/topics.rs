@@ -15,6 +15,7 @@ use super::request::topic_refused;
 use super::room::Room;
 use super::{BATCH_RECORDS_MAX, Work};
 use crate::configs::{self, Inherited, TOPIC_CONFIGS};
+use crate::directory::{MIGRATING, UNASSIGNED};
 use crate::partition::ids;
 use crate::resource::{ConfigResource, Configs};
 
@@ -178,7 +179,8 @@ impl Work<'_> {
 
     /// The brokers that may hold replicas of new partitions.
     pub(super) fn usable_brokers(&self) -> Vec<Usable> {
-        let usable = self.state.brokers.iter().filter(|(_, broker)| !broker.in_controlled_shutdown);
+        let usable =
+            self.state.brokers.iter().filter(|(_, broker)| !broker.in_controlled_shutdown && !broker.is_cordoned());
         usable.map(|(id, it)| Usable { id: *id, rack: it.rack.clone(), fenced: it.fenced }).collect()
     }
 
@@ -242,12 +244,10 @@ impl Work<'_> {
     /// The log directory of a new replica: the broker's only one. If the broker has several, it chooses one and reports
     /// it. If it has not registered any, as before 3.7-IV2, it reports later where its replicas are.
     pub(super) fn default_directory(&self, id: NodeId) -> Uuid {
-        const UNASSIGNED: Uuid = Uuid::from_halves(0, 1);
-        const TO_BE_REPORTED: Uuid = Uuid::ZERO;
         match self.state.brokers.get(&id).map(|broker| &broker.log_dirs[..]) {
             Some([only]) => *only,
             Some([_, _, ..]) => UNASSIGNED,
-            _ => TO_BE_REPORTED,
+            _ => MIGRATING,
         }
     }
 

@@ -4,6 +4,7 @@
 mod confined;
 mod controllers;
 mod delayed;
+mod directories;
 mod excused_groups;
 mod excused_records;
 mod groups;

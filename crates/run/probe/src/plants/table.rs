@@ -2,14 +2,15 @@
 
 use crate::plants::row::Plant;
 use crate::plants::{
-    controllers, delayed, excused_groups, excused_records, groups, logs, nondeterminism, own, replication, security,
-    share_partitions, transactions, undone, unseen, unseen_again,
+    controllers, delayed, directories, excused_groups, excused_records, groups, logs, nondeterminism, own, replication,
+    security, share_partitions, transactions, undone, unseen, unseen_again,
 };
 
 const PARTS: &[&[Plant]] = &[
     replication::PLANTS,
     controllers::PLANTS,
     logs::PLANTS,
+    directories::PLANTS,
     groups::PLANTS,
     transactions::PLANTS,
     unseen::PLANTS,

@@ -310,8 +310,8 @@ fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_
 enum UpdateError {
     #[error("listeners are opened at a start")]
     Listeners,
-    #[error("a log directory cannot be cordoned here")]
-    Cordoned,
+    #[error(transparent)]
+    Cordoned(config::directories::UnknownDirectory),
     #[error("Java classes do not run here")]
     JavaClass,
     #[error("no client could connect to change it again")]
@@ -325,7 +325,7 @@ fn check_while_running(known: &BrokerConfig, value: &str, values: &BrokerValues<
     let number = |text: &str| trimmed(text).parse::<i64>().ok();
     match known.name {
         "listeners" | "listener.security.protocol.map" => Err(UpdateError::Listeners),
-        "cordoned.log.dirs" if !value.is_empty() => Err(UpdateError::Cordoned),
+        "cordoned.log.dirs" => values.config.layout().check_cordoned(value).map_err(UpdateError::Cordoned),
         "metric.reporters" if !value.is_empty() => Err(UpdateError::JavaClass),
         _ if known.kind == ConfigType::Class => Err(UpdateError::JavaClass),
         "max.connections" | "max.connection.creation.rate" if number(value) == Some(0) => {

@@ -10,7 +10,7 @@ use futures_util::future::select;
 use metadata::Image;
 use protocol::{Monotonic, TopicPartition};
 use rand::Rng;
-use runtime::{Disk, Env, Fact, lock};
+use runtime::{Env, Fact, lock};
 use storage::{Cleaning, CleaningHow, CleaningStep, CleaningSummary, DiskError};
 use tokio::sync::{Notify, oneshot};
 
@@ -32,7 +32,6 @@ fn is_transient(error: &DiskError) -> bool {
 pub struct Cleaner {
     env: Env,
     config: Arc<Config>,
-    disk: Disk,
     shards: Vec<ShardPost>,
     /// Ends all waits when the settings change.
     changed: Notify,
@@ -52,8 +51,8 @@ struct Shared {
 }
 
 impl Cleaner {
-    pub fn new(env: Env, config: Arc<Config>, disk: Disk, shards: Vec<ShardPost>) -> Self {
-        Self { env, config, disk, shards, changed: Notify::new(), shared: Mutex::default() }
+    pub fn new(env: Env, config: Arc<Config>, shards: Vec<ShardPost>) -> Self {
+        Self { env, config, shards, changed: Notify::new(), shared: Mutex::default() }
     }
 
     pub fn vitals(&self) -> CleanerVitals {
@@ -191,14 +190,14 @@ impl Cleaner {
         job: CleaningJob,
         secret: [u8; 16],
     ) -> Result<Option<CleaningSummary>, DiskError> {
-        let CleaningJob { plan, delete_retention_ms, alive } = job;
+        let CleaningJob { plan, disk, delete_retention_ms, alive } = job;
         let Settings { slice_bytes, memory_bytes, load, .. } = lock(&self.shared).settings;
         let now = self.env.now();
         let is_hasty = instrument::planted!(tombstones_early_after_clock_step) && is_stepped(now);
         let delete_retention_ms = if is_hasty { 0 } else { delete_retention_ms };
         let now = now.wall;
         let how = CleaningHow { now, delete_retention_ms, slice_bytes, memory_bytes, load, secret };
-        let mut cleaning = Cleaning::new(self.disk.clone(), plan, how);
+        let mut cleaning = Cleaning::new(disk.clone(), plan, how);
         // The caller and this function hold `alive`, and the log as long as nothing disturbs the cleaning.
         while Arc::strong_count(&alive) > 2 {
             let working = self.env.in_background(async move { (cleaning.step().await, cleaning) });
@@ -214,7 +213,7 @@ impl Cleaner {
                     if !response.await.unwrap_or(false) {
                         for file in files {
                             // What is left is removed at the next start.
-                            let _ = self.disk.remove(&file).await;
+                            let _ = disk.remove(&file).await;
                         }
                         return Ok(None);
                     }

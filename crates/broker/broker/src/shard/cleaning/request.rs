@@ -36,6 +36,7 @@ pub struct Candidate {
 #[derive(Debug)]
 pub struct CleaningJob {
     pub plan: CleaningPlan,
+    pub(crate) disk: runtime::Disk,
     pub delete_retention_ms: i64,
     /// Only the cleaner holds this once the log was cut or removed. It then gives up.
     pub alive: Arc<()>,

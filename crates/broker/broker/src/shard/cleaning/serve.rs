@@ -82,7 +82,12 @@ impl Shard {
         let dirty = hosted.log.dirty(hosted.cleaning.cleaned, hosted.cleanable_end(), self.ctx.now.wall, &rules);
         let mut plan = hosted.log.plan_cleaning(&dirty);
         plan.keeps_markers = image.partition(log.0).is_none_or(|it| it.isr.len() < it.replicas.len());
-        Some(CleaningJob { plan, delete_retention_ms: rules.delete_retention_ms, alive: hosted.cleaning.begin() })
+        Some(CleaningJob {
+            plan,
+            disk: hosted.place.disk.clone(),
+            delete_retention_ms: rules.delete_retention_ms,
+            alive: hosted.cleaning.begin(),
+        })
     }
 
     fn end_cleaning(&mut self, log: LogId, end: CleaningEnd) {

@@ -48,7 +48,7 @@ impl HostedPartition {
             }
             LogEvent::Trimmed { .. } if instrument::planted!(deleted_segment_stays) => {}
             LogEvent::Trimmed { files } => {
-                remove_files(&ctx.env, &ctx.disk, files, ctx.allowance.delete_delay(self.upkeep.delete_delay));
+                remove_files(&ctx.env, &self.place.disk, files, ctx.allowance.delete_delay(self.upkeep.delete_delay));
             }
             LogEvent::Flushed { end, .. } => {
                 if end >= self.log.log_end_offset() {
@@ -106,16 +106,22 @@ impl HostedPartition {
                 self.closed = true;
             }
             LogEvent::Failed { ticket, error } => {
-                // Kafka's log directory fails with any error of the disk, and the broker has no other.
-                if matches!(&error, LogError::Disk(error) if error.is_full()) && ctx.config.conduct().is_kafka() {
-                    ctx.fatal.get_or_insert_with(|| format!("log of {}: {error}", self.name));
+                if let LogError::Disk(error) = &error {
+                    let why = || format!("log of {}: {error}", self.name);
+                    if error.is_full() && ctx.config.conduct().is_kafka() {
+                        // Kafka's log directory fails with any error of the disk.
+                        ctx.fail_directory(self.place.directory, why());
+                    } else if error.is_of_disk() && !error.is_full() {
+                        // A read that fails is no reason to end the broker.
+                        ctx.directories.take_offline(self.place.directory, &why());
+                    }
                 }
                 self.log_failed(ctx, ticket, &error);
             }
             LogEvent::Broken { error } => {
                 let why = format!("log of {}: {error}", self.name);
                 tracing::error!(%why, "the log directory has failed");
-                ctx.fatal.get_or_insert(why);
+                ctx.fail_directory(self.place.directory, why);
                 self.closed = true;
                 self.later(Event::LogFailed);
             }

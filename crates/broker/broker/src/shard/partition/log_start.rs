@@ -11,13 +11,18 @@ impl HostedPartition {
     /// Reports the start of the log to the checkpoint if it has changed.
     pub fn store_start(&mut self, ctx: &mut Context) {
         let start = self.log.log_start_offset();
-        if start != self.start.requested {
+        if start != self.start.requested && !self.is_switching {
             self.start.requested = start;
             if instrument::planted!(log_start_not_stored) {
                 self.start.stored = start;
                 return;
             }
-            ctx.starts.push(LogStart { of: (self.id, self.opening), name: self.name.clone(), start });
+            ctx.starts.push(LogStart {
+                of: (self.id, self.opening),
+                name: self.name.clone(),
+                start,
+                directory: self.place.directory,
+            });
         }
     }
 

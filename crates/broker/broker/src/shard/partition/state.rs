@@ -11,6 +11,7 @@ use storage::{Log, Ticket};
 use super::waiting::{Incoming, ParkedSession, Purpose, StoredStart, Verifications, Waiter};
 use crate::shard::cleaning::state::CleaningState;
 use crate::shard::coordinator::machine::{Coordinated, Hosted};
+use crate::shard::directories::Place;
 use crate::shard::rules::LogUpkeep;
 use crate::shard::vitals::Traffic;
 
@@ -22,6 +23,9 @@ pub struct HostedPartition {
     pub opening: u64,
     pub machine: Partition,
     pub log: Log,
+    pub place: Place,
+    /// Whether it is undecided which log directory will have the log. Nothing is reported to checkpoints meanwhile.
+    pub is_switching: bool,
     /// Invariant: equal to `machine.view()` after the last step.
     pub view: View,
     pub upkeep: LogUpkeep,
@@ -78,7 +82,7 @@ impl HostedPartition {
         id: TopicIdPartition,
         name: TopicPartition,
         opening: u64,
-        log: Log,
+        (log, place): (Log, Place),
         upkeep: LogUpkeep,
         make: impl FnOnce(LogFacts) -> Partition,
         high_watermark: Offset,
@@ -104,6 +108,8 @@ impl HostedPartition {
             machine,
             start: StoredStart::new(log.log_start_offset()),
             log,
+            place,
+            is_switching: false,
             upkeep,
             flush_at: None,
             waiters: BTreeMap::new(),

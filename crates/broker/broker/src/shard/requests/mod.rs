@@ -5,6 +5,7 @@
 
 pub mod deletions;
 pub mod describe;
+pub(crate) mod directories;
 pub mod fetch;
 pub(crate) mod groups;
 pub mod markers;

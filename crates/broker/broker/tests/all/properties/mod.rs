@@ -58,6 +58,14 @@ const ELSEWHERE: &[(&str, &[Test])] = &[
         ],
     ),
     (
+        "broker/broker/tests/all/trouble/directories.rs",
+        &[
+            ("new_replicas_go_to_the_emptiest_directory_that_is_not_cordoned", &["cordoned.log.dirs"]),
+            ("a_broker_ends_with_the_directory_of_its_metadata_log", &["metadata.log.dir"]),
+            ("a_broker_ends_if_it_cannot_report_a_failure_in_time", &["log.dir.failure.timeout.ms"]),
+        ],
+    ),
+    (
         "broker/broker/tests/all/room.rs",
         &[("a_node_starts_and_stops_on_a_full_disk_again_and_again", &["wavetank.disk.reserve.bytes"])],
     ),

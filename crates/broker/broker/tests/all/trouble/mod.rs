@@ -1,6 +1,7 @@
 //! Whole nodes in trouble that random faults bring too seldom: each test arranges it, and says what must follow.
 
 mod coordinators;
+mod directories;
 mod metadata;
 mod moving;
 mod partitions;

@@ -1,0 +1,261 @@
+//! [`Directories`]: the log directories that all shards of a broker share, and which of them have failed (KIP-112).
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use config::Config;
+use config::directories::{CORDONED, MOVE_RATE, is_cordoned};
+use config::values::BrokerValues;
+use metadata::Image;
+use protocol::{Monotonic, TopicIdPartition, Uuid};
+use runtime::{Disk, Env, Fact, lock};
+use storage::{LogDir, MovableDisk, Startup};
+use tokio::sync::{Semaphore, oneshot};
+
+use super::mail::{Mail, ShardPost};
+use crate::controller_link;
+
+/// Called with the reason when this broker cannot continue.
+pub type FatalCallback = Arc<dyn Fn(String) + Send + Sync>;
+
+/// A log directory, and what it contained at the start of the process.
+#[derive(Clone, Debug)]
+pub struct Storage {
+    pub dir: LogDir,
+    pub startup: Arc<Startup>,
+}
+
+/// An entry of `log.dirs` that the process has opened.
+#[derive(Clone)]
+pub struct Directory {
+    /// As the configuration has it.
+    pub name: String,
+    pub id: Uuid,
+    pub storage: Storage,
+}
+
+/// Where a replica is.
+#[derive(Clone)]
+pub struct Place {
+    /// An index of [`Directories::all`].
+    pub directory: usize,
+    /// `None` if the broker has no other directory.
+    pub movable: Option<MovableDisk>,
+    /// The disk for all operations on the files of its log.
+    pub disk: Disk,
+}
+
+pub struct Directories {
+    pub all: Vec<Directory>,
+    /// Whether `log.dirs` has several entries.
+    pub are_several: bool,
+    /// How many entries of `log.dirs` could not be opened.
+    pub unopened: usize,
+    /// The turns of the logs that are being copied to another directory.
+    pub copies: Semaphore,
+    /// The index of the directory that also has the metadata log.
+    home: Option<usize>,
+    failure_timeout: Duration,
+    env: Env,
+    link: Option<controller_link::Handle>,
+    shards: Arc<[ShardPost]>,
+    pub fatal: FatalCallback,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// In the order of [`Directories::all`].
+    uses: Vec<Use>,
+    /// The offset of the image whose settings are in force.
+    configured_at: i64,
+    /// The bytes a second that all moves together may copy.
+    move_rate: Option<u64>,
+    /// Until when they have used that up.
+    throttled_until: Monotonic,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Use {
+    is_offline: bool,
+    is_cordoned: bool,
+    replicas: usize,
+}
+
+impl Directories {
+    pub fn new(
+        env: &Env,
+        config: &Config,
+        all: Vec<Directory>,
+        link: Option<controller_link::Handle>,
+        shards: Arc<[ShardPost]>,
+        fatal: FatalCallback,
+    ) -> Self {
+        let layout = config.layout();
+        Self {
+            are_several: layout.for_replicas.len() > 1,
+            unopened: layout.for_replicas.len().saturating_sub(all.len()),
+            copies: Semaphore::new(all.len()),
+            home: all.iter().position(|directory| directory.name == layout.for_metadata),
+            failure_timeout: layout.failure_timeout,
+            env: env.clone(),
+            link,
+            shards,
+            fatal,
+            state: Mutex::new(State { uses: vec![Use::default(); all.len()], ..State::default() }),
+            all,
+        }
+    }
+
+    pub fn dir(&self, index: usize) -> &LogDir {
+        &self.all[index].storage.dir
+    }
+
+    pub fn is_offline(&self, index: usize) -> bool {
+        lock(&self.state).uses[index].is_offline
+    }
+
+    pub fn offline_count(&self) -> usize {
+        self.unopened + lock(&self.state).uses.iter().filter(|it| it.is_offline).count()
+    }
+
+    pub fn is_cordoned(&self, index: usize) -> bool {
+        lock(&self.state).uses[index].is_cordoned
+    }
+
+    pub fn with_id(&self, id: Uuid) -> Option<usize> {
+        self.all.iter().position(|directory| directory.id == id)
+    }
+
+    /// The index of this entry of `log.dirs`; `None` if it is offline.
+    pub fn online(&self, name: &str) -> Option<usize> {
+        self.all.iter().position(|directory| directory.name == name).filter(|index| !self.is_offline(*index))
+    }
+
+    /// Counts a new replica in the directory that is `wanted`, or else in the one with the fewest. A cordoned directory
+    /// gets it only if there is no other.
+    pub fn place_new(&self, wanted: Option<usize>) -> usize {
+        let uses = &mut lock(&self.state).uses;
+        let online = (0..uses.len()).filter(|index| !uses[*index].is_offline);
+        let best = online.min_by_key(|index| (uses[*index].is_cordoned, Some(*index) != wanted, uses[*index].replicas));
+        let best = best.expect("the last directory is never taken offline");
+        uses[best].replicas += 1;
+        best
+    }
+
+    /// Counts a replica that has left a directory, or has come to one.
+    pub fn recount(&self, from: Option<usize>, to: Option<usize>) {
+        let uses = &mut lock(&self.state).uses;
+        if let Some(from) = from {
+            uses[from].replicas -= 1;
+        }
+        if let Some(to) = to {
+            uses[to].replicas += 1;
+        }
+    }
+
+    /// The place for a log that is opened in this directory.
+    pub fn place_in(&self, directory: usize) -> Place {
+        let disk = self.dir(directory).disk().clone();
+        if self.all.len() == 1 {
+            return Place { directory, movable: None, disk };
+        }
+        let movable = MovableDisk::new(disk);
+        Place { directory, disk: Disk(Arc::new(movable.clone())), movable: Some(movable) }
+    }
+
+    /// Takes the settings of an image, unless another shard has given a later one.
+    pub fn configure(&self, image: &Image, config: &Config) {
+        let values = BrokerValues::new(image, config);
+        let mut state = lock(&self.state);
+        if image.offset().0 < state.configured_at {
+            return;
+        }
+        state.configured_at = image.offset().0;
+        let rate = [values.own, values.cluster].into_iter().flatten().find_map(|configs| configs.get(MOVE_RATE));
+        let rate = rate.and_then(|rate| rate.trim().parse().ok());
+        if std::mem::replace(&mut state.move_rate, rate) != rate {
+            state.throttled_until = Monotonic::default();
+        }
+        let had_cordoned = state.uses.iter().any(|it| it.is_cordoned);
+        let mut cordoned = Vec::new();
+        for (directory, used) in self.all.iter().zip(&mut state.uses) {
+            used.is_cordoned = is_cordoned(values.value(CORDONED).unwrap_or_default(), &directory.name);
+            if used.is_cordoned {
+                cordoned.push(directory.id);
+            }
+        }
+        if let Some(link) = &self.link
+            && (self.are_several || had_cordoned || !cordoned.is_empty())
+        {
+            link.cordon(cordoned);
+        }
+    }
+
+    pub fn move_rate(&self) -> Option<u64> {
+        lock(&self.state).move_rate
+    }
+
+    /// Counts bytes that a move has copied. Returns when it may go on.
+    pub fn charge_move(&self, now: Monotonic, bytes: u64) -> Monotonic {
+        let mut state = lock(&self.state);
+        let Some(rate) = state.move_rate else { return now };
+        // The piece may have been sized for a higher rate.
+        let cost = Duration::from_secs_f64((bytes as f64 / rate.max(1) as f64).min(1.0));
+        state.throttled_until = state.throttled_until.max(now) + cost;
+        state.throttled_until
+    }
+
+    /// Tells the controller the directory of a replica.
+    pub fn assign(&self, partition: TopicIdPartition, directory: Uuid) {
+        if let Some(link) = &self.link {
+            link.assign_directory(partition, directory);
+        }
+    }
+
+    /// Takes a directory offline, or else ends the broker.
+    pub fn fail(&self, index: usize, why: String) {
+        if !self.take_offline(index, &why) {
+            (self.fatal)(why);
+        }
+    }
+
+    /// Takes a directory out of service until the next start. Returns `false` if the broker cannot do without it,
+    /// because it has the metadata log or is the last one.
+    pub fn take_offline(&self, index: usize, why: &str) -> bool {
+        let mut state = lock(&self.state);
+        if state.uses[index].is_offline {
+            return true;
+        }
+        if self.home == Some(index) || state.uses.iter().filter(|it| !it.is_offline).count() == 1 {
+            return false;
+        }
+        state.uses[index].is_offline = true;
+        drop(state);
+        let Directory { name, id, .. } = &self.all[index];
+        announce_offline(&self.env, name, why);
+        for shard in self.shards.iter() {
+            shard.0.post(Mail::DirectoryFailed(index));
+        }
+        let Some(link) = &self.link else { return true };
+        let (reported, is_reported) = oneshot::channel();
+        link.directory_failed(*id, reported);
+        let env = self.env.clone();
+        let fatal = Arc::clone(&self.fatal);
+        let timeout = self.failure_timeout;
+        let why = format!("no controller has learnt within log.dir.failure.timeout.ms that {name} has failed: {why}");
+        self.env.spawn_detached("directory-failure", async move {
+            if env.timeout(timeout, is_reported).await.is_err() && !instrument::planted!(unreported_failure_ignored) {
+                fatal(why);
+            }
+        });
+        true
+    }
+}
+
+/// Tells the operator and observers that the broker goes on without a directory.
+pub fn announce_offline(env: &Env, directory: &str, why: &str) {
+    instrument::sometimes!("directory_offline");
+    tracing::error!(directory, "log directory offline until the next start, the others are served: {why}");
+    env.report(Fact::DirectoryOffline { directory: directory.to_owned(), why: why.to_owned() });
+}

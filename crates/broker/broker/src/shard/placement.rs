@@ -1,0 +1,243 @@
+//! In which log directory each replica of a shard is, what the controller believes of that, and which are offline.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use log::copies::{CopyKind, ReplicaCopy, Unseen, choose};
+use metadata::Image;
+use metadata::directory::{LOST, MIGRATING, UNASSIGNED};
+use protocol::{TopicIdPartition, TopicPartition, Uuid};
+use replication::Event;
+use runtime::Fact;
+use storage::partition_dir;
+use tokio::sync::oneshot;
+
+use super::checkpoint::Report;
+use super::message::owner;
+use super::opening::Disposal;
+use super::state::{MoveStage, ReplicaMove, Shard, Slot};
+use crate::quorum::METADATA_TOPIC;
+
+/// The directory of a log or of a future log, as the last process has left it.
+struct Found {
+    directory: usize,
+    dir: String,
+    topic_id: Option<Uuid>,
+    kind: CopyKind,
+}
+
+impl Shard {
+    /// Decides for each replica which of the directories that the last process has left is its log. Afterwards each
+    /// name has at most one place.
+    pub fn choose_copies(&mut self, image: &Image) {
+        let mut all = self.found_copies();
+        for topic in image.topics() {
+            for (partition, registration) in &topic.partitions {
+                let Some(assigned) = registration.directory_of(self.ctx.node) else { continue };
+                if owner(&topic.name, *partition, self.count) == self.index {
+                    let name = TopicPartition::new(topic.name.clone(), *partition);
+                    let copies = all.remove(&name).unwrap_or_default();
+                    self.choose_copy(
+                        TopicIdPartition { topic_id: topic.id, partition: *partition },
+                        &name,
+                        assigned,
+                        copies,
+                    );
+                }
+            }
+        }
+        for (name, copies) in all {
+            self.dispose_of(&name, copies, Disposal::Now);
+        }
+    }
+
+    fn found_copies(&self) -> BTreeMap<TopicPartition, Vec<Found>> {
+        let directories = &self.ctx.directories.all;
+        let retired: BTreeSet<&String> = directories.iter().flat_map(|it| &it.storage.startup.to_delete).collect();
+        let mut all: BTreeMap<TopicPartition, Vec<Found>> = BTreeMap::new();
+        for (directory, opened) in directories.iter().enumerate() {
+            for log in &opened.storage.startup.partitions {
+                let found = Found { directory, dir: log.dir.clone(), topic_id: log.topic_id, kind: CopyKind::Current };
+                all.entry(log.partition.clone()).or_default().push(found);
+            }
+            for future in opened.storage.dir.futures() {
+                let kind =
+                    if retired.contains(&future.retired_original()) { CopyKind::Complete } else { CopyKind::Future };
+                let found = Found { directory, dir: future.dir.clone(), topic_id: future.topic_id, kind };
+                all.entry(future.partition.clone()).or_default().push(found);
+            }
+        }
+        // The metadata log of the quorum belongs to no shard.
+        all.retain(|name, _| {
+            name.topic != METADATA_TOPIC && owner(&name.topic, name.partition, self.count) == self.index
+        });
+        all
+    }
+
+    fn choose_copy(&mut self, id: TopicIdPartition, name: &TopicPartition, assigned: Uuid, copies: Vec<Found>) {
+        let directories = Arc::clone(&self.ctx.directories);
+        let index = directories.with_id(assigned);
+        let unseen = if directories.unopened == 0 {
+            Unseen::Nothing
+        } else if index.is_some() || [MIGRATING, UNASSIGNED, LOST].contains(&assigned) {
+            Unseen::SomeDirectory
+        } else {
+            Unseen::AssignedDirectory
+        };
+        let (mut own, mut rest): (Vec<_>, Vec<_>) = copies.into_iter().partition(|it| it.topic_id == Some(id.topic_id));
+        // The metadata forget the directory of a future log when its replica goes offline.
+        let is_assigned = |it: &Found| Some(it.directory) == index || assigned == LOST && it.kind == CopyKind::Future;
+        let candidates: Vec<_> = own.iter().map(|it| ReplicaCopy::new(it.kind, is_assigned(it))).collect();
+        let futures = match choose(&candidates, unseen) {
+            Err(why) => {
+                tracing::error!(partition = %name, "offline, the other partitions are served: {why}");
+                return self.take_offline(id, name);
+            }
+            // A part of a copy may be all that is left of the replica.
+            Ok(None) => Disposal::Stray,
+            Ok(Some(chosen)) => {
+                let chosen = own.remove(chosen);
+                self.place(name, chosen.directory);
+                if chosen.kind != CopyKind::Current {
+                    self.placement.promotions.insert(name.clone(), chosen.dir);
+                }
+                if let Some(future) = own.iter().find(|it| it.kind == CopyKind::Future) {
+                    self.placement.wishes.insert(id, future.directory);
+                }
+                Disposal::Now
+            }
+        };
+        rest.append(&mut own);
+        self.dispose_of(name, rest, futures);
+    }
+
+    /// Takes copies out of service. If the name has no place, one log gets it, and the sweep examines that log.
+    fn dispose_of(&mut self, name: &TopicPartition, copies: Vec<Found>, futures: Disposal) {
+        if !self.placement.places.contains_key(name)
+            && let Some(log) = copies.iter().find(|copy| copy.kind == CopyKind::Current)
+        {
+            self.place(name, log.directory);
+        }
+        for Found { directory, dir, kind, .. } in copies {
+            let is_at_place = self.placement.places.get(name) == Some(&directory);
+            if kind != CopyKind::Current {
+                self.discard(name.clone(), directory, dir, futures);
+            } else if !is_at_place || self.placement.promotions.contains_key(name) {
+                tracing::warn!(partition = %name, "log set aside as a stray: another directory has the replica");
+                self.admission.taken_over(name, directory);
+                self.discard(name.clone(), directory, partition_dir(name), Disposal::Stray);
+            }
+        }
+    }
+
+    pub fn place(&mut self, name: &TopicPartition, directory: usize) {
+        let former = self.placement.places.insert(name.clone(), directory);
+        self.ctx.directories.recount(former, Some(directory));
+    }
+
+    /// The directory of a replica. A new one gets it now.
+    pub fn directory_for(&mut self, id: TopicIdPartition, name: &TopicPartition) -> usize {
+        if let Some(directory) = self.placement.places.get(name) {
+            return *directory;
+        }
+        let assigned = self.assigned_directory(id).and_then(|it| self.ctx.directories.with_id(it));
+        let directory = self.ctx.directories.place_new(self.placement.wishes.remove(&id).or(assigned));
+        self.placement.places.insert(name.clone(), directory);
+        directory
+    }
+
+    pub fn report_place(&self, id: TopicIdPartition, name: &TopicPartition, directory: usize) {
+        if self.ctx.directories.are_several {
+            let directory = self.ctx.directories.all[directory].name.clone();
+            self.ctx.env.report(Fact::ReplicaPlaced { partition: name.clone(), topic_id: id.topic_id, directory });
+        }
+    }
+
+    /// Takes a log out of the checkpoints of a directory that does not have it.
+    pub fn forget_offsets(&self, directory: usize, name: &TopicPartition) {
+        self.checkpoints[directory].post(Report::Gone(name.clone(), oneshot::channel().0));
+    }
+
+    /// The directory that the metadata name for this broker's replica.
+    pub fn assigned_directory(&self, id: TopicIdPartition) -> Option<Uuid> {
+        self.image.as_ref()?.partition(id)?.directory_of(self.ctx.node)
+    }
+
+    /// Corrects the directory that the metadata name for a replica. A move that waits for them goes on if it is right.
+    pub fn align(&mut self, id: TopicIdPartition) {
+        let (Some(image), Some(assigned)) = (&self.image, self.assigned_directory(id)) else { return };
+        let directories = &self.ctx.directories;
+        let index = directories.with_id(assigned);
+        let is_known = image.version().has_directories();
+        let is_forgotten = instrument::planted!(failed_move_stays_assigned) && index.is_some();
+        let wanted = match (self.slots.get(&id), self.placement.moves.get_mut(&id)) {
+            _ if self.placement.offline.contains(&id) => {
+                let passes_for_online = match index {
+                    Some(index) => !directories.is_offline(index),
+                    None => [MIGRATING, UNASSIGNED].contains(&assigned),
+                };
+                if passes_for_online && !is_forgotten { LOST } else { assigned }
+            }
+            (_, Some(ReplicaMove { to, stage: MoveStage::Announced(waiting), .. })) => {
+                if (index == Some(*to) || !is_known)
+                    && let Some(reply) = waiting.take()
+                {
+                    _ = reply.send(());
+                }
+                directories.all[*to].id
+            }
+            (_, Some(ReplicaMove { stage: MoveStage::Switching { .. }, .. })) => assigned,
+            (Some(Slot::Open(hosted, _)), _) if !is_forgotten => directories.all[hosted.place.directory].id,
+            _ => assigned,
+        };
+        if wanted == assigned || !is_known {
+            return;
+        }
+        // Only Kafka's controller needs the id of a broker's only directory, and no simulated cluster has one.
+        let is_needed = directories.are_several
+            || directories.is_cordoned(0)
+            || assigned == LOST
+            || directories.dir(0).disk().0.root().is_some();
+        if is_needed {
+            directories.assign(id, wanted);
+        }
+    }
+
+    pub fn align_all(&mut self) {
+        for id in Vec::from_iter(self.slots.keys().copied()) {
+            self.align(id);
+        }
+    }
+
+    /// Takes the replicas of a failed directory offline, and calls off the moves to it.
+    pub fn directory_failed(&mut self, directory: usize) {
+        self.admission.give_up(directory);
+        for id in Vec::from_iter(self.slots.keys().copied()) {
+            if let Some(Slot::Open(hosted, _)) = self.slots.get(&id)
+                && hosted.place.directory == directory
+            {
+                let name = hosted.name.clone();
+                self.take_offline(id, &name);
+            } else if self.placement.moves.get(&id).is_some_and(|present| present.to == directory) {
+                self.cancel_move(id);
+            }
+        }
+    }
+
+    /// Stops serving a replica until the next start, and leaves its files alone.
+    pub fn take_offline(&mut self, id: TopicIdPartition, name: &TopicPartition) {
+        if self.placement.offline.insert(id) {
+            self.ctx.env.report(Fact::ReplicaOffline { partition: name.clone(), topic_id: id.topic_id });
+        }
+        match self.slots.insert(id, Slot::Failed) {
+            Some(Slot::Open(mut hosted, waiting)) => {
+                self.unhost(&mut hosted, Event::LogFailed);
+                self.again(waiting);
+            }
+            Some(Slot::Opening { waiting, .. }) => self.again(waiting),
+            Some(Slot::Failed) | None => {}
+        }
+        self.cancel_move(id);
+        self.align(id);
+    }
+}

@@ -1,0 +1,126 @@
+//! Opens the directories of a node, and marks them at its stop.
+
+use std::sync::Arc;
+
+use config::Config;
+use protocol::{BrokerEpoch, Uuid};
+use rand::Rng;
+use runtime::{Disk, Env};
+use storage::{DiskError, LogDir, OpenError, Startup};
+
+use super::error::StartError;
+use super::identity::{Identity, IdentityError};
+use crate::quorum::METADATA_TOPIC;
+use crate::shard::{Directory, Shards, Storage, announce_offline};
+
+/// The directories of a node that starts.
+pub struct Opened {
+    /// The directory of the metadata log.
+    pub home: LogDir,
+    /// It has the id of that directory.
+    pub identity: Identity,
+    /// The entries of `log.dirs` that could be opened. A broker has at least one.
+    pub for_replicas: Vec<Directory>,
+}
+
+/// Opens all directories, and formats the new ones. `home_disk` is for the metadata log.
+pub async fn open(env: &Env, config: &Config, home_disk: Disk) -> Result<Opened, StartError> {
+    let layout = config.layout();
+    for name in layout.all().skip(1) {
+        // A second metadata log would begin empty, and its node would forget its votes.
+        let dir = format!("{METADATA_TOPIC}-0");
+        if env.disk(name).list(&dir).await.is_ok() {
+            let why = format!(
+                "the metadata log is expected in {}\n  set `metadata.log.dir={name}`, or move the log there",
+                layout.for_metadata
+            );
+            return Err(OpenError::Malformed { path: format!("{name}/{dir}"), why }.into());
+        }
+    }
+    let (home, startup) = LogDir::open(home_disk).await?;
+    warn_of_notes(&layout.for_metadata, &startup);
+    let identity = Identity::of(env, config, &home, &startup).await?;
+    let storage = Storage { dir: home.clone(), startup: Arc::new(startup) };
+    let mut opened = Opened { home, identity, for_replicas: Vec::new() };
+    if !config.is_broker {
+        return Ok(opened);
+    }
+    let mut failure = None;
+    for name in layout.for_replicas {
+        if name == layout.for_metadata {
+            opened.for_replicas.push(Directory { name, id: opened.identity.directory_id, storage: storage.clone() });
+            continue;
+        }
+        match opened.open_further(env, &name).await {
+            Ok((mut dir, mut startup)) => {
+                let id = opened.check_id(&name, &startup)?;
+                dir.keep_own_files_in(&opened.home, id, &mut startup).await?;
+                warn_of_notes(&name, &startup);
+                opened.for_replicas.push(Directory { name, id, storage: Storage { dir, startup: Arc::new(startup) } });
+            }
+            Err(StartError::LogDir(OpenError::Disk(error)) | StartError::Identity(IdentityError::Disk(error))) => {
+                announce_offline(env, &name, &error.to_string());
+                failure = Some(error);
+            }
+            Err(StartError::LogDir(error)) => {
+                return Err(OpenError::Malformed { path: name, why: error.to_string() }.into());
+            }
+            Err(error) => return Err(OpenError::Malformed { path: name, why: error.to_string() }.into()),
+        }
+    }
+    match failure {
+        Some(error) if opened.for_replicas.is_empty() => Err(OpenError::Disk(error).into()),
+        _ => Ok(opened),
+    }
+}
+
+impl Opened {
+    /// Opens a directory without the metadata log. Its properties have an id afterwards.
+    async fn open_further(&self, env: &Env, name: &str) -> Result<(LogDir, Startup), StartError> {
+        let (dir, mut startup) = LogDir::open(env.disk(name)).await?;
+        let mut rng = env.rng(&format!("identity/{name}"));
+        let fresh = || Uuid::from_halves(rng.next_u64(), rng.next_u64());
+        let Identity { node_id, cluster_id, .. } = &self.identity;
+        let identity = Identity::settle(*node_id, Some(cluster_id), None, &dir, &startup, fresh).await?;
+        startup.properties = Some(identity.properties());
+        // After a crash, the names of the logs that were found may not be durable yet.
+        dir.sync_names().await.map_err(OpenError::Disk)?;
+        Ok((dir, startup))
+    }
+
+    fn check_id(&self, name: &str, startup: &Startup) -> Result<Uuid, OpenError> {
+        let id = startup.properties.as_ref().and_then(|it| it.directory_id).expect("it is formatted");
+        if id == self.identity.directory_id || self.for_replicas.iter().any(|other| other.id == id) {
+            let why = format!("another directory of this node has directory.id={id}, too: is one a copy or a link?");
+            return Err(OpenError::Malformed { path: format!("{name}/meta.properties"), why });
+        }
+        Ok(id)
+    }
+}
+
+fn warn_of_notes(directory: &str, startup: &Startup) {
+    for note in &startup.notes {
+        tracing::warn!(directory, "{note}");
+    }
+}
+
+/// The registration that has ended with a clean stop, if every entry of `log.dirs` proves that.
+pub fn previous_epoch(config: &Config, opened: &[Directory]) -> BrokerEpoch {
+    let first = opened[0].storage.startup.clean;
+    let agreeing = opened.iter().filter(|directory| directory.storage.startup.clean == first).count();
+    match first {
+        Some(epoch) if agreeing == config.layout().for_replicas.len() => epoch,
+        _ => BrokerEpoch::NONE,
+    }
+}
+
+/// Marks the online directories as clean. If one is offline, the marks name no epoch: the broker has lost replicas,
+/// even if that directory is taken out of `log.dirs` before the next start.
+pub async fn mark_clean(shards: &Shards, epoch: BrokerEpoch) -> Result<(), DiskError> {
+    let directories = shards.directories();
+    let epoch = if directories.offline_count() == 0 { epoch } else { BrokerEpoch::NONE };
+    for index in (0..directories.all.len()).filter(|index| !directories.is_offline(*index)) {
+        directories.dir(index).mark_clean(epoch).await?;
+    }
+    Ok(())
+}

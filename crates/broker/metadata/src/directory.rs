@@ -1,0 +1,46 @@
+//! The log directory of a replica, and whether it is online (KIP-858).
+
+use protocol::{NodeId, Uuid};
+
+use crate::broker::BrokerRegistration;
+use crate::partition::PartitionRegistration;
+
+/// The replica is older than the ids of directories. Its broker will report where it is.
+pub const MIGRATING: Uuid = Uuid::ZERO;
+/// The broker has several directories, and will report which it has chosen.
+pub const UNASSIGNED: Uuid = Uuid::from_halves(0, 1);
+/// The replica is in some directory that is offline.
+pub const LOST: Uuid = Uuid::from_halves(0, 2);
+
+impl PartitionRegistration {
+    /// The directory of a broker's replica; `None` if the broker has no replica.
+    pub fn directory_of(&self, node: NodeId) -> Option<Uuid> {
+        self.directories.get(self.replicas.iter().position(|replica| *replica == node)?).copied()
+    }
+}
+
+impl BrokerRegistration {
+    /// Whether this broker is known to report the directories of its replicas. Earlier releases have one directory and
+    /// report nothing, so their replicas keep the id of a disk that was replaced.
+    pub(crate) fn reports_directories(&self) -> bool {
+        self.log_dirs.len() > 1 || self.cordoned.is_some()
+    }
+
+    /// Whether this is the id of a directory that the broker has not registered, or has reported as failed.
+    pub(crate) fn lacks(&self, directory: Uuid) -> bool {
+        !self.log_dirs.is_empty()
+            && ![MIGRATING, UNASSIGNED].contains(&directory)
+            && !self.log_dirs.contains(&directory)
+    }
+
+    /// Whether this broker's replica of a partition is in an offline directory.
+    pub fn has_offline(&self, partition: &PartitionRegistration) -> bool {
+        partition.directory_of(self.id).is_some_and(|it| it == LOST || self.reports_directories() && self.lacks(it))
+    }
+
+    /// Whether none of its directories takes new replicas.
+    pub(crate) fn is_cordoned(&self) -> bool {
+        let Some(cordoned) = &self.cordoned else { return false };
+        !self.log_dirs.is_empty() && self.log_dirs.iter().all(|directory| cordoned.contains(directory))
+    }
+}
