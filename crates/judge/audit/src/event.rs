@@ -129,6 +129,11 @@ pub fn partition_of_mut(what: &mut Observation) -> Option<&mut TopicPartition> {
     partition_in!(what)
 }
 
+/// The milestone for a replica that is offline because of a log directory.
+pub fn offline_note(partition: &TopicPartition) -> Observation {
+    Observation::Note { what: format!("its replica of {partition} is offline with a log directory") }
+}
+
 /// Whether each batch of records causes such an event.
 pub const fn is_of_records(what: &Observation) -> bool {
     use Observation::{Acknowledged, Appended, HighWatermark, Served};

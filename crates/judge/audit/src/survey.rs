@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use protocol::run_time::Time;
-use protocol::{Chunks, Timestamp};
+use protocol::{Chunks, Timestamp, Uuid};
 
 /// The hosts of the cluster at one instant.
 #[derive(Default, Debug)]
@@ -38,6 +38,37 @@ pub struct HostSurvey {
     pub checkpoints: BTreeMap<String, Chunks>,
     /// The paths of the files that have bytes which a fault has changed.
     pub damaged: Vec<String>,
+    /// The entries of `log.dirs`, if there are several. `files` and `checkpoints` have those that are online, as one.
+    pub directories: Vec<SurveyedDirectory>,
+}
+
+/// One of several log directories.
+#[derive(Debug)]
+pub struct SurveyedDirectory {
+    pub(crate) name: String,
+    pub(crate) id: Option<Uuid>,
+    /// The topic of each log, by the name of the log's directory.
+    pub(crate) logs: BTreeMap<String, Uuid>,
+}
+
+impl SurveyedDirectory {
+    /// Whether [`Self::new`] needs the file at this path.
+    pub fn needs(path: &str) -> bool {
+        path == "meta.properties" || path.ends_with("/partition.metadata")
+    }
+
+    pub fn new(name: String, files: &BTreeMap<String, Chunks>) -> Self {
+        let mut directory = Self { name, id: None, logs: BTreeMap::new() };
+        for (path, content) in files {
+            let text = String::from_utf8(content.to_vec()).unwrap_or_default();
+            let id_after = |key: &str| text.lines().find_map(|line| Uuid::parse(line.strip_prefix(key)?));
+            match path.split_once('/') {
+                Some((log, _)) => directory.logs.extend(id_after("topic_id: ").map(|id| (log.to_owned(), id))),
+                None => directory.id = id_after("directory.id="),
+            }
+        }
+        directory
+    }
 }
 
 impl HostSurvey {
@@ -52,6 +83,7 @@ impl HostSurvey {
             files: Vec::new(),
             checkpoints: BTreeMap::new(),
             damaged: Vec::new(),
+            directories: Vec::new(),
         }
     }
 }

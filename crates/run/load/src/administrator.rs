@@ -10,6 +10,7 @@ use protocol::run_time::Time;
 use protocol::{ErrorCode, NodeId, Offset, Str, TopicPartition, Uuid};
 
 use crate::access::Change;
+use crate::directories::Moves;
 use crate::record::Recorder;
 
 /// A request with everything that it needs.
@@ -25,6 +26,7 @@ pub enum TopicRequest {
     ElectUnclean(Vec<i32>),
     Reassign(BTreeMap<i32, Vec<NodeId>>),
     Wait(Duration),
+    Move(Moves),
     Cancel(Vec<i32>),
     /// To this number of partitions.
     Grow(i32),
@@ -56,6 +58,7 @@ pub async fn carry_out(
                 TopicRequest::ElectUnclean(partitions) => admin.elect_unclean_leaders(topic, partitions.clone()).await,
                 TopicRequest::Reassign(replicas) => admin.reassign(topic, replicas).await,
                 TopicRequest::Wait(time) => break admin.cluster().env().sleep(*time).await,
+                TopicRequest::Move(moves) => break moves.begin(admin).await?,
                 TopicRequest::Cancel(partitions) => admin.cancel_reassignments(topic, partitions).await,
                 TopicRequest::Grow(count) => admin.grow_topic(topic, *count).await,
                 TopicRequest::Access(change) => change.make(admin).await,

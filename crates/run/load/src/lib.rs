@@ -13,6 +13,7 @@ mod consumer;
 mod content;
 pub mod curve;
 mod dead_letters;
+pub mod directories;
 pub mod echo;
 mod ends;
 pub mod epochs;

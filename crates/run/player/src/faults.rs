@@ -253,6 +253,9 @@ fn describe(line: &FaultLine, hosts: &[String], links: Option<&Sides>) -> String
             many => format!("{word} among {}", side(many)),
         },
         Some((from, to)) => format!("{word} {} {way} {}", side(from), side(to)),
-        None => format!("{word} {}", side(hosts)),
+        None => match &line.details.dir {
+            Some(dir) => format!("{word} {} ({})", side(hosts), dir.value),
+            None => format!("{word} {}", side(hosts)),
+        },
     }
 }

@@ -155,17 +155,23 @@ impl<'a> Processes<'a> {
         {
             properties.insert("advertised.listeners".to_owned(), public);
         }
+        scenario::node::confine_directories(&mut properties, DEVICE);
         properties
     }
 
     fn variables(&self, host: &str, home: &Path) -> Variables {
         let mut all = self.properties(host);
-        all.insert("log.dirs".to_owned(), home.join(DEVICE).display().to_string());
+        let data = home.join(DEVICE).display().to_string();
+        scenario::node::confine_directories(&mut all, &data);
         let of_scenario = properties(self.plan, host);
         let mut scenario_lines = Vec::new();
         let mut node_lines = Vec::new();
         for (name, value) in &all {
-            let lines = if of_scenario.contains_key(name) { &mut scenario_lines } else { &mut node_lines };
+            let lines = if of_scenario.contains_key(name) && name != "log.dirs" {
+                &mut scenario_lines
+            } else {
+                &mut node_lines
+            };
             lines.push(format!("{name}={}", value.replace('\\', "\\\\").replace('\n', "\\n")));
         }
         let brokers: Vec<String> =
@@ -182,7 +188,7 @@ impl<'a> Processes<'a> {
         variables.set("ADVERTISED_CONTROLLER_PORT", self.endpoint(host, CONTROLLER_PORT).public.port);
         variables.set("VOTERS", &all["controller.quorum.voters"]);
         variables.set("BROKERS", brokers.join(","));
-        variables.set("DATA", &all["log.dirs"]);
+        variables.set("DATA", &data);
         variables.set("PROPERTIES_FILE", home.join("server.properties").display());
         variables.set("NODE_PROPERTIES", node_lines.join("\n"));
         variables.set("SCENARIO_PROPERTIES", scenario_lines.join("\n"));

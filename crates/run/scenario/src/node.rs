@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use config::directories::{LOG_DIRS, Layout, is_same};
 use config::{Config, InitialControllers, Numbers};
 use history::hosts::{DEVICE, is_broker, node_id};
 use probe::Scale;
@@ -12,7 +13,7 @@ use runtime::Address;
 use crate::fault::Action;
 use crate::model::shape::Unusual;
 use crate::model::{Scenario, Timers};
-use crate::property::{OF_SOCKETS, range_in_worlds};
+use crate::property::{OF_DIRECTORIES, OF_SOCKETS, range_in_worlds};
 
 /// The port for clients and other brokers.
 pub const PORT: u16 = 9092;
@@ -124,7 +125,40 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     properties.extend(scenario.cluster.config.clone());
     properties.extend(scenario.cluster.host_config.get(host).cloned().unwrap_or_default());
     properties.retain(|name, _| range_in_worlds(name).is_none() && !OF_SOCKETS.contains(&name.as_str()));
+    if !is_broker(host) || layout_in(&properties).for_replicas.len() < 2 {
+        properties.retain(|name, _| !OF_DIRECTORIES.contains(&name.as_str()));
+    }
     properties
+}
+
+/// The directories of a host. Each is a disk of that name in a simulated world.
+pub fn layout(scenario: &Scenario, host: &str) -> Layout {
+    layout_in(&properties(scenario, host))
+}
+
+fn layout_in(properties: &BTreeMap<String, String>) -> Layout {
+    Layout::new(properties.get(LOG_DIRS).map_or(DEVICE, String::as_str), properties)
+}
+
+/// Puts the directories of a node below `root`. A real process must not use the paths that a scenario names.
+pub fn confine_directories(properties: &mut BTreeMap<String, String>, root: &str) {
+    let layout = layout_in(properties);
+    if layout.for_replicas.len() < 2 {
+        properties.insert(LOG_DIRS.to_owned(), root.to_owned());
+        return;
+    }
+    for name in OF_DIRECTORIES {
+        let Some(value) = properties.get_mut(name) else { continue };
+        let mut paths = Vec::new();
+        for (index, dir) in layout.all().enumerate() {
+            if value.split(',').any(|entry| is_same(entry.trim(), dir)) {
+                paths.push(format!("{root}/{index}"));
+            }
+        }
+        if !paths.is_empty() {
+            *value = paths.join(",");
+        }
+    }
 }
 
 /// The value to which the scenario scales a limit or a lifetime of all nodes.
@@ -195,7 +229,7 @@ pub fn node_properties(
     set("listeners", listeners.join(","));
     set("controller.listener.names", "CONTROLLER".to_owned());
     set("controller.quorum.voters", voters.join(","));
-    set("log.dirs", DEVICE.to_owned());
+    properties.entry(LOG_DIRS.to_owned()).or_insert_with(|| DEVICE.to_owned());
     properties
 }
 

@@ -3,6 +3,7 @@
 
 use std::ops::RangeInclusive;
 
+use config::directories::{CORDONED, LOG_DIRS, METADATA_DIR};
 use config::names::{self, Standing};
 use config::validation;
 use probe::Scale;
@@ -19,8 +20,6 @@ pub(super) const OURS: &[&str] = &[
     "listener.security.protocol.map",
     "listeners",
     "log.dir",
-    "log.dirs",
-    "metadata.log.dir",
     "node.id",
     "process.roles",
     "security.inter.broker.protocol",
@@ -29,6 +28,9 @@ pub(super) const OURS: &[&str] = &[
 
 /// With it the log names the voters, and so many controllers vote at first.
 pub(super) const FIRST_VOTERS: &str = "wavetank.world.voters";
+
+/// Properties that have an effect only if `log.dirs` has several entries.
+pub(super) const OF_DIRECTORIES: [&str; 3] = [LOG_DIRS, METADATA_DIR, CORDONED];
 
 /// The properties of security and quotas that a scenario sets as numbers, each with its range.
 const OF_SECURITY: &[(&str, std::ops::RangeInclusive<u64>)] = &[
@@ -177,7 +179,7 @@ mod tests {
         assert_eq!(check(PropertyOf::Topic, "cleanup.policy", "compact"), Ok(()));
         assert!(matches!(check(PropertyOf::Node, "num.io.threads", "8"), Err(PropertyProblem::Idle(_))));
         assert!(matches!(check(PropertyOf::Node, "log.retention.ms", "1h"), Err(PropertyProblem::Value(_))));
-        assert_eq!(check(PropertyOf::Node, "log.dirs", "data"), Err(PropertyProblem::Ours));
+        assert_eq!(check(PropertyOf::Node, "log.dir", "data"), Err(PropertyProblem::Ours));
         assert_eq!(check(PropertyOf::Node, "log.retention", "1"), Err(PropertyProblem::Name));
     }
 }

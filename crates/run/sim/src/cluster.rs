@@ -7,17 +7,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::HostDisk;
-use history::hosts::{DEVICE, node_id, twin_of};
+use history::hosts::{node_id, twin_of};
 use load::echo;
 use load::start::ClientHosts;
 use program_host::Instance;
 use protocol::NodeId;
 use runtime::Env;
 use scenario::hardware::{client_threads, disk_of, link, link_between_racks, machine_of, pauses_of, stalls_of};
+use scenario::node::layout;
 use scenario::{Scenario, buffers, client_host};
 use tokio::sync::Notify;
 use world::{HostId, LinkProfile, SocketBuffers, World};
 
+use crate::disks::NodeDisks;
 use crate::secure::Secure;
 
 pub use load::start::ClientProgram;
@@ -45,6 +47,7 @@ pub struct SimulatedCluster {
     /// Whether those who get its disks can read [packed](runtime::Packed) files.
     pub(crate) keeps_packed: bool,
     pub(crate) secure: Option<Secure>,
+    pub(crate) node_disks: NodeDisks,
 }
 
 impl Drop for SimulatedCluster {
@@ -103,9 +106,11 @@ impl SimulatedCluster {
         mut named: impl FnMut(HostId, &str, NodeId),
     ) -> Self {
         let mut nodes = BTreeMap::new();
+        let node_disks = NodeDisks::default();
         for host in scenario.cluster.hosts() {
             let id = world.add_host(&host);
             named(id, &host, node_id(&host));
+            node_disks.add(id, layout(scenario, &host));
             nodes.insert(host, id);
         }
         let clients = clients
@@ -127,6 +132,7 @@ impl SimulatedCluster {
             instances: BTreeMap::new(),
             before_start: Box::new(|_| {}),
             keeps_packed: false,
+            node_disks,
             secure: Secure::of(scenario),
         };
         cluster.hardware(scenario);
@@ -148,7 +154,9 @@ impl SimulatedCluster {
                 self.join(*host, *other, profile);
             }
             if disk_of(scenario, name) != disk_of(scenario, "") {
-                self.world.set_disk(*host, DEVICE, disk_of(scenario, name));
+                for device in layout(scenario, name).all() {
+                    self.world.set_disk(*host, device, disk_of(scenario, name));
+                }
             }
         }
         for (name, host) in &self.nodes {
@@ -248,8 +256,11 @@ impl SimulatedCluster {
     pub fn start(&mut self, host: &str) -> bool {
         let Some(id) = self.id(host) else { return false };
         if self.world.is_running(id) {
+            // A broker with several directories outlives the failure of one.
+            self.node_disks.repair(id);
             return false;
         }
+        self.node_disks.process_starts(id);
         let serves = self.nodes.contains_key(host) || self.twins.contains_key(host);
         if serves {
             let disk = self.disk(host, id);
@@ -348,12 +359,11 @@ impl SimulatedCluster {
     }
 
     fn disk(&self, host: &str, id: HostId) -> HostDisk {
-        let files = if self.keeps_packed {
-            self.world.packed_files(id, DEVICE, |_| true)
-        } else {
-            self.world.files(id, DEVICE)
+        let read = |device: &str| {
+            if self.keeps_packed { self.world.packed_files(id, device, |_| true) } else { self.world.files(id, device) }
         };
-        let damage = self.world.damage(id, DEVICE);
+        let files = self.node_disks.files(&self.world, id, read);
+        let damage = self.node_disks.damage(&self.world, id);
         HostDisk { host: host.into(), node: node_id(host), files, damage }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use audit::event::Stamped;
 use history::History;
-use history::hosts::{DEVICE, partition_of_file};
+use history::hosts::partition_of_file;
 use transcript::{Moment, Recorder};
 use world::causes::Causes;
 use world::{SentFrame, World};
@@ -55,7 +55,10 @@ pub(super) fn transcribe(world: &World, recorder: &Recorder) -> impl Drop {
             recorder.event(
                 (Moment::of_event(event.at.0, event.id), world.name(host)),
                 &event.what,
-                |partition| world.files_where(host, DEVICE, |path| partition_of_file(path).as_ref() == Some(partition)),
+                |partition| {
+                    let is_own = |path: &str| partition_of_file(path).as_ref() == Some(partition);
+                    world.devices(host).iter().flat_map(|device| world.files_where(host, device, is_own)).collect()
+                },
                 || world.take_backtrace(),
             );
         }

@@ -16,6 +16,7 @@ mod content;
 pub mod control;
 mod core;
 mod delayed_plants;
+mod disks;
 mod ending;
 mod evidence;
 mod fail_fast;

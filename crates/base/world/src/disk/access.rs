@@ -189,7 +189,10 @@ impl Inner {
     /// When an operation on a range of a file ends. Without a machine it takes `time`.
     fn end_of(&mut self, disk: &SimDisk, cost: Cost, time: u64, file: Option<u64>, range: std::ops::Range<u64>) -> u64 {
         let bytes = range.end - range.start;
-        let file = file.map(|file| (disk.host.0, file));
+        // The disks of a host share its drive, and each numbers its own files.
+        let devices = &self.hosts[disk.host.index()].devices;
+        let device = if devices.len() > 1 { devices.keys().filter(|name| **name < disk.device).count() } else { 0 };
+        let file = file.map(|file| (disk.host.0, file | (device as u64) << 48));
         let (work, runs, moved) = match cost {
             Cost::Read => (Work::File, 0, bytes),
             // Linux adds pages to a file in runs whose lengths are powers of two.
@@ -237,6 +240,7 @@ impl Inner {
                 for path in std::iter::once(path.to_owned()).chain(victims.collect::<Vec<_>>()) {
                     let cause = Cause(self.current);
                     if error {
+                        self.report(disk.host, runtime::Fact::DiskRefused { device: Arc::clone(&disk.device) });
                         self.observe(
                             Some(disk.host),
                             cause,

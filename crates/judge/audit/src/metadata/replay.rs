@@ -368,7 +368,34 @@ impl MetadataBroker {
         if !it.log_dirs.is_empty() {
             next.record.log_dirs.clone_from(&it.log_dirs);
         }
+        if it.cordoned_log_dirs.is_some() {
+            next.record.cordoned_log_dirs.clone_from(&it.cordoned_log_dirs);
+        }
         Ok(next)
+    }
+
+    /// The ids of its online log directories.
+    pub fn directories(&self) -> &[Uuid] {
+        &self.record.log_dirs
+    }
+
+    /// The log directory of its replica of a partition.
+    pub fn directory_of(&self, partition: &MetadataPartition) -> Option<Uuid> {
+        let index = partition.replicas.iter().position(|id| *id == self.record.broker_id)?;
+        partition.directories.get(index).copied()
+    }
+
+    /// Whether it is neither fenced nor shutting down, and its replica is not in an offline directory (KIP-858). Of a
+    /// broker that has never spoken of several directories, an unknown id is that of a replaced disk.
+    pub fn can_lead(&self, partition: &MetadataPartition) -> bool {
+        const LOST: u128 = 2;
+        let has_several = self.directories().len() > 1 || self.record.cordoned_log_dirs.is_some();
+        let is_offline = self.directory_of(partition).is_some_and(|id| match u128::from_be_bytes(id.0) {
+            ..LOST => false,
+            LOST => true,
+            _ => has_several && !self.directories().contains(&id),
+        });
+        !self.fenced && !self.leaving && !is_offline
     }
 }
 

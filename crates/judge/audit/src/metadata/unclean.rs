@@ -26,7 +26,7 @@ pub(super) fn needless(
         if before.removing.contains(&before.leader) && is_proposed(&partition, before, after.leader) {
             return None;
         }
-        let can_lead = |id: i32| state.brokers.get(&id).is_some_and(|broker| !broker.fenced && !broker.leaving);
+        let can_lead = |id: i32| state.brokers.get(&id).is_some_and(|broker| broker.can_lead(after));
         let passed = passed_over(before, after, can_lead)?;
         let mut violation = Violation::new("an unclean leader was elected although a complete replica could lead")
             .with("election", format!("{partition}: {} leads epoch {}", HostOf(after.leader), after.leader_epoch))

@@ -154,6 +154,14 @@ impl Impact {
                     on(&mut impact, Harm::Rot);
                 }
             },
+            // The budget counts by nodes, so it takes all replicas of the broker for those of the dead disk.
+            Action::Directory(fault) if fault.is_failure() => {
+                grey(&mut impact);
+                away(&mut impact);
+                later(&mut impact);
+                on(&mut impact, Harm::DropsPages);
+            }
+            Action::Directory(_) => {}
             Action::Clock(action) => match action {
                 // Sessions and timeouts use the monotonic clock. Of these faults only a drift changes it, and only a
                 // little.

@@ -132,6 +132,7 @@ impl Abilities {
             Action::Upgrade(_) => return Err(UnsupportedFault::Upgrade),
             Action::Voters(_) => return Err(UnsupportedFault::Voters),
             Action::ForceError(_) | Action::Security(_) => return Err(UnsupportedFault::OnlySimulated { word }),
+            Action::Directory(_) => return Err(UnsupportedFault::OnlySimulated { word }),
             Action::BrokerConfig(_) => return Err(UnsupportedFault::BrokerConfig),
             Action::Topic(_) if fault.details.for_good => return Err(UnsupportedFault::ForGood),
             Action::Topic(action) => {

@@ -111,6 +111,7 @@ struct RunPast<'a> {
     states: BTreeMap<TopicPartition, Vec<StateSince<'a>>>,
     /// By host: when its processes began and ended, and whether one ran from then on.
     processes: BTreeMap<&'a str, Vec<(u64, bool)>>,
+    notes: Vec<&'a Stamped>,
 }
 
 /// Every outage, in order of time.
@@ -187,7 +188,8 @@ impl<'a> RunPast<'a> {
                 _ => {}
             }
         }
-        Self { scene, states, processes }
+        let notes = scene.milestones.iter().filter(|event| matches!(event.what, Observation::Note { .. })).collect();
+        Self { scene, states, processes, notes }
     }
 
     fn row(&self, outage: &[(Gap, &TopicPartition)], of: u64) -> OutageRow {
@@ -337,6 +339,11 @@ impl<'a> RunPast<'a> {
         let hosts = state.isr.iter().map(|node| host_of(*node));
         let ill = hosts.filter_map(|host| Some((self.ill(&host, at)?, host)));
         let mut ill = ill.map(|(ill, host)| format!("{host} was {ill}"));
+        let offline = self.offline_replicas(partition, at);
+        if state.leader.is_none() && !offline.is_empty() {
+            let why: Vec<String> = offline.into_values().chain(ill).collect();
+            return Some(format!("no leader; {}", why.join(", ")));
+        }
         if state.leader.is_none() {
             let why: Vec<String> = ill.collect();
             let why = if why.is_empty() { String::new() } else { format!(", and {}", why.join(", ")) };
@@ -346,10 +353,14 @@ impl<'a> RunPast<'a> {
         if let Some(ill) = self.ill(&leader, at) {
             return Some(format!("led by {leader}, which was {ill}"));
         }
+        if let Some(why) = state.isr.iter().find_map(|node| offline.get(node)) {
+            return Some(format!("led by {leader}, and {why}"));
+        }
         let topic = self.scene.setup.topics.iter().find(|topic| topic.name == *partition.topic);
         let least = topic.map_or(1, |topic| topic.min_isr.min(topic.replicas.into()));
         if i32::try_from(state.isr.len()).is_ok_and(|len| len < least) {
-            return Some(format!("ISR {} below min.insync.replicas = {least}, led by {leader}", nodes(state.isr)));
+            let why: String = offline.values().map(|why| format!("; {why}")).collect();
+            return Some(format!("ISR {} below min.insync.replicas = {least}, led by {leader}{why}", nodes(state.isr)));
         }
         if let Some(ill) = ill.next() {
             return Some(format!("led by {leader}, which waited for its ISR: {ill}"));
@@ -365,6 +376,29 @@ impl<'a> RunPast<'a> {
         self.scene
             .quota(gap, partition)
             .or_else(|| Some(format!("led by {leader}, which had a fault ({})", fault.label)))
+    }
+
+    /// The running brokers that had their replica in a failed log directory, each with the words for that.
+    fn offline_replicas(&self, partition: &TopicPartition, at: u64) -> BTreeMap<NodeId, String> {
+        const OF_DISKS: [&str; 5] = ["fail_disk", "read_error", "write_error", "fsync_error", "disk_full"];
+        let note = audit::event::offline_note(&named(partition));
+        let mut offline = BTreeMap::new();
+        for event in self.notes.iter().filter(|event| event.at_ns <= at && event.what == note) {
+            let host = event.host.to_string();
+            let mut changes = self.processes.get(&*host).into_iter().flatten();
+            if changes.any(|(since, _)| event.at_ns < *since && *since <= at) {
+                continue;
+            }
+            let is_cause = |span: &&FaultSpan| {
+                span.start_ns <= event.at_ns
+                    && span.hits > 0
+                    && span.hosts.contains(&host)
+                    && OF_DISKS.contains(&&*span.kind)
+            };
+            let label = self.spans().rfind(is_cause).map_or(String::new(), |span| format!(" ({})", span.label));
+            offline.insert(event.node, format!("its log directory on {host} had failed{label}"));
+        }
+        offline
     }
 
     fn acting(&self, at: u64) -> impl Iterator<Item = (&'a PlayedFault, &'a FaultSpan)> {

@@ -112,6 +112,8 @@ const fn without_effect(action: &Action) -> Option<&'static str> {
         Action::Network(action) => of_network(action),
         Action::Process(action) => of_process(action),
         Action::Disk(action) => of_disk(action),
+        Action::Directory(fault) if fault.is_failure() => "no process used that disk",
+        Action::Directory(_) => "no replica began to move",
         Action::Clock(
             ClockAction::Offset { .. } | ClockAction::Drift { .. } | ClockAction::Jump { .. } | ClockAction::Freeze(_),
         ) => "no process read a wrong time",

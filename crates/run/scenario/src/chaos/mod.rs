@@ -11,6 +11,7 @@
 mod chains;
 mod configs;
 mod dice;
+mod directories;
 mod drawn;
 mod errors;
 mod events;

@@ -133,6 +133,13 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     // Half of the seeds let no single fault follow an event.
     let on_event = if chaos.swarm && dice("out/event").one_in(2) { 0 } else { chaos.on_event };
     let (share_of_chains, kinds) = chains::mixture(chaos, &targets, &mut of_chains);
+    if chaos.chains > 0 && chaos.menu.iter().any(|(word, _)| *word == ChaosWord::FailDisk) {
+        // The budget has the most room for a dead disk before any other fault.
+        let mut of_directories = dice("directories");
+        for at in [0, length / 2 / MS * MS] {
+            lines.add_steps(at, chains::of_directories(&targets, &mut of_directories));
+        }
+    }
     let mut at = 0u64;
     // When the last fault so far begins, and the times at which there is room for a further chain.
     let mut last = 0;

@@ -13,8 +13,7 @@ use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, at_once, elect, held, lasting, returning};
 use crate::chaos::messages::Exchange;
 use crate::chaos::targets::{Targets, placeless};
-use crate::chaos::voters;
-use crate::chaos::{configs, errors, files};
+use crate::chaos::{configs, directories, errors, files, voters};
 use crate::fault::{
     Action, ClientAction, ClockAction, DiskAction, ELR_FEATURE, NetworkAction, ProcessAction, Slower, Target,
     TopicAction, TopicOrder, Upgrade, VoterOrder,
@@ -71,6 +70,8 @@ impl ChaosWord {
             Self::AddVoter => voters::draw(VoterOrder::Add, targets, dice)?,
             Self::RemoveVoter => voters::draw(VoterOrder::Remove, targets, dice)?,
             Self::ReplaceVoter => voters::draw(VoterOrder::Replace, targets, dice)?,
+            Self::FailDisk => directories::failure(targets.with_directories(dice)?, dice),
+            Self::MoveReplicas => directories::moving(targets.with_directories(dice)?, dice),
             Self::AlterConfig => configs::draw(targets, dice)?,
             Self::ForceError => errors::draw(targets, dice)?,
             Self::Upgrade => {

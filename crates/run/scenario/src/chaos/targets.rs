@@ -32,6 +32,7 @@ pub(super) struct Targets {
     transaction_partitions: u32,
     needs_cluster: bool,
     pub voters_change: bool,
+    with_directories: Vec<BrokerDirectories>,
     pub has_unusual_loads: bool,
     pub has_programs: bool,
     /// `replica.lag.time.max.ms` in ns, within what fits a chain.
@@ -40,6 +41,13 @@ pub(super) struct Targets {
     pub is_patient: bool,
     pub keep: Keep,
     pub timers: Timers,
+}
+
+/// A broker with several log directories.
+#[derive(Clone)]
+pub(super) struct BrokerDirectories {
+    pub host: String,
+    pub directories: Vec<String>,
 }
 
 pub(super) struct DrawnPartition {
@@ -67,7 +75,15 @@ impl Targets {
             }
         }
         let ms = |name| timers::number(scenario, name).unsigned_abs().saturating_mul(MS);
+        let mut with_directories = Vec::new();
+        for host in scenario.cluster.broker_hosts() {
+            let directories = node::layout(scenario, &host).for_replicas;
+            if directories.len() > 1 {
+                with_directories.push(BrokerDirectories { host, directories });
+            }
+        }
         Self {
+            with_directories,
             hosts: scenario.cluster.hosts(),
             brokers: scenario.cluster.brokers,
             topics: scenario.topics.clone(),
@@ -87,6 +103,11 @@ impl Targets {
             keep: scenario.expect.keep,
             timers: scenario.cluster.timers,
         }
+    }
+
+    /// A broker with several log directories, if there is one.
+    pub fn with_directories(&self, dice: &mut Dice) -> Option<&BrokerDirectories> {
+        (!self.with_directories.is_empty()).then(|| dice.pick(&self.with_directories))
     }
 
     /// The controllers.

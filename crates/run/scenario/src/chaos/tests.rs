@@ -65,9 +65,13 @@ load.writers.arrivals = ["uniform", "poisson"]
 safety = "all"
 "#;
 
-/// The words that a cluster with static voters and without `[security]` can draw.
+/// The words that a cluster with static voters, single log directories and no `[security]` can draw.
 fn plain_words() -> impl Iterator<Item = &'static ChaosWord> {
-    ChaosWord::ALL.iter().filter(|word| !word.is_of_security() && !word.word().ends_with("_voter"))
+    ChaosWord::ALL.iter().filter(|word| {
+        !word.is_of_security()
+            && !word.word().ends_with("_voter")
+            && !matches!(word, ChaosWord::FailDisk | ChaosWord::MoveReplicas)
+    })
 }
 
 /// The valid scenario with every word in its menu.

@@ -5,10 +5,10 @@ use protocol::ApiKey;
 use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::Fields;
 use crate::fault::content::{Content, WITH_PARTITIONS};
-use crate::fault::disk;
 use crate::fault::forced;
 use crate::fault::message::MessageTerm;
 use crate::fault::until::{self, Until};
+use crate::fault::{directory, disk};
 use crate::term;
 use crate::toml_text::quoted;
 use crate::units::ParseError;
@@ -19,12 +19,14 @@ use crate::units::ParseError;
 pub struct Details {
     /// `with`: only messages with this content.
     pub with: Option<Content>,
-    /// `of`: only messages that name this partition.
+    /// `of`: only messages that name this partition, or only its replica.
     pub of: Option<Spanned<(String, i32)>>,
     /// `until`: a late message arrives in this state, if that comes before its time is up.
     pub until: Option<Spanned<Until>>,
     /// `files`: only operations on the files that match this pattern.
     pub files: Option<String>,
+    /// `dir`: this entry of `log.dirs`.
+    pub dir: Option<Spanned<String>>,
     /// `unclean`: partitions without a leader get one that is not in sync.
     pub unclean: bool,
     /// `for_good`: a deleted topic is not created again.
@@ -73,6 +75,9 @@ impl Details {
         if let Some(to) = self.to {
             keys.push(format!("to = {}", quoted(to.word())));
         }
+        if let Some(dir) = &self.dir {
+            keys.push(format!("dir = {}", quoted(&dir.value)));
+        }
         if self.unclean {
             keys.push("unclean = true".to_owned());
         }
@@ -92,7 +97,11 @@ pub(super) fn read(
     source: &Source,
 ) -> Details {
     let mut details = Details::default();
+    if disk::WORDS.contains(&word) || [directory::FAIL, directory::MOVE].contains(&word) {
+        details.dir = fields.text("dir", problems).map(|dir| Spanned::new(dir.value.to_owned(), dir.span));
+    }
     match word {
+        directory::FAIL | directory::MOVE => details.of = fields.read("of", problems, source, partition),
         "late_message" | "lost_message" | forced::WORD => {
             let with = fields.word("with", Content::WORDS, &[], problems);
             details.of = fields.read("of", problems, source, partition);

@@ -244,13 +244,13 @@ fn which(
     share.or(nth).or(if has_share || has_nth { None } else { default })
 }
 
-/// Reads a host or its disk: `b2` or `b2:/data`. Each node has one disk, which is called `data`.
+/// Reads a host or its disk: `b2` or `b2:/data`. A node with one disk calls it `data`.
 fn disk(text: &str) -> Result<NodeTerm, units::ParseError> {
     let Some((host, device)) = text.rsplit_once(":/") else { return term::node(text) };
     if device != DEVICE {
         let at = text.len() - device.len() - 1..text.len();
         return Err(units::ParseError::new(code::BAD_TERM, at, format!("no node has a disk `/{device}`"))
-            .label(format!("every node has one disk, `/{DEVICE}`")));
+            .label(format!("a single disk is `/{DEVICE}`; the key `dir` names one of several")));
     }
     term::node(host)
 }

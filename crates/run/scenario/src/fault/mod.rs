@@ -9,6 +9,7 @@ mod client;
 mod clock;
 mod content;
 mod details;
+mod directory;
 mod disk;
 mod error_codes;
 mod forced;
@@ -36,6 +37,7 @@ pub use clock::ClockAction;
 pub use content::Content;
 pub(crate) use content::WITH_PARTITIONS;
 pub use details::{Details, Implementation};
+pub use directory::DirectoryFault;
 pub use disk::{DiskAction, Slower};
 pub(crate) use error_codes::Senders;
 pub use error_codes::{can_retry, forced_errors};
@@ -53,8 +55,8 @@ pub use upgrade::{ELR_FEATURE, Upgrade};
 pub use voters::{VoterFault, VoterOrder};
 
 /// Words of `faults` that are not in the world's vocabulary. `heal` ends faults, `run` is not supported by this
-/// version, `rest` is for the clients of loads.
-const BESIDES: &[&str] = &["heal", "run", "rest"];
+/// version, `rest` is for the clients of loads, and the last two are made of other faults and of requests.
+const BESIDES: &[&str] = &["heal", "run", "rest", directory::FAIL, directory::MOVE];
 
 /// Every word that a line of `faults` may have, in the order of the vocabulary, including unsupported ones.
 pub fn words() -> impl Iterator<Item = &'static str> {
@@ -75,6 +77,9 @@ fn reader_of(word: &str) -> Option<Reader> {
         }
         _ if disk::WORDS.contains(&word) => {
             |word, keys, problems, source| disk::read(word, keys, problems, source).map(Action::Disk)
+        }
+        directory::FAIL | directory::MOVE => {
+            |word, keys, problems, source| directory::read(word, keys, problems, source).map(Action::Directory)
         }
         _ if clock::WORDS.contains(&word) => {
             |word, keys, problems, source| clock::read(word, keys, problems, source).map(Action::Clock)
@@ -167,6 +172,7 @@ pub enum Action {
     Network(NetworkAction),
     Process(ProcessAction),
     Disk(DiskAction),
+    Directory(DirectoryFault),
     Clock(ClockAction),
     /// A change by an administrator.
     Topic(TopicAction),
@@ -239,6 +245,7 @@ impl Action {
             Self::Network(action) => action.word(),
             Self::Process(action) => action.word(),
             Self::Disk(action) => action.word(),
+            Self::Directory(fault) => fault.word(),
             Self::Clock(action) => action.word(),
             Self::Topic(action) => action.word(),
             Self::Client(action) => action.word(),
@@ -257,6 +264,7 @@ impl Action {
             Self::Network(action) => action.target(),
             Self::Process(action) => action.target(),
             Self::Disk(action) => action.target(),
+            Self::Directory(fault) => fault.target(),
             Self::Clock(action) => action.target(),
             Self::Client(action) => action.target(),
             Self::Voters(fault) => Target::Hosts(&fault.hosts),
@@ -304,6 +312,7 @@ impl Action {
             Self::Network(_)
             | Self::Process(_)
             | Self::Disk(_)
+            | Self::Directory(_)
             | Self::Clock(_)
             | Self::Topic(_)
             | Self::Client(_)
@@ -320,6 +329,7 @@ impl Action {
     pub const fn may_stop(&self) -> bool {
         match self {
             Self::Disk(action) => action.may_stop(),
+            Self::Directory(fault) => fault.is_failure(),
             Self::Network(_)
             | Self::Process(_)
             | Self::Clock(_)
@@ -337,6 +347,7 @@ impl Action {
     /// Whether the fault has an effect even while the same one is active.
     pub(crate) const fn adds_up(&self) -> bool {
         match self {
+            Self::Directory(_) => true,
             // Two faults that each strike one message strike two.
             Self::Network(NetworkAction::LateMessage { nth, .. } | NetworkAction::LostMessage { nth, .. }) => {
                 nth.is_some()
@@ -358,6 +369,7 @@ impl Action {
             Self::Network(action) => action.has_length(),
             Self::Process(action) => action.has_length(),
             Self::Disk(action) => action.has_length(),
+            Self::Directory(fault) => fault.is_failure(),
             Self::Clock(action) => action.has_length(),
             Self::Topic(action) => action.has_length(),
             Self::Client(action) => action.has_length(),
@@ -373,6 +385,7 @@ impl Action {
             Self::Network(action) => action.arguments(),
             Self::Process(action) => action.arguments(),
             Self::Disk(action) => action.arguments(),
+            Self::Directory(_) => Vec::new(),
             Self::Clock(action) => action.arguments(),
             Self::Topic(action) => action.arguments(),
             Self::Upgrade(upgrade) => vec![format!("level = {}", upgrade.level)],

@@ -206,6 +206,7 @@ impl<'a> Description<'a> {
         for (name, value) in self.settings.iter().filter(|(name, _)| name.value != "broker.rack").cloned() {
             match property::check(PropertyOf::Node, &name.value, &value.value) {
                 Err(PropertyProblem::Ours) => {}
+                _ if property::OF_DIRECTORIES.contains(&name.value.as_str()) && self.count("log.dirs") < Some(2) => {}
                 Err(PropertyProblem::Idle(_))
                     if self.takes_security() && property::is_of_security_table(&name.value) => {}
                 Err(PropertyProblem::Idle(_)) => idle.push(name),

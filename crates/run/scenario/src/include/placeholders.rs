@@ -20,6 +20,9 @@ pub(super) fn drop_unresolved(
             *severity = Severity::Warning;
             return true;
         }
+        if property::OF_DIRECTORIES.contains(&name) {
+            return value.contains(',') && !is_replaced(name);
+        }
         let checked = property::check(PropertyOf::Node, name, value);
         matches!(checked, Ok(()) | Err(PropertyProblem::Value(_))) && !is_replaced(name)
     });

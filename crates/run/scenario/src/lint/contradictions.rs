@@ -209,6 +209,7 @@ fn on_who_is_down(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<R
             Action::Network(_)
             | Action::Process(_)
             | Action::Disk(_)
+            | Action::Directory(_)
             | Action::Clock(_)
             | Action::Topic(_)
             | Action::Client(_)

@@ -68,6 +68,7 @@ impl Lint<'_> {
                 Action::Process(ProcessAction::Stop(_)) => self.scenario.service_hosts(),
                 Action::Process(_)
                 | Action::Disk(_)
+                | Action::Directory(_)
                 | Action::Clock(_)
                 | Action::Topic(_)
                 | Action::Client(_)
@@ -86,6 +87,7 @@ impl Lint<'_> {
         }
         self.follows(fault);
         self.details(fault);
+        self.directories(fault);
         self.forced(fault);
         self.security_fault(fault);
         self.identity(fault);

@@ -5,6 +5,7 @@ mod allowances;
 mod clients;
 mod context;
 mod contradictions;
+mod directories;
 mod faults;
 mod identity;
 mod objectives;

@@ -113,6 +113,8 @@ words! {
     AddPartitions = "add_partitions";
     Upgrade = "upgrade";
     ForceError = "force_error";
+    FailDisk = "fail_disk";
+    MoveReplicas = "move_replicas";
     ExpireCertificate = "expire_certificate";
     ChangePassword = "change_password";
     Revoke = "revoke";
@@ -166,6 +168,8 @@ impl ChaosWord {
                 DiskAction::MisdirectedWrite(..) => Self::MisdirectedWrite,
                 DiskAction::ZeroTail(_) => Self::ZeroTail,
             },
+            Action::Directory(fault) if fault.is_failure() => Self::FailDisk,
+            Action::Directory(_) => Self::MoveReplicas,
             Action::Clock(action) => match action {
                 ClockAction::Offset { .. } => Self::ClockOffset,
                 ClockAction::Drift { .. } => Self::ClockDrift,

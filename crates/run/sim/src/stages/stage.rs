@@ -4,7 +4,6 @@ use std::sync::{Arc, Mutex};
 
 use audit::ProgramRecords;
 use history::Setup;
-use history::hosts::DEVICE;
 use load::producer::RunningProducers;
 use load::record::Recorder;
 use load::start::{echo_partition, load_infos};
@@ -99,6 +98,7 @@ impl<'a> Stage<'a> {
         if let Some(secure) = &mut hosts.secure {
             secure.bridge.clone_from(&bridge);
         }
+        lock(&watch).disks = hosts.node_disks.clone();
         hosts.before_start({
             let watch = Arc::clone(&watch);
             move |disk| lock(&watch).before_start(disk)
@@ -140,15 +140,19 @@ fn follow(world: &World, watch: &Arc<Mutex<Watch>>, fail_fast: &FailFast) {
                 (&event.what, event.host)
             {
                 let dir = format!("{METADATA_TOPIC}-0/");
-                let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
-                watch.before_trim(host.0, files, world.damage(host, DEVICE));
+                let files = watch
+                    .disks
+                    .files(&world, host, |device| world.files_where(host, device, |path| path.starts_with(&dir)));
+                let damage = watch.disks.damage(&world, host);
+                watch.before_trim(host.0, files, damage);
             }
             watch.event(event);
             if let (Observation::LogStart { partition, to, .. }, Some(host)) = (&event.what, event.host) {
                 let dir = format!("{}-{}/", partition.topic, partition.partition);
                 let behind = format!("{dir}{:020}", to.0);
                 let is_passed = |path: &str| path.starts_with(&dir) && path < &*behind && path.contains(".log");
-                watch.before_deletion(host.0, world.packed_files(host, DEVICE, is_passed));
+                let files = watch.disks.files(&world, host, |device| world.packed_files(host, device, is_passed));
+                watch.before_deletion(host.0, files);
             }
             watch.survey(&world, event);
             fail_fast.examine(&watch);

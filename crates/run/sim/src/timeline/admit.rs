@@ -1,7 +1,7 @@
 //! Asks the fault budget whether a fault of a random plan may begin.
 
 use history::Keep;
-use history::hosts::{DEVICE, node_id, partition_of_file};
+use history::hosts::{node_id, partition_of_file};
 use player::SkipReason;
 use scenario::{Action, FaultLine, ProcessAction};
 
@@ -42,7 +42,9 @@ impl Driver<'_> {
             return None;
         }
         hosts.iter().find_map(|host| {
-            let files = self.world.endangered_files(self.cluster.id(host)?, DEVICE);
+            let id = self.cluster.id(host)?;
+            let files: Vec<_> =
+                self.world.devices(id).iter().flat_map(|it| self.world.endangered_files(id, it)).collect();
             let partition =
                 files.iter().filter(|path| path.ends_with(".log")).find_map(|path| partition_of_file(path))?;
             Some(BudgetRefusal::Partition { partition, damaged: vec![node_id(host)] })

@@ -36,7 +36,12 @@ impl Driver<'_> {
         let faults = match &line.action {
             Action::Network(action) => self.network(action, line, hosts, links),
             Action::Process(action) => self.process(action, line, hosts, index, &mut down),
-            Action::Disk(action) => self.disk(action, hosts),
+            Action::Disk(action) => self.disk(action, line, hosts),
+            Action::Directory(fault) if fault.is_failure() => self.dead_disk(line, hosts),
+            Action::Directory(_) => {
+                self.move_replicas(index, line, hosts);
+                Vec::new()
+            }
             Action::Clock(action) => self.clock(action, hosts),
             Action::ForceError(forced) => self.force_error(forced, links),
             // These begin once the timeline has them.
@@ -78,6 +83,10 @@ impl Driver<'_> {
         let mut refinement = Refinement::default();
         refinement.chooses = self.chooser(details);
         refinement.files = details.files.as_deref().map(Glob::new);
+        if matches!(line.action, Action::Directory(_)) {
+            // Only a fault that names files also makes changes of their names fail.
+            refinement.files = Some(Glob::new("*"));
+        }
         if let (Some(until), Action::Network(NetworkAction::LateMessage { by, .. })) = (&details.until, &line.action) {
             refinement.holds = true;
             self.with_watch(|watch| watch.triggers.holds.expect(&line.label, &until.value, Duration::from_nanos(*by)));
@@ -214,11 +223,11 @@ impl Driver<'_> {
         faults.into_iter().map(AnyFault::from).collect()
     }
 
-    fn disk(&self, action: &DiskAction, hosts: &[String]) -> Vec<AnyFault> {
+    fn disk(&self, action: &DiskAction, line: &FaultLine, hosts: &[String]) -> Vec<AnyFault> {
         let mut faults = Vec::new();
         for host in hosts {
             let Some(id) = self.cluster.id(host) else { continue };
-            let disk = Drive::all_of(id);
+            let disk = Drive { host: id, device: line.details.dir.as_ref().map(|dir| dir.value.clone()) };
             faults.push(match action {
                 DiskAction::Slow { read, write, fsync, .. } => {
                     let own = disk_of(self.scenario, host);

@@ -30,7 +30,7 @@ impl Driver<'_> {
         self.timeline.cancel();
         for host in names {
             self.set_clock_right(&host);
-            self.cluster.start(&host);
+            self.start_healed(&host);
         }
         // A request that changed a password or a right may have arrived after the one that undid it.
         for index in 0..self.timeline.faults.len() {

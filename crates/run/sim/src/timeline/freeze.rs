@@ -79,7 +79,7 @@ impl Driver<'_> {
         self.release_all();
         for host in core {
             self.set_clock_right(host);
-            self.cluster.start(host);
+            self.start_healed(host);
         }
         let list = core.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         self.world.observe(None, Observation::Note { what: format!("the core is healed: {list}") });
@@ -105,7 +105,7 @@ impl Driver<'_> {
             }
         }
         self.set_clock_right(host);
-        self.cluster.start(host);
+        self.start_healed(host);
         self.world.observe(None, Observation::Note { what: format!("{host} is looked after") });
     }
 

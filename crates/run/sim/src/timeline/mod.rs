@@ -6,6 +6,7 @@ mod admit;
 mod apply;
 mod cases;
 mod commands;
+mod directories;
 mod driver;
 mod end;
 mod freeze;

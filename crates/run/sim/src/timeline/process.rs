@@ -28,6 +28,7 @@ impl Driver<'_> {
     /// Adds a twin to a host. Returns the world's number of the twin's host.
     pub(super) fn add_twin(&mut self, index: usize, host: &str) -> Option<world::HostId> {
         let on = self.cluster.add_twin(host)?;
+        self.cluster.node_disks.add(on, scenario::node::layout(self.scenario, host));
         self.with_watch(|watch| watch.add_twin(on.0, host, node_id(host)));
         self.processes.twins.push(Twin { index, host: host.to_owned(), started: false });
         Some(on)

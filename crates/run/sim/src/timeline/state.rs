@@ -125,6 +125,7 @@ pub(super) enum JobKind {
         cancel_after: Option<Duration>,
     },
     AddPartitions(u32),
+    Move(load::directories::Moves),
     /// To this level.
     Upgrade(i16),
     AddVoter,

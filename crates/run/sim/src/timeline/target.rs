@@ -150,7 +150,7 @@ impl<'a> Target<'a> for Driver<'a> {
     }
 
     fn is_busy(&self) -> bool {
-        !self.stopping.is_empty() || self.processes.are_busy() || self.topics.are_busy()
+        !self.stopping.is_empty() || self.processes.are_busy() || self.topics.are_busy() || !self.repaired().is_empty()
     }
 
     /// Like a supervisor, also starts them again. A host with a twin waits until that has ended.
@@ -164,6 +164,7 @@ impl<'a> Target<'a> for Driver<'a> {
         let (running, ended): (Vec<_>, Vec<_>) = running.into_iter().partition(|host| self.cluster.is_up(host));
         self.processes.outlived = running;
         faults::start_again(self, &ended);
+        self.restart_repaired();
     }
 
     fn await_event(&mut self, line: usize) {

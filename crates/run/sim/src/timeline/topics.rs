@@ -206,6 +206,7 @@ impl Driver<'_> {
             JobKind::Alter(changes) => vec![TopicRequest::Alter(changes.clone())],
             JobKind::AlterBrokers(node, changes) => vec![TopicRequest::AlterBrokers(*node, changes.clone())],
             JobKind::DeleteRecords(leave) => vec![TopicRequest::DeleteRecords(partitions(), *leave)],
+            JobKind::Move(moves) => vec![TopicRequest::Move(moves.clone())],
             JobKind::Elect { unclean: false } => vec![TopicRequest::Elect(partitions())],
             JobKind::Elect { unclean: true } => vec![TopicRequest::ElectUnclean(partitions())],
             JobKind::Access(change) => vec![TopicRequest::Access(change.clone())],

@@ -13,7 +13,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use audit::event::{Stamped, StampedFact, is_milestone, is_of_records, partition_of};
+use audit::event::{Stamped, StampedFact, is_milestone, is_of_records, offline_note, partition_of};
 use audit::topics::{PresentEvent, Topics};
 use audit::{Checker, Crashes, HostDisk};
 use history::hosts::twin_of;
@@ -28,6 +28,7 @@ use scenario::{Reach, ReachKind};
 
 use crate::control::log::Log;
 use crate::delayed_plants;
+use crate::disks::NodeDisks;
 use crate::goals::Goals;
 use crate::programs::observed::Observed;
 use crate::triggers::{NamedEvent, Triggers, event_of};
@@ -67,6 +68,7 @@ pub struct Watch {
     pub(crate) changes: Changes,
     twins: Twins,
     pub(crate) surveyor: Surveyor,
+    pub(crate) disks: NodeDisks,
     pub removals: Removals,
     pub goals: Goals,
     /// Faults that wait for an event.
@@ -112,6 +114,7 @@ impl Watch {
             changes: Changes::default(),
             twins: Twins::default(),
             surveyor: Surveyor::default(),
+            disks: NodeDisks::default(),
             removals: Removals::default(),
             goals: Goals::new(reach),
             triggers: Triggers::default(),
@@ -172,7 +175,7 @@ impl Watch {
 
     /// Shows the hosts to the checkers after an event, if that is due.
     pub(crate) fn survey(&mut self, world: &world::World, event: &world::Event) {
-        if let Some(survey) = self.surveyor.survey(world, &self.hosts, event) {
+        if let Some(survey) = self.surveyor.survey(world, &self.disks, &self.hosts, event) {
             for checker in &mut self.checkers {
                 checker.observe_survey(&survey);
             }
@@ -336,6 +339,8 @@ impl Watch {
                 self.checkers[*index].observe_fact(&stamped);
             }
         } else {
+            self.disks.follow(fact.host, &stamped.what);
+            self.follow_directories(&stamped);
             self.topics.rename_fact(&mut stamped);
             if let Some(changing) = &mut self.budget.changing_voters {
                 changing.observe_fact(&stamped);
@@ -345,6 +350,21 @@ impl Watch {
             }
         }
         self.programs.fact(&stamped);
+    }
+
+    fn follow_directories(&mut self, fact: &StampedFact) {
+        let StampedFact { after: id, at_ns, node, .. } = *fact;
+        let stamp = |what| Stamped { id, at_ns, host: Arc::clone(&fact.host), node, cause: 0, what };
+        match &fact.what {
+            Fact::DirectoryOffline { directory, why } => {
+                // The budget must not rely on a process that lacks replicas, and that is about to be restarted.
+                self.budget.observe(&stamp(Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() }));
+                self.milestones.push(stamp(Observation::Note { what: format!("takes {directory} offline: {why}") }));
+                self.triggers.wake().notify_one();
+            }
+            Fact::ReplicaOffline { partition, .. } => self.milestones.push(stamp(offline_note(partition))),
+            _ => {}
+        }
     }
 
     /// The name of a topic now belongs to another one, or to none.

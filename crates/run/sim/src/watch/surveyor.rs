@@ -6,12 +6,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use audit::survey::{HostSurvey, Survey, SurveyedFile};
-use history::hosts::{DEVICE, original_of};
+use audit::survey::{HostSurvey, Survey};
+use history::hosts::original_of;
 use protocol::NodeId;
 use protocol::run_time::Time;
 use scenario::{Scenario, node};
 use world::{HostId, World};
+
+use crate::disks::NodeDisks;
 
 /// The least time between two surveys.
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -56,6 +58,7 @@ impl Surveyor {
     pub fn survey(
         &mut self,
         world: &World,
+        disks: &NodeDisks,
         hosts: &BTreeMap<u32, (Arc<str>, NodeId)>,
         event: &world::Event,
     ) -> Option<Survey> {
@@ -76,11 +79,7 @@ impl Surveyor {
                 let mut host = HostSurvey::new(Arc::clone(name), Arc::clone(properties), world.wall_clock(id));
                 host.has_file_limit = self.has_file_limit;
                 host.listeners = world.listeners(id);
-                for file in world.list_files(id, DEVICE) {
-                    host.files.push(SurveyedFile::new(file.path, file.id, file.size));
-                }
-                host.checkpoints = world.files_where(id, DEVICE, |path| path.ends_with("-offset-checkpoint"));
-                host.damaged.extend(world.damage(id, DEVICE).into_iter().map(|damage| damage.path));
+                disks.survey(world, id, &mut host);
                 survey.hosts.push(host);
             }
         }

@@ -215,6 +215,12 @@ impl Cluster {
         if is_read && fact.at() > message.written_at() + SLOW_MESSAGE {
             self.disturb(message, fact.at());
         }
+        if message.frame.api == ApiKey::BrokerHeartbeat
+            && is_read
+            && let Some(process) = self.processes.get_mut(&fact.host)
+        {
+            process.disks.heartbeat_read(message);
+        }
         if message.frame.api == ApiKey::DeleteRecords
             && let Some(process) = self.processes.get_mut(&fact.host)
         {

@@ -35,6 +35,8 @@ pub struct Metadata {
     /// When each topic was deleted, by name and id.
     pub deleted: BTreeMap<Str, BTreeMap<Uuid, Offset>>,
     pub brokers_changed: i64,
+    /// By partition: the brokers from which a reassignment has taken a replica.
+    pub former_replicas: BTreeMap<(Uuid, i32), Vec<i32>>,
     pub of_topics: BTreeMap<Str, Configs>,
     /// By the broker's id as text; the empty one is for all brokers.
     pub of_brokers: BTreeMap<Str, Configs>,
@@ -81,6 +83,13 @@ impl Metadata {
     fn take(&mut self, last: Offset, record: &Record) {
         match record {
             Record::Topic(it) => drop(self.created.insert(it.name.clone(), last)),
+            Record::PartitionChange(it) => {
+                if let (Some(replicas), Some(before)) = (&it.replicas, self.partition(it.topic_id, it.partition_id)) {
+                    let left: Vec<i32> =
+                        before.state.replicas.iter().copied().filter(|id| !replicas.contains(id)).collect();
+                    self.former_replicas.entry((it.topic_id, it.partition_id)).or_default().extend(left);
+                }
+            }
             Record::RemoveTopic(it) => {
                 if let Some(topic) = self.state.topics.get(&it.topic_id) {
                     let name = Str::from(topic.name.as_str());

@@ -4,6 +4,7 @@ pub mod batches;
 pub mod cluster;
 pub mod coordinator;
 pub mod directory;
+pub mod disks;
 pub mod metadata;
 pub mod process;
 pub mod replica;

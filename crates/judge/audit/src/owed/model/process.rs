@@ -10,6 +10,7 @@ use runtime::{CoordinatorStep, Fact, Observation};
 
 use crate::event::{Stamped, partition_of};
 use crate::owed::model::coordinator::Coordinator;
+use crate::owed::model::disks::Disks;
 use crate::owed::model::replica::Replica;
 
 /// A broker that has been unfenced.
@@ -113,6 +114,7 @@ pub struct Process {
     pub coordinators: BTreeMap<TopicPartition, Coordinator>,
     /// By the names that clients use.
     pub asked_deletions: BTreeMap<TopicPartition, AskedDeletions>,
+    pub disks: Disks,
 }
 
 impl Process {
@@ -135,6 +137,7 @@ impl Process {
             replicas: BTreeMap::new(),
             coordinators: BTreeMap::new(),
             asked_deletions: BTreeMap::new(),
+            disks: Disks::SOUND,
         }
     }
 
@@ -207,6 +210,17 @@ impl Process {
 
     pub fn observe_fact(&mut self, fact: &Fact, at: Time) {
         match fact {
+            Fact::DiskRefused { device } => _ = self.disks.refusing.insert(device.clone()),
+            Fact::DirectoryOffline { directory, .. } => _ = self.disks.offline.insert(directory.clone()),
+            Fact::ReplicaOffline { partition, topic_id } => {
+                self.disks.offline_replicas.insert((*topic_id, partition.partition));
+                self.replicas.retain(|own, it| (it.topic_id, own.partition) != (*topic_id, partition.partition));
+            }
+            Fact::ReplicaPlaced { partition, topic_id, .. } => {
+                if self.replicas.contains_key(partition) {
+                    self.disks.offline_replicas.remove(&(*topic_id, partition.partition));
+                }
+            }
             Fact::ClockSet { .. } => self.clock_set_at = at,
             Fact::ProducerExpired { partition, id, next, .. } => {
                 if let Some(replica) = self.replicas.get_mut(partition) {

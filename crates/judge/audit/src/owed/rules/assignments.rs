@@ -22,6 +22,10 @@ pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>
         if !state.replicas.contains(&id) || !node.has_read(*changed) {
             continue;
         }
+        // The rules of directories judge a replica that is offline.
+        if node.process.disks.offline_replicas.contains(&(*topic_id, partition.partition)) {
+            continue;
+        }
         let role = if state.leader == id { ReplicaRole::Leader } else { ReplicaRole::Follower };
         let log = logs.get(&(*topic_id, partition.partition));
         if log.is_some_and(|log| log.is_current() && log.replica.role == role) {

@@ -42,7 +42,8 @@ fn elect(node: &Node<'_>, debtor: &Debtor<'_>, partition: &TopicPartition, state
     if !node.has_read(Offset(changed)) {
         return;
     }
-    let active = |replicas: &[i32]| replicas.iter().copied().find(|id| metadata.is_active(*id));
+    let can_lead = |id: &i32| metadata.state.brokers.get(id).is_some_and(|broker| broker.can_lead(state));
+    let active = |replicas: &[i32]| replicas.iter().copied().find(can_lead);
     let clean = if state.isr.is_empty() { active(&state.elr) } else { active(&state.members()) };
     let may_be_unclean = settings.inherited_text(UNCLEAN, UNCLEAN).is_some_and(|it| it.eq_ignore_ascii_case("true"));
     let (candidate, period) = match (clean, active(&state.replicas)) {

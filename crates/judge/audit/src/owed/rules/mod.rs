@@ -4,6 +4,7 @@ mod assignments;
 mod checkpoints;
 mod controller;
 mod coordinators;
+mod directories;
 mod limits;
 mod quorum;
 mod removal;
@@ -29,6 +30,7 @@ pub fn list_debts(nodes: &Nodes<'_>, metadata: &Metadata, survey: &Survey) {
         }
         assignments::take_roles(node, &partitions);
         assignments::remove_logs(node);
+        directories::keep(node, &partitions, nodes);
         checkpoints::write(node);
         let cleaned = checkpointed(&node.host.checkpoints, checkpoints::CLEANER);
         let upkeep = removal::Upkeep::of(node);

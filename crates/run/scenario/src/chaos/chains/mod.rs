@@ -9,6 +9,7 @@
 mod again;
 mod chain;
 mod cluster;
+mod directories;
 mod disks;
 mod held;
 mod midway;
@@ -135,6 +136,12 @@ pub(super) fn draw(kind: usize, targets: &Targets, dice: &mut Dice) -> (Vec<Step
 /// Draws a chain for a time without other faults.
 pub(super) fn filler(targets: &Targets, dice: &mut Dice) -> Vec<Step> {
     draw_kind(*dice.pick(FILLERS), targets, dice).0
+}
+
+/// Draws a chain that has steps only if brokers have several log directories.
+pub(super) fn of_directories(targets: &Targets, dice: &mut Dice) -> Vec<Step> {
+    let kind = if dice.one_in(2) { directories::interrupted_move } else { directories::dead_disk };
+    draw_kind(kind, targets, dice).0
 }
 
 fn draw_kind(kind: Kind, targets: &Targets, dice: &mut Dice) -> (Vec<Step>, u64) {

@@ -1,0 +1,38 @@
+//! What has become of the log directories of a process.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use protocol::Uuid;
+use protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
+use runtime::WireMessage;
+
+pub struct Disks {
+    /// The disks on which the world has refused an operation.
+    pub refusing: BTreeSet<Arc<str>>,
+    /// The directories that the process has taken offline.
+    pub offline: BTreeSet<String>,
+    /// The ids of those that a heartbeat has named, to which a controller has responded.
+    pub reported: BTreeSet<Uuid>,
+    /// The replicas that it has taken offline, by topic id and number.
+    pub offline_replicas: BTreeSet<(Uuid, i32)>,
+}
+
+impl Disks {
+    pub const SOUND: Self = Self {
+        refusing: BTreeSet::new(),
+        offline: BTreeSet::new(),
+        reported: BTreeSet::new(),
+        offline_replicas: BTreeSet::new(),
+    };
+
+    /// The process has read a heartbeat, or the response to one.
+    pub fn heartbeat_read(&mut self, message: &WireMessage) {
+        if !self.offline.is_empty()
+            && let Some(request) = message.request.as_deref().and_then(|it| it.decode::<BrokerHeartbeatRequest>())
+            && message.decode::<BrokerHeartbeatResponse>().is_some_and(|response| response.error_code == 0)
+        {
+            self.reported.extend(&request.offline_log_dirs);
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! A failed log directory harms only its replicas, each replica has one log, and the controller knows where that is.
+
+use std::time::Duration;
+
+use protocol::TopicPartition;
+
+use crate::metadata::replay::MetadataBroker;
+use crate::owed::debts::Debtor;
+use crate::owed::model::cluster::directory_of;
+use crate::owed::model::metadata::Registered;
+use crate::owed::node::{DAMAGED, FEW_FILES, Node, Nodes, RECONNECT};
+use crate::survey::SurveyedDirectory;
+
+/// A broker with several log directories.
+struct Broker<'a> {
+    node: &'a Node<'a>,
+    registration: &'a MetadataBroker,
+    /// The debtor for what needs a request to the controller, if one is active.
+    asking: Option<Debtor<'a>>,
+    /// The time until a request that was lost is repeated and gets through.
+    patience: Duration,
+}
+
+pub fn keep(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)], nodes: &Nodes<'_>) {
+    let id = node.process.node.0;
+    let Some(registration) = node.cluster.metadata.state.brokers.get(&id) else { return };
+    if node.host.directories.is_empty() || node.process.running.is_none_or(|it| it.epoch != registration.epoch) {
+        return;
+    }
+    let controller = nodes.values().max_by_key(|it| it.process.leading.as_ref().map(|it| it.epoch)).unwrap_or(node);
+    let peers = [controller.name()];
+    let mut asking = None;
+    if let Some(leading) = &controller.process.leading
+        && let Some(decided_until) = leading.decided_until
+        && !registration.directories().is_empty()
+        && !registration.fenced
+    {
+        let disturbed_at = node.cluster.disturbed_at(node.name(), controller.name()).unwrap_or_default();
+        let debtor = node.debtor.with_peers(&peers).in_state(&[leading.epoch.0.into()]);
+        asking = Some(debtor.known_until(decided_until).not_before(disturbed_at));
+    }
+    let patience = node.settings.time("controller.socket.timeout.ms", 30_000) + RECONNECT;
+    let broker = Broker { node, registration, asking, patience };
+    broker.report_failures();
+    broker.finish_moves();
+    for (partition, registered) in partitions {
+        if registered.state.replicas.contains(&id) && node.has_read(registered.changed) {
+            broker.keep_replica(partition, registered);
+        }
+    }
+}
+
+impl Broker<'_> {
+    fn is_offline(&self, directory: &SurveyedDirectory) -> bool {
+        self.node.process.disks.offline.contains(&directory.name)
+    }
+
+    fn report_failures(&self) {
+        let node = self.node;
+        let disks = &node.process.disks;
+        for SurveyedDirectory { name, id, .. } in node.host.directories.iter().filter(|it| self.is_offline(it)) {
+            let debtor = node.debtor.named(name);
+            if !disks.refusing.contains(name.as_str()) {
+                let claim = "a broker does not serve a log directory whose disk has refused nothing";
+                let debtor =
+                    debtor.unless(node.host.has_file_limit, FEW_FILES).unless(!node.host.damaged.is_empty(), DAMAGED);
+                debtor.owes(Duration::ZERO, claim, format_args!("{name} is offline"));
+            }
+            if id.is_some_and(|id| self.registration.directories().contains(&id) && !disks.reported.contains(&id)) {
+                let claim = "a broker neither reports a failed log directory nor ends";
+                let timeout = node.settings.time("log.dir.failure.timeout.ms", 30_000);
+                debtor.owes(timeout, claim, format_args!("no controller knows that {name} is offline"));
+            }
+        }
+    }
+
+    fn finish_moves(&self) {
+        let Some(mut debtor) = self.asking else { return };
+        let mut last = None;
+        // Moves take turns, so the progress of any counts for all.
+        for file in self.node.host.files.iter().filter(|file| file.directory().ends_with("-future")) {
+            debtor = debtor.in_state(&[file.id, file.size]);
+            last = Some(file.directory());
+        }
+        // The future log of an offline replica may be its only copy.
+        if let Some(name) = last
+            && self.node.process.disks.offline_replicas.is_empty()
+        {
+            let claim = "a move between log directories neither goes on nor is called off";
+            debtor.tried_once_in(name).owes(self.patience, claim, format_args!("{name} does not change"));
+        }
+    }
+
+    fn keep_replica(&self, partition: &TopicPartition, Registered { topic_id, state, changed }: &Registered<'_>) {
+        let node = self.node;
+        let id = node.process.node.0;
+        let key = (*topic_id, partition.partition);
+        let name = directory_of(partition);
+        let holders: Vec<_> = node.host.directories.iter().filter(|it| it.logs.get(&name) == Some(topic_id)).collect();
+        let assigned = self.registration.directory_of(state);
+        let is_damaged =
+            node.cluster.is_damaged(node.name(), &name) || node.host.damaged.iter().any(|it| it == "meta.properties");
+        let debtor = node.debtor.on(partition).unless(is_damaged, DAMAGED);
+        let asking = self.asking.map(|it| it.on(partition).in_state(&[changed.0]).unless(is_damaged, DAMAGED));
+
+        if node.process.disks.offline_replicas.contains(&key) {
+            // A replica without a log may have one in any directory that the broker cannot read.
+            let may_have =
+                |it: &SurveyedDirectory| holders.is_empty() || it.id == assigned || it.logs.contains_key(&name);
+            if !node.host.directories.iter().any(|it| self.is_offline(it) && may_have(it)) {
+                let claim = "a broker does not serve a replica whose log directory is online";
+                debtor.owes(Duration::ZERO, claim, format_args!("{name} is offline"));
+            }
+            if let Some(asking) = asking
+                && state.leader >= 0
+                && state.members().contains(&id)
+            {
+                let claim = "a replica in a failed log directory stays in sync";
+                asking.owes(self.patience, claim, format_args!("the controller does not know that {name} is offline"));
+            }
+            return;
+        }
+        match holders[..] {
+            [one, other, ..] => {
+                // The log of a replica that was taken from the broker stays in a directory that is offline.
+                let has_left = node.cluster.metadata.former_replicas.get(&key).is_some_and(|left| left.contains(&id));
+                if !(has_left && holders.iter().any(|it| self.is_offline(it))) {
+                    let claim = "a broker has a second log of a replica in another directory";
+                    debtor.owes(Duration::ZERO, claim, format_args!("{name} is in {} and in {}", one.name, other.name));
+                }
+            }
+            [only] if only.id != assigned => {
+                let prefix = format!("{name}.");
+                let is_moving = node.directories.keys().any(|dir| dir.starts_with(&prefix) && dir.ends_with("-future"));
+                if let Some(asking) = asking
+                    && !is_moving
+                {
+                    let claim = "a broker does not tell the controller the log directory of a replica";
+                    asking.owes(
+                        self.patience,
+                        claim,
+                        format_args!("{name} is in {}, the metadata say otherwise", only.name),
+                    );
+                }
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Checks the log directories that a fault names.
+
+use std::collections::BTreeSet;
+
+use crate::diagnostic::{Spanned, Suggest, code};
+use crate::fault::{Action, DirectoryFault, FaultLine, Target};
+use crate::lint::context::Lint;
+use crate::node;
+use crate::term::NodeTerm;
+
+impl Lint<'_> {
+    pub(super) fn directories(&mut self, fault: &FaultLine) {
+        let is_move = matches!(fault.action, Action::Directory(DirectoryFault::Move(_)));
+        if !is_move && fault.details.dir.is_none() {
+            return;
+        }
+        let hosts = match fault.action.target() {
+            Target::Hosts([Spanned { value: NodeTerm::Host(host), .. }]) => vec![host.clone()],
+            _ => self.scenario.cluster.broker_hosts(),
+        };
+        let mut known = BTreeSet::new();
+        for host in hosts {
+            let layout = node::layout(self.scenario, &host);
+            if !is_move {
+                known.insert(layout.for_metadata);
+            }
+            known.extend(layout.for_replicas);
+        }
+        if known.len() < 2 {
+            self.problems
+                .error(code::NOT_TOGETHER, fault.span.clone(), "this fault needs a broker with several log directories")
+                .label("set `\"log.dirs\" = \"/disk1,/disk2\"` in `config` of [cluster]");
+            return;
+        }
+        let Some(Spanned { value: dir, span }) = &fault.details.dir else { return };
+        if !known.contains(dir) {
+            self.problems
+                .error(code::UNKNOWN_WORD, span.clone(), format!("there is no log directory `{dir}`"))
+                .suggest(dir, "directories", known.iter().map(String::as_str));
+        } else if !is_move && fault.details.of.is_some() {
+            self.problems
+                .error(code::NOT_TOGETHER, span.clone(), "`dir` and `of` in one fault")
+                .label("name the directory either by its path or by a replica in it");
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! [`NodeDisks`]: the disks of the nodes, as the checks read them.
+//!
+//! Most checks know a log by its partition. So the disks of a broker with several directories are shown as one: each
+//! log from the disk that has it, with the entries of that disk's checkpoints.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use audit::survey::{HostSurvey, SurveyedDirectory, SurveyedFile};
+use config::directories::Layout;
+use history::hosts::{DEVICE, partition_of};
+use protocol::Chunks;
+use runtime::{Damage, Fact, lock};
+use world::{HostId, World};
+
+const CLEAN_MARK: &str = ".kafka_cleanshutdown";
+
+type Files = BTreeMap<String, Chunks>;
+
+/// Clones share their state.
+#[derive(Clone, Default)]
+pub struct NodeDisks(Arc<Mutex<BTreeMap<HostId, Broker>>>);
+
+/// A broker with several directories.
+#[derive(Clone)]
+struct Broker {
+    layout: Layout,
+    /// The directories that its process has taken offline.
+    offline: BTreeSet<String>,
+    /// Whether its operator has come since a disk began to refuse operations.
+    is_repaired: bool,
+    /// By the name of a log: the directory in which the broker last had it.
+    placed: BTreeMap<String, String>,
+}
+
+/// Where the files are that are shown as a log.
+struct Source {
+    device: String,
+    dir: String,
+}
+
+/// The disks of a broker at one instant.
+struct View {
+    devices: Vec<String>,
+    /// By the name of each log.
+    logs: BTreeMap<String, Source>,
+}
+
+impl NodeDisks {
+    pub fn add(&self, host: HostId, layout: Layout) {
+        if layout.for_replicas.len() > 1 {
+            let broker = Broker { layout, offline: BTreeSet::new(), is_repaired: false, placed: BTreeMap::new() };
+            lock(&self.0).entry(host).or_insert(broker);
+        }
+    }
+
+    pub fn follow(&self, host: HostId, fact: &Fact) {
+        match fact {
+            Fact::DiskRefused { .. } => self.change(host, |broker| broker.is_repaired &= !broker.offline.is_empty()),
+            Fact::DirectoryOffline { directory, .. } => {
+                self.change(host, |broker| _ = broker.offline.insert(directory.clone()))
+            }
+            Fact::ReplicaPlaced { partition, directory, .. } => {
+                let name = format!("{}-{}", partition.topic, partition.partition);
+                self.change(host, |broker| _ = broker.placed.insert(name, directory.clone()));
+            }
+            _ => {}
+        }
+    }
+
+    pub fn process_starts(&self, host: HostId) {
+        self.change(host, |broker| broker.offline.clear());
+    }
+
+    pub fn repair(&self, host: HostId) {
+        self.change(host, |broker| broker.is_repaired = true);
+    }
+
+    /// The hosts whose last process keeps a directory offline that is repaired.
+    pub fn to_restart(&self) -> Vec<HostId> {
+        let brokers = lock(&self.0);
+        brokers.iter().filter(|(_, it)| it.is_repaired && !it.offline.is_empty()).map(|(host, _)| *host).collect()
+    }
+
+    /// The directory in which a broker last had the log of this name.
+    pub fn directory_of(&self, host: HostId, log: &str) -> Option<String> {
+        lock(&self.0).get(&host)?.placed.get(log).cloned()
+    }
+
+    fn change(&self, host: HostId, change: impl FnOnce(&mut Broker)) {
+        if let Some(broker) = lock(&self.0).get_mut(&host) {
+            change(broker);
+        }
+    }
+
+    /// The files of a host. `read` gives those of one disk.
+    pub fn files(&self, world: &World, host: HostId, read: impl Fn(&str) -> Files) -> Files {
+        let Some(broker) = lock(&self.0).get(&host).cloned() else { return read(DEVICE) };
+        let mut files = View::new(world, host, &broker, broker.layout.all()).merge(read);
+        let mark = |device: &String| world.files_where(host, device, |path| path == CLEAN_MARK).remove(CLEAN_MARK);
+        if broker.layout.for_replicas.iter().any(|device| mark(device).as_ref() != files.get(CLEAN_MARK)) {
+            files.remove(CLEAN_MARK);
+        }
+        files
+    }
+
+    pub fn damage(&self, world: &World, host: HostId) -> Vec<Damage> {
+        let Some(broker) = lock(&self.0).get(&host).cloned() else { return world.damage(host, DEVICE) };
+        let view = View::new(world, host, &broker, broker.layout.all());
+        let mut all = Vec::new();
+        for device in &view.devices {
+            for mut damage in world.damage(host, device) {
+                if let Some(path) = view.shown_as(device, &damage.path) {
+                    damage.path = path;
+                    all.push(damage);
+                }
+            }
+        }
+        all
+    }
+
+    /// Adds the files that a running process uses to its survey.
+    pub fn survey(&self, world: &World, host: HostId, survey: &mut HostSurvey) {
+        survey.damaged.extend(self.damage(world, host).into_iter().map(|damage| damage.path));
+        let Some(broker) = lock(&self.0).get(&host).cloned() else {
+            for file in world.list_files(host, DEVICE) {
+                survey.files.push(SurveyedFile::new(file.path, file.id, file.size));
+            }
+            survey.checkpoints = world.files_where(host, DEVICE, is_checkpoint);
+            return;
+        };
+        let view = View::new(world, host, &broker, broker.layout.all().filter(|it| !broker.offline.contains(*it)));
+        let mut files = BTreeMap::new();
+        for (index, device) in (0_u64..).zip(broker.layout.all()).filter(|(_, it)| view.devices.contains(it)) {
+            for file in world.list_files(host, device) {
+                if let Some(path) = view.shown_as(device, &file.path) {
+                    files.entry(path.clone()).or_insert(SurveyedFile::new(path, file.id | index << 48, file.size));
+                }
+            }
+        }
+        survey.files.extend(files.into_values());
+        survey.checkpoints = view.merge(|device| world.files_where(host, device, is_checkpoint));
+        for device in broker.layout.for_replicas {
+            let files = world.files_where(host, &device, SurveyedDirectory::needs);
+            survey.directories.push(SurveyedDirectory::new(device, &files));
+        }
+    }
+}
+
+impl View {
+    fn new<'a>(world: &World, host: HostId, broker: &Broker, devices: impl Iterator<Item = &'a String>) -> Self {
+        let devices: Vec<String> = devices.cloned().collect();
+        let mut found = BTreeSet::new();
+        for device in &devices {
+            for file in world.list_files(host, device) {
+                if let Some((dir, _)) = file.path.split_once('/') {
+                    found.insert((dir.to_owned(), device.clone()));
+                }
+            }
+        }
+        let names: BTreeSet<&String> = found.iter().map(|(dir, _)| dir).collect();
+        let mut logs = BTreeMap::new();
+        for (dir, device) in &found {
+            // A future log is the replica from the moment at which its original is retired.
+            let complete = dir.strip_suffix("-future").filter(|stem| names.contains(&format!("{stem}-delete")));
+            let name = complete.and_then(|stem| stem.rsplit_once('.')).map_or(dir.as_str(), |(name, _)| name);
+            if partition_of(name).is_some() && (!logs.contains_key(name) || broker.placed.get(name) == Some(device)) {
+                logs.insert(name.to_owned(), Source { device: device.clone(), dir: dir.clone() });
+            }
+        }
+        Self { devices, logs }
+    }
+
+    /// `None` for a file of a log that the broker has in another directory.
+    fn shown_as(&self, device: &str, path: &str) -> Option<String> {
+        let Some((dir, file)) = path.split_once('/') else { return Some(path.to_owned()) };
+        let name = dir.strip_suffix("-future").and_then(|stem| stem.rsplit_once('.')).map_or(dir, |(name, _)| name);
+        match self.logs.get(name) {
+            Some(source) if source.device == device && source.dir == dir => Some(format!("{name}/{file}")),
+            Some(_) if name == dir => None,
+            _ => Some(path.to_owned()),
+        }
+    }
+
+    fn merge(&self, read: impl Fn(&str) -> Files) -> Files {
+        let mut files = Files::new();
+        let mut checkpoints: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for device in &self.devices {
+            for (path, content) in read(device) {
+                if is_checkpoint(&path) {
+                    let entries = checkpoints.entry(path).or_default();
+                    for line in String::from_utf8(content.to_vec()).unwrap_or_default().lines().skip(2) {
+                        let name = line.rsplit_once(' ').map_or(line, |(name, _)| name).replace(' ', "-");
+                        if self.logs.get(&name).is_none_or(|source| source.device == *device) {
+                            entries.push(format!("{line}\n"));
+                        }
+                    }
+                } else if let Some(path) = self.shown_as(device, &path) {
+                    files.entry(path).or_insert(content);
+                }
+            }
+        }
+        for (path, entries) in checkpoints {
+            files.insert(path, format!("0\n{}\n{}", entries.len(), entries.concat()).into_bytes().into());
+        }
+        files
+    }
+}
+
+fn is_checkpoint(path: &str) -> bool {
+    path.ends_with("-offset-checkpoint")
+}
