@@ -36,11 +36,13 @@ use crate::rules::quorum::following::Followers;
 use crate::rules::quorum::raft::{self, Contacts};
 use crate::rules::quorum::sessions::BrokerSessions;
 use crate::rules::shares::dispatch::Shares;
+use crate::rules::shares::drains::End;
 use crate::rules::shares::subject::Step;
 use crate::rules::transactions::markers::{self, Markers};
 use crate::rules::transactions::state::Transactions;
 use crate::rules::unanswered;
 use crate::rules::write::Write;
+use crate::run_end::RunEnd;
 
 /// How often the rules look for what is overdue.
 const TICK: Duration = Duration::from_millis(250);
@@ -99,6 +101,12 @@ impl Dispatcher {
             });
         }
         self.tick(event.id, event.at());
+    }
+
+    pub fn judge_drains(&mut self, run: &RunEnd) {
+        let ledger = &self.ledger.lock();
+        let tally = &mut self.tallies.get_mut()[Promise::ShareComplete as usize];
+        self.shares.finish(End { run, cluster: &self.cluster, ledger }, tally);
     }
 
     /// Gives a step to the rules of share groups, which also follow a process that is not its node.

@@ -161,7 +161,10 @@ impl Checker for RuleChecker {
         self.tally(|tally| tally.first())
     }
 
-    fn finish(&mut self, _run: &RunEnd) -> Judgement {
+    fn finish(&mut self, run: &RunEnd) -> Judgement {
+        if self.promise == Promise::ShareComplete {
+            self.queue.lock().dispatcher().judge_drains(run);
+        }
         self.tally(|tally| tally.verdict(self.nothing))
     }
 

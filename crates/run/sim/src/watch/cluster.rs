@@ -1,16 +1,18 @@
 //! The state of partitions, brokers, the quorum and groups, as the nodes have reported it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use audit::event::Stamped;
 use history::Setup;
 use player::{Placement, Roles};
+use protocol::messages::ShareGroupHeartbeatRequest;
 use protocol::run_time::Time;
-use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
+use protocol::topics::OFFSETS_TOPIC;
+use protocol::{ApiKey, Decoder, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use report::controllers::ActiveControllers;
 use report::gauges::{Gauges, PartitionState};
-use runtime::Observation;
 use runtime::observation::QuorumRole;
+use runtime::{Fact, Observation};
 use scenario::ReachKind;
 
 #[derive(Default)]
@@ -21,6 +23,8 @@ pub struct ClusterState {
     pub groups: BTreeMap<Str, TopicPartition>,
     /// The same in `__transaction_state` for each transactional id, in a run with programs.
     pub transactions: BTreeMap<Str, TopicPartition>,
+    /// The share groups that a member has asked for, until `groups` has them.
+    new_share_groups: BTreeSet<Str>,
     /// The quorum's leader with the highest epoch seen.
     pub controller: Option<(LeaderEpoch, NodeId)>,
     /// Whether each broker is unfenced, as committed last.
@@ -38,6 +42,31 @@ pub struct ClusterState {
 }
 
 impl ClusterState {
+    /// A share group reports no states, so its first record tells where it lives.
+    pub fn find_share_groups(&mut self, fact: &Fact) -> Option<()> {
+        match fact {
+            Fact::MessageRead(it) if it.frame.api == ApiKey::ShareGroupHeartbeat && !it.frame.is_answer => {
+                let group = &it.decode::<ShareGroupHeartbeatRequest>()?.group_id;
+                if !self.groups.contains_key(group) {
+                    self.new_share_groups.insert(group.detached());
+                }
+            }
+            Fact::BatchWritten { partition, batch, .. }
+                if !self.new_share_groups.is_empty() && partition.topic == OFFSETS_TOPIC =>
+            {
+                for record in batch.records().ok()? {
+                    let mut key = Decoder::from(record.ok()?.key?);
+                    key.i16().ok()?;
+                    if let Some(group) = self.new_share_groups.take(&key.string(false).ok()?) {
+                        self.groups.insert(group, partition.clone());
+                    }
+                }
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
     /// Whether every partition has a leader and a full ISR.
     pub fn is_whole(&self, setup: &Setup) -> bool {
         setup.partitions().all(|partition| self.partitions.get(&partition).is_some_and(PartitionState::is_whole))

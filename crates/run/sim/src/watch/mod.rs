@@ -329,6 +329,7 @@ impl Watch {
         if let Some(recorder) = &self.transcript {
             recorder.fact(fact.at.0, &host, &fact.what);
         }
+        self.cluster.find_share_groups(&fact.what);
         self.twins.fact(&fact.what);
         let node = self.twins.node_on(&host, node);
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);

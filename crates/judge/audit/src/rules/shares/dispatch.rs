@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use check::Tally;
 use protocol::messages as m;
 use protocol::run_time::Time;
 use protocol::{ApiKey, Decoder, ErrorCode, Offset, Str, TopicPartition, Uuid};
@@ -13,6 +14,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::rules::shares::deliveries::{self, Acquired};
+use crate::rules::shares::drains::{self, End};
 use crate::rules::shares::spans::{ALL, Spans, inclusive};
 use crate::rules::shares::state::{Acknowledging, Action, Key, Leader, SharePartition};
 use crate::rules::shares::subject::{Step, Subject};
@@ -105,6 +107,13 @@ impl Shares {
             if let Some(leader) = share.leaders.get_mut(step.host) {
                 progress::judge_releases(&subject, leader);
             }
+        }
+    }
+
+    pub fn finish(&self, end: End<'_>, tally: &mut Tally) {
+        for drain in &end.run.history.queues.drains {
+            let shares = Vec::from_iter(self.0.iter().filter(|(key, _)| key.group.as_str() == drain.group));
+            drains::judge(end, drain, &shares, tally);
         }
     }
 

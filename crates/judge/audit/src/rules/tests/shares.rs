@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use history::{PartitionRead, QueueDrain};
 use protocol::batch::{Batch, ControlRecord};
 use protocol::messages::{ShareFetchRequest, ShareFetchResponse};
 use protocol::topics::SHARE_GROUPS_TOPIC as STATE;
@@ -11,6 +12,7 @@ use runtime::observation::ProducerBatch;
 use runtime::{Fact, Observation, ShareLimits, ShareStep};
 
 use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, key, marker, partition, pick, rule, value};
+use crate::run_end::RunEnd;
 
 const LIMITS: ShareLimits = ShareLimits::new(Duration::from_millis(TIMEOUT), 3, 4, true);
 const ACCEPT: i8 = 1;
@@ -262,7 +264,7 @@ fn counts_rise_by_one_to_the_limit() {
 #[test]
 fn every_record_gets_its_turn() {
     let claim = "a leader does not deliver a record that is available";
-    queue(claim, 1, |lab, wrong| lab.idle(pick(wrong, 1_600, 1_400)));
+    queue(claim, 1, |lab, wrong| lab.idle(pick(wrong, 1_800, 1_400)));
     queue(claim, 1, |lab, wrong| {
         lab.acquire("b", 0..1, 1);
         lab.idle(TIMEOUT + pick(wrong, 1_600, 1_400));
@@ -417,5 +419,27 @@ fn the_state_topic_has_what_the_coordinator_knows() {
             lab.commit(STATE);
         }
         lab.confirm_write(1, &[0]);
+    });
+}
+
+#[test]
+fn a_drain_leaves_nothing() {
+    let drain = |lab: &mut Lab, is_empty: bool| {
+        let mut drain = QueueDrain::default();
+        drain.group = "queue".to_owned();
+        drain.is_empty = is_empty;
+        let mut run = RunEnd::default();
+        run.history.queues.drains.push(drain);
+        run.read_back.partitions.insert(partition(ORDERS), PartitionRead::new(Offset(0), Offset(1)));
+        lab.dispatcher.judge_drains(&run);
+    };
+    queue("the lag of a share group did not reach 0 after the faults", 1, |lab, wrong| {
+        lab.finish(0);
+        drain(lab, !wrong);
+    });
+    queue("a share group has no lag although a record is not finished", 1, |lab, wrong| {
+        lab.acquire("a", 0..1, 1);
+        lab.acknowledge("a", 0, pick(wrong, RELEASE, ACCEPT), ErrorCode::None);
+        drain(lab, true);
     });
 }
