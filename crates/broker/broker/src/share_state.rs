@@ -9,6 +9,7 @@ use std::time::Duration;
 use config::Config;
 use instrument::{Timer, TimerKind};
 use protocol::messages::{self, FindCoordinatorRequest};
+use protocol::topics::SHARE_GROUPS_TOPIC;
 use protocol::{ErrorCode, NodeId, Request, Str, Uuid};
 use runtime::credentials::Peer;
 use runtime::{Address, Env, lock};
@@ -26,7 +27,6 @@ const LONGEST_BACKOFF: Duration = Duration::from_millis(500);
 /// back-offs add up to about as much.
 const PATIENCE: Duration = Duration::from_secs(15);
 
-const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// The key type of FindCoordinator for share-partitions.
 const SHARE_KEY_TYPE: i8 = 2;
 
@@ -110,7 +110,7 @@ impl StateClient {
     /// Sends a request about one share-partition, and repeats it while its coordinator is absent, moves or loads. After
     /// an error of that kind the request may have taken effect.
     pub async fn send<P: StatePart>(&self, group: Str, topic_id: Uuid, part: P) -> Result<P::Outcome, ErrorCode> {
-        let key = format!("{group}:{topic_id}:{}", part.partition());
+        let key = coordinator::share_key(&group, topic_id, part.partition());
         let request = part.into_request(group, topic_id);
         let until = self.env.mono() + PATIENCE.min(self.request_timeout());
         let mut backoff = FIRST_BACKOFF;
@@ -133,7 +133,7 @@ impl StateClient {
     /// The connection to the coordinator of a key, if it has one.
     fn coordinator(&self, key: &str) -> Option<Channel> {
         let image = self.image.load();
-        let Some(topic) = image.topic_named(SHARE_STATE_TOPIC) else {
+        let Some(topic) = image.topic_named(SHARE_GROUPS_TOPIC) else {
             // FindCoordinator creates the topic.
             let coordinator_keys = vec![Str::from(key)];
             let request = FindCoordinatorRequest { key_type: SHARE_KEY_TYPE, coordinator_keys, ..Default::default() };

@@ -5,19 +5,21 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use protocol::batch::{BatchBuilder, Codec};
+use protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use protocol::messages::create_acls_request::AclCreation;
 use protocol::messages::initialize_share_group_state_request::{InitializeStateData, PartitionData};
 use protocol::messages::share_acknowledge_request::{AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch};
 use protocol::messages::share_fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use protocol::messages::{
-    FindCoordinatorRequest, InitializeShareGroupStateRequest, ShareAcknowledgeRequest, ShareFetchRequest,
-    ShareFetchResponse,
+    AlterClientQuotasRequest, CreateAclsRequest, FindCoordinatorRequest, InitializeShareGroupStateRequest,
+    ShareAcknowledgeRequest, ShareFetchRequest, ShareFetchResponse,
 };
 use protocol::{Bytes, ErrorCode, Timestamp, Uuid};
 use runtime::Address;
 use transport::client::{ClientOptions, Connection};
 
 use super::rig::{Rig, Settings, code, run};
-use crate::admin::cluster::count;
+use crate::admin::cluster::{TOPIC, count};
 
 const SETTINGS: Settings = &[
     ("share.coordinator.state.topic.num.partitions", "1"),
@@ -251,5 +253,88 @@ fn a_group_starts_where_its_property_says_and_not_below_the_log() {
         }
         assert_eq!(rig.delete_records(2, 13, 5_000).await, (ErrorCode::None, 13));
         assert_eq!(member.fetch().await, [(13..20, 2)]);
+    });
+}
+
+#[test]
+fn a_member_needs_read_on_its_topic_and_its_group() {
+    const TOPIC_ACL: i8 = 2;
+    const GROUP_ACL: i8 = 3;
+    let settings = &[
+        ("share.coordinator.state.topic.num.partitions", "1"),
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("allow.everyone.if.no.acl.found", "true"),
+        ("super.users", "User:ANONYMOUS"),
+    ];
+    run(7, settings, async |rig| {
+        rig.shut_down(2).await;
+        rig.restart(2, &[("super.users", "User:admin")], false);
+        rig.until_all_serve().await;
+        // A literal ACL that allows Describe, and so nothing else.
+        let restrict = async |resource_type, name: &str| {
+            let acl = AclCreation {
+                resource_type,
+                resource_name: name.into(),
+                resource_pattern_type: 3,
+                principal: "User:ANONYMOUS".into(),
+                host: "*".into(),
+                operation: 8,
+                permission_type: 3,
+                ..Default::default()
+            };
+            let request = CreateAclsRequest { creations: vec![acl], ..Default::default() };
+            assert_eq!(rig.ask(1, &request).await.results[0].error_code, 0);
+            rig.sleep(100).await;
+        };
+        let queue = Queue::new(rig, 0).await;
+        let mut member = queue.member("a", 2).await;
+        queue.put(0).await;
+        assert_eq!(member.fetch().await, [(0..10, 1)]);
+        queue.put(0).await;
+        restrict(TOPIC_ACL, TOPIC).await;
+        assert_eq!(member.acknowledge(0..10, ACCEPT).await, ErrorCode::TopicAuthorizationFailed);
+        // Only the session names the partition now.
+        member.request.topics[0].partitions.clear();
+        let data = member.send().await.responses.remove(0).partitions.remove(0);
+        assert_eq!((code(data.error_code), count(data.records)), (ErrorCode::TopicAuthorizationFailed, 0));
+        restrict(GROUP_ACL, GROUP).await;
+        assert_eq!(member.acknowledge(0..10, ACCEPT).await, ErrorCode::GroupAuthorizationFailed);
+        assert_eq!(code(member.send().await.error_code), ErrorCode::GroupAuthorizationFailed);
+    });
+}
+
+#[test]
+fn a_member_above_its_quota_gets_its_records_and_then_waits() {
+    run(8, SETTINGS, async |rig| {
+        let entity = vec![EntityData { entity_type: "client-id".into(), entity_name: None, ..Default::default() }];
+        let ops = vec![OpData { key: "consumer_byte_rate".into(), value: 100.0, ..Default::default() }];
+        let entries = vec![EntryData { entity, ops, ..Default::default() }];
+        let request = AlterClientQuotasRequest { entries, ..Default::default() };
+        assert_eq!(rig.ask(1, &request).await.entries[0].error_code, 0);
+        let queue = Queue::new(rig, 0).await;
+        queue.put(0).await;
+        let mut member = queue.member("a", 2).await;
+        let start = rig.world.now();
+        assert!(member.send().await.throttle_time_ms > 1_000);
+        assert_eq!(member.acknowledge(0..10, ACCEPT).await, ErrorCode::None);
+        assert!(rig.world.now().since(start) > Duration::from_secs(1));
+    });
+}
+
+#[test]
+fn a_member_keeps_its_records_if_their_write_fails() {
+    let settings =
+        &[("share.coordinator.state.topic.num.partitions", "1"), ("share.coordinator.state.topic.min.isr", "3")];
+    run(9, settings, async |rig| {
+        let queue = Queue::new(rig, 0).await;
+        queue.put(0).await;
+        let mut member = queue.member("a", 2).await;
+        assert_eq!(member.fetch().await, [(0..10, 1)]);
+        rig.shut_down(3).await;
+        assert_eq!(member.acknowledge(0..10, ACCEPT).await, ErrorCode::CoordinatorNotAvailable);
+        rig.restart(3, &[], false);
+        rig.sleep(4_000).await;
+        assert_eq!(member.acknowledge(0..10, RELEASE).await, ErrorCode::None);
+        assert_eq!(member.fetch().await, [(0..10, 2)]);
     });
 }
