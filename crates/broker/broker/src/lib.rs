@@ -55,8 +55,6 @@ pub mod vitals;
 
 pub use ::config::release::{self, Release};
 pub use ::config::{self, Config, ConfigError};
-#[doc(hidden)]
-pub use ::coordinator::partition_of as partition_of_group;
 pub use start::{Broker, Identity, IdentityError, StartError, StopError};
 
 #[doc(hidden)]

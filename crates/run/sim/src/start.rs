@@ -8,11 +8,9 @@ use history::hosts::original_of;
 use load::access::Change;
 use load::start::READER;
 use load::topics::create_topics;
-use protocol::TopicPartition;
 use protocol::run_time::Time;
-use protocol::topics::OFFSETS_TOPIC;
 use runtime::lock;
-use scenario::{Scenario, timers};
+use scenario::Scenario;
 use world::World;
 
 use crate::watch::{TraceOf, Watch};
@@ -104,12 +102,6 @@ pub(super) async fn form(
     if scenario.queues().next().is_some() {
         let admin = client::Admin::new(&env, load::config::config(scenario, "admin", brokers::bootstrap(scenario)));
         load::queue::configure_groups(&admin, scenario).await?;
-    }
-    // No event tells where a share group is kept.
-    for queue in scenario.queues() {
-        let partitions = timers::number(scenario, "offsets.topic.num.partitions") as i32;
-        let partition = TopicPartition::new(OFFSETS_TOPIC, broker::partition_of_group(&queue.group, partitions));
-        watched().cluster.groups.insert(queue.group.as_str().into(), partition);
     }
     if !scenario.topics.is_empty() {
         create_topics(scenario, &env, brokers::bootstrap(scenario)).await?;
