@@ -146,7 +146,14 @@ pub fn staged(
         load.options.shape.rate = RateSource::Steps(step.into_iter().collect());
     }
     plain.expect.allow.push(Allow { what: "quorum-loss".to_owned(), why: "the command tests it".to_owned() });
-    let warmup = if plain.group_names().next().is_some() { 8 } else { 2 };
+    // A member of a share group gets its first partitions with its second or third heartbeat.
+    let warmup = if plain.queues().next().is_some() {
+        12
+    } else if plain.groups().next().is_some() {
+        8
+    } else {
+        2
+    };
     let own = [
         format!(
             r#"timeline.phases=[{{ name = "warmup", for = "{warmup}s", measure = false }}, {{ name = "hurt", for = "{length_ms}ms" }}]"#

@@ -147,16 +147,17 @@ async fn register_for_a_moment(caller: &mut Caller, node: NodeId, request: Broke
     }
 }
 
-/// Turns a feature on or off for which the brokers have no function, or asks for a wrong change.
+/// Turns a feature on or off that nothing in the scenario uses, or asks for a wrong change.
 pub async fn update_features(caller: &mut Caller) -> Outcome {
     let finalized = api_versions(caller, To::Anybody).await?.finalized_features;
     let level = finalized.iter().find(|it| it.name == METADATA_VERSION)?.max_version_level;
     let same_version = (METADATA_VERSION, level, UPGRADE);
     let has_streams = finalized.iter().any(|it| it.name == "streams.version" && it.max_version_level > 0);
+    let least_share_version = i16::from(scenario::node::has_share_groups(caller.scenario()));
     // The broker may not have heard of an upgrade.
     let (updates, may_pass) = caller.pick(&[
         (vec![same_version, ("share.version", 1, UPGRADE)], true),
-        (vec![same_version, ("share.version", 0, DOWNGRADE)], true),
+        (vec![same_version, ("share.version", least_share_version, DOWNGRADE)], true),
         (vec![("streams.version", 1, UPGRADE)], has_streams),
         (vec![same_version, ("streams.version", 1, DOWNGRADE)], has_streams),
         (vec![("kraft.version", 1, UPGRADE), ("no.version", 1, UPGRADE)], false),
