@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use protocol::topics::SHARE_GROUPS_TOPIC;
+
 use crate::owed::model::replica::{Acts, Watched};
 use crate::owed::node::{DAMAGED, Log, Node};
 
@@ -41,7 +43,8 @@ pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
             || log.batches.is_none()
             || node.is_older(log.newest_below(replica.start), HOUR_MS));
     let may_delete = settings.deletes && (settings.retention_bytes >= 0 || may_expire);
-    if acts.has_deleted_unasked && !may_delete {
+    // A share coordinator moves the start of its own log. C-SHR-REPLAY judges how far.
+    if acts.has_deleted_unasked && !may_delete && log.partition.topic != SHARE_GROUPS_TOPIC {
         let claim = "a leader deletes records although its topic keeps them";
         debtor.owes(Duration::ZERO, claim, format_args!("the log begins at {} now", replica.start));
     }
