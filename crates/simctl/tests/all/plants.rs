@@ -55,19 +55,17 @@ fn finds_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
 fn wrong_changes_of_the_voters_are_found() {
     let scenario = "replace-controllers";
     finds("overlapping_reconfig", scenario, "1", "one-quorum-leader");
+    breaks("removed_leader_counts_itself", scenario, "1", "quorum-durable");
     breaks("observer_stands_for_election", scenario, "1", "one-quorum-leader");
     let sets = [
         "cluster.config.'wavetank.world.voters'=3",
         "cluster.controllers=3",
         "cluster.config.'controller.quorum.auto.join.enable'=true",
         "timeline.faults=[{ at = 'changes', remove_voter = 'controller' }]",
-        "hardware.link={ latency = '10ms', jitter = '10ms' }",
         "expect.reach=[]",
     ];
-    let rejoins = "one-quorum-leader: a removed voter asks to be added again without a restart";
+    let rejoins = "one-quorum-leader — a removed voter asks to be added again without a restart";
     finds_with("removed_voter_rejoins", scenario, &sets, rejoins);
-    let found = broken(&run_with(scenario, "1", Some("removed_leader_counts_itself"), &sets));
-    assert!(found.iter().any(|line| line.starts_with("quorum-durable")), "{found:?}");
 }
 
 #[test]

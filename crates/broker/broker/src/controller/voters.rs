@@ -4,6 +4,7 @@
 //! through it and gets one of them. The quorum is asked before, so that a refused change rarely costs a record.
 
 use std::cmp::Ordering;
+use std::time::Duration;
 
 use instrument::{Timer, TimerKind};
 use metadata::feature::KRAFT_VERSION;
@@ -24,6 +25,9 @@ use super::task::Handle;
 use crate::quorum::{self, Change, ChangeError, ChangeOrder, Entry};
 
 const CHANGE: Timer = Timer::of(TimerKind::Timeout, "controller.quorum.request.timeout.ms", "a change of the voters");
+
+const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "the next look for a leader of the quorum");
+const LEADER_LOOK: Duration = Duration::from_millis(50);
 
 type Outcome = Result<(), ChangeError>;
 
@@ -180,6 +184,12 @@ impl Changer {
         self.quorum.check_change(&change).await?;
         let (reply, outcome) = oneshot::channel();
         self.controller.change_voters(ChangeOrder { change, awaits_commit, reply });
-        Ok(outcome.await.unwrap_or(Err(ChangeRefusal::NotLeader))?)
+        let outcome = outcome.await.unwrap_or(Err(ChangeRefusal::NotLeader));
+        // Kafka's admin client asks for the next leader only once, so there must be one by then.
+        while outcome == Err(ChangeRefusal::NotLeader) && self.quorum.status().leader.is_none() {
+            self.env.sleep(LEADER_LOOK).await;
+            NEXT_LOOK.ran_out(LEADER_LOOK);
+        }
+        Ok(outcome?)
     }
 }

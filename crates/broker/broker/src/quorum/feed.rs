@@ -108,9 +108,9 @@ impl Feed {
         self.next
     }
 
-    /// The host has replayed everything below this offset. Without a host, the image has.
+    /// The host has replayed everything below this offset. Without a host, and while it leads, the image has.
     pub fn replayed(&self) -> Offset {
-        self.reported
+        if self.leads.is_some() { self.next } else { self.reported }
     }
 
     /// Passes batches on.

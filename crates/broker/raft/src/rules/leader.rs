@@ -61,7 +61,9 @@ impl Quorum {
     }
 
     pub(crate) fn drive_leader(&mut self, now: Now, out: &mut Effects) {
-        if !self.config.is_voter() && self.leader().has_committed_voters() {
+        // A removed leader passes on what it has committed before it resigns, since no other node reports that.
+        let has_passed_on = Some(self.replayed) >= self.high_watermark;
+        if !self.config.is_voter() && self.leader().has_committed_voters() && has_passed_on {
             instrument::sometimes!("quorum_leader_removed");
             return self.become_resigned(now, out);
         }

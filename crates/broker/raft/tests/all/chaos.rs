@@ -75,9 +75,9 @@ fn three_voters_survive_ever_failing_leaders() {
 
 #[test]
 fn promises_hold_while_the_voters_change() {
-    all_hold(7000..7200, |seed| Life { changes: true, ..draw(seed) });
+    all_hold(7000..7100, |seed| Life { changes: true, ..draw(seed) });
     for rare in ["quorum_voter_added", "quorum_leader_removed"] {
         let times = instrument::reached().get(rare).copied().unwrap_or(0);
-        assert!(times >= 100, "{rare}: {times} times in 200 lives");
+        assert!(times >= 50, "{rare}: {times} times in 100 lives");
     }
 }

@@ -56,6 +56,7 @@ fn a_removed_leader_resigns_when_the_others_have_committed_that() {
     node.fetch(2, 4, 1);
     assert_eq!((node.role(), node.quorum.view().high_watermark), (RoleName::Leader, Some(offset(3))));
     node.fetch(3, 4, 1);
+    node.step(Event::Replayed { end: offset(4), bytes: 0 });
     assert_eq!((node.role(), node.quorum.view().high_watermark), (RoleName::Resigned, Some(offset(4))));
     node.wait(10_000);
     assert_eq!(node.role(), RoleName::Unattached, "it does not stand for election");

@@ -86,7 +86,7 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
             continue;
         }
         let name = word.word();
-        if chaos.swarm && dice(&format!("out/{name}")).one_in(2) {
+        if chaos.swarm && !word.is_of_voters() && dice(&format!("out/{name}")).one_in(2) {
             plan.left_out.push(*word);
             continue;
         }

@@ -68,9 +68,7 @@ safety = "all"
 /// The words that a cluster with static voters, single log directories and no `[security]` can draw.
 fn plain_words() -> impl Iterator<Item = &'static ChaosWord> {
     ChaosWord::ALL.iter().filter(|word| {
-        !word.is_of_security()
-            && !word.word().ends_with("_voter")
-            && !matches!(word, ChaosWord::FailDisk | ChaosWord::MoveReplicas)
+        !word.is_of_security() && !word.is_of_voters() && !matches!(word, ChaosWord::FailDisk | ChaosWord::MoveReplicas)
     })
 }
 

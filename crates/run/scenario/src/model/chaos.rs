@@ -126,6 +126,11 @@ impl ChaosWord {
         matches!(self, Self::ExpireCertificate | Self::ChangePassword | Self::Revoke)
     }
 
+    /// Whether it changes the voters. Few seeds can, so none of them leaves these words out.
+    pub(crate) const fn is_of_voters(self) -> bool {
+        matches!(self, Self::AddVoter | Self::RemoveVoter | Self::ReplaceVoter)
+    }
+
     /// The word of an action. The match has no wildcard: a new action needs its rule, or the reason why no seed draws
     /// it.
     pub(crate) const fn of(action: &Action) -> Option<Self> {

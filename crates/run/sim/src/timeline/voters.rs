@@ -8,7 +8,7 @@ use history::hosts::{host_of, node_id};
 use player::budget::ChangingVoters;
 use protocol::messages::add_raft_voter_request::Listener;
 use protocol::messages::{AddRaftVoterRequest, RemoveRaftVoterRequest};
-use protocol::{ErrorCode, NodeId, Uuid};
+use protocol::{ErrorCode, NodeId, Request, Str, Uuid};
 use runtime::{Fact, Observation, lock};
 use scenario::node::CONTROLLER_PORT;
 use scenario::{FaultLine, VoterOrder};
@@ -55,7 +55,10 @@ impl Driver<'_> {
         }
         let env = admin.cluster().env().clone();
         let node = node_id(&job.topic);
-        let operator = Operator { admin, watch: Arc::clone(&self.watch), node };
+        let mut brokers = Vec::from_iter(self.scenario.cluster.broker_hosts().iter().map(|host| node_id(host)));
+        let first = node.0.unsigned_abs() as usize % brokers.len();
+        brokers.rotate_left(first);
+        let mut operator = Operator { admin, brokers, watch: Arc::clone(&self.watch), node };
         let mut leaving = None;
         if matches!(job.order, JobKind::RemoveVoter) {
             let directory = operator.named_directory().ok_or(JobRefusal::NoVoter)?;
@@ -89,6 +92,7 @@ struct Operator {
     admin: Arc<Admin>,
     watch: Arc<Mutex<Watch>>,
     node: NodeId,
+    brokers: Vec<NodeId>,
 }
 
 impl Operator {
@@ -108,7 +112,7 @@ impl Operator {
         self.directory().is_some() && self.directory() == self.named_directory()
     }
 
-    async fn make_voter(&self) -> Result<(), AdminError> {
+    async fn make_voter(&mut self) -> Result<(), AdminError> {
         while !self.is_voter() {
             if let Some(former) = self.named_directory() {
                 self.remove(former).await?;
@@ -120,7 +124,7 @@ impl Operator {
         Ok(())
     }
 
-    async fn try_to_add(&self, directory: Uuid) -> Result<(), AdminError> {
+    async fn try_to_add(&mut self, directory: Uuid) -> Result<(), AdminError> {
         let listener = Listener {
             name: "CONTROLLER".into(),
             host: host_of(self.node).into(),
@@ -134,37 +138,57 @@ impl Operator {
             listeners: vec![listener],
             ..Default::default()
         };
-        match self.admin.until_done(&request, |it| Some((it.error_code, it.error_message.clone())), &[]).await {
-            Ok(()) => self.admin.cluster().env().report(Fact::VoterChangeConfirmed {
-                node: self.node,
-                directory,
-                is_added: true,
-            }),
-            Err(AdminError::TimedOut(_) | AdminError::Code { code: ErrorCode::DuplicateVoter, .. }) => {}
-            Err(error) => return Err(error),
+        let Some(response) = self.send(request).await else { return Ok(()) };
+        match ErrorCode::from_code(response.error_code) {
+            ErrorCode::None => self.report(Fact::VoterChangeConfirmed { node: self.node, directory, is_added: true }),
+            ErrorCode::DuplicateVoter => {}
+            code => give_up_unless_retriable(code, response.error_message)?,
         }
         Ok(())
     }
 
-    async fn remove(&self, directory: Uuid) -> Result<(), AdminError> {
-        let env = self.admin.cluster().env();
+    async fn remove(&mut self, directory: Uuid) -> Result<(), AdminError> {
         let request = RemoveRaftVoterRequest {
             cluster_id: None,
             voter_id: self.node.0,
             voter_directory_id: directory,
             ..Default::default()
         };
-        loop {
-            match self.admin.until_done(&request, |it| Some((it.error_code, it.error_message.clone())), &[]).await {
-                Ok(()) => {
-                    env.report(Fact::VoterChangeConfirmed { node: self.node, directory, is_added: false });
-                    return Ok(());
+        while self.named_directory() == Some(directory) {
+            if let Some(response) = self.send(request.clone()).await {
+                match ErrorCode::from_code(response.error_code) {
+                    ErrorCode::None => {
+                        self.report(Fact::VoterChangeConfirmed { node: self.node, directory, is_added: false });
+                        break;
+                    }
+                    // An attempt without a response has succeeded.
+                    ErrorCode::VoterNotFound if self.named_directory() != Some(directory) => break,
+                    code => give_up_unless_retriable(code, response.error_message)?,
                 }
-                // An attempt without a response has succeeded.
-                Err(_) if self.named_directory() != Some(directory) => return Ok(()),
-                Err(AdminError::TimedOut(_)) => env.sleep(AGAIN).await,
-                Err(error) => return Err(error),
             }
+            self.admin.cluster().env().sleep(AGAIN).await;
         }
+        Ok(())
     }
+
+    /// Asks the brokers in turn. Each forwards one request at a time, so changes through a single one would never meet.
+    async fn send<R: Request>(&mut self, request: R) -> Option<R::Response> {
+        self.brokers.rotate_left(1);
+        let cluster = self.admin.cluster();
+        if cluster.channel(self.brokers[0]).is_none() {
+            _ = cluster.refresh(&[]).await;
+        }
+        cluster.channel(self.brokers[0])?.send(request).await.ok()
+    }
+
+    fn report(&self, fact: Fact) {
+        self.admin.cluster().env().report(fact);
+    }
+}
+
+fn give_up_unless_retriable(code: ErrorCode, message: Option<Str>) -> Result<(), AdminError> {
+    if code.is_retriable() {
+        return Ok(());
+    }
+    Err(AdminError::Code { code, message: message.unwrap_or_default().to_string() })
 }

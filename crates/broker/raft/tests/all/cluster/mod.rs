@@ -110,6 +110,8 @@ enum DiskDone {
 struct Process {
     quorum: Quorum,
     voters: Vec<raft::VoterKey>,
+    /// Whether its disk may name other voters than these.
+    has_news_of_voters: bool,
     incarnation: u64,
     /// The barrier that is being carried out, and the effects behind it.
     barrier: Option<(Effect, VecDeque<Effect>)>,

@@ -35,6 +35,7 @@ impl Cluster {
         node.process = Some(Process {
             quorum,
             voters,
+            has_news_of_voters: false,
             incarnation: node.incarnations,
             barrier: None,
             held: VecDeque::new(),
@@ -79,6 +80,7 @@ impl Cluster {
                 Event::Request { from: number, request }
             }
             Input::Barrier => {
+                self.process(id).has_news_of_voters = true;
                 let (done, rest) = self.process(id).barrier.take().expect("a barrier is up");
                 let node = self.nodes.get_mut(&id).expect("known");
                 match done {
@@ -110,6 +112,7 @@ impl Cluster {
                 }
             }
             Input::Snapshot(snapshot, event) => {
+                self.process(id).has_news_of_voters = true;
                 let disk = &mut self.nodes.get_mut(&id).expect("known").disk;
                 if let Some(snapshot) = snapshot {
                     disk.keep(snapshot);
@@ -283,6 +286,7 @@ impl Cluster {
 
     pub(super) fn append(&mut self, id: NodeId, generation: u64, entries: Vec<Entry>) {
         let done = self.disk_time(id, 10..2_000);
+        self.process(id).has_news_of_voters |= entries.iter().any(|entry| entry.voters().is_some());
         let end = entries.last().expect("an append has batches").header.last.plus(1);
         self.nodes.get_mut(&id).expect("known").disk.append(entries);
         self.input_at(id, done, Input::Disk(DiskDone::Appended { generation, end }));

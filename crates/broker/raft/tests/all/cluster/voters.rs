@@ -15,6 +15,9 @@ impl Cluster {
 
     /// Tells a node of other voters on its disk.
     pub(super) fn notice_voters(&mut self, id: NodeId, out: &mut Effects) {
+        if !std::mem::take(&mut self.process(id).has_news_of_voters) {
+            return;
+        }
         let voters = self.voters_on_disk(id);
         let clock = self.clock();
         let process = self.process(id);
