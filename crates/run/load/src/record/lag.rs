@@ -45,6 +45,7 @@ impl Recorder {
     /// The lag of all topics, each by its slowest reader and in offsets, plus the sends without an outcome.
     pub fn lag(&self) -> u64 {
         self.with(|state| {
+            let has_acks_0 = state.has_acks_0.contains(&true);
             let mut slowest: BTreeMap<&str, u64> = BTreeMap::new();
             for (index, (load, positions)) in state.history.loads.iter().zip(&state.positions).enumerate() {
                 if load.produces || state.reads_as[index] != index {
@@ -57,7 +58,8 @@ impl Recorder {
                         let surviving = state.surviving_ends.get(place).copied().flatten();
                         let end = state.acked_end[place].min(surviving.map_or(i64::MAX, |end| end.0));
                         lag += match state.queues.progress(index as u16, place as u32) {
-                            Some(progress) => progress.open_in(Offset(next)..Offset(end)),
+                            Some(progress) if has_acks_0 => progress.open_in(Offset(next)..Offset(end)),
+                            Some(progress) => progress.waiting_in(Offset(next)..Offset(end)),
                             None => u64::try_from(end - next).unwrap_or(0),
                         };
                     }

@@ -32,6 +32,8 @@ pub(super) struct Progress {
     start: Offset,
     /// The offsets from there on that a member has finished.
     finished: BTreeSet<Offset>,
+    /// The other offsets from there on of which a producer knows.
+    waiting: BTreeSet<Offset>,
 }
 
 impl QueueState {
@@ -40,15 +42,27 @@ impl QueueState {
     }
 
     pub fn progress_mut(&mut self, load: u16, partition: u32) -> &mut Progress {
-        let none = Progress { start: Offset::ZERO, finished: BTreeSet::new() };
-        self.partitions.entry((self.group_of[&load], partition)).or_insert(none)
+        self.partitions.entry((self.group_of[&load], partition)).or_insert(Progress::NONE)
+    }
+
+    /// A record has been acknowledged, or committed. `reads` tells whether a load reads its topic.
+    pub fn add_record(&mut self, partition: u32, offset: Offset, reads: impl Fn(u16) -> bool) {
+        for (_, group) in self.group_of.iter().filter(|(load, _)| reads(**load)) {
+            let progress = self.partitions.entry((*group, partition)).or_insert(Progress::NONE);
+            if offset >= progress.start && !progress.finished.contains(&offset) {
+                progress.waiting.insert(offset);
+            }
+        }
     }
 }
 
 impl Progress {
+    const NONE: Self = Self { start: Offset::ZERO, finished: BTreeSet::new(), waiting: BTreeSet::new() };
+
     pub fn finish(&mut self, offset: Offset) {
         if offset >= self.start {
             self.finished.insert(offset);
+            self.waiting.remove(&offset);
         }
         while self.finished.remove(&self.start) {
             self.start = self.start.plus(1);
@@ -62,10 +76,17 @@ impl Progress {
         }
         self.start = start;
         self.finished = self.finished.split_off(&start);
+        self.waiting = self.waiting.split_off(&start);
         true
     }
 
-    /// How many of these offsets are still to be done.
+    /// How many acknowledged records at these offsets are still to be done.
+    pub fn waiting_in(&self, offsets: Range<Offset>) -> u64 {
+        let before = self.waiting.range(..offsets.start.min(offsets.end)).count();
+        (self.waiting.len() - before - self.waiting.range(offsets.end..).count()) as u64
+    }
+
+    /// How many of these offsets may still have to be done. Markers and aborted records are among them.
     pub fn open_in(&self, offsets: Range<Offset>) -> u64 {
         let from = offsets.start.max(self.start).min(offsets.end);
         (offsets.end.0 - from.0).cast_unsigned() - self.finished.range(from..offsets.end).count() as u64

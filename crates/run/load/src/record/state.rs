@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use history::exchanges::LoadExchanges;
-use history::topics::TopicNames;
+use history::topics::{TopicNames, name_of};
 use history::{ClientId, GroupAct, GroupStep, History, LoadInfo, PartitionIndex, SendOutcome};
 use protocol::run_time::Time;
 use protocol::{Offset, Str, TopicPartition};
@@ -130,6 +130,9 @@ impl RecorderState {
             && let Some(index) = self.history.partitions.iter().position(|known| known == send.partition)
         {
             self.acked_end[index] = self.acked_end[index].max(offset.0 + 1);
+            let loads = &self.history.loads;
+            let reads = |load: u16| name_of(&send.partition.topic) == loads[usize::from(load)].topic.as_str();
+            self.queues.add_record(index as u32, offset, reads);
         }
     }
 }

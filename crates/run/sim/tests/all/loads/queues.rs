@@ -81,11 +81,12 @@ fn the_record_of_a_killed_member_goes_to_another_one_at_once() {
 
 #[test]
 fn markers_and_aborted_records_are_neither_delivered_nor_left_as_lag() {
+    // The last transaction stays open in the pause, so the coordinator reports a lag.
     let result =
-        queue_with(&["load.writers.transaction=5", "load.writers.aborts=30%", "load.readers.isolation=read_committed"]);
+        queue_with(&["load.writers.transaction=7", "load.writers.aborts=30%", "load.readers.isolation=read_committed"]);
     let (reader, queue) = rows(&result);
     assert_eq!((queue.deliveries, reader.archived, reader.lag), (reader.acked, 0, 0));
-    assert!(reader.acked < 350 && row(&result, "drain").seconds() < 2.0);
+    assert!(reader.acked < 350 && row(&result, "drain").seconds() < 0.5);
 }
 
 #[test]
