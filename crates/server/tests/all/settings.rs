@@ -43,7 +43,7 @@ node.id=2
 fn impossible_toml_values_are_reported_at_their_place() {
     let text = "node.id = 1
 listeners = [\"PLAINTEXT://0.0.0.0:9092\", \"EXTERNAL://host:9093\"]
-log.dirs = [\"\", \"\"]
+log.dirs = []
 broker.rack = 1979-05-27
 num.partitions = [3
 ";

@@ -299,7 +299,11 @@ impl Producing {
             return Err(ErrorCode::InvalidTopicException);
         }
         if image.partition(*id).is_none_or(|registration| registration.leader != self.broker.config.node_id) {
-            return Err(ErrorCode::NotLeaderOrFollower);
+            let is_offline =
+                image.partition(*id).is_some_and(|it| image.is_in_offline_directory(self.broker.config.node_id, it));
+            // Older versions do not know that error.
+            let is_storage = is_offline && self.context.api_version > 3;
+            return Err(if is_storage { ErrorCode::KafkaStorageError } else { ErrorCode::NotLeaderOrFollower });
         }
         let rules = rules::batch_rules(image, &self.broker.config, name, now);
         let records = usize::try_from(batch.header.last_offset_delta).unwrap_or(0) + 1;

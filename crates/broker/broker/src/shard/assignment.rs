@@ -167,7 +167,16 @@ impl Shard {
                 if instrument::planted!(leaderless_state_ignored)
                     && registration.leader.is_none()
                     && hosted.view.role == replication::Role::Follower => {}
-            Some(Slot::Open(hosted, _)) => hosted.run(&mut self.ctx, Event::Metadata(state(registration))),
+            Some(Slot::Open(hosted, _)) => {
+                for node in registration.replicas.iter().filter(|node| !registration.isr.contains(node)) {
+                    let is_offline =
+                        self.image.as_ref().is_some_and(|image| image.is_in_offline_directory(*node, registration));
+                    if is_offline && !self.ctx.config.conduct().is_kafka() {
+                        hosted.machine.note_offline(*node);
+                    }
+                }
+                hosted.run(&mut self.ctx, Event::Metadata(state(registration)));
+            }
             Some(Slot::Opening { .. } | Slot::Failed) => {}
             None => self.open(id, TopicPartition::new(topic.clone(), id.partition)),
         }

@@ -234,6 +234,13 @@ impl Leader {
         self.low_watermark_moved(replica, out);
     }
 
+    /// The follower is not eligible for the ISR before its next fetch.
+    pub(super) fn forget_fetches(&mut self, id: NodeId) {
+        if let Some(follower) = self.followers.get_mut(&id) {
+            follower.broker_epoch = None;
+        }
+    }
+
     /// Notes the last time of a fetch that changed nothing. It is reported only when something else changes.
     pub(super) fn still_fetched(&mut self, replica: &Replica, id: NodeId, epoch: BrokerEpoch, at: Monotonic) {
         let end = replica.log_end_offset;

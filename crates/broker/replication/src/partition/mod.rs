@@ -326,6 +326,14 @@ impl Partition {
         self.log_moved(now, out);
     }
 
+    /// Notes that a follower outside the ISR is in a failed log directory. A leader would otherwise wait for it, as for
+    /// one that is about to join, until `replica.lag.time.max.ms` has passed.
+    pub fn note_offline(&mut self, follower: NodeId) {
+        if let RoleState::Leader(leader) = &mut self.role {
+            leader.forget_fetches(follower);
+        }
+    }
+
     fn append_failed(&mut self, now: Now, from: Offset, out: &mut Effects) {
         let replica = &mut self.replica;
         let kept = replica.appends.partition_point(|append| append.next <= from);

@@ -369,6 +369,11 @@ impl<'a> RunPast<'a> {
         if let Some((other, label)) = others.find_map(|other| Some((other.clone(), self.cut(&leader, &other, at)?))) {
             return Some(format!("led by {leader}, which waited for its ISR: {other} was cut off ({label})"));
         }
+        // Kafka's leader still waits for a follower that the controller has just taken out of the ISR.
+        let earlier = self.states.get(partition)?.iter().rfind(|it| it.at_ns + OUTAGE_NS <= gap.from_ns);
+        if let Some(why) = earlier.and_then(|earlier| earlier.isr.iter().find_map(|node| offline.get(node))) {
+            return Some(format!("led by {leader}, and {why}"));
+        }
         // A reset only makes an expired certificate matter.
         let faults = self.acting(at).filter(|(_, span)| span.hits > 0 && span.hosts.contains(&leader));
         let (_, fault) = faults.max_by_key(|(_, span)| span.kind == "expire_certificate")?;

@@ -5,6 +5,7 @@
 pub mod alter;
 pub mod describe;
 
+use config::directories::{CORDONED, MOVE_RATE};
 use config::{Config, secure};
 use metadata::broker_configs::{ConfigType, UpdateMode, broker_config};
 use metadata::{Change, ConfigResource};
@@ -32,6 +33,7 @@ fn counts_at_once(name: &str) -> bool {
     let is_dynamic = broker_config(secure::without_prefix(name)).is_some_and(|it| it.update == UpdateMode::ClusterWide);
     (Config::acts_on(name) || secure::acts_on(name)) && is_dynamic
         || secure::is_of_stores(name)
+        || [CORDONED, MOVE_RATE].contains(&name)
         || name.ends_with(".replication.throttled.rate")
 }
 
