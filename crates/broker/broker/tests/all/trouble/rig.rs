@@ -39,6 +39,9 @@ const USUAL: Settings = &[
     ("transaction.state.log.min.isr", "1"),
 ];
 
+/// A node reads these from [`Config::given`] when it starts.
+const OF_AUTHORIZER: [&str; 3] = ["authorizer.class.name", "allow.everyone.if.no.acl.found", "super.users"];
+
 pub struct Rig {
     cluster: Cluster,
     settings: Settings,
@@ -60,7 +63,10 @@ fn config(id: i32, settings: &[(&str, &str)]) -> Config {
     let listeners = format!("PLAINTEXT://b{id}:9092{more}");
     let own = [("node.id", &*node), ("process.roles", roles), ("listeners", &*listeners)];
     let all = own.into_iter().chain(QUICK).chain(USUAL.iter().chain(settings).copied());
-    Config::from_properties(all).expect("a good configuration")
+    let (plain, of_authorizer): (Vec<_>, Vec<_>) = all.partition(|(name, _)| !OF_AUTHORIZER.contains(name));
+    let mut config = Config::from_properties(plain).expect("a good configuration");
+    config.given.extend(of_authorizer.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
+    config
 }
 
 /// Runs a test once all nodes serve. No node may panic.
