@@ -338,3 +338,15 @@ fn an_abandoned_future_log_that_serves_is_found() {
     let kill = "{ at = 'moving', on = 'move_begun', kill = 'b2', restart_after = '100ms' }";
     finds_among_directories("abandoned_future_serves", &[MOVE, kill], "BREACH");
 }
+
+#[test]
+fn the_bugs_of_share_partitions_are_found() {
+    holds("queue-locks", "1");
+    breaks("share_acquire_in_transition", "queue-locks", "1", "share-exclusive");
+    breaks("share_late_timer", "queue-locks", "1", "share-done");
+    breaks("share_rollback_no_timer", "queue-locks", "1", "share-complete");
+    breaks("share_gap_skipped", "queue-locks", "1", "share-start");
+    breaks("share_overlap_after_load", "queue-locks", "1", "share-exclusive");
+    breaks("share_acquire_past_fetch", "queue-locks", "1", "share-true");
+    breaks("share_release_stops", "queue-locks", "1", "share-complete");
+}

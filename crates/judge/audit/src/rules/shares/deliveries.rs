@@ -86,8 +86,17 @@ fn judge_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) 
             Seconds(before.locked_earliest.0),
             Seconds(nanos(lock))
         );
-        let is_free = is_given_up || subject.has_passed(before.locked_earliest, lock);
-        subject.require_always(Promise::ShareExclusive, is_free, claim, detail);
+        let has_lock_ended = subject.has_passed(before.locked_earliest, lock);
+        subject.require_always(Promise::ShareExclusive, is_given_up || has_lock_ended, claim, detail);
+        if is_given_up && !has_lock_ended {
+            // A write that fails gives the record back to its holder.
+            subject.require_always(
+                Promise::ShareExclusive,
+                leader.writing.within(offsets.clone()).next().is_none(),
+                "a record was delivered again while its release was being written",
+                detail,
+            );
+        }
     }
     for offsets in leader.deliveries.gaps(acquired.offsets.clone()) {
         subject.require_always(Promise::ShareExclusive, true, claim, format_args!("{}", Shown(&offsets)));

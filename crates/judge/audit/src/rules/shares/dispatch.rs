@@ -141,9 +141,13 @@ impl Shares {
                 leader.writes += 1;
                 for range in offsets {
                     leader.unreleased.remove(range.start.0..range.end.0);
+                    leader.writing.set(range.start.0..range.end.0, ());
                 }
             }
-            ShareStep::WriteEnded { .. } => leader.writes = leader.writes.saturating_sub(1),
+            ShareStep::WriteEnded { .. } => {
+                leader.writes = leader.writes.saturating_sub(1);
+                leader.writing = Spans::default();
+            }
             ShareStep::Dropped => leader.is_dropped = true,
             _ => {}
         }

@@ -178,6 +178,8 @@ pub struct Leader {
     pub locked_at: Time,
     /// The writes that are under way.
     pub writes: u32,
+    /// The offsets of the writes that began since one last ended.
+    pub writing: Spans<()>,
     /// The records whose holders' sessions ended at this time, and that no write has named since.
     pub unreleased: Spans<Time>,
     /// When the rules last looked for a record that it passes over, and what they found.
@@ -200,6 +202,7 @@ impl Leader {
             longest_lock: Duration::ZERO,
             locked_at: Time::ZERO,
             writes: 0,
+            writing: Spans::default(),
             unreleased: Spans::default(),
             looked_at: Time::ZERO,
             passed_over: None,

@@ -209,6 +209,15 @@ fn a_lock_lasts_until_a_release_the_end_of_the_session_or_its_time() {
             lab.acquire("b", 0..1, 2);
         });
     }
+    queue("a record was delivered again while its release was being written", 1, |lab, wrong| {
+        lab.acquire("a", 0..1, 1);
+        lab.share(ShareStep::SessionEnded { member: "a".into() });
+        lab.share(ShareStep::WriteBegan { offsets: Vec::from_iter(Some(Offset(0)..Offset(1))) });
+        if !wrong {
+            lab.share(ShareStep::WriteEnded { is_stored: true });
+        }
+        lab.acquire("b", 0..1, 2);
+    });
     queue("a ShareFetch response delivers records that were not acquired for its member", 1, |lab, wrong| {
         lab.acquire(pick(wrong, "b", "a"), 0..1, 1);
         lab.call((share_fetch(), delivery(0..1, &batch(0, 0, false))));

@@ -1,10 +1,11 @@
-//! The cluster may wait as long as a program has asked it to, and no longer. The test has its own binary, since a
-//! planted bug applies to the whole process.
+//! The cluster may wait as long as a program has asked it to, and no longer.
 
 use std::time::Duration;
 
 use wavetank::client::{ProducerRecord, TransactionalProducer};
 use wavetank::{Scenario, Test};
+
+use crate::turn::assert_finds;
 
 const SCENARIO: &str = r#"schema = 2
 name = "open"
@@ -29,7 +30,5 @@ fn a_transaction_that_a_program_leaves_open_gets_the_timeout_that_it_has_asked_f
         Ok(())
     });
     test.assert_passes([1]);
-    probe::choose_plant("transaction_timeout_doubled").expect("this build can plant");
-    let report = test.run(1).unwrap();
-    assert!(report.broken().contains(&"lso-advances"), "{report}");
+    assert_finds(&test, "transaction_timeout_doubled", "lso-advances");
 }
