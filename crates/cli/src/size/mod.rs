@@ -218,14 +218,19 @@ impl Search<'_> {
             return Ok(Some(obstacle));
         }
         let Some(last) = self.trials.last() else { return Ok(None) };
-        let Subject::Consumers { load, partitions, .. } = subject else {
+        let Subject::Consumers { load, partitions, queue_room, .. } = subject else {
             let is_largest = last.size.count == self.most;
             return Ok(Obstacle::of_outage(scenario, subject, &self.trials, is_largest).map_err(CommandError::from)?);
         };
         if last.surges.iter().any(|surge| surge.pace() == Some(Pace::WritersBehind)) {
             return Ok(Some(Obstacle::Writers));
         }
-        if !self.has_tried_instant && *partitions < CLIENTS_MAX && obstacle::is_doubtful(scenario, &self.trials) {
+        // In a queue even members that take no time may gain from more of them: each fetches from fewer leaders.
+        if queue_room.is_none()
+            && !self.has_tried_instant
+            && *partitions < CLIENTS_MAX
+            && obstacle::is_doubtful(scenario, &self.trials)
+        {
             return self.try_instant(load, partitions + 1);
         }
         Ok(None)
