@@ -44,6 +44,8 @@ struct View {
     devices: Vec<String>,
     /// By the name of each log.
     logs: BTreeMap<String, Source>,
+    /// The names of the logs that have a future log.
+    moving: BTreeSet<String>,
 }
 
 impl NodeDisks {
@@ -160,7 +162,9 @@ impl View {
         }
         let names: BTreeSet<&String> = found.iter().map(|(dir, _)| dir).collect();
         let mut logs = BTreeMap::new();
+        let mut moving = BTreeSet::new();
         for (dir, device) in &found {
+            moving.extend(original_of(dir).map(str::to_owned));
             // A future log is the replica from the moment at which its original is retired.
             let complete = dir.strip_suffix("-future").filter(|stem| names.contains(&format!("{stem}-delete")));
             let name = complete.and_then(|stem| stem.rsplit_once('.')).map_or(dir.as_str(), |(name, _)| name);
@@ -168,13 +172,13 @@ impl View {
                 logs.insert(name.to_owned(), Source { device: device.clone(), dir: dir.clone() });
             }
         }
-        Self { devices, logs }
+        Self { devices, logs, moving }
     }
 
     /// `None` for a file of a log that the broker has in another directory.
     fn shown_as(&self, device: &str, path: &str) -> Option<String> {
         let Some((dir, file)) = path.split_once('/') else { return Some(path.to_owned()) };
-        let name = dir.strip_suffix("-future").and_then(|stem| stem.rsplit_once('.')).map_or(dir, |(name, _)| name);
+        let name = original_of(dir).unwrap_or(dir);
         match self.logs.get(name) {
             Some(source) if source.device == device && source.dir == dir => Some(format!("{name}/{file}")),
             Some(_) if name == dir => None,
@@ -191,7 +195,8 @@ impl View {
                     let entries = checkpoints.entry(path).or_default();
                     for line in String::from_utf8(content.to_vec()).unwrap_or_default().lines().skip(2) {
                         let name = line.rsplit_once(' ').map_or(line, |(name, _)| name).replace(' ', "-");
-                        if self.logs.get(&name).is_none_or(|source| source.device == *device) {
+                        if self.logs.get(&name).map_or(!self.moving.contains(&name), |source| source.device == *device)
+                        {
                             entries.push(format!("{line}\n"));
                         }
                     }
@@ -205,6 +210,11 @@ impl View {
         }
         files
     }
+}
+
+/// The name of the log whose future log this directory is.
+fn original_of(dir: &str) -> Option<&str> {
+    dir.strip_suffix("-future")?.rsplit_once('.').map(|(name, _)| name)
 }
 
 fn is_checkpoint(path: &str) -> bool {

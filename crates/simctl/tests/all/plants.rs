@@ -312,16 +312,16 @@ const MOVE: &str = "{ at = 'moving', move_replicas = 'b2', dir = '/disk2' }";
 #[test]
 fn a_replica_that_is_made_anew_beside_a_dead_disk_is_found() {
     let restart = "{ at = 'dead', stop = 'b2', restart_after = '100ms' }";
-    let breach = "work-done: a broker has a second log of a replica in another directory";
+    let breach = "work-done — a broker has a second log of a replica in another directory";
     finds_among_directories("offline_replica_made_anew", &[DEAD_DISK, restart], breach);
 }
 
 #[test]
 fn a_dead_disk_that_stays_unreported_is_found() {
-    let breach = "work-done: a broker neither reports a failed log directory nor ends";
+    let breach = "work-done — a broker neither reports a failed log directory nor ends";
     finds_among_directories(
         "unreported_failure_ignored",
-        &[DEAD_DISK, "{ at = 'moving', isolate = 'b2', for = '5s' }"],
+        &[DEAD_DISK, "{ at = 'moving', isolate = 'b2', for = '7s' }"],
         breach,
     );
 }
@@ -329,14 +329,15 @@ fn a_dead_disk_that_stays_unreported_is_found() {
 #[test]
 fn a_failed_move_that_stays_assigned_is_found() {
     let failure = "{ at = 'moving', on = 'move_caught_up', fail_disk = 'b2', dir = '/disk2', restart_after = '8s' }";
-    let breach = "work-done: a broker does not tell the controller the log directory of a replica";
+    let breach = "work-done — a broker does not tell the controller the log directory of a replica";
     finds_among_directories("failed_move_stays_assigned", &[MOVE, failure], breach);
 }
 
 #[test]
 fn an_abandoned_future_log_that_serves_is_found() {
     let kill = "{ at = 'moving', on = 'move_begun', kill = 'b2', restart_after = '100ms' }";
-    finds_among_directories("abandoned_future_serves", &[MOVE, kill], "BREACH");
+    let breach = "recovery-sound — a recovered log is not the longest valid prefix of what its disk held";
+    finds_among_directories("abandoned_future_serves", &[MOVE, kill], breach);
 }
 
 #[test]

@@ -343,6 +343,13 @@ fn observation(changed: &Changed) -> Option<Observation> {
         Change::TopicRemoved { id, name, .. } => {
             Some(Observation::TopicDeleted { topic: name.clone(), topic_id: *id, offset: changed.offset })
         }
+        // A directory has failed or is cordoned. That neither fences nor unfences the broker.
+        Change::Broker { old: Some(old), new: Some(new), .. }
+            if (old.epoch, old.fenced) == (new.epoch, new.fenced)
+                && (old.log_dirs.len() > new.log_dirs.len() || old.cordoned != new.cordoned) =>
+        {
+            None
+        }
         Change::Broker { id, new: Some(new), .. } => Some(Observation::BrokerCommitted {
             broker: *id,
             epoch: new.epoch,

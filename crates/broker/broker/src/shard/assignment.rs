@@ -479,9 +479,7 @@ impl Shard {
         self.ctx.directories.recount(place, None);
         // A replica without a place was never opened, because it was not clear which copy is its log.
         let directories = place.map_or(0..self.ctx.directories.all.len(), |place| place..place + 1);
-        if place.is_some_and(|place| !self.ctx.directories.is_offline(place)) {
-            self.ctx.env.observe(Observation::LogRemoved { partition: name.clone() });
-        }
+        self.ctx.env.observe(Observation::LogRemoved { partition: name.clone() });
         for directory in directories {
             self.admission.taken_over(&name, directory);
             self.discard(name.clone(), directory, storage::partition_dir(&name), disposal);

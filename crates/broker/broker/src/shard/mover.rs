@@ -166,6 +166,6 @@ impl Mover {
 
     fn in_doubt(&self, directory: usize, error: &DiskError) -> MoveEnd {
         self.directories.fail(directory, format!("move of {}: {error}", self.name));
-        MoveEnd::InDoubt
+        MoveEnd::InDoubt { is_retired: directory == self.to }
     }
 }

@@ -108,11 +108,13 @@ impl Shard {
                 tracing::info!(partition = %name, directory = self.ctx.directories.all[to].name, "replica moved");
                 self.place(&name, to);
                 self.report_place(id, &name, to);
-                self.forget_offsets(from, &name);
-                self.delete_later(from, renamed_dir(&partition_dir(&name), suffix, "delete"));
             }
             MoveEnd::Abandoned if matches!(stage, MoveStage::Switching { .. }) => self.forget_offsets(to, &name),
-            MoveEnd::Abandoned | MoveEnd::InDoubt => {}
+            MoveEnd::Abandoned | MoveEnd::InDoubt { .. } => {}
+        }
+        if matches!(end, MoveEnd::Moved | MoveEnd::InDoubt { is_retired: true }) {
+            self.forget_offsets(from, &name);
+            self.delete_later(from, renamed_dir(&partition_dir(&name), suffix, "delete"));
         }
         if matches!(stage, MoveStage::Switching { is_removed: true }) {
             disk.end_move();
@@ -124,11 +126,12 @@ impl Shard {
         {
             hosted.place.directory = to;
         }
-        if end == MoveEnd::InDoubt || end == MoveEnd::Moved && self.ctx.directories.is_offline(to) {
+        let is_in_doubt = matches!(end, MoveEnd::InDoubt { .. });
+        if is_in_doubt || end == MoveEnd::Moved && self.ctx.directories.is_offline(to) {
             self.take_offline(id, &name);
         }
         // The operations of a log in doubt must reach neither copy.
-        if end != MoveEnd::InDoubt {
+        if !is_in_doubt {
             disk.end_move();
         }
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) {

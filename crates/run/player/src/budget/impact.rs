@@ -155,11 +155,11 @@ impl Impact {
                 }
             },
             // The budget counts by nodes, so it takes all replicas of the broker for those of the dead disk.
+            // That loses nothing which was written.
             Action::Directory(fault) if fault.is_failure() => {
                 grey(&mut impact);
                 away(&mut impact);
                 later(&mut impact);
-                on(&mut impact, Harm::DropsPages);
             }
             Action::Directory(_) => {}
             Action::Clock(action) => match action {

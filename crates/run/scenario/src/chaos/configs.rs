@@ -119,7 +119,6 @@ const fn may_lose_data(action: &Action) -> bool {
             matches!(action, ProcessAction::PowerOff { .. } | ProcessAction::Wipe(_) | ProcessAction::Twin(_))
         }
         Action::Voters(fault) => matches!(fault.order, crate::fault::VoterOrder::Replace),
-        Action::Directory(fault) => fault.is_failure(),
         Action::Disk(action) => matches!(
             action,
             DiskAction::WriteError(..)

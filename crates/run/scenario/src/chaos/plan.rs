@@ -134,7 +134,7 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     let on_event = if chaos.swarm && dice("out/event").one_in(2) { 0 } else { chaos.on_event };
     let (share_of_chains, kinds) = chains::mixture(chaos, &targets, &mut of_chains);
     if chaos.chains > 0 && chaos.menu.iter().any(|(word, _)| *word == ChaosWord::FailDisk) {
-        // The budget has the most room for a dead disk before any other fault.
+        // The first chain finds a sound cluster, and the second one the storm.
         let mut of_directories = dice("directories");
         for at in [0, length / 2 / MS * MS] {
             lines.add_steps(at, chains::of_directories(&targets, &mut of_directories));

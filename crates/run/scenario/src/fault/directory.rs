@@ -12,7 +12,7 @@ pub(super) const MOVE: &str = "move_replicas";
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum DirectoryFault {
-    /// Every read, write and fsync in one directory fails.
+    /// Every read and write in one directory fails. What was written before is kept.
     Fail(Spanned<NodeTerm>),
     /// An administrator moves replicas to other directories of their broker.
     Move(Spanned<NodeTerm>),

@@ -31,8 +31,7 @@ impl Driver<'_> {
                 let disk = Drive { host, device };
                 let which = Which::Share(1_000_000);
                 faults.push(DiskFault::ReadError { disk: disk.clone(), which }.into());
-                faults.push(DiskFault::WriteError { disk: disk.clone(), which }.into());
-                faults.push(DiskFault::SyncError { disk, which }.into());
+                faults.push(DiskFault::WriteError { disk, which }.into());
             }
         }
         faults

@@ -42,7 +42,9 @@ pub enum MoveEnd {
     /// The log stays where it is.
     Abandoned,
     /// A disk has failed during the renames. The next start finds out which copy serves.
-    InDoubt,
+    InDoubt {
+        is_retired: bool,
+    },
 }
 
 pub struct PlacedLog {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use protocol::TopicPartition;
+use protocol::{TopicPartition, Uuid};
 
 use crate::metadata::replay::MetadataBroker;
 use crate::owed::debts::Debtor;
@@ -44,7 +44,7 @@ pub fn keep(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)], no
     broker.report_failures();
     broker.finish_moves();
     for (partition, registered) in partitions {
-        if registered.state.replicas.contains(&id) && node.has_read(registered.changed) {
+        if registered.state.replicas.contains(&id) {
             broker.keep_replica(partition, registered);
         }
     }
@@ -101,13 +101,15 @@ impl Broker<'_> {
         let is_damaged =
             node.cluster.is_damaged(node.name(), &name) || node.host.damaged.iter().any(|it| it == "meta.properties");
         let debtor = node.debtor.on(partition).unless(is_damaged, DAMAGED);
-        let asking = self.asking.map(|it| it.on(partition).in_state(&[changed.0]).unless(is_damaged, DAMAGED));
+        // Other changes of the partition, such as refused requests to join its ISR, end no debt.
+        let named = assigned.unwrap_or(Uuid::ZERO).to_string();
+        let asking = self.asking.map(|it| it.on(partition).named(&named).unless(is_damaged, DAMAGED));
 
         if node.process.disks.offline_replicas.contains(&key) {
             // A replica without a log may have one in any directory that the broker cannot read.
             let may_have =
                 |it: &SurveyedDirectory| holders.is_empty() || it.id == assigned || it.logs.contains_key(&name);
-            if !node.host.directories.iter().any(|it| self.is_offline(it) && may_have(it)) {
+            if node.has_read(*changed) && !node.host.directories.iter().any(|it| self.is_offline(it) && may_have(it)) {
                 let claim = "a broker does not serve a replica whose log directory is online";
                 debtor.owes(Duration::ZERO, claim, format_args!("{name} is offline"));
             }
@@ -121,7 +123,7 @@ impl Broker<'_> {
             return;
         }
         match holders[..] {
-            [one, other, ..] => {
+            [one, other, ..] if node.has_read(*changed) => {
                 // The log of a replica that was taken from the broker stays in a directory that is offline.
                 let has_left = node.cluster.metadata.former_replicas.get(&key).is_some_and(|left| left.contains(&id));
                 if !(has_left && holders.iter().any(|it| self.is_offline(it))) {

@@ -1,9 +1,10 @@
 //! Chains for brokers with several log directories.
 
-use super::chain::Chain;
+use protocol::ApiKey;
+
+use super::chain::{Chain, messages};
 use crate::chaos::directories::{failure, moving};
 use crate::chaos::drawn::{DrawnFault, MS, S, lasting};
-use crate::chaos::targets::placeless;
 use crate::fault::{NetworkAction, Trigger};
 use crate::reach::ReachKind;
 use crate::term::NodeTerm;
@@ -34,8 +35,8 @@ pub fn dead_disk(chain: &mut Chain<'_>) -> Option<()> {
         chain.pass(MS, 500 * MS);
         chain.bounce(host, None);
     } else {
-        let on = Trigger { delay: 0, skip: 0, ..chain.on(&[ReachKind::Probe("directory_offline")]) };
-        chain.push(Some(on), lasting(NetworkAction::Isolate(placeless(host)), 4 * S));
+        let of = messages(&[ApiKey::BrokerHeartbeat], false, host, NodeTerm::Controller);
+        chain.push(None, lasting(NetworkAction::LostMessage { of, nth: None }, 4 * S));
     }
     Some(())
 }
