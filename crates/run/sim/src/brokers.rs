@@ -13,7 +13,7 @@ use config::secure::NodeSecurity;
 use futures_util::future::{Either, select};
 use history::Setup;
 use history::hosts::original_of;
-use protocol::NodeId;
+use protocol::{ApiKey, NodeId};
 use runtime::{Address, Env, Observation};
 use scenario::Scenario;
 use scenario::node::{self, PORT};
@@ -58,6 +58,11 @@ impl Brokers {
         let mut release = Release::current();
         if !is_open && !node::has_share_groups(scenario) {
             release = release.without_share_groups();
+        }
+        let places_replicas =
+            |config: &Config| config.layout().all().count() > 1 || config.given.contains_key("cordoned.log.dirs");
+        if !is_open && !configs.values().any(|(config, _)| places_replicas(config)) {
+            release.controller_apis.retain(|api| api.key != ApiKey::AssignReplicasToDirs);
         }
         Ok(Self { configs, release, processes: BTreeMap::new(), before: 0, failures: Arc::default() })
     }
