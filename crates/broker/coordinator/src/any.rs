@@ -20,7 +20,7 @@ pub enum AnyInput {
 #[non_exhaustive]
 pub enum AnyResponse {
     Common(Response),
-    Share(Box<share::Response>),
+    Share(share::Response),
 }
 
 /// What the host must do, in this order. The variants mean the same as those of [`Effect`](crate::Effect).
@@ -47,7 +47,7 @@ impl Output for AnyEffect {
         match response {
             AnyResponse::Common(response) => AnyResponse::Common(response.failed(error)),
             AnyResponse::Share(response) => {
-                AnyResponse::Share(Box::new(share::Response { job: response.job, ..share::Response::refused(error) }))
+                AnyResponse::Share(share::Response { job: response.job, ..share::Response::refused(error) })
             }
         }
     }

@@ -102,7 +102,7 @@ impl Core {
 
     /// [`reply`](Self::reply) for a share group.
     pub fn reply_to_share(&mut self, token: Token, response: ShareResponse) {
-        self.journal.reply(token, AnyResponse::Share(Box::new(response)));
+        self.journal.reply(token, AnyResponse::Share(response));
     }
 
     /// Ends the transaction of a producer, as its marker says.

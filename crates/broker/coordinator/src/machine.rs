@@ -233,7 +233,7 @@ impl Coordinator {
             Serving::Loading => ErrorCode::CoordinatorLoadInProgress,
             Serving::Failed => ErrorCode::NotCoordinator,
         };
-        self.core.journal.reply_now(token, AnyResponse::Share(Box::new(share::Response::refused(error))));
+        self.core.journal.reply_now(token, AnyResponse::Share(share::Response::refused(error)));
     }
 
     fn serve(&mut self, token: Token, request: Request, principal: Option<Principal>) {

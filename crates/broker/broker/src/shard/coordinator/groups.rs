@@ -120,14 +120,14 @@ impl Machine for Coordinator {
     fn refused(request: &GroupRequest, error: ErrorCode) -> AnyResponse {
         match request {
             GroupRequest::Common { request, .. } => AnyResponse::Common(request.refused(error)),
-            GroupRequest::Share(_) => AnyResponse::Share(Box::new(share_groups::Response::refused(error))),
+            GroupRequest::Share(_) => AnyResponse::Share(share_groups::Response::refused(error)),
         }
     }
 
     fn respond(to: GroupReplyTo, response: AnyResponse) {
         match (to, response) {
             (GroupReplyTo::Common(to), AnyResponse::Common(response)) => drop(to.send(response)),
-            (GroupReplyTo::Share(to), AnyResponse::Share(response)) => drop(to.send(*response)),
+            (GroupReplyTo::Share(to), AnyResponse::Share(response)) => drop(to.send(response)),
             _ => unreachable!("a response is of the same kind as its request"),
         }
     }

@@ -6,6 +6,7 @@ mod controllers;
 mod groups;
 mod outcome;
 mod records;
+mod share_groups;
 mod topics;
 mod transactions;
 
@@ -29,6 +30,9 @@ pub async fn run(mut caller: Caller) {
 }
 
 async fn ask(caller: &mut Caller, topic: &Topic) -> Outcome {
+    if scenario::node::has_share_groups(caller.scenario()) && caller.one_in(2) {
+        return share_groups::ask(caller, topic).await;
+    }
     match caller.rng.random_range(0..16) {
         0..=2 => configs::validate(caller, topic).await,
         3 => configs::change(caller).await,
