@@ -92,7 +92,8 @@ impl<'a> Live<'a> {
                 return false;
             }
         }
-        view.queues.of(view.index).all(|(_, queue)| queue.programs[&view.index].acknowledged_at.is_some())
+        read_at.is_some_and(|at| self.now - at > FIRST_COMMIT_MAX)
+            || view.queues.of(view.index).all(|(_, queue)| queue.programs[&view.index].acknowledged_at.is_some())
     }
 
     /// Whether more time would not let it begin: its topics get no records, or it ends again and again.

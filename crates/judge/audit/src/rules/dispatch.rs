@@ -103,6 +103,10 @@ impl Dispatcher {
         self.tick(event.id, event.at());
     }
 
+    pub fn has_share_groups(&self) -> bool {
+        !self.shares.is_empty()
+    }
+
     pub fn judge_drains(&mut self, run: &RunEnd) {
         let ledger = &self.ledger.lock();
         let tally = &mut self.tallies.get_mut()[Promise::ShareComplete as usize];

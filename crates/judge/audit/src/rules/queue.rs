@@ -1,7 +1,8 @@
 //! Gives the rules many events and facts at a time.
 //!
 //! The rules are much code. If they ran between the steps of brokers and clients, each would push the other's code out
-//! of the processor's caches. They read nothing but their inputs, so a later turn changes no verdict.
+//! of the processor's caches. They read nothing but their inputs, so a later turn changes no verdict. Only
+//! the rules of share groups also read the ledger, so nothing waits once there is such a group.
 
 use crate::event::{Stamped, StampedFact};
 use crate::rules::dispatch::Dispatcher;
@@ -42,7 +43,7 @@ impl Queue {
 
     fn push(&mut self, input: Input) {
         self.waiting.push(input);
-        if self.waiting.len() == WAITING || self.bytes > WAITING_BYTES {
+        if self.waiting.len() == WAITING || self.bytes > WAITING_BYTES || self.dispatcher.has_share_groups() {
             self.dispatcher();
         }
     }

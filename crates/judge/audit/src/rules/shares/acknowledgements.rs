@@ -101,7 +101,7 @@ fn judge_holder(subject: &Subject<'_>, leader: &Leader, term: &Term, request: &A
 }
 
 fn judge_refusal(subject: &Subject<'_>, leader: &Leader, request: &Acknowledging, read_at: Time) {
-    let mut holds_all = !leader.is_dropped;
+    let mut holds_all = subject.keeps(leader);
     let mut named = 0..0;
     for (offsets, _) in request.actions.within(i64::MIN..i64::MAX) {
         holds_all &= offsets.start >= log_start(subject) && leader.deliveries.gaps(offsets.clone()).is_empty();

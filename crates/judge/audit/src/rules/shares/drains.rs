@@ -5,7 +5,7 @@ use check::obstacle::obstacle;
 use check::{Reason, Tally, Violation};
 use history::{QueueDrain, Seconds};
 use protocol::TopicPartition;
-use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 
 use crate::damage::{DAMAGED, has_damaged_log};
 use crate::ledger::Ledger;
@@ -30,10 +30,14 @@ pub fn judge(end: End<'_>, drain: &QueueDrain, shares: &[(&Key, &SharePartition)
         Violation { at_ns: Some(drain.ended_ns), ..violation }.with("group", drain.group.as_str())
     };
     if !drain.is_empty {
+        let awaits_markers = shares.iter().any(|(_, share)| share.terms.values().any(|term| !term.reads_aborted));
         // Which partitions of the coordinators the group needs is not known before they have its records.
         let needs = |it: &TopicPartition| {
             let is_read = drain.lags.is_empty() || drain.lags.contains_key(&client_name(it));
-            is_read || it.topic == OFFSETS_TOPIC || it.topic == SHARE_GROUPS_TOPIC
+            is_read
+                || it.topic == OFFSETS_TOPIC
+                || it.topic == SHARE_GROUPS_TOPIC
+                || awaits_markers && it.topic == TRANSACTIONS_TOPIC
         };
         let obstacle = obstacle(&end.run.black_box(), needs).map(Reason::excuse);
         return tally.count_breach(obstacle.or_else(|| why_harmed(end, needs)), || {

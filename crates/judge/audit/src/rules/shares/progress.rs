@@ -38,8 +38,7 @@ pub fn session_ended(subject: &Subject<'_>, leader: &mut Leader, member: &Str) {
 
 /// Whether the node still has this share-partition, and none of its records waits for a write.
 fn is_idle(subject: &Subject<'_>, leader: &Leader) -> bool {
-    let leads = subject.replica().and_then(|replica| replica.leads_since()).is_some_and(|it| it <= leader.loaded_at);
-    leads && !leader.is_dropped && leader.writes == 0
+    subject.keeps(leader) && leader.writes == 0
 }
 
 pub fn judge_releases(subject: &Subject<'_>, leader: &mut Leader) {

@@ -17,7 +17,7 @@ use crate::rules::model::replica::Replica;
 use crate::rules::reasons::DELETED;
 use crate::rules::ruling::Unknown;
 use crate::rules::shares::source::Source;
-use crate::rules::shares::state::{Key, SharePartition};
+use crate::rules::shares::state::{Key, Leader, SharePartition};
 use crate::stopwatch::TIMER_STEP;
 
 /// A step of a broker.
@@ -29,7 +29,6 @@ pub struct Step<'a> {
     pub now: Time,
     pub cluster: &'a Cluster,
     pub groups: &'a Groups,
-    /// It may be ahead of the rules, which run in turns.
     pub ledger: &'a Ledger,
 }
 
@@ -84,6 +83,12 @@ impl<'a> Subject<'a> {
         self.step.cluster.replica(self.step.judge?.node.id, partition).filter(|it| it.partition == *partition)
     }
 
+    /// Whether the node still has this share-partition.
+    pub fn keeps(&self, leader: &Leader) -> bool {
+        let leads_since = self.replica().and_then(Replica::leads_since);
+        !leader.is_dropped && leads_since.is_some_and(|since| since <= leader.loaded_at)
+    }
+
     /// Whether a timer of the host that was set at this time or later may have ended.
     pub fn has_passed(&self, since: Time, timeout: Duration) -> bool {
         let stopwatch = self.step.cluster.stopwatches.of(self.step.host);
@@ -128,7 +133,7 @@ impl<'a> Subject<'a> {
         let of_group = self.step.groups.0.get(&self.group).map(|group| &group.home);
         for partition in self.partition.iter().chain(&self.home).chain(of_group) {
             if let Some(log) = self.step.ledger.logs.get(partition)
-                && log.borders().any(|border| border.opened_at <= self.step.now)
+                && log.borders().next().is_some()
             {
                 return Some(GROUP_CROSSED);
             }
