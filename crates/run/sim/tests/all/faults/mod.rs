@@ -4,6 +4,7 @@
 //! should, and all promises held. What a fault does to a single stream, file or clock is tested in `world`.
 
 mod clock;
+mod directories;
 mod disk;
 mod events;
 mod figures;

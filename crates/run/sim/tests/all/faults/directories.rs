@@ -1,0 +1,17 @@
+//! Faults of one log directory among several.
+
+use super::support::with_config;
+
+const DISKS: &str = r#", "log.dirs" = "/a,/b,/c", "metadata.log.dir" = "/m""#;
+const OF_FOLLOWER: &str = r#"at = "storm", fail_disk = "follower(orders/0)", of = "orders/0""#;
+
+#[test]
+fn a_dead_disk_of_a_follower_holds_up_only_kafkas_leader() {
+    let own = with_config(DISKS, &[OF_FOLLOWER], &["directory_offline"], 4, 1);
+    assert!(own.slowest_ms("storm") < 200, "{} ms", own.slowest_ms("storm"));
+    assert!(own.0.stops.is_empty(), "{:?}", own.0.stops);
+    let kafka = with_config(&format!(r#"{DISKS}, "wavetank.conduct" = "kafka""#), &[OF_FOLLOWER], &[], 4, 1);
+    assert!(kafka.slowest_ms("storm") > 2_000, "{} ms", kafka.slowest_ms("storm"));
+    let causes = kafka.0.outages[0].causes.join("; ");
+    assert!(causes.contains("its log directory on b") && causes.contains("(fail_disk)"), "{causes}");
+}
