@@ -247,6 +247,12 @@ impl Node<'_> {
         self.at_least("group.share.max.size", members, &format!("group `{group}` has so many members"));
         let brokers = i64::from(self.scenario.cluster.brokers);
         self.at_most("share.coordinator.state.topic.replication.factor", brokers, "the cluster has so many brokers");
+        let is_upgraded = self.scenario.faults.iter().any(|fault| fault.action.word() == "upgrade");
+        for (name, least) in [("wavetank.metadata.version", 28), (config::share::LEVEL_OF_NEW, 1)] {
+            if self.is_named(name) && !is_upgraded {
+                self.at_least(name, least, "otherwise the cluster has no share groups");
+            }
+        }
         for GroupNumber { name, least, most } in NUMBERS {
             if let Some(value) = load.options.shape.number(name) {
                 let why = format!("that is `{name}` of `{}`", load.name.value);
