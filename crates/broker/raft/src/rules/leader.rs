@@ -277,12 +277,12 @@ impl Quorum {
 
     /// Responds to the fetches that need not wait any longer: there are records or news for them, or their time is up.
     fn respond_to_parked(&mut self, now: Now, out: &mut Effects) {
-        let appended = self.log.appended();
+        let served_end = self.served_end();
         let leader = self.leader();
         let high_watermark = leader.high_watermark;
         let is_ready = |parked: &Parked| {
             let request = &parked.request;
-            request.offset < appended
+            request.offset < served_end
                 || high_watermark.is_some_and(|ours| request.high_watermark.is_none_or(|theirs| theirs < ours))
                 || parked.until <= now.mono
         };
@@ -300,7 +300,7 @@ impl Quorum {
             Role::Leader(leader) => leader.high_watermark,
             _ => None,
         };
-        let end = self.log.appended();
+        let end = self.served_end();
         let records = match request {
             Some(FetchRequest { offset, max_bytes, .. }) if *offset < end => {
                 Records::From { offset: *offset, end, max_bytes: *max_bytes }

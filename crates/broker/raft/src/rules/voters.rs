@@ -4,7 +4,7 @@
 //! voter at a time, and only when the last change and a record of its own epoch are committed. So any two majorities
 //! that can decide have a voter in common.
 
-use protocol::{LeaderEpoch, Now};
+use protocol::{LeaderEpoch, Now, Offset};
 
 use crate::change::{ChangeRefusal, VoterChange, VotersBatch};
 use crate::event::{Effect, Effects, ProposalId};
@@ -27,6 +27,9 @@ impl Quorum {
         }
         if !leader.has_committed_voters() && !instrument::planted!(overlapping_reconfig) {
             return Err(ChangeRefusal::ChangeUncommitted);
+        }
+        if !self.config.is_voter() {
+            return Err(ChangeRefusal::NotLeader); // it is about to resign
         }
         match change {
             VoterChange::Add(key) if self.config.voter(key.id).is_some() => Err(ChangeRefusal::Duplicate),
@@ -92,6 +95,19 @@ impl Quorum {
         instrument::sometimes!("quorum_voter_removed");
         self.config.voters.retain(|voter| *voter != key);
         self.leader().voters.remove(&key.id);
+    }
+
+    /// The end of what a leader sends. A record that leaves it as the only voter must be durable here first. If a power
+    /// failure took it, this node would need the vote of the removed one, which has a longer log and does not stand.
+    pub(crate) fn served_end(&self) -> Offset {
+        if let Role::Leader(leader) = &self.role
+            && leader.voters.is_empty()
+            && leader.voters_since > leader.epoch_start
+            && !leader.has_committed_voters()
+        {
+            return self.log.appended().min(leader.voters_since);
+        }
+        self.log.appended()
     }
 
     /// Whether this node stands for election when it has no leader.

@@ -56,6 +56,7 @@ fn a_removed_leader_resigns_when_the_others_have_committed_that() {
     node.fetch(2, 4, 1);
     assert_eq!((node.role(), node.quorum.view().high_watermark), (RoleName::Leader, Some(offset(3))));
     node.fetch(3, 4, 1);
+    assert_eq!(change(&mut node, remove(2)), Err(ChangeRefusal::NotLeader));
     node.step(Event::Replayed { end: offset(4), bytes: 0 });
     assert_eq!((node.role(), node.quorum.view().high_watermark), (RoleName::Resigned, Some(offset(4))));
     node.wait(10_000);
@@ -85,4 +86,14 @@ fn an_observer_grants_pre_votes_when_it_has_lost_its_leader() {
     assert!(!node.vote(1, 3, (3, 21), true).granted);
     node.step(Event::Response { correlation, result: Err(Failure::TimedOut) });
     assert!(node.vote(1, 3, (3, 21), true).granted);
+}
+
+#[test]
+fn one_of_two_voters_learns_of_its_removal_only_when_that_is_durable() {
+    let mut node = leader_of(2);
+    node.quorum.change_voters(node.now, epoch(1), 0, remove(2), &mut node.out).expect("it is a voter");
+    node.step(Event::Appended { generation: 0, end: offset(4) });
+    assert_eq!(node.fetch(2, 3, 1), None);
+    node.step(Event::Flushed { generation: 0, end: offset(4) });
+    assert_eq!(node.replies().len(), 1);
 }
