@@ -52,6 +52,15 @@ fn finds_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
 }
 
 #[test]
+fn wrong_epochs_in_the_state_of_share_groups_are_found() {
+    let sets = ["load.operators={ unusual = 'admin', rate = '20/s', clients = 2 }"];
+    let breach = "share-replay — the stored leader epoch changed without a read that raises it";
+    finds_with("share_write_sets_epoch", "queue", &sets, breach);
+    let breach = "share-start — an altered start offset was not stored with a new state epoch";
+    finds_with("share_reset_same_epoch", "queue", &sets, breach);
+}
+
+#[test]
 fn wrong_changes_of_the_voters_are_found() {
     let scenario = "replace-controllers";
     finds("overlapping_reconfig", scenario, "1", "one-quorum-leader");

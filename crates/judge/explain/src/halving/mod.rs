@@ -71,6 +71,11 @@ fn below(setting: &Setting) -> Vec<Order> {
                 vec![node("group.consumer.min.session.timeout.ms", 1), node("group.consumer.heartbeat.interval.ms", 2)]
             }
             "group.consumer.heartbeat.interval.ms" => vec![node("group.consumer.min.heartbeat.interval.ms", 1)],
+            "group.share.session.timeout.ms" => {
+                vec![node("group.share.min.session.timeout.ms", 1), node("group.share.heartbeat.interval.ms", 2)]
+            }
+            "group.share.heartbeat.interval.ms" => vec![node("group.share.min.heartbeat.interval.ms", 1)],
+            "group.share.record.lock.duration.ms" => vec![node("group.share.min.record.lock.duration.ms", 1)],
             _ => Vec::new(),
         },
         Setting::Load { load, key } => {

@@ -20,7 +20,7 @@ pub fn of<'a>(past: &Past<'a>, ended: &EndedTimer, contacts: &[Contact], waiting
     let peer = contacts.iter().rev().find_map(|contact| contact.peer(host));
     let client = peer.and_then(|peer| past.load(peer));
     let load = match past.load(host) {
-        Some(_) if key.starts_with("group.consumer.") => None,
+        Some(_) if key.starts_with("group.consumer.") || key.starts_with("group.share.") => None,
         Some(own) => Some(own),
         None if key == "transaction.timeout.ms" => transactional(past, waiting),
         None if SENT_BY_CLIENTS.contains(&key) => client.or(waiting),

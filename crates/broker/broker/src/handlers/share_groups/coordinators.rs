@@ -74,7 +74,7 @@ impl Coordinators {
         }
         if let Some(error) = failures.values().next() {
             let partitions = failures.len();
-            tracing::warn!(group = ?group.as_str(), partitions, ?error, "a change of a share group's offsets has failed");
+            tracing::warn!(group = ?group.as_str(), partitions, ?error, "a change of share offsets has failed");
         }
         let ended = ask(&self.broker, group, Operation::EndJob { id: job.id, failures: failures.clone() });
         let ended = ended.response().await.unwrap_or_else(|| Response::refused(ErrorCode::NotCoordinator));
