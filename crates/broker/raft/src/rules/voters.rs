@@ -102,10 +102,13 @@ impl Quorum {
     pub(crate) fn served_end(&self) -> Offset {
         if let Role::Leader(leader) = &self.role
             && leader.voters.is_empty()
-            && leader.voters_since > leader.epoch_start
-            && !leader.has_committed_voters()
+            && self.config.voters_in_log
         {
-            return self.log.appended().min(leader.voters_since);
+            // Without a change in this epoch the record lies somewhere before it.
+            let has_changed = leader.voters_since > leader.epoch_start;
+            if self.log.flushed() < leader.voters_since.plus(has_changed.into()) {
+                return self.log.flushed();
+            }
         }
         self.log.appended()
     }

@@ -80,7 +80,8 @@ impl Promises {
         {
             return Err(Violation::WentBack { node, before: Box::new(before), view: Box::new(view) });
         }
-        if view.role == RoleName::Leader {
+        // A lone voter leads at once in its memory, but does nothing before its vote is durable.
+        if view.role == RoleName::Leader && view.epoch == durable {
             let leader = *self.leaders.entry(view.epoch).or_insert(node);
             if leader != node {
                 return Err(Violation::TwoLeaders { epoch: view.epoch, leader, node });
