@@ -28,7 +28,6 @@ use crate::consumer::{EARLIEST, LATEST, MAX_TIMESTAMP};
 use crate::metadata::{Metadata, address};
 use attempts::{Attempts, passing};
 pub use error::AdminError;
-pub use share_groups::ShareOffset;
 
 /// A topic to create.
 #[derive(Clone, Debug)]
@@ -87,6 +86,20 @@ pub struct ListedOffset {
     pub timestamp: Timestamp,
     /// The leader epoch of its record, if known.
     pub leader_epoch: LeaderEpoch,
+}
+
+/// How far a share group has come in a partition.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct ShareOffset {
+    /// The partition.
+    pub partition: TopicPartition,
+    /// The id of its topic.
+    pub topic_id: Uuid,
+    /// No record below it is delivered again. [`Offset::NONE`] before the first acknowledgement.
+    pub start: Offset,
+    /// The offsets that are still to be delivered or acknowledged; -1 if that is unknown.
+    pub lag: i64,
 }
 
 /// A cluster as it describes itself.

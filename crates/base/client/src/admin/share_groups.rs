@@ -6,23 +6,9 @@ use protocol::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, ShareGroupDescribeRequest,
     ShareGroupDescribeResponse,
 };
-use protocol::{Offset, TopicPartition, Uuid};
+use protocol::{Offset, TopicPartition};
 
-use super::{Admin, AdminError};
-
-/// How far a share group has come in a partition.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub struct ShareOffset {
-    /// The partition.
-    pub partition: TopicPartition,
-    /// The id of its topic.
-    pub topic_id: Uuid,
-    /// No record below it is delivered again. [`Offset::NONE`] before the first acknowledgement.
-    pub start: Offset,
-    /// The offsets that are still to be delivered or acknowledged; -1 if that is unknown.
-    pub lag: i64,
-}
+use super::{Admin, AdminError, ShareOffset};
 
 impl Admin {
     /// The partitions of a share group, without those for which the coordinator reports an error.
