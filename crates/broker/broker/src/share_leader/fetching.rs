@@ -195,7 +195,7 @@ impl Leader {
         let (mut read, bytes) = match batches::split(from, data.records, &data.aborted.unwrap_or_default()) {
             Ok(found) => found,
             Err(error) => {
-                tracing::warn!(partition = ?hosted.identity.partition, from, %error, "a batch cannot be read");
+                tracing::warn!(share_partition = %hosted.identity, from, %error, "a batch cannot be read");
                 return self.drop_partition(id, ErrorCode::CorruptMessage);
             }
         };

@@ -93,6 +93,12 @@ pub struct Identity {
     pub shard: usize,
 }
 
+impl std::fmt::Display for Identity {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&coordinator::share_key(&self.group, self.partition.topic_id, self.partition.partition))
+    }
+}
+
 /// A share-partition, with the fetches that wait for it.
 pub struct Hosted {
     pub identity: Identity,

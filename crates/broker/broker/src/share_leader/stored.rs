@@ -79,7 +79,7 @@ impl Node {
 
 /// What members are told of an error of the share coordinator.
 fn for_clients(of: &Identity, error: ErrorCode) -> ErrorCode {
-    tracing::info!(group = %of.group, partition = ?of.partition, ?error, "a request to a share coordinator has failed");
+    tracing::info!(share_partition = %of, %error, "a request to a share coordinator has failed");
     match error {
         ErrorCode::NotCoordinator | ErrorCode::CoordinatorLoadInProgress => ErrorCode::CoordinatorNotAvailable,
         ErrorCode::CoordinatorNotAvailable | ErrorCode::GroupIdNotFound | ErrorCode::UnknownTopicOrPartition => error,

@@ -15,7 +15,7 @@ use crate::share_leader::{Answer, PartitionAnswer};
 macro_rules! responses {
     ($module:ident, $response:ident, $types:ident :: $topic:ident, $partition_data:ident) => {
         pub mod $module {
-            use super::*;
+            use crate::handlers::share_fetch::reply::*;
 
             pub fn refused(error: ErrorCode) -> messages::$response {
                 messages::$response { error_code: error.code(), ..Default::default() }
