@@ -86,6 +86,8 @@ impl Quorum {
         }
         let Election { epoch, leader, voted } = self.election;
         let me = self.config.node;
+        // A leader that has removed itself was forgotten above, but its records show that the election is over.
+        let is_undecided = leader.is_none() && self.log.latest_epoch() < epoch;
         if epoch < self.log.latest_epoch() {
             // The file is missing or older than the log.
             instrument::sometimes!("quorum_state_behind_log");
@@ -97,7 +99,7 @@ impl Quorum {
             } else {
                 self.become_resigned(now, out);
             }
-        } else if voted.is_some_and(|voter| self.is_me(voter)) && leader.is_none() && self.config.is_voter() {
+        } else if voted.is_some_and(|voter| self.is_me(voter)) && is_undecided && self.config.is_voter() {
             self.resume_candidate(now, out);
         } else if let Some(leader) = leader.filter(|leader| *leader != me) {
             self.become_follower(now, epoch, leader, out);

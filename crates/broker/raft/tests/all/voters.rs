@@ -97,3 +97,9 @@ fn one_of_two_voters_learns_of_its_removal_only_when_that_is_durable() {
     node.step(Event::Flushed { generation: 0, end: offset(4) });
     assert_eq!(node.replies().len(), 1);
 }
+
+#[test]
+fn a_candidate_that_lost_to_a_removed_leader_does_not_go_on_after_a_restart() {
+    let node = Node::start(1..=2, Some(election(3, 3, 1)), log(&[(3, 0)], 20));
+    assert_eq!(node.role(), RoleName::Unattached);
+}
