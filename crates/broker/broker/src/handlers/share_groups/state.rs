@@ -111,12 +111,27 @@ fn fill_state(result: &mut ReadResult, state: Option<&ShareSnapshotValue>) {
     }
 }
 
-const fn fill_summary(result: &mut Summary, state: Option<&ShareSnapshotValue>) {
+fn fill_summary(result: &mut Summary, state: Option<&ShareSnapshotValue>) {
     result.start_offset = -1;
     if let Some(state) = state {
         result.state_epoch = state.state_epoch;
         result.leader_epoch = state.leader_epoch;
         result.start_offset = state.start_offset;
-        result.delivery_complete_count = state.delivery_complete_count;
+        result.delivery_complete_count = complete_count(state);
     }
+}
+
+/// A write that its leader took for failed may have finished records, which that leader's next count leaves out. The
+/// next leader never delivers them, so without them the lag would stay above 0.
+fn complete_count(state: &ShareSnapshotValue) -> i32 {
+    const ACKNOWLEDGED: i8 = 2;
+    const ARCHIVED: i8 = 4;
+    if state.delivery_complete_count < 0 {
+        return state.delivery_complete_count;
+    }
+    let mut finished: i64 = 0;
+    for range in state.state_batches.iter().filter(|range| matches!(range.delivery_state, ACKNOWLEDGED | ARCHIVED)) {
+        finished = finished.saturating_add(range.last_offset.saturating_sub(range.first_offset)).saturating_add(1);
+    }
+    state.delivery_complete_count.max(i32::try_from(finished).unwrap_or(i32::MAX))
 }

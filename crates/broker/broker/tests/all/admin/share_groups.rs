@@ -9,7 +9,7 @@ use protocol::messages::describe_share_group_offsets_request::{
 };
 use protocol::messages::share_group_describe_response::DescribedGroup;
 use protocol::messages::update_features_request::FeatureUpdateKey;
-use protocol::messages::write_share_group_state_request::{PartitionData, WriteStateData};
+use protocol::messages::write_share_group_state_request::{PartitionData, StateBatch, WriteStateData};
 use protocol::messages::{self as m, read_share_group_state_summary_request as summary};
 use protocol::{ErrorCode, Uuid};
 use world::{ProcessFault, World};
@@ -134,6 +134,14 @@ fn offsets_fence_earlier_writes_and_outlive_their_coordinator() {
         let keeper = share_coordinator(cluster, topic_id).await;
         cluster.ask(keeper, &write(topic_id, 3)).await;
         assert_eq!(position(cluster, at).await, Ok((3, 1)));
+
+        // The leader takes this write for failed, and counts as before in its next one.
+        let mut unanswered = write(topic_id, 3);
+        let accepted = StateBatch { first_offset: 3, last_offset: 4, delivery_state: 2, ..Default::default() };
+        unanswered.topics[0].partitions[0].state_batches.push(accepted);
+        cluster.ask(keeper, &unanswered).await;
+        cluster.ask(keeper, &write(topic_id, 3)).await;
+        assert_eq!(position(cluster, at).await, Ok((3, 0)));
 
         let connection = cluster.channels[keeper as usize - 1].connection().await.unwrap();
         let old = connection.send_version(&offsets(), 0).await.unwrap();
