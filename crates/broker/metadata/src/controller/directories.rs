@@ -38,7 +38,7 @@ impl Work<'_> {
         response
     }
 
-    /// Notes the directory of a replica. In an offline one it leaves the ISR; in an online one it may become the leader.
+    /// Notes the directory of a replica. In an offline one it leaves the ISR; in an online one it may lead.
     fn assign_directory(&mut self, node: NodeId, id: TopicIdPartition, directory: Uuid) -> ErrorCode {
         if !self.state.topics.contains_key(&id.topic_id) {
             return ErrorCode::UnknownTopicId;
