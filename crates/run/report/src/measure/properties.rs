@@ -180,15 +180,15 @@ fn a_record_that_a_reader_passed_is_explained_only_by_evidence() {
         change(&mut logs);
         run.measure_with(&logs, &|_, _| false).delivery.readers[0].unread().map(|(records, _)| records)
     };
-    assert_eq!(terms(true, |_| {}), [0; 6]);
-    assert_eq!(terms(true, |logs| logs.removed[0].start.raise(3 * S + ACK, Offset(11))), [1, 0, 0, 0, 0, 0]);
-    assert_eq!(terms(true, |logs| logs.removed[0].start.raise(4 * S, Offset(11))), [0; 6], "after it was passed");
-    assert_eq!(terms(true, |logs| logs.removed[0].deleted_ns = Some(3 * S + ACK)), [0, 1, 0, 0, 0, 0]);
-    assert_eq!(terms(true, |logs| logs.removed[0].compacted.raise(3 * S + ACK, Offset(11))), [0, 0, 1, 0, 0, 0]);
-    assert_eq!(terms(true, |logs| logs.removed[0].compacted.raise(3 * S + ACK, Offset(10))), [0; 6]);
-    assert_eq!(terms(false, |_| {}), [0, 0, 0, 1, 0, 0]);
-    assert_eq!(terms(true, |logs| logs.removed[0].cut.push(Offset(10)..Offset(11))), [0, 0, 0, 0, 1, 0]);
-    assert_eq!(terms(true, |logs| logs.removed[0].cut.push(Offset(11)..Offset(12))), [0; 6]);
+    assert_eq!(terms(true, |_| {}), [0; 7]);
+    assert_eq!(terms(true, |logs| logs.removed[0].start.raise(3 * S + ACK, Offset(11))), [1, 0, 0, 0, 0, 0, 0]);
+    assert_eq!(terms(true, |logs| logs.removed[0].start.raise(4 * S, Offset(11))), [0; 7], "after it was passed");
+    assert_eq!(terms(true, |logs| logs.removed[0].deleted_ns = Some(3 * S + ACK)), [0, 1, 0, 0, 0, 0, 0]);
+    assert_eq!(terms(true, |logs| logs.removed[0].compacted.raise(3 * S + ACK, Offset(11))), [0, 0, 1, 0, 0, 0, 0]);
+    assert_eq!(terms(true, |logs| logs.removed[0].compacted.raise(3 * S + ACK, Offset(10))), [0; 7]);
+    assert_eq!(terms(false, |_| {}), [0, 0, 0, 1, 0, 0, 0]);
+    assert_eq!(terms(true, |logs| logs.removed[0].cut.push(Offset(10)..Offset(11))), [0, 0, 0, 0, 1, 0, 0]);
+    assert_eq!(terms(true, |logs| logs.removed[0].cut.push(Offset(11)..Offset(12))), [0; 7]);
 }
 
 #[test]
