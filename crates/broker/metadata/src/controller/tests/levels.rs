@@ -169,7 +169,11 @@ fn a_missing_feature_can_be_lowered_and_is_not_raised_in_a_mixed_cluster() {
     assert_eq!(update(&mut cluster, 2, &[(STREAMS, 0)]), 0);
 
     let mut of_kafka = Cluster::registration(2, 1);
-    of_kafka.features.push(Feature { name: STREAMS.into(), max_supported_version: 1, ..Default::default() });
+    of_kafka.features.push(broker_registration_request::Feature {
+        name: STREAMS.into(),
+        max_supported_version: 1,
+        ..Default::default()
+    });
     assert_eq!(cluster.register(of_kafka).error_code, 0);
     assert!(!cluster.beat(2).is_fenced);
     assert_eq!(update(&mut cluster, 1, &release), 0);
