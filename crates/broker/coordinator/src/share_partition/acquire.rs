@@ -44,13 +44,14 @@ impl<'a> Choice<'a> {
     pub fn of(runs: &'a Runs, limits: &'a Limits, demand: &'a Demand, read: &LogRead) -> Self {
         let mut choice =
             Self { runs, limits, demand, portion: None, count: 0, acquired: Vec::new(), batches: Vec::new() };
-        let overreaches = instrument::planted!(share_acquire_past_fetch) && runs.end() >= choice.window_end();
+        let overreaches =
+            instrument::planted!(share_acquire_past_fetch) && runs.untouched_from() >= choice.window_end();
         for (index, batch) in read.batches.iter().enumerate() {
             let before = choice.count;
             if before >= demand.records {
                 break;
             }
-            let end = if overreaches { runs.end() } else { batch.offsets.end };
+            let end = if overreaches { runs.untouched_from() } else { batch.offsets.end };
             let flow = choice.take(&(batch.offsets.start..end));
             if choice.count > before {
                 choice.batches.push(index);

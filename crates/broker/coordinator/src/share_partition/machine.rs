@@ -71,7 +71,7 @@ impl SharePartition {
         let mut runs = Runs::new(start);
         for range in stored {
             if planted!(share_gap_skipped) {
-                runs.archive(&(runs.end()..range.offsets.start));
+                runs.archive(&(runs.untouched_from()..range.offsets.start));
             }
             let first_size = range.offsets.end - range.offsets.start;
             for run in runs.exactly(&range.offsets) {
@@ -197,7 +197,7 @@ impl SharePartition {
     /// The acknowledgements of a request hold or fail together.
     fn check(&self, member: &Str, acknowledgements: &Acknowledgements) -> Result<(), ErrorCode> {
         for (offsets, kind) in &acknowledgements.ranges {
-            if offsets.end > self.runs.end() && self.runs.end() > self.runs.start() {
+            if offsets.end > self.runs.untouched_from() && self.runs.untouched_from() > self.runs.start() {
                 return Err(ErrorCode::InvalidRequest);
             }
             let is_allowed = *kind != Acknowledgement::Renew || self.limits.may_renew;

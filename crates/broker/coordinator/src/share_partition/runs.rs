@@ -86,7 +86,7 @@ impl Runs {
     }
 
     /// Nothing has happened to the records from this offset on.
-    pub fn end(&self) -> i64 {
+    pub fn untouched_from(&self) -> i64 {
         self.0[self.0.len() - 1].offsets.start
     }
 
