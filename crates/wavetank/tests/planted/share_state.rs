@@ -1,4 +1,4 @@
-//! Two bugs of share groups need requests that no load makes: altered offsets, and a write without a read before it.
+//! The checks of share groups judge the cluster under a program: it alters offsets, and writes a state without a read.
 
 use std::time::Duration;
 
