@@ -207,6 +207,8 @@ mod tests {
         assert_eq!(load["additionalProperties"], false, "keys that are taken by their form need a pattern");
         assert_eq!(load["properties"]["clients"], json!({ "type": "integer", "minimum": 1, "maximum": 1_000 }));
         assert_eq!(load["properties"]["slow_record"]["properties"]["takes"], json!({ "type": "string" }));
-        assert_eq!(load["properties"]["protocol"], json!({ "enum": ["classic", "consumer"] }));
+        // A pipeline cannot read a queue.
+        let protocols = json!([{ "enum": ["classic", "consumer", "share"] }, { "enum": ["classic", "consumer"] }]);
+        assert_eq!(load["properties"]["protocol"], json!({ "anyOf": protocols }));
     }
 }
