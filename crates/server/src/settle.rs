@@ -45,8 +45,9 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// The directory of the metadata log.
     pub fn data(&self) -> PathBuf {
-        PathBuf::from(&self.config.log_dir)
+        PathBuf::from(self.config.layout().for_metadata)
     }
 }
 
@@ -354,14 +355,9 @@ impl Settling {
                 problem.label(doubt.to_string());
             }
         }
-        let dirs = self.text("log.dirs").unwrap_or(DATA).to_owned();
-        if dirs.split(',').filter(|dir| !dir.trim().is_empty()).count() != 1 {
+        if self.text("log.dirs").is_some_and(|dirs| dirs.split(',').all(|dir| dir.trim().is_empty())) {
             let at = self.at("log.dirs");
-            self.problems.error(at, "`log.dirs` must name one directory").label("several come with a later version");
-        }
-        if self.text("metadata.log.dir").is_some_and(|dir| dir != dirs) {
-            let at = self.at("metadata.log.dir");
-            self.problems.error(at, "the metadata log cannot have a directory of its own").label("it is in `log.dirs`");
+            self.problems.error(at, "`log.dirs` names no directory").label("name one, or several with commas");
         }
     }
 
@@ -388,6 +384,8 @@ impl Settling {
             "offsets.topic.replication.factor",
             "transaction.state.log.replication.factor",
             "transaction.state.log.min.isr",
+            "share.coordinator.state.topic.replication.factor",
+            "share.coordinator.state.topic.min.isr",
         ] {
             values.entry(name.to_owned()).or_insert_with(|| "1".to_owned());
         }
@@ -395,7 +393,9 @@ impl Settling {
         let own = format!("{controllers}://");
         let named = |listeners: &str| listeners.split(',').find_map(|it| Address::parse(it.trim().strip_prefix(&own)?));
         let advertised = self.text("advertised.listeners").and_then(named);
-        if !self.is_found_at(named(listeners), advertised) {
+        if self.text(broker::config::InitialControllers::PROPERTY).is_some()
+            || !self.is_found_at(named(listeners), advertised)
+        {
             return; // the directory names the controllers
         }
         let address = match named(listeners) {

@@ -10,9 +10,10 @@ use std::time::Duration;
 
 use protocol::batch::Batch;
 use protocol::run_time::Time;
-use protocol::{ApiKey, Bytes, LeaderEpoch, NodeId, Now, Offset, Str, TopicPartition};
+use protocol::{ApiKey, Bytes, LeaderEpoch, NodeId, Now, Offset, Str, TopicPartition, Uuid};
 
 use crate::coordinator::CoordinatorStep;
+use crate::share::ShareStep;
 use crate::surprise::Surprise;
 use crate::wire::WireMessage;
 
@@ -33,6 +34,24 @@ pub enum Fact {
     /// long for a core. The present lies between the two true times.
     Busy { from: Time, until: Time, is_disk: bool },
 
+    /// Reported by the world: a fault has made an operation on this disk of the host fail.
+    DiskRefused { device: Arc<str> },
+    /// A broker has taken this entry of `log.dirs` out of service until its next start.
+    DirectoryOffline { directory: String, why: String },
+    /// A broker with several log directories has its log of a partition in this one from now on.
+    ReplicaPlaced { partition: TopicPartition, topic_id: Uuid, directory: String },
+    /// A broker does not serve this replica before its next start, because a log directory is offline.
+    ReplicaOffline { partition: TopicPartition, topic_id: Uuid },
+
+    /// A node with this metadata directory acts on these voters from now on, each with its directory. A quorum
+    /// whose voters stand in the configuration has no such facts.
+    VotersAdopted { directory: Uuid, voters: BTreeMap<NodeId, Uuid> },
+    /// The leader of the quorum hands a batch that names these voters to its log, where it begins at `base`.
+    VotersWritten { epoch: LeaderEpoch, base: Offset, voters: BTreeMap<NodeId, Uuid> },
+    /// An administrator has read that its request to add or remove this voter has succeeded.
+    VoterChangeConfirmed { node: NodeId, directory: Uuid, is_added: bool },
+    /// A controller has decided to ask the leader to make it a voter.
+    JoinAsked,
     /// A leader has decided to ask the controller for this ISR, or to ask again.
     IsrProposed { partition: TopicPartition, isr: Vec<NodeId> },
     /// A broker begins to write these offsets to a checkpoint file. The partitions have the names that clients use.
@@ -78,6 +97,8 @@ pub enum Fact {
     FetchLostSession { client_id: Str, correlation_id: i32, image: Offset },
     /// A cleaning of this log has failed after this time, and the cleaner will not try again before the next start.
     CleanerGaveUp { partition: TopicPartition, after: Duration, error: String },
+    /// The share-partition of this group took a step. `partition` is the index in the topic with this id.
+    Share { group: Str, topic_id: Uuid, partition: i32, step: ShareStep },
 }
 
 /// How a fault keeps a host from acting on time.
@@ -105,6 +126,7 @@ impl Fact {
             Self::BatchWritten { partition, .. } | Self::ProducerExpired { partition, .. } => Some(partition),
             Self::IsrProposed { partition, .. } | Self::FollowerThrottled { partition, .. } => Some(partition),
             Self::CleanerGaveUp { partition, .. } => Some(partition),
+            Self::ReplicaPlaced { partition, .. } => Some(partition),
             _ => None,
         }
     }

@@ -8,6 +8,8 @@
 
 mod conduct;
 mod contradictions;
+pub mod directories;
+mod dynamic_quorum;
 mod endpoints;
 mod error;
 pub mod inheritance;
@@ -17,6 +19,8 @@ mod numbers;
 pub mod release;
 mod released;
 pub mod secure;
+pub mod share;
+mod share_names;
 mod texts;
 pub mod validation;
 pub mod values;
@@ -32,12 +36,14 @@ use metadata::controller::bootstrap;
 use protocol::{MetadataRecord, NodeId, Str};
 use runtime::Address;
 
+use self::dynamic_quorum::AUTO_JOIN;
 use self::error::invalid;
 use self::numbers::number;
 use self::texts::{Texts, words};
 
 pub use self::conduct::Conduct;
 pub use self::contradictions::Contradiction;
+pub use self::dynamic_quorum::InitialControllers;
 pub use self::endpoints::{ListenerConfig, Voter};
 pub use self::error::ConfigError;
 pub use self::memory::MemoryLimits;
@@ -72,7 +78,7 @@ pub struct Config {
     pub voters: Vec<Voter>,
     /// `controller.quorum.bootstrap.servers`: controllers to ask for the leader while no voter is known.
     pub bootstrap_servers: Vec<Address>,
-    /// `log.dirs`: one directory, relative to the environment's disk of the same name.
+    /// `log.dirs` as it was given. [`Self::layout`] has its entries, each the name of a disk of the environment.
     pub log_dir: String,
     /// `broker.rack`.
     pub rack: Option<String>,
@@ -115,9 +121,14 @@ impl Config {
         "advertised.listeners",
         "inter.broker.listener.name",
         "controller.listener.names",
+        AUTO_JOIN,
+        InitialControllers::PROPERTY,
         "controller.quorum.voters",
         "controller.quorum.bootstrap.servers",
         "log.dirs",
+        directories::METADATA_DIR,
+        directories::CORDONED,
+        directories::FAILURE_TIMEOUT,
         "broker.rack",
         "auto.create.topics.enable",
         "unclean.leader.election.enable",
@@ -164,7 +175,10 @@ impl Config {
 
     /// Whether a node acts on this property.
     pub fn acts_on(name: &str) -> bool {
-        Numbers::NAMES.contains(&name) || Self::OTHER_NAMES.contains(&name) || Self::is_former(name)
+        Numbers::NAMES.contains(&name)
+            || Self::OTHER_NAMES.contains(&name)
+            || share_names::NAMES.contains(&name)
+            || Self::is_former(name)
     }
 
     fn is_former(name: &str) -> bool {
@@ -200,7 +214,7 @@ impl Config {
                     Ok(number) => *field = number,
                     Err(problem) => errors.push(invalid(name, value, &problem.to_string())),
                 }
-            } else if Self::OTHER_NAMES.contains(&name) || Self::is_former(name) {
+            } else if Self::acts_on(name) {
                 texts.insert(name, value);
             } else {
                 errors.push(ConfigError::Unknown(name.to_owned()));
@@ -249,6 +263,7 @@ impl Config {
             }
         }
         errors.extend(MemoryLimits::problems(&texts));
+        errors.extend(share_names::problems(&texts));
         let mut read = Texts { texts, errors };
         if read.conduct().is_kafka() && !given.contains_key("wavetank.connection.requests.max") {
             numbers.connection_requests_max = 1;
@@ -297,7 +312,63 @@ impl Config {
         if config.voters.is_empty() && config.bootstrap_servers.is_empty() {
             read.errors.push(ConfigError::Missing("controller.quorum.voters"));
         }
+        if read.boolean(AUTO_JOIN, false) && !config.is_controller {
+            read.reject(AUTO_JOIN, "true", "only a node with `controller` in `process.roles` can join the quorum");
+        }
+        if let Some(value) = config.given.get(InitialControllers::PROPERTY)
+            && let Some(problem) = config.problem_of_initial_controllers()
+        {
+            read.reject(InitialControllers::PROPERTY, value, problem);
+        }
+        read.errors.extend(config.layout().problems(&config.given));
         (config, read.errors)
+    }
+
+    /// The directories of this node. One that is only a controller uses only that of the metadata log.
+    pub fn layout(&self) -> directories::Layout {
+        directories::Layout::new(&self.log_dir, &self.given)
+    }
+
+    fn problem_of_initial_controllers(&self) -> Option<&'static str> {
+        let Some(initial) = self.initial_controllers() else { return Some(InitialControllers::FORM) };
+        match initial {
+            _ if !self.voters.is_empty() => {
+                Some("it needs `controller.quorum.bootstrap.servers` instead of `controller.quorum.voters`")
+            }
+            InitialControllers::None => None,
+            _ if !self.is_controller => Some("only a node with `controller` in `process.roles` can be a voter"),
+            InitialControllers::Standalone if self.controller_endpoints().is_empty() => {
+                Some("other nodes need an address: name the controller's listener in `advertised.listeners`")
+            }
+            InitialControllers::Listed(_) if initial.directory_of(self.node_id).is_none() => {
+                Some("this node is not in the list; one that joins later needs `none`")
+            }
+            _ => None,
+        }
+    }
+
+    /// `wavetank.initial.controllers`, if it is given.
+    pub fn initial_controllers(&self) -> Option<InitialControllers> {
+        InitialControllers::parse(self.given.get(InitialControllers::PROPERTY)?)
+    }
+
+    /// `controller.quorum.auto.join.enable`.
+    pub fn joins_quorum(&self) -> bool {
+        self.given.get(AUTO_JOIN).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// Where other nodes reach the controller's listeners. Empty if the first of them has no such address.
+    pub fn controller_endpoints(&self) -> Vec<ListenerConfig> {
+        let mut endpoints = Vec::new();
+        for listener in self.listeners.iter().filter(|listener| self.is_for_controllers(&listener.name)) {
+            let advertised = self.advertised_listeners.iter().find(|it| it.name == listener.name).unwrap_or(listener);
+            if !advertised.address.is_every_interface() && advertised.address.port != 0 {
+                endpoints.push(advertised.clone());
+            } else if listener.name == self.controller_listener_name {
+                return Vec::new();
+            }
+        }
+        endpoints
     }
 
     /// `wavetank.conduct`.
@@ -317,6 +388,9 @@ impl Config {
         let transactions = i16::try_from(self.numbers.transaction_version).expect("checked when it was read");
         let mut levels = bootstrap::levels_of_new(version, i16::from(self.numbers.elr_version > 0));
         levels.extend(bootstrap::transaction_level(version, transactions));
+        if self.number_of(share_names::LEVEL_OF_NEW) > 0.0 {
+            levels.extend(bootstrap::share_level(version));
+        }
         levels
     }
 

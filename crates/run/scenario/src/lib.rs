@@ -30,6 +30,7 @@ mod owed;
 mod precedence;
 mod presets;
 mod property;
+pub mod queues;
 mod racks;
 pub mod reach;
 mod reader;
@@ -56,10 +57,10 @@ pub use config::Conduct;
 pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code};
 pub use effective::Effective;
 pub use fault::{
-    Action, At, Awaited, BrokerConfig, ClientAction, ClockAction, Content, Details, DiskAction, ELR_FEATURE, FaultLine,
-    ForcedError, Heal, MessageTerm, NetworkAction, ProcessAction, SecurityFault, Slower, Target, TopicAction,
-    TopicOrder, Trigger, TriggerEvent, Until, Upgrade, can_retry, forced_errors, is_here as fault_is_here,
-    words as fault_words,
+    Action, At, Awaited, BrokerConfig, ClientAction, ClockAction, Content, Details, DirectoryFault, DiskAction,
+    ELR_FEATURE, FaultLine, ForcedError, Heal, Implementation, MessageTerm, NetworkAction, ProcessAction,
+    SecurityFault, Slower, Target, TopicAction, TopicOrder, Trigger, TriggerEvent, Until, Upgrade, VoterFault,
+    VoterOrder, can_retry, forced_errors, is_here as fault_is_here, words as fault_words,
 };
 pub use formula::{show_distribution, show_price};
 pub use hardware::prices;
@@ -74,6 +75,7 @@ pub use model::handling::{CommitAt, GiveUp, Handling, OffsetReset, Poison, SlowR
 pub use model::load_options::LoadOptions;
 pub use model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
 pub use model::program_checks::{PROGRAM_CHECKS, ProgramCheck};
+pub use model::queue::Queue;
 pub use model::rack_links::{RackLink, RackLinks};
 pub use model::scale::Scale;
 pub use model::security::{Right, Security};

@@ -3,6 +3,7 @@
 
 use std::ops::RangeInclusive;
 
+use config::directories::{CORDONED, LOG_DIRS, METADATA_DIR};
 use config::names::{self, Standing};
 use config::validation;
 use probe::Scale;
@@ -19,12 +20,17 @@ pub(super) const OURS: &[&str] = &[
     "listener.security.protocol.map",
     "listeners",
     "log.dir",
-    "log.dirs",
-    "metadata.log.dir",
     "node.id",
     "process.roles",
     "security.inter.broker.protocol",
+    config::InitialControllers::PROPERTY,
 ];
+
+/// With it the log names the voters, and so many controllers vote at first.
+pub(super) const FIRST_VOTERS: &str = "wavetank.world.voters";
+
+/// Properties that have an effect only if `log.dirs` has several entries.
+pub(super) const OF_DIRECTORIES: [&str; 3] = [LOG_DIRS, METADATA_DIR, CORDONED];
 
 /// The properties of security and quotas that a scenario sets as numbers, each with its range.
 const OF_SECURITY: &[(&str, std::ops::RangeInclusive<u64>)] = &[
@@ -76,7 +82,7 @@ pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
         PropertyOf::Node => {
             let of_worlds = Scale::ALL.iter().map(|it| it.name);
             let of_security = OF_SECURITY.iter().map(|(name, ..)| *name).chain([ALLOWS_UNLISTED]);
-            let of_worlds = of_worlds.chain(OF_SOCKETS);
+            let of_worlds = of_worlds.chain(OF_SOCKETS).chain([FIRST_VOTERS]);
             names::acted_of_node().filter(|name| !OURS.contains(name)).chain(of_worlds).chain(of_security).collect()
         }
         PropertyOf::Topic => names::acted_of_topic().chain([SMALL_SEGMENTS]).collect(),
@@ -85,6 +91,9 @@ pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
 
 /// The range of a property that no node has, but only a simulated world as a whole.
 pub(super) fn range_in_worlds(name: &str) -> Option<&'static RangeInclusive<u32>> {
+    if name == FIRST_VOTERS {
+        return Some(&(1..=9));
+    }
     Scale::ALL.iter().find(|it| it.name == name).map(|it| &it.range)
 }
 
@@ -170,7 +179,7 @@ mod tests {
         assert_eq!(check(PropertyOf::Topic, "cleanup.policy", "compact"), Ok(()));
         assert!(matches!(check(PropertyOf::Node, "num.io.threads", "8"), Err(PropertyProblem::Idle(_))));
         assert!(matches!(check(PropertyOf::Node, "log.retention.ms", "1h"), Err(PropertyProblem::Value(_))));
-        assert_eq!(check(PropertyOf::Node, "log.dirs", "data"), Err(PropertyProblem::Ours));
+        assert_eq!(check(PropertyOf::Node, "log.dir", "data"), Err(PropertyProblem::Ours));
         assert_eq!(check(PropertyOf::Node, "log.retention", "1"), Err(PropertyProblem::Name));
     }
 }

@@ -52,6 +52,32 @@ fn finds_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
 }
 
 #[test]
+fn wrong_epochs_in_the_state_of_share_groups_are_found() {
+    let sets = ["load.operators={ unusual = 'admin', rate = '20/s', clients = 2 }"];
+    let breach = "share-replay — the stored leader epoch changed without a read that raises it";
+    finds_with("share_write_sets_epoch", "queue", &sets, breach);
+    let breach = "share-start — an altered start offset was not stored with a new state epoch";
+    finds_with("share_reset_same_epoch", "queue", &sets, breach);
+}
+
+#[test]
+fn wrong_changes_of_the_voters_are_found() {
+    let scenario = "replace-controllers";
+    finds("overlapping_reconfig", scenario, "1", "one-quorum-leader");
+    breaks("removed_leader_counts_itself", scenario, "1", "quorum-durable");
+    breaks("observer_stands_for_election", scenario, "1", "one-quorum-leader");
+    let sets = [
+        "cluster.config.'wavetank.world.voters'=3",
+        "cluster.controllers=3",
+        "cluster.config.'controller.quorum.auto.join.enable'=true",
+        "timeline.faults=[{ at = 'changes', remove_voter = 'controller' }]",
+        "expect.reach=[]",
+    ];
+    let rejoins = "one-quorum-leader — a removed voter asks to be added again without a restart";
+    finds_with("removed_voter_rejoins", scenario, &sets, rejoins);
+}
+
+#[test]
 fn an_end_that_goes_back_is_found() {
     finds("latest_goes_back", "latest-never-back", "1", "latest-never-back");
 }
@@ -279,4 +305,58 @@ fn a_bug_that_waits_for_damage_acts_only_on_the_damaged_node() {
         assert!(report.contains("injected bug dirty_visible_after_damage"), "{host}: {report}");
         assert_eq!(report.contains("dirty_visible_after_damage never ran"), !acts, "{host}: {report}");
     }
+}
+
+/// In `dead-disk` with these faults.
+fn finds_among_directories(plant: &str, faults: &[&str], breach: &str) {
+    let faults = format!("timeline.faults=[{}]", faults.join(", "));
+    let sets =
+        [&faults, "expect.reach=[]", "load.writers.rate=20/s", "cluster.config.'log.dir.failure.timeout.ms'=500"];
+    finds_with(plant, "dead-disk", &sets, breach);
+}
+
+const DEAD_DISK: &str = "{ at = 'moving', fail_disk = 'b2', dir = '/disk2', restart_after = '8s' }";
+const MOVE: &str = "{ at = 'moving', move_replicas = 'b2', dir = '/disk2' }";
+
+#[test]
+fn a_replica_that_is_made_anew_beside_a_dead_disk_is_found() {
+    let restart = "{ at = 'dead', stop = 'b2', restart_after = '100ms' }";
+    let breach = "work-done — a broker has a second log of a replica in another directory";
+    finds_among_directories("offline_replica_made_anew", &[DEAD_DISK, restart], breach);
+}
+
+#[test]
+fn a_dead_disk_that_stays_unreported_is_found() {
+    let breach = "work-done — a broker neither reports a failed log directory nor ends";
+    finds_among_directories(
+        "unreported_failure_ignored",
+        &[DEAD_DISK, "{ at = 'moving', isolate = 'b2', for = '7s' }"],
+        breach,
+    );
+}
+
+#[test]
+fn a_failed_move_that_stays_assigned_is_found() {
+    let failure = "{ at = 'moving', on = 'move_caught_up', fail_disk = 'b2', dir = '/disk2', restart_after = '8s' }";
+    let breach = "work-done — a broker does not tell the controller the log directory of a replica";
+    finds_among_directories("failed_move_stays_assigned", &[MOVE, failure], breach);
+}
+
+#[test]
+fn an_abandoned_future_log_that_serves_is_found() {
+    let kill = "{ at = 'moving', on = 'move_begun', kill = 'b2', restart_after = '100ms' }";
+    let breach = "recovery-sound — a recovered log is not the longest valid prefix of what its disk held";
+    finds_among_directories("abandoned_future_serves", &[MOVE, kill], breach);
+}
+
+#[test]
+fn the_bugs_of_share_partitions_are_found() {
+    holds("queue-locks", "1");
+    breaks("share_acquire_in_transition", "queue-locks", "1", "share-exclusive");
+    breaks("share_late_timer", "queue-locks", "1", "share-done");
+    breaks("share_rollback_no_timer", "queue-locks", "1", "share-complete");
+    breaks("share_gap_skipped", "queue-locks", "1", "share-start");
+    breaks("share_overlap_after_load", "queue-locks", "1", "share-exclusive");
+    breaks("share_acquire_past_fetch", "queue-locks", "1", "share-true");
+    breaks("share_release_stops", "queue-locks", "1", "share-complete");
 }

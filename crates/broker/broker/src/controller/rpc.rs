@@ -19,6 +19,7 @@ use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 use super::envelope::{self, Elsewhere};
 use super::features;
 use super::task::Handle;
+use super::voters::Changer;
 use crate::authorizer::CLUSTER_OPERATIONS;
 use crate::{quorum, refusal};
 
@@ -56,12 +57,21 @@ impl Rpc {
         let elsewhere = elsewhere.cloned();
         Some(match context.api_key {
             ApiKey::DescribeQuorum => self.describe_quorum(context, frame, elsewhere?),
+            ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter | ApiKey::UpdateRaftVoter => {
+                let changer =
+                    Changer { env: self.env.clone(), controller: self.controller.clone(), quorum: self.quorum.clone() };
+                changer.call(context.clone(), frame, elsewhere).unwrap_or(ServiceResponse::CLOSE)
+            }
             ApiKey::CreateAcls => self.change::<CreateAclsRequest>(context, frame, elsewhere),
             ApiKey::DeleteAcls => self.change::<DeleteAclsRequest>(context, frame, elsewhere),
             ApiKey::AlterClientQuotas => self.change::<AlterClientQuotasRequest>(context, frame, elsewhere),
             ApiKey::AlterUserScramCredentials => {
                 self.change::<AlterUserScramCredentialsRequest>(context, frame, elsewhere)
             }
+            ApiKey::AssignReplicasToDirs => match frame.decode(context.api_version) {
+                Ok(request) => respond_when(self.controller.assign_directories(request), context, frame, elsewhere),
+                Err(_) => ServiceResponse::CLOSE,
+            },
             ApiKey::DescribeCluster => match frame.decode::<DescribeClusterRequest>(context.api_version) {
                 Ok(request) => context.respond(&self.describe_cluster(&request, context.api_version)),
                 Err(_) => ServiceResponse::CLOSE,
@@ -90,6 +100,9 @@ impl Rpc {
             Request::UpdateFeatures(update) if features::concerns_quorum(&update) => {
                 Box::pin(features::update(self.controller.clone(), self.quorum.clone(), update))
             }
+            Request::BrokerRegistration(ref broker) if features::lacks_kraft_version(broker, &self.quorum) => {
+                Box::pin(std::future::ready(Some(request.refused(ErrorCode::UnsupportedVersion))))
+            }
             request => Box::pin(self.call_controller(request)),
         }
     }
@@ -114,14 +127,7 @@ impl Rpc {
         elsewhere: Option<Elsewhere>,
     ) -> ServiceResponse {
         let Ok(request) = frame.decode::<R>(context.api_version) else { return ServiceResponse::CLOSE };
-        let context = context.clone();
-        let body = frame.body();
-        let committed = self.controller.change_access(request);
-        ServiceResponse::later(async move {
-            let response = committed.await;
-            elsewhere.inspect(|it| it.set(response.is_none()));
-            response.map_or_else(|| refusal::reply(&context, body, ErrorCode::NotController), |it| context.reply(&it))
-        })
+        respond_when(self.controller.change_access(request), context, frame, elsewhere)
     }
 
     /// The quorum responds to this request. If this node does not lead, its response says so at the partition.
@@ -177,4 +183,20 @@ impl Rpc {
             ..Default::default()
         }
     }
+}
+
+/// Responds once a change is committed. `committed` gives `None` if this node has not led until then.
+fn respond_when<M: protocol::Message + Send>(
+    committed: impl Future<Output = Option<M>> + Send + 'static,
+    context: &RequestContext,
+    frame: &RequestFrame,
+    elsewhere: Option<Elsewhere>,
+) -> ServiceResponse {
+    let context = context.clone();
+    let body = frame.body();
+    ServiceResponse::later(async move {
+        let response = committed.await;
+        elsewhere.inspect(|it| it.set(response.is_none()));
+        response.map_or_else(|| refusal::reply(&context, body, ErrorCode::NotController), |it| context.reply(&it))
+    })
 }

@@ -78,6 +78,8 @@ pub(super) fn with_wait(context: &RequestContext, reply: Reply, wait: Duration) 
     let raised = raise!(
         AddOffsetsToTxnRequest AddPartitionsToTxnRequest AlterClientQuotasRequest AlterConfigsRequest
         AlterPartitionReassignmentsRequest AlterReplicaLogDirsRequest AlterUserScramCredentialsRequest
+        AlterShareGroupOffsetsRequest DeleteShareGroupOffsetsRequest DescribeShareGroupOffsetsRequest
+        ShareGroupDescribeRequest ShareGroupHeartbeatRequest
         ApiVersionsRequest ConsumerGroupDescribeRequest ConsumerGroupHeartbeatRequest CreateAclsRequest
         CreatePartitionsRequest CreateTopicsRequest DeleteAclsRequest DeleteGroupsRequest DeleteRecordsRequest
         DeleteTopicsRequest DescribeAclsRequest DescribeClientQuotasRequest DescribeClusterRequest
@@ -87,6 +89,7 @@ pub(super) fn with_wait(context: &RequestContext, reply: Reply, wait: Duration) 
         InitProducerIdRequest JoinGroupRequest LeaveGroupRequest ListConfigResourcesRequest ListGroupsRequest
         ListOffsetsRequest ListPartitionReassignmentsRequest ListTransactionsRequest MetadataRequest OffsetCommitRequest
         OffsetDeleteRequest OffsetFetchRequest OffsetForLeaderEpochRequest ProduceRequest SyncGroupRequest
+        ShareAcknowledgeRequest ShareFetchRequest
         TxnOffsetCommitRequest UnregisterBrokerRequest UpdateFeaturesRequest
     );
     (Reply::Response(raised.unwrap_or(body)), Duration::from_millis(ms.unsigned_abs().into()))

@@ -1,13 +1,15 @@
 //! The inbox of a shard. It takes the released [`ShardMessage`], which cannot grow, and all newer messages.
 
-use protocol::TopicIdPartition;
+use coordinator::share_state;
+use protocol::{Offset, TopicIdPartition};
 use runtime::Post;
 use tokio::sync::oneshot;
 
 use super::cleaning::request::LogId;
 use super::message::ShardMessage;
+use super::requests::directories::DirectoryRequest;
 use super::requests::fetch::{Fetch, FetchReply, FetchTicket, KeptFetch, ReplyTo};
-use super::requests::groups::GroupRequest;
+use super::requests::groups::{GroupReplyTo, GroupRequest};
 
 pub enum Mail {
     Message(ShardMessage),
@@ -15,18 +17,29 @@ pub enum Mail {
     Coordinate {
         partition: TopicIdPartition,
         request: GroupRequest,
-        reply: oneshot::Sender<coordinator::Response>,
+        reply: GroupReplyTo,
+    },
+    /// A request about a share-partition, for the partition of `__share_group_state` that has its records.
+    CoordinateShareState {
+        partition: TopicIdPartition,
+        request: Box<share_state::Request>,
+        reply: oneshot::Sender<share_state::Response>,
     },
     /// A fetch that this shard is to keep until its response is due.
     Keep(FetchTicket, Box<dyn KeptFetch>),
     /// The connection of a kept fetch has ended.
     Abandon(FetchTicket),
-    /// Partitions of a fetch that another shard keeps.
+    /// Partitions of a fetch that another shard keeps, or a read of a share-partition.
     Read(Fetch<ReplyTo>),
     /// What a partition of another shard has for a kept fetch.
     Reply(FetchTicket, Box<FetchReply>),
     /// The checkpoint has the lower first dirty offsets of these logs.
     LoweredStored(Vec<LogId>),
+    /// The checkpoint of this log directory has these recovery points.
+    Checkpointed(usize, Vec<(TopicIdPartition, Offset)>),
+    /// This log directory is offline now.
+    DirectoryFailed(usize),
+    Directory(DirectoryRequest),
 }
 
 /// Sends to one shard.
@@ -45,6 +58,7 @@ impl ReplyTo {
         match self {
             Self::Keeper(ticket) => shards[ticket.shard].0.post(Mail::Reply(*ticket, Box::new(reply))),
             Self::Inbox(post) => post.post(reply),
+            Self::SharePartition(callback) => callback.0(reply),
         }
     }
 }

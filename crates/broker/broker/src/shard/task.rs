@@ -10,7 +10,6 @@ use replication::Event;
 use runtime::{Alarm, Elapsed, Inbox, Observation, Turn, Work};
 
 use super::backlog::Slice;
-use super::checkpoint::Report;
 use super::mail::Mail;
 use super::message::ShardMessage;
 use super::partition::waiting::UnverifiedCommit;
@@ -88,10 +87,16 @@ impl Shard {
         match mail {
             Mail::Message(message) => self.take_message(message),
             Mail::Coordinate { partition, request, reply } => self.coordinate::<Coordinator>(partition, request, reply),
+            Mail::CoordinateShareState { partition, request, reply } => {
+                self.coordinate::<coordinator::share_state::Coordinator>(partition, request, reply);
+            }
             Mail::Keep(ticket, fetch) => self.keep(ticket, fetch),
             Mail::Abandon(ticket) => drop(self.kept.remove(&ticket)),
             Mail::Read(fetch) => self.fetch(fetch),
             Mail::Reply(ticket, reply) => self.step_fetch(ticket, FetchEvent::Reply(*reply)),
+            Mail::Checkpointed(directory, points) => self.checkpointed(directory, points),
+            Mail::DirectoryFailed(directory) => self.directory_failed(directory),
+            Mail::Directory(request) => self.directory_request(request),
             Mail::LoweredStored(logs) => {
                 for log in logs {
                     self.lowered_stored(log);
@@ -132,7 +137,7 @@ impl Shard {
             ShardMessage::EndDeletions(request) => self.end_deletions(request),
             ShardMessage::LogSizes(reply) => reply.post(self.log_sizes()),
             ShardMessage::Coordinate { partition, request, reply } => {
-                self.coordinate::<Coordinator>(partition, request.into(), reply);
+                self.coordinate::<Coordinator>(partition, request.into(), reply.into());
             }
             ShardMessage::CommitInTransaction { partition, transaction, producer, request, reply } => {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
@@ -143,7 +148,7 @@ impl Shard {
                         UnverifiedCommit { producer, epoch_each: transaction.joins, leader_epoch, request, reply };
                     return hosted.verify_commit(&mut self.ctx, transaction, commit);
                 }
-                self.coordinate::<Coordinator>(partition, request.into(), reply);
+                self.coordinate::<Coordinator>(partition, request.into(), reply.into());
             }
             ShardMessage::CoordinateTransaction { partition, request, reply } => {
                 self.coordinate::<transactions::Coordinator>(partition, request, reply);
@@ -179,14 +184,7 @@ impl Shard {
             ShardMessage::Ranged { source, generation, partition, leader_epoch, which, result } => {
                 self.ranged(source, generation, (partition, leader_epoch), which, result);
             }
-            ShardMessage::Checkpointed(points) => {
-                for (partition, point) in points {
-                    if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
-                        hosted.log.recovery_point_checkpointed(point);
-                        hosted.settle(&mut self.ctx);
-                    }
-                }
-            }
+            ShardMessage::Checkpointed(points) => self.checkpointed(0, points),
             ShardMessage::StartStored { of: (partition, opening), start, done } => {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
                     && hosted.opening == opening
@@ -252,8 +250,8 @@ impl Shard {
                 let Some(Slot::Open(hosted, waiting)) = self.slots.get_mut(&id) else { continue };
                 hosted.touched = false;
                 self.tails.note(id, hosted.log.tail_memory());
-                if hosted.cleaning.take_lowered() {
-                    lowered.push((id, hosted.opening));
+                if !hosted.is_switching && hosted.cleaning.take_lowered() {
+                    lowered.push((hosted.place.directory, (id, hosted.opening)));
                 }
                 // A shard that stops has dismissed its coordinators, although their partitions may still lead.
                 if let Some(image) = &self.image
@@ -301,13 +299,8 @@ impl Shard {
             self.call_coordinators();
             self.move_groups();
         }
-        if !lowered.is_empty() {
-            self.report(true);
-            self.checkpoints.post(Report::Lowered { logs: lowered, shard: self.ctx.post.clone() });
-        }
-        if !self.ctx.starts.is_empty() {
-            let starts = std::mem::take(&mut self.ctx.starts);
-            self.checkpoints.post(Report::Starts { starts, shard: self.ctx.post.clone() });
+        if !(lowered.is_empty() && self.ctx.starts.is_empty()) {
+            self.report_changes(&lowered);
         }
         self.maybe_ready();
         if let Some(why) = self.ctx.fatal.take() {
@@ -327,7 +320,8 @@ impl Shard {
         if let Some(unready) = self.unready.take()
             && unready.fetch_sub(1, Ordering::Relaxed) == 1
         {
-            tracing::info!(clean = self.storage.startup.clean.is_some(), "all logs are open");
+            let clean = self.ctx.directories.all.iter().all(|it| it.storage.startup.clean.is_some());
+            tracing::info!(clean, "all logs are open");
             self.ctx.lifecycle.ready();
         }
     }

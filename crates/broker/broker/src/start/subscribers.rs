@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use config::release::Release;
+use metadata::feature::downgrade_command;
 use protocol::NodeId;
 use runtime::Post;
 
-use crate::shard::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::shard::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::{controller_link, image};
 
 /// Passes images on until one says that another process has this node's id, and then ends the node. Otherwise this
@@ -48,7 +49,9 @@ pub fn names_idle_features(node: NodeId, release: Arc<Release>) -> image::Subscr
     let mut reported = false;
     Box::new(move |changed| {
         let features = changed.image.features().iter().filter(|(name, _)| !release.knows(name));
-        let idle: Vec<_> = features.map(|(name, level)| format!("{name}={level}")).collect();
+        let idle: Vec<_> = features
+            .map(|(name, level)| format!("{name}={level} (`{}` lowers it)", downgrade_command(name, 0)))
+            .collect();
         if !idle.is_empty() && !std::mem::replace(&mut reported, true) {
             tracing::warn!(%node, features = idle.join(" "), "the cluster has features that this version does not act on");
         }
@@ -58,7 +61,7 @@ pub fn names_idle_features(node: NodeId, release: Arc<Release>) -> image::Subscr
 /// For the only voter, which creates the internal topics with one replica while it is alone: warns once of each such
 /// topic when there are further brokers.
 pub fn names_single_replicas() -> image::Subscriber {
-    let mut untold = vec![OFFSETS_TOPIC, TRANSACTIONS_TOPIC];
+    let mut untold = vec![OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
     Box::new(move |changed| {
         let image = &changed.image;
         let brokers = changed.image.brokers().len();

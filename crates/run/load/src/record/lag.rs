@@ -16,6 +16,7 @@ impl Recorder {
             for latest in responses {
                 if state.gone[latest.partition as usize].is_none() {
                     state.ends_at(latest.partition as usize, latest.offset);
+                    state.queues.ends.insert(latest.partition, latest.offset);
                     state.history.latest.push(latest);
                 }
             }
@@ -44,6 +45,7 @@ impl Recorder {
     /// The lag of all topics, each by its slowest reader and in offsets, plus the sends without an outcome.
     pub fn lag(&self) -> u64 {
         self.with(|state| {
+            let has_acks_0 = state.has_acks_0.contains(&true);
             let mut slowest: BTreeMap<&str, u64> = BTreeMap::new();
             for (index, (load, positions)) in state.history.loads.iter().zip(&state.positions).enumerate() {
                 if load.produces || state.reads_as[index] != index {
@@ -55,7 +57,11 @@ impl Recorder {
                         let next = positions[place].max(state.starts.get(place).map_or(0, |start| start.0));
                         let surviving = state.surviving_ends.get(place).copied().flatten();
                         let end = state.acked_end[place].min(surviving.map_or(i64::MAX, |end| end.0));
-                        lag += u64::try_from(end - next).unwrap_or(0);
+                        lag += match state.queues.progress(index as u16, place as u32) {
+                            Some(progress) if has_acks_0 => progress.open_in(Offset(next)..Offset(end)),
+                            Some(progress) => progress.waiting_in(Offset(next)..Offset(end)),
+                            None => u64::try_from(end - next).unwrap_or(0),
+                        };
                     }
                 }
                 let most = slowest.entry(&load.topic).or_default();

@@ -5,12 +5,14 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use history::exchanges::LoadExchanges;
-use history::topics::TopicNames;
+use history::topics::{TopicNames, name_of};
 use history::{ClientId, GroupAct, GroupStep, History, LoadInfo, PartitionIndex, SendOutcome};
 use protocol::run_time::Time;
 use protocol::{Offset, Str, TopicPartition};
 use runtime::lock;
 use runtime::surprise::Surprise;
+
+use crate::record::queue_state::QueueState;
 
 #[derive(Clone, Debug, Default)]
 pub struct Recorder(Arc<Mutex<RecorderState>>);
@@ -73,6 +75,7 @@ pub(super) struct RecorderState {
     pub refused: BTreeMap<ClientId, Time>,
     /// By member: the commit that has no outcome yet, with its generation.
     pub committing: BTreeMap<ClientId, (i32, GroupAct)>,
+    pub queues: QueueState,
     pub owned: BTreeSet<Ownership>,
     /// By the name of the load. Its brokers are known by their addresses.
     pub exchanges: BTreeMap<String, Arc<Mutex<LoadExchanges>>>,
@@ -127,6 +130,9 @@ impl RecorderState {
             && let Some(index) = self.history.partitions.iter().position(|known| known == send.partition)
         {
             self.acked_end[index] = self.acked_end[index].max(offset.0 + 1);
+            let loads = &self.history.loads;
+            let reads = |load: u16| name_of(&send.partition.topic) == loads[usize::from(load)].topic.as_str();
+            self.queues.add_record(index as u32, offset, reads);
         }
     }
 }

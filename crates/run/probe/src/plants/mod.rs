@@ -4,6 +4,7 @@
 mod confined;
 mod controllers;
 mod delayed;
+mod directories;
 mod excused_groups;
 mod excused_records;
 mod groups;
@@ -13,6 +14,7 @@ mod own;
 mod replication;
 mod row;
 mod security;
+mod share_partitions;
 mod table;
 mod transactions;
 mod undone;

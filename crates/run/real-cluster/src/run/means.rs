@@ -15,6 +15,8 @@ pub struct Abilities {
     pub takes_hooks: bool,
     /// Whether the connections between nodes can pass through the proxy.
     pub has_proxied_nodes: bool,
+    /// Whether nodes can run another broker than ours.
+    pub(crate) has_other_broker: bool,
     /// The versions of a cluster of others, once it has been asked.
     pub(crate) versions: Option<ApiRanges>,
 }
@@ -41,6 +43,8 @@ pub enum UnsupportedFault {
     FollowsEvent,
     #[error("a change of the cluster's features needs the simulation")]
     Upgrade,
+    #[error("a change of the voters needs the simulation")]
+    Voters,
     #[error("a change of the brokers' properties needs the simulation")]
     BrokerConfig,
     #[error("a topic that stays deleted needs the simulation")]
@@ -55,6 +59,8 @@ pub enum UnsupportedFault {
     OnClient { word: &'static str },
     #[error("it needs a table [{word}] in the file of --hooks")]
     NoHook { word: &'static str },
+    #[error("`to` needs --on local, and --broker for the other broker")]
+    NoOtherBroker,
     #[error("shards take only the faults of hooks")]
     InShard,
     #[error("it needs {api} {least}, which the cluster does not have")]
@@ -106,7 +112,7 @@ fn names_client(action: &Action) -> bool {
 
 impl Abilities {
     pub fn new(words: Vec<String>, takes_hooks: bool) -> Self {
-        Self { words, takes_hooks, has_proxied_nodes: !takes_hooks, versions: None }
+        Self { words, takes_hooks, has_proxied_nodes: !takes_hooks, has_other_broker: false, versions: None }
     }
 
     /// Those of processes that can only be killed and started again.
@@ -124,7 +130,9 @@ impl Abilities {
             Action::Heal(_) => return Ok(Means::Player),
             Action::Client(_) => return Ok(Means::Clients),
             Action::Upgrade(_) => return Err(UnsupportedFault::Upgrade),
+            Action::Voters(_) => return Err(UnsupportedFault::Voters),
             Action::ForceError(_) | Action::Security(_) => return Err(UnsupportedFault::OnlySimulated { word }),
+            Action::Directory(_) => return Err(UnsupportedFault::OnlySimulated { word }),
             Action::BrokerConfig(_) => return Err(UnsupportedFault::BrokerConfig),
             Action::Topic(_) if fault.details.for_good => return Err(UnsupportedFault::ForGood),
             Action::Topic(action) => {
@@ -140,7 +148,8 @@ impl Abilities {
                 }
                 return Ok(Means::Administrator);
             }
-            _ if fault.details != Details::default() => {
+            _ if fault.details.to.is_some() && !self.has_other_broker => return Err(UnsupportedFault::NoOtherBroker),
+            _ if fault.details.to.is_none() && fault.details != Details::default() => {
                 return Err(UnsupportedFault::ByContent);
             }
             Action::Process(ProcessAction::CrashAt { .. } | ProcessAction::Twin(_)) => {

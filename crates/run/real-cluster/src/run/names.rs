@@ -96,9 +96,9 @@ impl Names {
             }
         }
         for phase in &mut part.phases {
+            let has_condition = phase.has_condition();
             let own = phase.pacing.rate.as_mut().map(|rate| &mut rate.value);
-            if phase.until_no_lag || phase.pacing.stops_when_saturated || matches!(own, Some(PhaseRate::OfCapacity(_)))
-            {
+            if has_condition || phase.pacing.stops_when_saturated || matches!(own, Some(PhaseRate::OfCapacity(_))) {
                 return Err(ShareError::VariablePhase { phase: phase.name.value.clone() });
             }
             match own {
@@ -139,6 +139,9 @@ impl Names {
             if let Some(Poison { then: GiveUp::DeadLetter(topic), .. }) = &mut load.options.shape.handling.poison {
                 rename(&mut topic.value);
             }
+            if let Some(queue) = &mut load.options.shape.handling.queue {
+                rename(&mut queue.group);
+            }
             match &mut load.work {
                 Work::Produce(produce) => rename(&mut produce.topic.value),
                 Work::Consume { topic, group } => {
@@ -175,6 +178,13 @@ impl Names {
             if let Some(group) = &mut load.group {
                 text(&mut group.name);
             }
+        }
+        for group in history.queues.groups.values_mut() {
+            text(group);
+        }
+        for drain in &mut history.queues.drains {
+            text(&mut drain.group);
+            self.show_keys(&mut drain.lags);
         }
         for transaction in &mut history.transactions {
             short(&mut transaction.id);

@@ -11,6 +11,7 @@
 mod chains;
 mod configs;
 mod dice;
+mod directories;
 mod drawn;
 mod errors;
 mod events;
@@ -22,6 +23,7 @@ mod security;
 mod service;
 pub(super) mod swarm;
 mod targets;
+mod voters;
 
 pub use plan::Plan;
 

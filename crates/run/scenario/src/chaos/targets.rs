@@ -22,6 +22,8 @@ pub(super) struct Targets {
     members: Vec<String>,
     /// Each load of members: the group, and their hosts.
     groups: Vec<(String, Vec<String>)>,
+    /// Each load of a share group: its first topic, and the hosts of its members.
+    queues: Vec<(String, Vec<String>)>,
     /// Each load of producers: the topic, and their hosts.
     producers: Vec<(String, Vec<String>)>,
     /// The hosts of transactional producers.
@@ -29,6 +31,8 @@ pub(super) struct Targets {
     /// The number of partitions of `__transaction_state`; 0 without transactions.
     transaction_partitions: u32,
     needs_cluster: bool,
+    pub voters_change: bool,
+    with_directories: Vec<BrokerDirectories>,
     pub has_unusual_loads: bool,
     pub has_programs: bool,
     /// `replica.lag.time.max.ms` in ns, within what fits a chain.
@@ -37,6 +41,13 @@ pub(super) struct Targets {
     pub is_patient: bool,
     pub keep: Keep,
     pub timers: Timers,
+}
+
+/// A broker with several log directories.
+#[derive(Clone)]
+pub(super) struct BrokerDirectories {
+    pub host: String,
+    pub directories: Vec<String>,
 }
 
 pub(super) struct DrawnPartition {
@@ -64,16 +75,26 @@ impl Targets {
             }
         }
         let ms = |name| timers::number(scenario, name).unsigned_abs().saturating_mul(MS);
+        let mut with_directories = Vec::new();
+        for host in scenario.cluster.broker_hosts() {
+            let directories = node::layout(scenario, &host).for_replicas;
+            if directories.len() > 1 {
+                with_directories.push(BrokerDirectories { host, directories });
+            }
+        }
         Self {
+            with_directories,
             hosts: scenario.cluster.hosts(),
             brokers: scenario.cluster.brokers,
             topics: scenario.topics.clone(),
             clients: scenario.client_hosts(),
             members: scenario.member_hosts(),
             groups,
+            queues: hosts_by(scenario, |load| load.queue().and(load.consumed()).map(|topic| topic.value.clone())),
             producers,
             transactors,
             needs_cluster: scenario.needs_cluster(),
+            voters_change: scenario.cluster.first_voters().is_some(),
             transaction_partitions: node::internal_partitions(scenario, TRANSACTIONS_TOPIC).unwrap_or(0),
             has_programs: !scenario.programs.is_empty(),
             has_unusual_loads: scenario.unusual().next().is_some(),
@@ -82,6 +103,11 @@ impl Targets {
             keep: scenario.expect.keep,
             timers: scenario.cluster.timers,
         }
+    }
+
+    /// A broker with several log directories, if there is one.
+    pub fn with_directories(&self, dice: &mut Dice) -> Option<&BrokerDirectories> {
+        (!self.with_directories.is_empty()).then(|| dice.pick(&self.with_directories))
     }
 
     /// The controllers.
@@ -123,6 +149,18 @@ impl Targets {
     pub fn producer(&self, topic: &str, dice: &mut Dice) -> Option<String> {
         let (_, hosts) = self.producers.iter().find(|(of, _)| of == topic)?;
         Some(dice.pick(hosts).clone())
+    }
+
+    /// Whether a load reads a queue.
+    pub const fn has_queues(&self) -> bool {
+        !self.queues.is_empty()
+    }
+
+    /// The host of a member of a share group that reads this topic.
+    pub fn queue_member(&self, topic: &str, dice: &mut Dice) -> Option<String> {
+        let own = self.queues.iter().filter(|(of, _)| of == topic);
+        let hosts: Vec<String> = own.flat_map(|(_, hosts)| hosts.clone()).collect();
+        (!hosts.is_empty()).then(|| dice.pick(&hosts).clone())
     }
 
     /// Whether a load writes transactions.

@@ -5,10 +5,10 @@ use protocol::ApiKey;
 use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::Fields;
 use crate::fault::content::{Content, WITH_PARTITIONS};
-use crate::fault::disk;
 use crate::fault::forced;
 use crate::fault::message::MessageTerm;
 use crate::fault::until::{self, Until};
+use crate::fault::{directory, disk};
 use crate::term;
 use crate::toml_text::quoted;
 use crate::units::ParseError;
@@ -19,16 +19,41 @@ use crate::units::ParseError;
 pub struct Details {
     /// `with`: only messages with this content.
     pub with: Option<Content>,
-    /// `of`: only messages that name this partition.
+    /// `of`: only messages that name this partition, or only its replica.
     pub of: Option<Spanned<(String, i32)>>,
     /// `until`: a late message arrives in this state, if that comes before its time is up.
     pub until: Option<Spanned<Until>>,
     /// `files`: only operations on the files that match this pattern.
     pub files: Option<String>,
+    /// `dir`: this entry of `log.dirs`.
+    pub dir: Option<Spanned<String>>,
     /// `unclean`: partitions without a leader get one that is not in sync.
     pub unclean: bool,
     /// `for_good`: a deleted topic is not created again.
     pub for_good: bool,
+    /// `to`: the broker with which a `roll` starts its nodes.
+    pub to: Option<Implementation>,
+}
+
+/// One of the two brokers of a mixed cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Implementation {
+    /// The broker of this build.
+    This,
+    /// The broker of `--broker`.
+    Other,
+}
+
+impl Implementation {
+    const WORDS: &[(&str, Self)] = &[(Self::This.word(), Self::This), (Self::Other.word(), Self::Other)];
+
+    const fn word(self) -> &'static str {
+        match self {
+            Self::This => "this",
+            Self::Other => "other",
+        }
+    }
 }
 
 impl Details {
@@ -46,6 +71,12 @@ impl Details {
         }
         if let Some(files) = &self.files {
             keys.push(format!("files = {}", quoted(files)));
+        }
+        if let Some(to) = self.to {
+            keys.push(format!("to = {}", quoted(to.word())));
+        }
+        if let Some(dir) = &self.dir {
+            keys.push(format!("dir = {}", quoted(&dir.value)));
         }
         if self.unclean {
             keys.push("unclean = true".to_owned());
@@ -66,7 +97,11 @@ pub(super) fn read(
     source: &Source,
 ) -> Details {
     let mut details = Details::default();
+    if disk::WORDS.contains(&word) || [directory::FAIL, directory::MOVE].contains(&word) {
+        details.dir = fields.text("dir", problems).map(|dir| Spanned::new(dir.value.to_owned(), dir.span));
+    }
     match word {
+        directory::FAIL | directory::MOVE => details.of = fields.read("of", problems, source, partition),
         "late_message" | "lost_message" | forced::WORD => {
             let with = fields.word("with", Content::WORDS, &[], problems);
             details.of = fields.read("of", problems, source, partition);
@@ -84,6 +119,7 @@ pub(super) fn read(
         "slow_disk" | "read_error" | "write_error" | "fsync_error" => {
             details.files = fields.read("files", problems, source, disk::glob).map(|files| files.value);
         }
+        "roll" => details.to = fields.word("to", Implementation::WORDS, &[], problems).map(|found| found.value),
         "elect_leaders" => details.unclean = fields.boolean("unclean", problems).is_some_and(|found| found.value),
         "delete_topic" => details.for_good = fields.boolean("for_good", problems).is_some_and(|found| found.value),
         _ => {}

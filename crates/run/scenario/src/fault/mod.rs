@@ -9,6 +9,7 @@ mod client;
 mod clock;
 mod content;
 mod details;
+mod directory;
 mod disk;
 mod error_codes;
 mod forced;
@@ -21,6 +22,7 @@ mod topic;
 mod trigger;
 mod until;
 mod upgrade;
+mod voters;
 
 use std::ops::Range;
 
@@ -34,7 +36,8 @@ pub use client::ClientAction;
 pub use clock::ClockAction;
 pub use content::Content;
 pub(crate) use content::WITH_PARTITIONS;
-pub use details::Details;
+pub use details::{Details, Implementation};
+pub use directory::DirectoryFault;
 pub use disk::{DiskAction, Slower};
 pub(crate) use error_codes::Senders;
 pub use error_codes::{can_retry, forced_errors};
@@ -49,10 +52,11 @@ pub(crate) use trigger::event;
 pub use trigger::{Trigger, TriggerEvent};
 pub use until::{Awaited, Until};
 pub use upgrade::{ELR_FEATURE, Upgrade};
+pub use voters::{VoterFault, VoterOrder};
 
 /// Words of `faults` that are not in the world's vocabulary. `heal` ends faults, `run` is not supported by this
-/// version, `rest` is for the clients of loads.
-const BESIDES: &[&str] = &["heal", "run", "rest"];
+/// version, `rest` is for the clients of loads, and the last two are made of other faults and of requests.
+const BESIDES: &[&str] = &["heal", "run", "rest", directory::FAIL, directory::MOVE];
 
 /// Every word that a line of `faults` may have, in the order of the vocabulary, including unsupported ones.
 pub fn words() -> impl Iterator<Item = &'static str> {
@@ -74,10 +78,16 @@ fn reader_of(word: &str) -> Option<Reader> {
         _ if disk::WORDS.contains(&word) => {
             |word, keys, problems, source| disk::read(word, keys, problems, source).map(Action::Disk)
         }
+        directory::FAIL | directory::MOVE => {
+            |word, keys, problems, source| directory::read(word, keys, problems, source).map(Action::Directory)
+        }
         _ if clock::WORDS.contains(&word) => {
             |word, keys, problems, source| clock::read(word, keys, problems, source).map(Action::Clock)
         }
         broker_config::WORD => alter_config,
+        _ if voters::WORDS.contains(&word) => {
+            |word, keys, problems, source| voters::read(word, keys, problems, source).map(Action::Voters)
+        }
         _ if topic::WORDS.contains(&word) => {
             |word, keys, problems, source| topic::read(word, keys, problems, source).map(Action::Topic)
         }
@@ -162,6 +172,7 @@ pub enum Action {
     Network(NetworkAction),
     Process(ProcessAction),
     Disk(DiskAction),
+    Directory(DirectoryFault),
     Clock(ClockAction),
     /// A change by an administrator.
     Topic(TopicAction),
@@ -171,6 +182,8 @@ pub enum Action {
     Heal(Heal),
     /// An administrator raises the level of a feature.
     Upgrade(Upgrade),
+    /// An administrator changes the voters of the quorum.
+    Voters(VoterFault),
     ForceError(ForcedError),
     /// A fault of certificates, passwords or rights.
     Security(SecurityFault),
@@ -232,11 +245,13 @@ impl Action {
             Self::Network(action) => action.word(),
             Self::Process(action) => action.word(),
             Self::Disk(action) => action.word(),
+            Self::Directory(fault) => fault.word(),
             Self::Clock(action) => action.word(),
             Self::Topic(action) => action.word(),
             Self::Client(action) => action.word(),
             Self::Heal(_) => "heal",
             Self::Upgrade(_) => upgrade::WORD,
+            Self::Voters(fault) => fault.word(),
             Self::ForceError(_) => forced::WORD,
             Self::Security(fault) => fault.word(),
             Self::BrokerConfig(_) => broker_config::WORD,
@@ -249,8 +264,10 @@ impl Action {
             Self::Network(action) => action.target(),
             Self::Process(action) => action.target(),
             Self::Disk(action) => action.target(),
+            Self::Directory(fault) => fault.target(),
             Self::Clock(action) => action.target(),
             Self::Client(action) => action.target(),
+            Self::Voters(fault) => Target::Hosts(&fault.hosts),
             Self::Heal(Heal::Link(link)) => Target::Link(link),
             Self::ForceError(forced) => Target::Link(&forced.requests.link),
             Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) | Self::Security(_) | Self::BrokerConfig(_) => {
@@ -265,6 +282,7 @@ impl Action {
     pub fn at_worst(&self) -> Self {
         match self {
             Self::Security(SecurityFault::ExpireCertificate(hosts)) => NetworkAction::Hang(hosts.clone()).into(),
+            Self::Voters(VoterFault { order: VoterOrder::Replace, hosts }) => ProcessAction::Wipe(hosts.clone()).into(),
             _ => self.clone(),
         }
     }
@@ -286,6 +304,7 @@ impl Action {
     /// The hosts that stop serving. A host that is only cut off does not count.
     pub fn downs(&self) -> &[Spanned<NodeTerm>] {
         match self {
+            Self::Voters(VoterFault { order: VoterOrder::Replace, hosts }) => hosts,
             Self::Process(action) if action.downs() => match action.target() {
                 Target::Hosts(hosts) => hosts,
                 Target::Link(_) | Target::Nobody => &[],
@@ -293,10 +312,12 @@ impl Action {
             Self::Network(_)
             | Self::Process(_)
             | Self::Disk(_)
+            | Self::Directory(_)
             | Self::Clock(_)
             | Self::Topic(_)
             | Self::Client(_)
             | Self::Heal(_)
+            | Self::Voters(_)
             | Self::Upgrade(_)
             | Self::ForceError(_)
             | Self::BrokerConfig(_)
@@ -308,12 +329,14 @@ impl Action {
     pub const fn may_stop(&self) -> bool {
         match self {
             Self::Disk(action) => action.may_stop(),
+            Self::Directory(fault) => fault.is_failure(),
             Self::Network(_)
             | Self::Process(_)
             | Self::Clock(_)
             | Self::Topic(_)
             | Self::Client(_)
             | Self::Heal(_)
+            | Self::Voters(_)
             | Self::Upgrade(_)
             | Self::ForceError(_)
             | Self::BrokerConfig(_)
@@ -324,11 +347,12 @@ impl Action {
     /// Whether the fault has an effect even while the same one is active.
     pub(crate) const fn adds_up(&self) -> bool {
         match self {
+            Self::Directory(_) => true,
             // Two faults that each strike one message strike two.
             Self::Network(NetworkAction::LateMessage { nth, .. } | NetworkAction::LostMessage { nth, .. }) => {
                 nth.is_some()
             }
-            Self::Clock(_) | Self::Topic(_) | Self::ForceError(_) | Self::BrokerConfig(_) => true,
+            Self::Clock(_) | Self::Topic(_) | Self::ForceError(_) | Self::Voters(_) | Self::BrokerConfig(_) => true,
             Self::Network(_)
             | Self::Process(_)
             | Self::Disk(_)
@@ -345,9 +369,11 @@ impl Action {
             Self::Network(action) => action.has_length(),
             Self::Process(action) => action.has_length(),
             Self::Disk(action) => action.has_length(),
+            Self::Directory(fault) => fault.is_failure(),
             Self::Clock(action) => action.has_length(),
             Self::Topic(action) => action.has_length(),
             Self::Client(action) => action.has_length(),
+            Self::Voters(fault) => matches!(fault.order, VoterOrder::Remove),
             Self::ForceError(_) | Self::Security(_) | Self::BrokerConfig(_) => true,
             Self::Heal(_) | Self::Upgrade(_) => false,
         }
@@ -359,12 +385,13 @@ impl Action {
             Self::Network(action) => action.arguments(),
             Self::Process(action) => action.arguments(),
             Self::Disk(action) => action.arguments(),
+            Self::Directory(_) => Vec::new(),
             Self::Clock(action) => action.arguments(),
             Self::Topic(action) => action.arguments(),
             Self::Upgrade(upgrade) => vec![format!("level = {}", upgrade.level)],
             Self::ForceError(forced) => forced.arguments(),
             Self::BrokerConfig(change) => vec![format!("config = {}", toml_text::properties(&change.config))],
-            Self::Client(_) | Self::Heal(_) | Self::Security(_) => Vec::new(),
+            Self::Client(_) | Self::Heal(_) | Self::Voters(_) | Self::Security(_) => Vec::new(),
         }
     }
 }

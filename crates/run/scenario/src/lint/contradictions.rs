@@ -59,12 +59,7 @@ impl Lint<'_> {
         }
         // After a phase with `until`, the times of later phases are unknown.
         let phases = scenario.phases.len();
-        if scenario
-            .phases
-            .iter()
-            .take(phases.saturating_sub(1))
-            .any(|phase| phase.until_no_lag || phase.pacing.follows_program())
-        {
+        if scenario.phases.iter().take(phases.saturating_sub(1)).any(|phase| phase.has_condition()) {
             return;
         }
         let end = self.starts.last().copied().unwrap_or_default();
@@ -214,11 +209,13 @@ fn on_who_is_down(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<R
             Action::Network(_)
             | Action::Process(_)
             | Action::Disk(_)
+            | Action::Directory(_)
             | Action::Clock(_)
             | Action::Topic(_)
             | Action::Client(_)
             | Action::Heal(_)
             | Action::Upgrade(_)
+            | Action::Voters(_)
             | Action::ForceError(_)
             | Action::BrokerConfig(_)
             | Action::Security(_),

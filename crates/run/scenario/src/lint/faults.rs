@@ -68,11 +68,13 @@ impl Lint<'_> {
                 Action::Process(ProcessAction::Stop(_)) => self.scenario.service_hosts(),
                 Action::Process(_)
                 | Action::Disk(_)
+                | Action::Directory(_)
                 | Action::Clock(_)
                 | Action::Topic(_)
                 | Action::Client(_)
                 | Action::Heal(_)
                 | Action::Upgrade(_)
+                | Action::Voters(_)
                 | Action::BrokerConfig(_)
                 | Action::Security(_) => Vec::new(),
             };
@@ -85,9 +87,11 @@ impl Lint<'_> {
         }
         self.follows(fault);
         self.details(fault);
+        self.directories(fault);
         self.forced(fault);
         self.security_fault(fault);
         self.identity(fault);
+        self.voter_fault(fault);
         self.administered(fault);
     }
 
@@ -217,10 +221,10 @@ impl Lint<'_> {
         // The groups of a program are known only when it runs.
         if let Some(group) = term.group()
             && self.scenario.programs.is_empty()
-            && !self.scenario.groups().any(|known| known.name == group)
+            && !self.scenario.group_names().any(|known| known == group)
         {
             let place = self.inside(&span, group);
-            let known: Vec<&str> = self.scenario.groups().map(|group| group.name.as_str()).collect();
+            let known: Vec<&str> = self.scenario.group_names().map(String::as_str).collect();
             let title = format!("no load has the group `{group}`");
             self.problems.error(code::NO_SUCH_LOAD, place, title).suggest(group, "groups", known);
         }

@@ -5,6 +5,7 @@ mod allowances;
 mod clients;
 mod context;
 mod contradictions;
+mod directories;
 mod faults;
 mod identity;
 mod objectives;
@@ -12,6 +13,7 @@ mod obstacles;
 mod pacing;
 mod programs;
 mod properties;
+mod queues;
 mod quorum;
 mod racks;
 mod security;
@@ -220,6 +222,15 @@ impl Lint<'_> {
                         .error(code::NO_SUCH_LOAD, load.span.clone(), format!("there is no load `{}`", load.value))
                         .suggest(&load.value, "loads", known);
                 }
+            }
+            if phase.pacing.until_rolled && !self.scenario.faults.iter().any(|fault| phase.begins_roll(fault)) {
+                self.problems
+                    .error(
+                        code::NOT_TOGETHER,
+                        phase.name.span.clone(),
+                        "`until = \"rolled\"` has no `roll` to wait for",
+                    )
+                    .label(format!("no `roll` has `at = \"{}\"`", phase.name.value));
             }
             if phase.until_no_lag && !self.scenario.loads.iter().any(|load| load.consumed().is_some()) {
                 self.problems

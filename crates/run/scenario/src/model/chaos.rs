@@ -2,7 +2,7 @@
 
 use crate::diagnostic::Spanned;
 use crate::fault::{
-    Action, ClientAction, ClockAction, DiskAction, NetworkAction, ProcessAction, SecurityFault, TopicOrder,
+    Action, ClientAction, ClockAction, DiskAction, NetworkAction, ProcessAction, SecurityFault, TopicOrder, VoterOrder,
 };
 use crate::units::Distribution;
 
@@ -104,12 +104,17 @@ words! {
     DeleteRecords = "delete_records";
     ElectLeaders = "elect_leaders";
     Reassign = "reassign";
+    AddVoter = "add_voter";
+    RemoveVoter = "remove_voter";
+    ReplaceVoter = "replace_voter";
     Rest = "rest";
     LateMessage = "late_message";
     LostMessage = "lost_message";
     AddPartitions = "add_partitions";
     Upgrade = "upgrade";
     ForceError = "force_error";
+    FailDisk = "fail_disk";
+    MoveReplicas = "move_replicas";
     ExpireCertificate = "expire_certificate";
     ChangePassword = "change_password";
     Revoke = "revoke";
@@ -119,6 +124,11 @@ impl ChaosWord {
     /// Whether it is a fault of certificates, passwords or rights. No seed leaves those out of its menu.
     pub const fn is_of_security(self) -> bool {
         matches!(self, Self::ExpireCertificate | Self::ChangePassword | Self::Revoke)
+    }
+
+    /// Whether it changes the voters. Few seeds can, so none of them leaves these words out.
+    pub(crate) const fn is_of_voters(self) -> bool {
+        matches!(self, Self::AddVoter | Self::RemoveVoter | Self::ReplaceVoter)
     }
 
     /// The word of an action. The match has no wildcard: a new action needs its rule, or the reason why no seed draws
@@ -163,6 +173,8 @@ impl ChaosWord {
                 DiskAction::MisdirectedWrite(..) => Self::MisdirectedWrite,
                 DiskAction::ZeroTail(_) => Self::ZeroTail,
             },
+            Action::Directory(fault) if fault.is_failure() => Self::FailDisk,
+            Action::Directory(_) => Self::MoveReplicas,
             Action::Clock(action) => match action {
                 ClockAction::Offset { .. } => Self::ClockOffset,
                 ClockAction::Drift { .. } => Self::ClockDrift,
@@ -187,6 +199,11 @@ impl ChaosWord {
             Action::ForceError(_) => Self::ForceError,
             Action::BrokerConfig(_) => Self::AlterConfig,
             Action::Upgrade(_) => Self::Upgrade,
+            Action::Voters(fault) => match fault.order {
+                VoterOrder::Add => Self::AddVoter,
+                VoterOrder::Remove => Self::RemoveVoter,
+                VoterOrder::Replace => Self::ReplaceVoter,
+            },
             Action::Client(ClientAction::Rest(_)) => Self::Rest,
             // `heal_at_end` decides when faults are healed.
             Action::Heal(_) => return None,

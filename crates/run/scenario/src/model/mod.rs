@@ -13,6 +13,7 @@ pub mod handling;
 pub mod load_options;
 pub mod program;
 pub mod program_checks;
+pub mod queue;
 pub mod rack_links;
 pub mod scale;
 pub mod security;
@@ -27,13 +28,14 @@ use history::Keep;
 
 use self::security::Security;
 use crate::diagnostic::Spanned;
-use crate::fault::FaultLine;
+use crate::fault::{At, FaultLine};
 use crate::reach::ReachKind;
 use crate::slo::Slo;
 use chaos::Chaos;
 use handling::GiveUp;
 use load_options::LoadOptions;
 use program::{Life, Program};
+use queue::Queue;
 use shape::Unusual;
 use swarm::SwarmLine;
 
@@ -149,6 +151,12 @@ impl Cluster {
         } else {
             (1..=self.controllers).map(|n| format!("c{n}")).collect()
         }
+    }
+
+    /// The controllers that vote at first, if the voters can change.
+    pub fn first_voters(&self) -> Option<Vec<String>> {
+        let count = self.config.get(crate::property::FIRST_VOTERS)?.trim().parse().ok()?;
+        Some(self.controller_hosts().into_iter().take(count).collect())
     }
 
     /// The hosts of each rack that `broker.rack` names.
@@ -287,7 +295,22 @@ impl Load {
         }
     }
 
-    /// The group of its clients.
+    /// The share group of its clients.
+    pub const fn queue(&self) -> Option<&Queue> {
+        self.options.shape.handling.queue.as_ref()
+    }
+
+    /// The name of its consumer group or share group.
+    pub fn group_name(&self) -> Option<&String> {
+        self.group().map(|group| &group.name).or(self.queue().map(|queue| &queue.group))
+    }
+
+    /// The name under which reports have what it reads. The loads of a group share their figures.
+    pub fn reader(&self) -> &str {
+        self.group_name().unwrap_or(&self.name.value)
+    }
+
+    /// The consumer group of its clients.
     pub const fn group(&self) -> Option<&Group> {
         match &self.work {
             Work::Consume { group, .. } => group.as_ref(),
@@ -469,6 +492,18 @@ pub struct Phase {
     pub pacing: shape::Pacing,
 }
 
+impl Phase {
+    /// Whether `until` or `cases` decides when the phase ends.
+    pub const fn has_condition(&self) -> bool {
+        self.until_no_lag || self.pacing.until_rolled || self.pacing.follows_program()
+    }
+
+    /// Whether a fault is a `roll` whose `at` names this phase.
+    pub fn begins_roll(&self, fault: &FaultLine) -> bool {
+        fault.action.word() == "roll" && matches!(&fault.at.value, At::Phase(name, _) if *name == self.name.value)
+    }
+}
+
 /// `[expect]`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Expect {
@@ -543,12 +578,12 @@ impl Scenario {
 
     /// The hosts of the clients that a rolling deployment can replace: members of groups, and services.
     pub fn rollable_hosts(&self) -> Vec<String> {
-        [self.hosts_of(|load| load.group().is_some()), self.service_hosts()].concat()
+        [self.hosts_of(|load| load.group_name().is_some()), self.service_hosts()].concat()
     }
 
     /// The hosts of the clients that seeds kill: members of groups, transactional producers, and services.
     pub fn member_hosts(&self) -> Vec<String> {
-        [self.hosts_of(|load| load.group().is_some() || load.options.transacts()), self.service_hosts()].concat()
+        [self.hosts_of(|load| load.group_name().is_some() || load.options.transacts()), self.service_hosts()].concat()
     }
 
     fn hosts_of(&self, wanted: impl Fn(&&Load) -> bool) -> Vec<String> {
@@ -566,7 +601,17 @@ impl Scenario {
         self.loads.iter().filter_map(Load::unusual)
     }
 
-    /// The groups of all loads.
+    /// The share groups of all loads.
+    pub fn queues(&self) -> impl Iterator<Item = &Queue> {
+        self.loads.iter().filter_map(Load::queue)
+    }
+
+    /// The names of the consumer groups and share groups of all loads.
+    pub fn group_names(&self) -> impl Iterator<Item = &String> {
+        self.loads.iter().filter_map(Load::group_name)
+    }
+
+    /// The consumer groups of all loads.
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.loads.iter().filter_map(|load| load.group())
     }

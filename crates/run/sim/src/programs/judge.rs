@@ -39,6 +39,7 @@ pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: 
         return None;
     }
     let mut traffic = Traffic::default();
+    traffic.set_share_session(Duration::from_nanos(timers::ms(scenario, "group.share.session.timeout.ms")));
     for topic in setup::setup(scenario).compacted.keys() {
         traffic.compacts(topic);
     }
@@ -75,7 +76,9 @@ fn subject_of(load: &Load) -> Option<Subject> {
     let LoadOptions { shape, copies_to, .. } = &load.options;
     let patience = match &load.work {
         Work::Produce(produce) if produce.idempotent => None,
-        Work::Consume { .. } => (copies_to.is_none() && !shape.handling.works()).then_some(PATIENCE),
+        Work::Consume { .. } if load.queue().is_none() => {
+            (copies_to.is_none() && !shape.handling.works()).then_some(PATIENCE)
+        }
         _ => return None,
     };
     Some(Subject::guest(&load.name.value, patience))

@@ -1,7 +1,7 @@
 //! Asks the fault budget whether a fault of a random plan may begin.
 
 use history::Keep;
-use history::hosts::{DEVICE, node_id, partition_of_file};
+use history::hosts::{node_id, partition_of_file};
 use player::SkipReason;
 use scenario::{Action, FaultLine, ProcessAction};
 
@@ -19,6 +19,8 @@ impl Driver<'_> {
             ("nobody", format!("{host} is down already"))
         } else if line.details.unclean && self.scenario.expect.keep != Keep::Nothing {
             ("budget", "an unclean leader may lack committed records".to_owned())
+        } else if self.moves_damage(line, hosts) {
+            ("budget", "a move would copy damaged bytes, and the world would not know them as damaged".to_owned())
         } else if impact.harms_data().next().is_some() && self.is_placing_replicas() {
             ("budget", "partitions are being created, and they rely on the disks that are sound now".to_owned())
         } else {
@@ -35,6 +37,12 @@ impl Driver<'_> {
         Err(SkipReason { reason, why })
     }
 
+    fn moves_damage(&self, line: &FaultLine, hosts: &[String]) -> bool {
+        let is_sound = |node| self.with_watch(|watch| watch.budget.is_sound(node) && !watch.processes.has_damage(node));
+        matches!(&line.action, Action::Directory(fault) if !fault.is_failure())
+            && !hosts.iter().all(|host| is_sound(node_id(host)))
+    }
+
     /// Refuses a power failure that takes a compacted segment while it is renamed. No broker can tell that gap from
     /// one that compaction has left, so the replica would stay in sync.
     fn loses_segment(&self, line: &FaultLine, hosts: &[String]) -> Option<BudgetRefusal> {
@@ -42,7 +50,9 @@ impl Driver<'_> {
             return None;
         }
         hosts.iter().find_map(|host| {
-            let files = self.world.endangered_files(self.cluster.id(host)?, DEVICE);
+            let id = self.cluster.id(host)?;
+            let files: Vec<_> =
+                self.world.devices(id).iter().flat_map(|it| self.world.endangered_files(id, it)).collect();
             let partition =
                 files.iter().filter(|path| path.ends_with(".log")).find_map(|path| partition_of_file(path))?;
             Some(BudgetRefusal::Partition { partition, damaged: vec![node_id(host)] })

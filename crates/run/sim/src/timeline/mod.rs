@@ -6,6 +6,7 @@ mod admit;
 mod apply;
 mod cases;
 mod commands;
+mod directories;
 mod driver;
 mod end;
 mod freeze;
@@ -16,6 +17,7 @@ mod state;
 mod status;
 mod target;
 mod topics;
+mod voters;
 
 pub use driver::Driver;
 

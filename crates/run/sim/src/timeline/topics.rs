@@ -101,6 +101,7 @@ impl Driver<'_> {
 
     /// A fault ends, so its change to a topic is undone.
     pub(super) fn topics_end(&mut self, index: usize) {
+        self.voters_return(index);
         let Some((topic, order)) = self.topics.undo.remove(&index) else { return };
         let label = self.timeline.faults[index].span.label.clone();
         self.world.observe(None, Observation::FaultEnded { label });
@@ -205,9 +206,13 @@ impl Driver<'_> {
             JobKind::Alter(changes) => vec![TopicRequest::Alter(changes.clone())],
             JobKind::AlterBrokers(node, changes) => vec![TopicRequest::AlterBrokers(*node, changes.clone())],
             JobKind::DeleteRecords(leave) => vec![TopicRequest::DeleteRecords(partitions(), *leave)],
+            JobKind::Move(moves) => vec![TopicRequest::Move(moves.clone())],
             JobKind::Elect { unclean: false } => vec![TopicRequest::Elect(partitions())],
             JobKind::Elect { unclean: true } => vec![TopicRequest::ElectUnclean(partitions())],
             JobKind::Access(change) => vec![TopicRequest::Access(change.clone())],
+            JobKind::AddVoter | JobKind::RemoveVoter => {
+                return self.request_voter_change(job, admin).unwrap_or_else(refused);
+            }
             JobKind::Upgrade(level) => vec![TopicRequest::Upgrade(*level)],
             JobKind::AddPartitions(more) => {
                 let is_guarded = job.index.is_some_and(|index| self.timeline.faults[index].within_budget);

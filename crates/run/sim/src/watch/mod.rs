@@ -13,7 +13,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use audit::event::{Stamped, StampedFact, is_milestone, is_of_records, partition_of};
+use audit::event::{Stamped, StampedFact, is_milestone, is_of_records, offline_note, partition_of};
 use audit::topics::{PresentEvent, Topics};
 use audit::{Checker, Crashes, HostDisk};
 use history::hosts::twin_of;
@@ -28,6 +28,7 @@ use scenario::{Reach, ReachKind};
 
 use crate::control::log::Log;
 use crate::delayed_plants;
+use crate::disks::NodeDisks;
 use crate::goals::Goals;
 use crate::programs::observed::Observed;
 use crate::triggers::{NamedEvent, Triggers, event_of};
@@ -55,6 +56,8 @@ pub struct Watch {
     following: Vec<usize>,
     /// The indexes of those that follow messages.
     following_messages: Vec<usize>,
+    /// Those that take any events and facts.
+    following_events: Vec<usize>,
     /// Names of topics. Checkers get all events with these names; the runner uses the present topic of each name.
     topics: Topics,
     /// Which faults are still allowed.
@@ -65,6 +68,7 @@ pub struct Watch {
     pub(crate) changes: Changes,
     twins: Twins,
     pub(crate) surveyor: Surveyor,
+    pub(crate) disks: NodeDisks,
     pub removals: Removals,
     pub goals: Goals,
     /// Faults that wait for an event.
@@ -100,6 +104,7 @@ impl Watch {
             world_name: Arc::from("world"),
             following: (0..checkers.len()).filter(|index| checkers[*index].follows_records()).collect(),
             following_messages: (0..checkers.len()).filter(|index| checkers[*index].follows_messages()).collect(),
+            following_events: (0..checkers.len()).filter(|index| checkers[*index].follows_events()).collect(),
             checkers,
             topics: Topics::default(),
             budget,
@@ -109,6 +114,7 @@ impl Watch {
             changes: Changes::default(),
             twins: Twins::default(),
             surveyor: Surveyor::default(),
+            disks: NodeDisks::default(),
             removals: Removals::default(),
             goals: Goals::new(reach),
             triggers: Triggers::default(),
@@ -169,7 +175,7 @@ impl Watch {
 
     /// Shows the hosts to the checkers after an event, if that is due.
     pub(crate) fn survey(&mut self, world: &world::World, event: &world::Event) {
-        if let Some(survey) = self.surveyor.survey(world, &self.hosts, event) {
+        if let Some(survey) = self.surveyor.survey(world, &self.disks, &self.hosts, event) {
             for checker in &mut self.checkers {
                 checker.observe_survey(&survey);
             }
@@ -191,6 +197,7 @@ impl Watch {
     /// Takes the checkers out, so that they can judge.
     pub fn take_checkers(&mut self) -> Vec<Box<dyn Checker>> {
         self.following.clear();
+        self.following_events.clear();
         self.following_messages.clear();
         std::mem::take(&mut self.checkers)
     }
@@ -229,8 +236,8 @@ impl Watch {
             return;
         }
         self.fallen.observe(event);
-        for checker in &mut self.checkers {
-            checker.observe(event);
+        for index in &self.following_events {
+            self.checkers[*index].observe(event);
         }
     }
 
@@ -322,6 +329,7 @@ impl Watch {
         if let Some(recorder) = &self.transcript {
             recorder.fact(fact.at.0, &host, &fact.what);
         }
+        self.cluster.find_share_groups(&fact.what);
         self.twins.fact(&fact.what);
         let node = self.twins.node_on(&host, node);
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
@@ -332,12 +340,32 @@ impl Watch {
                 self.checkers[*index].observe_fact(&stamped);
             }
         } else {
+            self.disks.follow(fact.host, &stamped.what);
+            self.follow_directories(&stamped);
             self.topics.rename_fact(&mut stamped);
-            for checker in &mut self.checkers {
-                checker.observe_fact(&stamped);
+            if let Some(changing) = &mut self.budget.changing_voters {
+                changing.observe_fact(&stamped);
+            }
+            for index in &self.following_events {
+                self.checkers[*index].observe_fact(&stamped);
             }
         }
         self.programs.fact(&stamped);
+    }
+
+    fn follow_directories(&mut self, fact: &StampedFact) {
+        let StampedFact { after: id, at_ns, node, .. } = *fact;
+        let stamp = |what| Stamped { id, at_ns, host: Arc::clone(&fact.host), node, cause: 0, what };
+        match &fact.what {
+            Fact::DirectoryOffline { directory, why } => {
+                // The budget must not rely on a process that lacks replicas, and that is about to be restarted.
+                self.budget.observe(&stamp(Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() }));
+                self.milestones.push(stamp(Observation::Note { what: format!("takes {directory} offline: {why}") }));
+                self.triggers.wake().notify_one();
+            }
+            Fact::ReplicaOffline { partition, .. } => self.milestones.push(stamp(offline_note(partition))),
+            _ => {}
+        }
     }
 
     /// The name of a topic now belongs to another one, or to none.

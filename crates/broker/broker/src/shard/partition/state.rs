@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use coordinator::{Coordinator, transactions};
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TopicIdPartition, TopicPartition};
 use replication::{Effect, Event, LogFacts, Partition, Role, Token, View};
 use storage::{Log, Ticket};
@@ -11,6 +11,7 @@ use storage::{Log, Ticket};
 use super::waiting::{Incoming, ParkedSession, Purpose, StoredStart, Verifications, Waiter};
 use crate::shard::cleaning::state::CleaningState;
 use crate::shard::coordinator::machine::{Coordinated, Hosted};
+use crate::shard::directories::Place;
 use crate::shard::rules::LogUpkeep;
 use crate::shard::vitals::Traffic;
 
@@ -22,6 +23,9 @@ pub struct HostedPartition {
     pub opening: u64,
     pub machine: Partition,
     pub log: Log,
+    pub place: Place,
+    /// Whether it is undecided which log directory will have the log. Nothing is reported to checkpoints meanwhile.
+    pub is_switching: bool,
     /// Invariant: equal to `machine.view()` after the last step.
     pub view: View,
     pub upkeep: LogUpkeep,
@@ -69,6 +73,8 @@ pub struct HostedPartition {
     pub coordinator: Option<Box<Hosted<Coordinator>>>,
     /// The coordinator of the transactional ids, while this replica leads.
     pub transactions: Option<Box<Hosted<transactions::Coordinator>>>,
+    /// The same for a partition of `__share_group_state`.
+    pub share_states: Option<Box<Hosted<coordinator::share_state::Coordinator>>>,
 }
 
 impl HostedPartition {
@@ -76,7 +82,7 @@ impl HostedPartition {
         id: TopicIdPartition,
         name: TopicPartition,
         opening: u64,
-        log: Log,
+        (log, place): (Log, Place),
         upkeep: LogUpkeep,
         make: impl FnOnce(LogFacts) -> Partition,
         high_watermark: Offset,
@@ -93,6 +99,7 @@ impl HostedPartition {
             coordinates: match &*name.topic {
                 OFFSETS_TOPIC => Some(Coordinated::Groups),
                 TRANSACTIONS_TOPIC => Some(Coordinated::Transactions),
+                SHARE_GROUPS_TOPIC => Some(Coordinated::ShareStates),
                 _ => None,
             },
             name,
@@ -101,6 +108,8 @@ impl HostedPartition {
             machine,
             start: StoredStart::new(log.log_start_offset()),
             log,
+            place,
+            is_switching: false,
             upkeep,
             flush_at: None,
             waiters: BTreeMap::new(),
@@ -125,6 +134,7 @@ impl HostedPartition {
             verifications: Verifications::default(),
             coordinator: None,
             transactions: None,
+            share_states: None,
         }
     }
 

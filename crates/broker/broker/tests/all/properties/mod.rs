@@ -8,6 +8,7 @@ mod nodes;
 mod quorum;
 mod replicas;
 mod rig;
+mod share_groups;
 mod transactions;
 
 use std::collections::BTreeSet;
@@ -57,6 +58,14 @@ const ELSEWHERE: &[(&str, &[Test])] = &[
         ],
     ),
     (
+        "broker/broker/tests/all/trouble/directories.rs",
+        &[
+            ("new_replicas_go_to_the_emptiest_directory_that_is_not_cordoned", &["cordoned.log.dirs"]),
+            ("a_broker_ends_with_the_directory_of_its_metadata_log", &["metadata.log.dir"]),
+            ("a_broker_ends_if_it_cannot_report_a_failure_in_time", &["log.dir.failure.timeout.ms"]),
+        ],
+    ),
+    (
         "broker/broker/tests/all/room.rs",
         &[("a_node_starts_and_stops_on_a_full_disk_again_and_again", &["wavetank.disk.reserve.bytes"])],
     ),
@@ -85,6 +94,7 @@ fn the_listed_properties_are_those_with_a_test() {
         nodes::PROPERTIES,
         quorum::PROPERTIES,
         replicas::PROPERTIES,
+        share_groups::PROPERTIES,
         transactions::PROPERTIES,
     ]
     .concat();

@@ -27,6 +27,7 @@ const PAGE: &str = concat!(
     include_str!("../../../../../../docs/cost-model.md"),
     include_str!("../../../../../../docs/zones.md"),
     include_str!("../../../../../../docs/applications.md"),
+    include_str!("../../../../../../docs/queues.md"),
 );
 
 /// What stands around an example that is a part of a scenario.
@@ -81,6 +82,7 @@ const MORE_KEYS: &[(&str, &str)] = &[
     ("A load that produces", "Transactions"),
     ("A load that produces", "Special producers"),
     ("A load that consumes", "Special consumers"),
+    ("A load that consumes", "A load that reads a queue"),
     ("Timeline", "Timeline keys of plans"),
 ];
 
@@ -195,7 +197,8 @@ fn word_of(line: &Table) -> &'static str {
 /// A part of a scenario with one fault, and one that it may heal.
 fn with_fault(line: &Table) -> Table {
     let split = "{ at = \"steady\", cut = \"b1 | b2\", label = \"to-heal\" }";
-    let mut part = toml(&format!("cluster.controllers = 3\ntimeline.faults = [{split}]"));
+    let voters = "cluster.config.'wavetank.world.voters' = 3";
+    let mut part = toml(&format!("cluster.controllers = 3\n{voters}\ntimeline.faults = [{split}]"));
     let faults = part["timeline"]["faults"].as_array_mut().expect("a list");
     faults.push(changed(line, "at", Some("\"steady\"")).into());
     part
