@@ -379,15 +379,17 @@ impl Settling {
         }
         // The node has a quorum of its own, so its controller listens next to the listener for clients.
         let node = values.entry("node.id".to_owned()).or_insert_with(|| "1".to_owned()).clone();
-        // There are no other brokers for the three replicas that Kafka wants.
-        for name in [
-            "offsets.topic.replication.factor",
-            "transaction.state.log.replication.factor",
-            "transaction.state.log.min.isr",
-            "share.coordinator.state.topic.replication.factor",
-            "share.coordinator.state.topic.min.isr",
-        ] {
-            values.entry(name.to_owned()).or_insert_with(|| "1".to_owned());
+        // A node that names no other one has no brokers for the three replicas that Kafka wants.
+        if self.text("controller.quorum.bootstrap.servers").is_none_or(str::is_empty) {
+            for name in [
+                "offsets.topic.replication.factor",
+                "transaction.state.log.replication.factor",
+                "transaction.state.log.min.isr",
+                "share.coordinator.state.topic.replication.factor",
+                "share.coordinator.state.topic.min.isr",
+            ] {
+                values.entry(name.to_owned()).or_insert_with(|| "1".to_owned());
+            }
         }
         let listeners = values.get_mut("listeners").expect("put in above");
         let own = format!("{controllers}://");

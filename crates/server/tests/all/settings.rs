@@ -63,6 +63,20 @@ listener.security.protocol.map=PLAINTEXT:TLS
 }
 
 #[test]
+fn only_a_node_that_names_no_controllers_has_one_replica_of_internal_topics() {
+    assert_eq!(good(None, "").chosen("offsets.topic.replication.factor"), Some(1));
+    for servers in ["127.0.0.1:9093", "127.0.0.1:9093,127.0.0.1:9095"] {
+        let listeners = "listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093";
+        let text = format!("{listeners}\ncontroller.quorum.bootstrap.servers={servers}\n");
+        let given = good(file("server.properties", &text), "").given;
+        assert!(
+            !given.keys().any(|name| name.ends_with("replication.factor") || name.ends_with("min.isr")),
+            "{given:?}"
+        );
+    }
+}
+
+#[test]
 fn a_node_without_a_quorum_has_its_own() {
     let config = good(None, "");
     assert_eq!((config.node_id.0, config.is_broker, config.is_controller), (1, true, true));
