@@ -329,6 +329,16 @@ impl Shard {
                 "offline, the other partitions are served: {error}\n  repair it and start again, or move the directory away if other replicas have \
                  the partition"
             );
+            self.give_up(id, &name);
+        }
+    }
+
+    /// A log cannot be opened before the next start. A broker with several directories outlives the failure of one, so
+    /// the controller must learn that this replica cannot lead.
+    fn give_up(&mut self, id: TopicIdPartition, name: &TopicPartition) {
+        self.slots.insert(id, Slot::Failed);
+        if self.ctx.directories.are_several {
+            self.take_offline(id, name);
         }
     }
 
@@ -405,7 +415,7 @@ impl Shard {
                  if of today's, write it with the lines `version: 0` and `topic_id: {topic_id}`, and start again; else move the \
                  directory away"
             );
-            self.slots.insert(id, Slot::Failed);
+            self.give_up(id, name);
         }
     }
 

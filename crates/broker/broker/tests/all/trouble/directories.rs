@@ -136,6 +136,25 @@ fn a_replica_is_copied_anew_when_its_failed_directory_is_given_up() {
 }
 
 #[test]
+fn a_replica_whose_log_cannot_be_created_does_not_stay_the_leader() {
+    run(1, TWO, async |rig| {
+        let disk = rig.restart(2, &[], false).disk("a");
+        rig.sleep(5_000).await;
+        rig.until_all_serve().await;
+        let obstacle = "orders-0/partition.metadata";
+        for dir in ["orders-0", obstacle] {
+            disk.create_dir(dir).await.expect("a sound disk");
+        }
+        rig.create(&[2, 3]).await;
+        rig.until(async || rig.leader().await == Some(3)).await;
+        assert_eq!(rig.metadata(1).await.topics[0].partitions[0].offline_replicas, [2]);
+        disk.remove_dir(obstacle).await.expect("a sound disk");
+        rig.restart(2, &[], false);
+        rig.until(async || rig.metadata(1).await.topics[0].partitions[0].isr_nodes.len() == 2).await;
+    });
+}
+
+#[test]
 fn a_broker_ends_with_the_directory_of_its_metadata_log() {
     for (settings, ends) in [(TWO, false), (&TWO[..1], true)] {
         run(1, settings, async |rig| {
