@@ -70,7 +70,17 @@ impl Changes {
         None
     }
 
-    /// The same for a fact, which `sets` has taken already.
+    /// Whether a fact is a change of the voters, or its confirmation. The first voters of an epoch are no change: they
+    /// are compared with those of the log when their batch is appended.
+    pub fn is_change(fact: &StampedFact, sets: &VoterSets) -> bool {
+        match fact.what {
+            Fact::VotersWritten { epoch, base, .. } => sets.named(epoch, base.plus(-1)).is_some(),
+            Fact::VoterChangeConfirmed { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// Like [`Self::observe`], for a fact, which `sets` has taken already.
     pub fn observe_fact(&mut self, fact: &StampedFact, sets: &VoterSets) -> Option<Violation> {
         match &fact.what {
             Fact::VotersWritten { epoch, base, voters } => {

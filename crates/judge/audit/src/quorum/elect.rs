@@ -154,6 +154,7 @@ impl Checker for OneLeader {
 
     fn observe_fact(&mut self, fact: &StampedFact) {
         self.sets.observe_fact(fact);
+        self.tally.judged += u64::from(Changes::is_change(fact, &self.sets));
         if let Some(violation) = self.changes.observe_fact(fact, &self.sets) {
             self.tally.breach(|| violation);
         }

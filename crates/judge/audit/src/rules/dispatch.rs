@@ -35,8 +35,8 @@ use crate::rules::quorum::controller::Controller;
 use crate::rules::quorum::following::Followers;
 use crate::rules::quorum::raft::{self, Contacts};
 use crate::rules::quorum::sessions::BrokerSessions;
-use crate::rules::shares::dispatch::Shares;
 use crate::rules::shares::drains::End;
+use crate::rules::shares::followed::Shares;
 use crate::rules::shares::subject::Step;
 use crate::rules::transactions::markers::{self, Markers};
 use crate::rules::transactions::state::Transactions;
@@ -125,7 +125,15 @@ impl Dispatcher {
     ) {
         let judge = judge((&self.cluster, &self.tallies), node, now, event);
         let ledger = self.ledger.lock();
-        let step = Step { judge, host, now, cluster: &self.cluster, groups: &self.rules.groups, ledger: &ledger };
+        let step = Step {
+            judge,
+            host,
+            now,
+            cluster: &self.cluster,
+            access: &self.access,
+            groups: &self.rules.groups,
+            ledger: &ledger,
+        };
         let ruling = rule(&mut self.shares, step);
         match judge {
             Some(judge) => _ = judge.count(ruling),
@@ -150,6 +158,7 @@ impl Dispatcher {
                     host: &node.host,
                     now: at,
                     cluster: &self.cluster,
+                    access: &self.access,
                     groups,
                     ledger,
                 });
@@ -273,7 +282,15 @@ impl Dispatcher {
                     groups.write(&write, converts, classic)
                 } else if partition.topic == SHARE_GROUPS_TOPIC {
                     let ledger = &self.ledger.lock();
-                    let step = Step { judge, host: &fact.host, now: fact.at(), cluster: &self.cluster, groups, ledger };
+                    let step = Step {
+                        judge,
+                        host: &fact.host,
+                        now: fact.at(),
+                        cluster: &self.cluster,
+                        access: &self.access,
+                        groups,
+                        ledger,
+                    };
                     self.shares.write(step, &write)
                 } else {
                     transactions.write(&write, markers)
@@ -405,7 +422,10 @@ impl Rules {
             ),
             ApiKey::Fetch | ApiKey::FetchSnapshot => self.followers.response_read(judge, response)?,
             ApiKey::WriteTxnMarkers => self.markers.marked(judge, response.decode().or_undecoded()?),
-            ApiKey::AddPartitionsToTxn => self.markers.verified(judge, response)?,
+            ApiKey::AddPartitionsToTxn => {
+                self.roles.verified(judge, response.decode().or_undecoded()?);
+                self.markers.verified(judge, response)?;
+            }
             _ => {}
         }
         Ok(())

@@ -3,7 +3,7 @@
 //! | module | has |
 //! |---|---|
 //! | `queue`, `dispatch` | when the rules run, and which gets which event, fact or message |
-//! | `partitions`, `quorum`, `groups`, `shares`, `transactions`, `access`, `unanswered` | the rules |
+//! | `shares`, `partitions`, `quorum`, `groups`, `transactions`, `access`, `unanswered` | the rules |
 //! | `exchange`, `write`, `parts`, `connections` | a request with its response; a record of a coordinator |
 //! | `judge` | the counts, and the description of a breach |
 //! | `ruling`, `reasons` | why an item is not judged, and why one is excused |

@@ -1,4 +1,4 @@
-//! The ACLs, quotas, users and topic ids of the committed metadata, in every version that they have had.
+//! Every version of the committed ACLs, quotas, users, topic ids and properties of groups.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -79,6 +79,8 @@ impl fmt::Display for Resource<'_> {
 
 const PREFIXED: i8 = 4;
 const DENY: i8 = 2;
+/// The type of a resource with properties.
+const OF_GROUP: i8 = 32;
 
 /// Each value by the version from which on it holds.
 type Values<T> = BTreeMap<Version, Option<T>>;
@@ -100,6 +102,8 @@ pub struct Committed {
     quotas: BTreeMap<QuotaKey, Values<f64>>,
     /// By user and mechanism.
     salts: BTreeMap<(Str, i8), Values<Bytes>>,
+    /// By group and name.
+    group_properties: BTreeMap<(Str, Str), Values<Str>>,
     /// The name of each topic, and the versions that have it.
     topics: BTreeMap<Uuid, (Str, Range<Version>)>,
 }
@@ -144,6 +148,9 @@ impl Committed {
             Record::RemoveUserScramCredential(it) => {
                 self.salts.entry((it.name, it.mechanism)).or_default().insert(version, None);
             }
+            Record::Config(it) if it.resource_type == OF_GROUP => {
+                self.group_properties.entry((it.resource_name, it.name)).or_default().insert(version, it.value);
+            }
             Record::Topic(it) => drop(self.topics.insert(it.topic_id, (it.name, version..Version::MAX))),
             Record::RemoveTopic(it) => {
                 let Some((_, versions)) = self.topics.get_mut(&it.topic_id) else { return false };
@@ -172,6 +179,10 @@ impl Committed {
 
     pub fn has_topic(&self, version: Version, id: Uuid) -> bool {
         self.topics.get(&id).is_some_and(|(_, versions)| versions.contains(&version))
+    }
+
+    pub fn group_property(&self, version: Version, group: &Str, name: &'static str) -> Option<&Str> {
+        at(self.group_properties.get(&(group.clone(), Str::from_static(name))), version)
     }
 
     pub fn salt(&self, version: Version, user: &Str, mechanism: i8) -> Option<&Bytes> {

@@ -16,7 +16,7 @@ use history::Seconds;
 use history::topics::name_of;
 use protocol::messages::{BrokerRegistrationResponse, ProduceRequest};
 use protocol::run_time::Time;
-use protocol::{ApiKey, Offset, Str};
+use protocol::{ApiKey, Offset, Str, Uuid};
 use runtime::{Fact, WireMessage};
 
 use crate::checker::Hindered;
@@ -89,6 +89,16 @@ impl Access {
     pub fn unmuted(&self, judge: &Judge<'_>, request: &WireMessage) -> Option<Restart> {
         let ends_at = *self.muted.get(&request.route.connection)?.end();
         Some(Restart { at: judge.stopwatch().timers.true_time(ends_at), why: "a wait for a quota" })
+    }
+
+    /// A property of a group in the metadata that a host has now.
+    pub fn group_property(&self, host: &str, group: &Str, name: &'static str) -> Option<&str> {
+        Some(self.committed.group_property(*self.processes.get(host)?.version.now(), group, name)?.trim())
+    }
+
+    /// Whether the newest metadata have this topic.
+    pub fn has_topic(&self, id: Uuid) -> bool {
+        self.committed.has_topic(self.committed.newest(), id)
     }
 
     fn user(&self, request: &WireMessage) -> Str {

@@ -128,8 +128,13 @@ impl LogDamage {
 
     /// The excuse for a read at this offset that began at a time.
     pub fn at(&self, offset: Offset, since: Time) -> Option<Reason> {
-        let is_read = |it: &Segment| (it.base..it.end).contains(&offset);
-        let is_joined = |it: &Segment| self.cleaned.is_some_and(|end| offset < end && it.base <= end);
+        self.between(offset, offset, since)
+    }
+
+    /// The same for a read of the segments from one offset to another.
+    pub fn between(&self, first: Offset, last: Offset, since: Time) -> Option<Reason> {
+        let is_read = |it: &Segment| it.base <= last && first < it.end;
+        let is_joined = |it: &Segment| self.cleaned.is_some_and(|end| first < end && it.base <= end);
         self.segments.iter().any(|it| it.gone_at >= since && (is_read(it) || is_joined(it))).then_some(DAMAGED)
     }
 

@@ -20,8 +20,19 @@ pub struct Limits {
     /// The length of a sample of a quota, and that of all samples.
     pub(crate) quota_span: Duration,
     pub(crate) quota_window: Duration,
+    pub(crate) share_lock_ms: Bounded,
+    pub(crate) share_deliveries: Bounded,
+    pub(crate) share_window: Bounded,
     /// `allow.everyone.if.no.acl.found`.
     pub allows_unlisted: bool,
+}
+
+/// What a node says of a property that a group may set for itself.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Bounded {
+    pub default: i64,
+    pub least: i64,
+    pub most: i64,
 }
 
 impl Limits {
@@ -29,7 +40,15 @@ impl Limits {
     pub fn new(number: impl Fn(&str) -> i64, verifies_transactions: bool) -> Self {
         let or = |name, default| Some(number(name).unsigned_abs()).filter(|it| *it > 0).unwrap_or(default);
         let span_seconds = or("quota.window.size.seconds", 1);
+        let of_share_groups = |name: &str| Bounded {
+            default: number(&format!("group.share.{name}")),
+            least: number(&format!("group.share.min.{name}")),
+            most: number(&format!("group.share.max.{name}")),
+        };
         Self {
+            share_lock_ms: of_share_groups("record.lock.duration.ms"),
+            share_deliveries: of_share_groups("delivery.count.limit"),
+            share_window: of_share_groups("partition.max.record.locks"),
             login: millis(number("connections.max.reauth.ms")),
             quota_span: Duration::from_secs(span_seconds),
             quota_window: Duration::from_secs(span_seconds * or("quota.window.num", 11)),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use check::Violation;
 use history::Seconds;
+use protocol::messages::AddPartitionsToTxnResponse;
 use protocol::run_time::Time;
 use protocol::{ApiKey, ErrorCode, NodeId, TopicPartition};
 use runtime::Observation;
@@ -54,12 +55,35 @@ const ELSEWHERE: &[ErrorCode] = &[
 /// How long after it has learnt of a new epoch a broker reports its role there, without the slack.
 const ROLE_REPORTED_WITHIN: Duration = Duration::from_millis(950);
 
-/// The first refusal of each leader that seems to have no reason. A broker learns of a new epoch before it reports its
-/// role there, so only a later commit in the same epoch proves the refusal wrong.
 #[derive(Default)]
-pub struct Roles(BTreeMap<(NodeId, TopicPartition), (Time, Violation)>);
+pub struct Roles {
+    /// The first refusal of each leader that seems to have no reason. A broker learns of a new epoch before it reports
+    /// its role there, so only a later commit in the same epoch proves the refusal wrong.
+    refusals: BTreeMap<(NodeId, TopicPartition), (Time, Violation)>,
+    /// When a transaction coordinator last told a leader that it does not know the partition.
+    unknown_at: BTreeMap<(NodeId, TopicPartition), Time>,
+}
 
 impl Roles {
+    /// A leader reads what a transaction coordinator says of the partitions of a Produce request.
+    pub fn verified(&mut self, judge: &Judge<'_>, response: &AddPartitionsToTxnResponse) {
+        for topic in response.results_by_transaction.iter().flat_map(|it| &it.topic_results) {
+            for result in &topic.results_by_partition {
+                if result.partition_error_code == ErrorCode::UnknownTopicOrPartition.code() {
+                    let partition = TopicPartition::new(topic.name.detached(), result.partition_index);
+                    self.unknown_at.insert((judge.node.id, partition), judge.now);
+                }
+            }
+        }
+    }
+
+    /// Whether an error is that of a transaction coordinator, which the leader passes on.
+    fn is_passed_on(&self, x: &Exchange<'_>, partition: &TopicPartition, error: ErrorCode) -> bool {
+        x.request.frame.api == ApiKey::Produce
+            && error == ErrorCode::UnknownTopicOrPartition
+            && self.unknown_at.get(&(x.node.id, partition.clone())).is_some_and(|at| *at >= x.read_at)
+    }
+
     /// Judges the error code of a partition, and returns the replica.
     pub fn judge<'a>(&mut self, x: &Exchange<'a>, key: &Key, error: ErrorCode, demand: Demand) -> Option<&'a Replica> {
         let Some(partition) = key.resolve(x.cluster) else {
@@ -80,6 +104,7 @@ impl Roles {
             if let Some(replica) = replica
                 && ELSEWHERE.contains(&error)
                 && !demand.may_refuse
+                && !self.is_passed_on(x, &partition, error)
                 && replica.role.since() < x.read_at
                 && is_right(replica.role.now())
             {
@@ -88,7 +113,7 @@ impl Roles {
                     judge.require_unless(Promise::Valid, false, Some(DISK_FAILED), claim, detail);
                 } else {
                     let violation = judge.violation(claim, detail);
-                    self.0.entry((x.node.id, replica.partition.clone())).or_insert((x.now, violation));
+                    self.refusals.entry((x.node.id, replica.partition.clone())).or_insert((x.now, violation));
                 }
             }
         } else if !ever(&|role| demand.allows_role(role)) {
@@ -117,15 +142,15 @@ impl Roles {
 
     pub fn observe(&mut self, judge: &Judge<'_>, event: &Stamped) {
         match &event.what {
-            _ if self.0.is_empty() => {}
-            Observation::ReplicaRole { partition, .. } => drop(self.0.remove(&(event.node, partition.clone()))),
+            _ if self.refusals.is_empty() => {}
+            Observation::ReplicaRole { partition, .. } => drop(self.refusals.remove(&(event.node, partition.clone()))),
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, .. } => {
                 let key = (event.node, partition.clone());
                 let replica = judge.cluster.replica(event.node, partition);
                 let is_proof = |(at, _): &(Time, _)| !judge.is_in_time(judge.now, *at, ROLE_REPORTED_WITHIN);
                 if replica.is_some_and(|replica| replica.role.now().epoch == *leader_epoch)
-                    && self.0.get(&key).is_some_and(is_proof)
-                    && let Some((_, violation)) = self.0.remove(&key)
+                    && self.refusals.get(&key).is_some_and(is_proof)
+                    && let Some((_, violation)) = self.refusals.remove(&key)
                 {
                     judge.breach(Promise::Valid, violation);
                 }

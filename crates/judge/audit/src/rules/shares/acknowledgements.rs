@@ -7,6 +7,7 @@ use protocol::ErrorCode;
 use protocol::run_time::Time;
 
 use crate::rules::judge::Promise;
+use crate::rules::ruling::Unknown;
 use crate::rules::shares::spans::{ALL, Offsets, Shown, Spans};
 use crate::rules::shares::state::{Acknowledging, Action, Delivery, Leader, Release, Target, Term};
 use crate::rules::shares::subject::Subject;
@@ -32,11 +33,11 @@ pub fn add_actions(actions: &mut Spans<Action>, offsets: Offsets, types: &[i8]) 
 
 /// Notes that a request may act on what its member holds of these offsets.
 pub fn aim(
+    subject: &Subject<'_>,
     request: &mut Acknowledging,
     offsets: Offsets,
     deliveries: &mut Spans<Delivery>,
     term: &mut Term,
-    now: Time,
 ) {
     for (named, &action) in request.actions.within(offsets) {
         deliveries.change(named, |held, delivery| {
@@ -46,7 +47,10 @@ pub fn aim(
             match action {
                 Action::Finish => term.add_ending(held.clone()),
                 Action::Release => delivery.releases += 1,
-                Action::Renew => delivery.locked_latest = now,
+                Action::Renew => {
+                    delivery.locked_latest = subject.step.now;
+                    delivery.lock = subject.settings().map_or(delivery.lock, |now| now.lock.min(delivery.lock));
+                }
             }
             delivery.acknowledgements += u32::from(action != Action::Renew);
             request.targets.push(Target { offsets: held.clone(), action, count: delivery.count });
@@ -62,20 +66,31 @@ pub fn answered(
     read_at: Time,
     error: ErrorCode,
 ) {
-    if error.is_ok() {
-        judge_holder(subject, leader, term, request);
-        confirm(subject, leader, term, request, read_at);
-    } else if error == ErrorCode::InvalidRecordState {
-        take_back(leader, term, request);
-        judge_refusal(subject, leader, request, read_at);
+    match error {
+        ErrorCode::None => {
+            judge_holder(subject, leader, term, request);
+            confirm(subject, leader, term, request, read_at);
+        }
+        ErrorCode::InvalidRecordState => {
+            take_back(leader, term, request);
+            judge_refusal(subject, leader, request, read_at);
+        }
+        // The request has not reached the records.
+        ErrorCode::InvalidRequest
+        | ErrorCode::ShareSessionNotFound
+        | ErrorCode::InvalidShareSessionEpoch
+        | ErrorCode::GroupAuthorizationFailed
+        | ErrorCode::TopicAuthorizationFailed => take_back(leader, term, request),
+        // Its write may have taken effect.
+        _ => {}
     }
 }
 
 /// Whether nothing can have taken the records of a delivery from their member.
-pub fn is_surely_held(subject: &Subject<'_>, leader: &Leader, delivery: &Delivery) -> bool {
+pub fn is_surely_held(subject: &Subject<'_>, delivery: &Delivery) -> bool {
     delivery.acknowledgements == 0
         && !delivery.has_session_ended
-        && !subject.has_passed(delivery.locked_earliest, leader.shortest_lock)
+        && !subject.has_passed(delivery.locked_earliest, delivery.lock)
 }
 
 /// The highest start that the leader's log has had. Records below it are archived without a write.
@@ -92,27 +107,30 @@ fn judge_holder(subject: &Subject<'_>, leader: &Leader, term: &Term, request: &A
     let wrong = foreign.within(ALL).find_map(|(offsets, _)| {
         source.first_record(offsets.start.max(source.highest_start(leader, term))..offsets.end, term)
     });
-    subject.require(
+    subject.require_none(
         Promise::ShareOwner,
-        wrong.is_none(),
+        wrong,
         "an acknowledgement succeeded for a record that its member did not hold",
         format_args!("offset {} by {}", Or(wrong, "none"), request.member),
     );
 }
 
 fn judge_refusal(subject: &Subject<'_>, leader: &Leader, request: &Acknowledging, read_at: Time) {
-    let mut holds_all = subject.keeps(leader);
+    if !subject.keeps(leader) {
+        return subject.unjudged(Promise::ShareOwner, Unknown::Change);
+    }
+    let mut holds_all = true;
     let mut named = 0..0;
     for (offsets, _) in request.actions.within(i64::MIN..i64::MAX) {
         holds_all &= offsets.start >= log_start(subject) && leader.deliveries.gaps(offsets.clone()).is_empty();
         for (_, delivery) in leader.deliveries.within(offsets.clone()) {
             holds_all &= delivery.member == request.member
                 && delivery.locked_earliest < read_at
-                && is_surely_held(subject, leader, delivery);
+                && is_surely_held(subject, delivery);
         }
         named = offsets;
     }
-    subject.require(
+    subject.require_always(
         Promise::ShareOwner,
         !holds_all,
         "an acknowledgement was refused although its member held all its records",
@@ -136,6 +154,9 @@ fn take_back(leader: &mut Leader, term: &mut Term, request: &Acknowledging) {
 
 fn confirm(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, request: &Acknowledging, read_at: Time) {
     let now = subject.step.now;
+    if subject.replica().is_none() {
+        subject.unjudged(Promise::ShareDone, Unknown::Topic);
+    }
     // Of several deliveries of a record to the member, only the first has certainly ended.
     let mut seen = Spans::default();
     for Target { offsets, action, count } in &request.targets {
@@ -144,7 +165,7 @@ fn confirm(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, request:
             let mut effective = Spans::default();
             effective.set(offsets.start.max(log_start(subject))..offsets.end, ());
             leader.deliveries.change(offsets, |part, delivery| {
-                if delivery.is_last && subject.has_passed(delivery.locked_earliest, leader.shortest_lock) {
+                if delivery.is_last && subject.has_passed(delivery.locked_earliest, delivery.lock) {
                     effective.remove(part.clone());
                 }
                 if *action == Action::Renew && delivery.member == request.member {

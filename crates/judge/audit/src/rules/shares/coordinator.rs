@@ -1,14 +1,15 @@
 //! The share coordinator: what it writes to `__share_group_state`, what it deletes there, and what it answers.
 
-use protocol::Offset;
 use protocol::messages::{ShareSnapshotValue, ShareUpdateValue};
 use protocol::messages::{read_share_group_state_response as read, write_share_group_state_request as write};
+use protocol::{LeaderEpoch, Offset};
 
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
-use crate::rules::model::lineage::View;
+use crate::rules::model::lineage::{Stamp, View};
 use crate::rules::model::versions::States;
-use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
+use crate::rules::ruling::{OrSkip, Ruling, Unknown, stored};
+use crate::rules::shares::losses::Part;
 use crate::rules::shares::spans::{ALL, Spans, inclusive};
 use crate::rules::shares::state::{Content, RecordState, SharePartition, Stored, Term, TermId};
 use crate::rules::shares::subject::Subject;
@@ -31,24 +32,24 @@ macro_rules! content {
     }};
 }
 
-pub fn written(subject: &Subject<'_>, share: &mut SharePartition, kind: i16, write: &Write<'_>) -> Ruling {
+/// Returns what the record adds to the state.
+pub fn written(subject: &Subject<'_>, share: &mut SharePartition, kind: i16, write: &Write<'_>) -> Ruling<Vec<Part>> {
     if write.record.value.is_none() {
-        share.stored.push(write.stamp, None);
-        return Ok(());
+        deleted(subject, share, write);
+        return Ok(vec![Part::Whole]);
     }
-    let (before, last_tombstone) = match share.stored.held(write.view).next() {
+    let newest = share.stored.held(write.view).next();
+    let (before, last_tombstone) = match newest {
         Some(Some((_, Some(before)))) => (Some(before), before.term.last_tombstone),
         Some(Some((stamp, None))) => (None, Some(stamp.offset)),
         None => (None, None),
         Some(None) => {
-            share.has_unknown_state = true;
-            return Err(Skip::Unjudged(Promise::ShareReplay, Unknown::Log));
+            subject.unjudged(Promise::ShareReplay, Unknown::Log);
+            return written_after_unknown(share, kind, write);
         }
     };
     let after = if kind == SNAPSHOT {
-        let value: ShareSnapshotValue = write.value().or_undecoded()?;
-        let term = TermId { last_tombstone, state_epoch: value.state_epoch };
-        Stored { term, leader_epoch: value.leader_epoch, content: content!(value), snapshot: write.stamp.offset }
+        snapshot(write, last_tombstone)?
     } else {
         let claim = "an update of a share-partition has no snapshot before it";
         subject.require(Promise::ShareReplay, before.is_some(), claim, format_args!("at {}", write.stamp.offset));
@@ -56,13 +57,77 @@ pub fn written(subject: &Subject<'_>, share: &mut SharePartition, kind: i16, wri
     };
     judge_epochs(subject, share, before, &after);
     let term = share.terms.entry(after.term).or_default();
-    match before {
-        Some(before) if before.term == after.term => judge_change(subject, term, &before.content, &after.content),
-        _ => term.initialized = (subject.step.now, after.content.start),
-    }
-    term.stored_start = term.stored_start.max(after.content.start);
+    let parts = match before {
+        Some(before) if before.term == after.term => {
+            judge_change(subject, term, &before.content, &after.content);
+            added(before, &after)
+        }
+        _ => {
+            term.initialized = (subject.step.now, after.content.start);
+            vec![Part::Initialization]
+        }
+    };
+    term.note_stored(&after.content);
     share.stored.push(write.stamp, Some(after));
-    Ok(())
+    Ok(parts)
+}
+
+/// Takes a record of a log whose earlier records are not known. From a snapshot on the state is known again.
+fn written_after_unknown(share: &mut SharePartition, kind: i16, write: &Write<'_>) -> Ruling<Vec<Part>> {
+    let term = share.terms.keys().next_back().copied().unwrap_or_default();
+    let content = Content { start: -1, states: Spans::default() };
+    let nothing = Stored { term, leader_epoch: -1, content, snapshot: write.stamp };
+    let after = if kind == SNAPSHOT {
+        let after = snapshot(write, share.last_tombstone)?;
+        share.stored.push(write.stamp, Some(after.clone()));
+        after
+    } else {
+        updated(&nothing, &write.value().or_undecoded()?)
+    };
+    let new = Term { initialized: (write.stamp.at, after.content.start), ..Term::default() };
+    share.terms.entry(after.term).or_insert(new).note_stored(&after.content);
+    Ok(added(&nothing, &after))
+}
+
+fn deleted(subject: &Subject<'_>, share: &mut SharePartition, write: &Write<'_>) {
+    subject.require_always(
+        Promise::ShareReplay,
+        share.asked_deletions > 0 || !subject.step.access.has_topic(subject.key.topic_id),
+        "the state of a share-partition was deleted without a request, and its topic exists",
+        format_args!("at {}", write.stamp.offset),
+    );
+    share.asked_deletions = share.asked_deletions.saturating_sub(1);
+    share.last_tombstone = Some(write.stamp.offset);
+    share.stored.push(write.stamp, None);
+}
+
+fn snapshot(write: &Write<'_>, last_tombstone: Option<Offset>) -> Ruling<Stored> {
+    let value: ShareSnapshotValue = write.value().or_undecoded()?;
+    let term = TermId { last_tombstone, state_epoch: value.state_epoch };
+    Ok(Stored { term, leader_epoch: value.leader_epoch, content: content!(value), snapshot: write.stamp })
+}
+
+/// What a record says that the records before it did not say.
+fn added(before: &Stored, after: &Stored) -> Vec<Part> {
+    let mut changed = Spans::default();
+    changed.set(before.content.start.max(0)..after.content.start, ());
+    for (offsets, _) in after.content.states.within(ALL) {
+        changed.set(offsets, ());
+    }
+    for (offsets, old) in before.content.states.within(ALL) {
+        if old.is_finished() {
+            changed.remove(offsets);
+            continue;
+        }
+        for (same, _) in after.content.states.within(offsets).filter(|(_, new)| *new == old) {
+            changed.remove(same);
+        }
+    }
+    let mut parts = Vec::from_iter(changed.within(ALL).map(|(offsets, ())| Part::States(offsets)));
+    if before.leader_epoch != after.leader_epoch {
+        parts.push(Part::Fence(LeaderEpoch(after.leader_epoch)));
+    }
+    parts
 }
 
 /// An update leaves what it gives as -1.
@@ -106,7 +171,7 @@ fn judge_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&S
     }
 }
 
-fn judge_change(subject: &Subject<'_>, term: &mut Term, before: &Content, after: &Content) {
+fn judge_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Content) {
     let claim = "the stored start offset fell within a state epoch";
     let detail = format_args!("{} after {}", after.start, before.start);
     subject.require(Promise::ShareStart, after.start >= before.start, claim, detail);
@@ -116,46 +181,46 @@ fn judge_change(subject: &Subject<'_>, term: &mut Term, before: &Content, after:
     // The result of `share.auto.offset.reset` is stored only with the first write.
     let from = if before.start < 0 { term.loaded_start } else { before.start };
     let passed = source.first_unfinished(from..after.start, term);
-    subject.require(
+    subject.require_none(
         Promise::ShareStart,
-        passed.is_none(),
+        passed,
         "the stored start offset passed a record that is not finished",
         format_args!("offset {}, from {from} to {}", Or(passed, "none"), after.start),
     );
     for (offsets, _) in after.states.within(ALL).filter(|(_, state)| state.is_finished()) {
         for new in term.stored_finished.gaps(offsets) {
-            let wrong = source.first_unfinished(new.clone(), term);
-            subject.require(
+            let wrong = source.first_unfinished(new, term);
+            subject.require_none(
                 Promise::ShareComplete,
-                wrong.is_none(),
+                wrong,
                 "a record was stored as finished without an accept, a reject or its last delivery",
                 format_args!("offset {}", Or(wrong, "none")),
             );
-            term.stored_finished.set(new, ());
         }
     }
 }
 
-/// The leader of the state's log has moved its start. Its successor may have only what is committed.
-pub fn pruned(subject: &Subject<'_>, share: &SharePartition, view: View<'_>, start: Offset) -> Ruling {
+/// The leader of the state's log has moved its start. Its successor may have only what is committed. Returns the
+/// snapshot on which the state rests from now on.
+pub fn pruned(subject: &Subject<'_>, share: &SharePartition, view: View<'_>, start: Offset) -> Ruling<Stamp> {
     let (_, state) = stored(Promise::ShareReplay, share.stored.below(view, view.epoch.committed))?;
     subject.require(
         Promise::ShareReplay,
-        start <= state.snapshot,
+        start <= state.snapshot.offset,
         "the start of the state topic passed a snapshot that is still needed",
-        format_args!("it is {start}, and the last committed snapshot is at {}", state.snapshot),
+        format_args!("it is {start}, and the last committed snapshot is at {}", state.snapshot.offset),
     );
-    Ok(())
+    Ok(state.snapshot)
 }
 
 /// The states of the log during a request that its coordinator has accepted.
-fn states<'a>(x: &Exchange<'_>, share: &'a SharePartition) -> Ruling<States<'a, Stored>> {
-    let home = share.home.as_ref().or_unjudged(Promise::ShareReplay, Unknown::Unwritten)?;
+fn states<'a>(subject: &Subject<'_>, x: &Exchange<'_>, share: &'a SharePartition) -> Ruling<States<'a, Stored>> {
+    let home = subject.state_records.home.as_ref().or_unjudged(Promise::ShareReplay, Unknown::Unwritten)?;
     x.coordinator(home, true)?.states(Promise::ShareReplay, &share.stored)
 }
 
 pub fn read(subject: &Subject<'_>, x: &Exchange<'_>, share: &SharePartition, result: &read::PartitionResult) -> Ruling {
-    let states = states(x, share)?;
+    let states = states(subject, x, share)?;
     let content = content!(result);
     subject.require(
         Promise::ShareReplay,
@@ -167,7 +232,7 @@ pub fn read(subject: &Subject<'_>, x: &Exchange<'_>, share: &SharePartition, res
 }
 
 pub fn wrote(subject: &Subject<'_>, x: &Exchange<'_>, share: &SharePartition, asked: &write::PartitionData) -> Ruling {
-    let states = states(x, share)?;
+    let states = states(subject, x, share)?;
     let passes = |asked: i32, stored: i32| asked == -1 || asked >= stored;
     subject.require(
         Promise::ShareReplay,
@@ -178,7 +243,7 @@ pub fn wrote(subject: &Subject<'_>, x: &Exchange<'_>, share: &SharePartition, as
     let content = content!(asked);
     subject.require(
         Promise::ShareReplay,
-        states.committed(|it| it.content.covers(&content)),
+        states.committed(|it| it.content.start >= content.start && it.content.covers(&content)),
         "a share coordinator confirmed a write that is not committed",
         format_args!("{content}"),
     );

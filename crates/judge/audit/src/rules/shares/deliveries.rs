@@ -1,12 +1,15 @@
 //! A leader gives records to a member: none that is done or locked, with the next count, and within the window.
 
+use check::Reason;
 use history::Seconds;
-use protocol::Str;
 use protocol::run_time::nanos;
+use protocol::{LeaderEpoch, Str};
 use runtime::ShareLimits;
 
 use crate::rules::judge::Promise;
 use crate::rules::ruling::Unknown;
+use crate::rules::shares::losses::Part;
+use crate::rules::shares::settings::InWords;
 use crate::rules::shares::spans::{Offsets, Shown};
 use crate::rules::shares::state::{Delivery, Leader, Term};
 use crate::rules::shares::subject::Subject;
@@ -22,7 +25,7 @@ pub struct Acquired<'a> {
 pub fn acquired(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, acquired: &Acquired<'_>) {
     let Acquired { member, ref offsets, count, limits } = *acquired;
     let now = subject.step.now;
-    leader.shortest_lock = leader.shortest_lock.min(limits.lock);
+    judge_settings(subject, limits);
     leader.longest_lock = leader.longest_lock.max(limits.lock);
     term.reads_aborted = !limits.reads_committed;
     judge_done(subject, leader, term, acquired);
@@ -40,6 +43,7 @@ pub fn acquired(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, acq
         member: member.clone(),
         count,
         is_last,
+        lock: limits.lock,
         locked_earliest: now,
         locked_latest: now,
         acknowledgements: 0,
@@ -58,26 +62,49 @@ pub fn acquired(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, acq
     }
     // A request that the leader has read before may reach the share-partition only now.
     for request in leader.requests.values_mut().filter(|request| request.member == *member) {
-        acknowledgements::aim(request, offsets.clone(), &mut leader.deliveries, term, now);
+        acknowledgements::aim(subject, request, offsets.clone(), &mut leader.deliveries, term);
     }
 }
 
-/// A leader that was replaced cannot know what its successor has confirmed.
-fn judge_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
-    let done = term.done.within(acquired.offsets.clone()).find(|(_, epoch)| **epoch <= leader.epoch);
-    let offsets = done.as_ref().map_or(&acquired.offsets, |(offsets, _)| offsets);
-    subject.require(
-        Promise::ShareDone,
-        done.is_none(),
-        "a record was delivered again after its accept or reject was confirmed",
-        format_args!("{}, in leader epoch {}", Shown(offsets), leader.epoch),
+/// The other rules take the limits that the leader says it has.
+fn judge_settings(subject: &Subject<'_>, used: ShareLimits) {
+    let Some(set) = subject.settings() else { return subject.unjudged(Promise::ShareExclusive, Unknown::Limits) };
+    subject.require_always(
+        Promise::ShareExclusive,
+        used == set,
+        "a leader delivers records under other properties than their group has",
+        format_args!("it uses {}, the group has {}", InWords(used), InWords(set)),
     );
 }
 
+fn judge_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
+    let claim = "a record was delivered again after its accept or reject was confirmed";
+    for (offsets, &confirmed_in) in term.done.within(acquired.offsets.clone()) {
+        // A leader that was replaced cannot know what its successor has confirmed.
+        if leader.epoch < confirmed_in {
+            subject.unjudged(Promise::ShareDone, Unknown::Change);
+            continue;
+        }
+        let detail = format_args!("{}, in leader epoch {}", Shown(&offsets), leader.epoch);
+        let excuse = || why_unaware(subject, leader, confirmed_in, &offsets);
+        subject.require_unless(Promise::ShareDone, false, excuse, claim, detail);
+    }
+    for offsets in term.done.gaps(acquired.offsets.clone()) {
+        subject.require_always(Promise::ShareDone, true, claim, format_args!("{}", Shown(&offsets)));
+    }
+}
+
+/// Why a leader may not know what was confirmed of these offsets. A border has taken the states of all of them, or the
+/// record that kept the earlier leader from writing.
+fn why_unaware(subject: &Subject<'_>, leader: &Leader, confirmed_in: LeaderEpoch, offsets: &Offsets) -> Option<Reason> {
+    let unfenced = if confirmed_in < leader.epoch { subject.why_forgotten(&Part::Fence(leader.epoch)) } else { None };
+    unfenced.or_else(|| subject.why_forgotten(&Part::States(offsets.clone())))
+}
+
 fn judge_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) {
-    let lock = leader.shortest_lock;
     let claim = "a record was delivered while a member had its lock";
     for (offsets, before) in leader.deliveries.within(acquired.offsets.clone()) {
+        let lock = before.lock;
         let is_given_up = before.releases > 0 || before.is_returned || before.has_session_ended;
         let detail = format_args!(
             "{} got the lock of {} at {} for {}",
@@ -126,7 +153,8 @@ fn judge_count(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &A
             if release.leader_epoch <= leader.epoch {
                 let detail = format_args!("{count} after {} for {}", release.count, Shown(&offsets));
                 let claim = "a delivery count is not above that of a confirmed release";
-                subject.require(Promise::ShareCount, count > release.count, claim, detail);
+                let excuse = || why_unaware(subject, leader, release.leader_epoch, &offsets);
+                subject.require_unless(Promise::ShareCount, count > release.count, excuse, claim, detail);
             }
         }
     }
@@ -139,9 +167,10 @@ fn judge_window(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &
     };
     let start = source.highest_start(leader, term);
     let window = acquired.limits.window;
-    subject.require(
+    subject.require_unless(
         Promise::ShareWindow,
         base - start < window,
+        || subject.why_replaced(start).or_else(|| subject.why_replaced(base)),
         "a batch was delivered that begins beyond the window of record locks",
         format_args!("it begins at {base}, offset {start} is not finished, and the window has {window} records"),
     );

@@ -2,21 +2,27 @@
 //!
 //! | module | has |
 //! |---|---|
-//! | `dispatch` | which rule gets which fact, record or message |
+//! | `dispatch`, `member_messages`, `coordinator_messages` | which rule gets which fact, record or message |
 //! | `deliveries`, `acknowledgements`, `responses`, `progress` | the rules of a partition's leader |
 //! | `coordinator`, `offsets` | the rules of the stored state, and of what administrators get |
 //! | `drains` | the rules of the end of a run |
-//! | `subject`, `source` | the judge of one share-partition; which offsets of its log are records |
+//! | `followed`, `subject` | all share-partitions; the judge of one |
+//! | `losses`, `settings`, `source` | what borders have taken; the group's properties; which offsets are records |
 //! | `state`, `spans` | what is known of a share-partition |
 
 mod acknowledgements;
 mod coordinator;
+mod coordinator_messages;
 mod deliveries;
-pub mod dispatch;
+mod dispatch;
 pub mod drains;
+pub mod followed;
+mod losses;
+mod member_messages;
 mod offsets;
 mod progress;
 mod responses;
+mod settings;
 mod source;
 mod spans;
 mod state;

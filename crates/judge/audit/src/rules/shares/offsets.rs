@@ -3,17 +3,20 @@
 use protocol::run_time::Time;
 
 use crate::rules::judge::Promise;
+use crate::rules::shares::losses::Part;
 use crate::rules::shares::state::SharePartition;
 use crate::rules::shares::subject::Subject;
+use crate::words::Listed;
 
 /// A change of the start offset is confirmed. Only a new state epoch fences the writes from before it (KAFKA-20910).
-pub fn altered(subject: &Subject<'_>, share: &SharePartition, start: i64, read_at: Time) {
+/// A request that names the partition several times has several `starts`, and one of them must hold.
+pub fn altered(subject: &Subject<'_>, share: &SharePartition, starts: &[i64], read_at: Time) {
     let mut initializations = share.terms.values().map(|term| term.initialized);
     subject.require(
         Promise::ShareStart,
-        initializations.any(|(at, stored)| at >= read_at && stored == start),
+        initializations.any(|(at, stored)| at >= read_at && starts.contains(&stored)),
         "an altered start offset was not stored with a new state epoch",
-        format_args!("offset {start}"),
+        format_args!("offset {}", Listed(starts.iter())),
     );
 }
 
@@ -25,6 +28,8 @@ pub fn described(subject: &Subject<'_>, share: &SharePartition, start: i64, lag:
     let is_current = start == term.stored_start && term.last_done_at.max(term.initialized.0) < read_at;
     if is_current && lag >= 0 && term.done.gaps(start..end.0).is_empty() {
         let claim = "a share group has a lag although all its records are done";
-        subject.require(Promise::ShareComplete, lag == 0, claim, format_args!("{lag}, from {start} to {end}"));
+        let excuse = || (start..end.0).find_map(|offset| subject.why_forgotten(&Part::States(offset..offset + 1)));
+        let detail = format_args!("{lag}, from {start} to {end}");
+        subject.require_unless(Promise::ShareComplete, lag == 0, excuse, claim, detail);
     }
 }

@@ -9,6 +9,7 @@ use protocol::run_time::Time;
 use protocol::{Offset, Str};
 
 use crate::rules::judge::{Judge, Promise};
+use crate::rules::ruling::Unknown;
 use crate::rules::shares::acknowledgements::{is_surely_held, log_start};
 use crate::rules::shares::source::Source;
 use crate::rules::shares::spans::{ALL, Shown, Spans};
@@ -25,7 +26,7 @@ pub fn session_ended(subject: &Subject<'_>, leader: &mut Leader, member: &Str) {
     let mut held = Vec::new();
     for (offsets, delivery) in leader.deliveries.within(ALL) {
         if delivery.member == *member && !delivery.is_returned {
-            held.push((offsets, is_surely_held(subject, leader, delivery)));
+            held.push((offsets, is_surely_held(subject, delivery)));
         }
     }
     for (offsets, is_sure) in held {
@@ -36,15 +37,10 @@ pub fn session_ended(subject: &Subject<'_>, leader: &mut Leader, member: &Str) {
     }
 }
 
-/// Whether the node still has this share-partition, and none of its records waits for a write.
-fn is_idle(subject: &Subject<'_>, leader: &Leader) -> bool {
-    subject.keeps(leader) && leader.writes == 0
-}
-
 pub fn judge_releases(subject: &Subject<'_>, leader: &mut Leader) {
     let Some(judge) = subject.judge() else { return };
     let Some((offsets, &ended_at)) = leader.unreleased.within(log_start(subject)..i64::MAX).next() else { return };
-    if is_idle(subject, leader) && !judge.is_in_time(judge.now, ended_at, Duration::ZERO) {
+    if subject.keeps(leader) && leader.writes == 0 && !judge.is_in_time(judge.now, ended_at, Duration::ZERO) {
         subject.require_always(
             Promise::ShareComplete,
             false,
@@ -60,8 +56,9 @@ pub fn got_nothing(subject: &Subject<'_>, leader: &mut Leader, term: &Term, aske
     let (Some(judge), Some(replica)) = (subject.judge(), subject.replica()) else { return };
     let Some(source) = subject.source(Promise::ShareComplete) else { return };
     let mut end = leader.end;
-    // While a lock may last, the window may be full.
-    if !judge.is_in_time(asked_at, leader.locked_at, leader.longest_lock)
+    // While a lock or a write may last, the window may be full.
+    if leader.writes == 0
+        && !judge.is_in_time(asked_at, leader.locked_at, leader.longest_lock)
         && let Some(committed) = replica.high_watermark.at(asked_at)
         && let Some(stable) = source.view().and_then(|view| source.log.last_stable(view, *committed))
     {
@@ -73,24 +70,30 @@ pub fn got_nothing(subject: &Subject<'_>, leader: &mut Leader, term: &Term, aske
 /// A fetch that began at `asked_at` has got none of the records below `end`.
 pub fn passed_over(subject: &Subject<'_>, leader: &mut Leader, term: &Term, end: i64, asked_at: Time) {
     let Some(judge) = subject.judge() else { return };
-    if judge.now < leader.looked_at + LOOK || !is_idle(subject, leader) {
+    if judge.now < leader.looked_at + LOOK || !subject.keeps(leader) {
         return;
     }
     let Some(source) = subject.source(Promise::ShareComplete) else { return };
-    leader.looked_at = judge.now;
     let claim = "a leader does not deliver a record that is available";
     let Some(offset) = first_available(&judge, source, leader, term, end) else {
+        leader.looked_at = judge.now;
         leader.passed_over = None;
         return subject.require(Promise::ShareComplete, true, claim, format_args!("none below {end}"));
     };
+    let delivery = leader.deliveries.within(offset..offset + 1).next().map(|(_, delivery)| delivery);
+    // The end of its delivery may wait for this write or for the next one.
+    if leader.writes > 0 && delivery.is_some_and(|delivery| !delivery.is_returned) {
+        return subject.unjudged(Promise::ShareComplete, Unknown::Change);
+    }
+    leader.looked_at = judge.now;
+    let count = delivery.map_or(0, |delivery| delivery.count);
     let since = leader.passed_over.filter(|known| known.offset == offset).map_or(judge.now, |known| known.since);
     leader.passed_over = Some(PassedOver { offset, since });
     let damage = subject.replica().and_then(|replica| replica.damage.at(Offset(offset), since));
-    let count = leader.deliveries.within(offset..offset + 1).next().map_or(0, |(_, delivery)| delivery.count);
     subject.require_unless(
         Promise::ShareComplete,
         judge.is_in_time(asked_at, since, GRACE),
-        damage.or(subject.why_deleted()),
+        || damage.or(subject.why_deleted()).or_else(|| subject.why_replaced(offset)),
         claim,
         format_args!("fetches have passed over offset {offset} since {}, after {count} deliveries", Seconds(since.0)),
     );

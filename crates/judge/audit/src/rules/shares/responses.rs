@@ -46,6 +46,7 @@ pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
         "a share group got a record that is not below the high watermark",
         format_args!("offset {}; the high watermark is {}", end.plus(-1), replica.high_watermark.now()),
     );
+    // The records of a batch that cannot be read stay missing.
     for batch in Batches::new(data.records.clone().unwrap_or_default()).map_while(Result::ok) {
         let header = &batch.header;
         let offsets = header.base_offset.0..header.next_offset().0;
@@ -54,11 +55,12 @@ pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
         }
         missing.remove(offsets);
         let base = header.base_offset;
+        let harm = source.log.is_removed(base).then_some(REMOVED).or(replica.damage.at(base, read_at));
         let committed = source.batch_at(base.0);
         subject.require_unless(
             Promise::ShareTrue,
             committed.is_some_and(|(first, batch)| first == base.0 && batch.crc == header.crc),
-            source.log.is_removed(base).then_some(REMOVED).or(replica.damage.at(base, read_at)),
+            || harm.or_else(|| subject.why_replaced(base.0)),
             "a share group got another batch than the log has at its offset",
             format_args!("at offset {base}"),
         );
@@ -70,7 +72,7 @@ pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
     subject.require_unless(
         Promise::ShareTrue,
         absent.is_none(),
-        absent.and_then(|offset| replica.damage.at(Offset(offset), read_at)),
+        || replica.damage.at(Offset(absent?), read_at).or(subject.why_replaced(absent?)),
         "a ShareFetch response lacks a record that it names as acquired",
         format_args!("offset {}", Or(absent, "none")),
     );
@@ -83,25 +85,28 @@ fn judge_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica,
     let Some(stable) = source.log.last_stable(view, committed) else {
         return subject.unjudged(Promise::ShareTrue, Unknown::Log);
     };
-    let damage = replica.damage.anywhere(read_at);
+    let misread = replica.damage.has_misread_batches().then_some(Unknown::Damage.into());
+    let harm = source.log.is_removed(stable).then_some(REMOVED).or(misread);
     subject.require_unless(
         Promise::ShareTrue,
         base < stable,
-        source.log.is_removed(stable).then_some(REMOVED).or(damage),
+        || harm.or_else(|| subject.why_replaced(stable.0)),
         "a share group with read_committed got a record beyond the last stable offset",
         format_args!("offset {base}; the last stable one is {stable}"),
     );
-    if batch.is_transactional()
-        && batch.count > 0
-        && let TransactionEnd::Marker(marker) = source.log.end_of(view, batch.producer_id, base, committed)
-    {
-        let is_missed = subject.step.judge.is_some_and(|judge| source.log.may_have_missed(judge.node.id, marker));
-        subject.require_unless(
-            Promise::ShareTrue,
-            marker.commits,
-            is_missed.then_some(REMOVED).or(damage),
-            "a share group with read_committed got an aborted record",
-            format_args!("offset {base} of producer {}, whose marker is at {}", batch.producer_id, marker.stamp.offset),
-        );
+    if !batch.is_transactional() || batch.count == 0 {
+        return;
     }
+    let TransactionEnd::Marker(marker) = source.log.end_of(view, batch.producer_id, base, committed) else {
+        return subject.unjudged(Promise::ShareTrue, Unknown::Marker);
+    };
+    let is_missed = subject.step.judge.is_some_and(|judge| source.log.may_have_missed(judge.node.id, marker));
+    let harm = is_missed.then_some(REMOVED).or(replica.damage.between(base, marker.stamp.offset, read_at)).or(misread);
+    subject.require_unless(
+        Promise::ShareTrue,
+        marker.commits,
+        || harm.or_else(|| subject.why_replaced(base.0)),
+        "a share group with read_committed got an aborted record",
+        format_args!("offset {base} of producer {}, whose marker is at {}", batch.producer_id, marker.stamp.offset),
+    );
 }

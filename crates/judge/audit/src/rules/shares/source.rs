@@ -1,5 +1,7 @@
 //! The committed log of a partition that a share group reads: which of its offsets are records.
 
+use std::ops::Range;
+
 use protocol::{LeaderEpoch, Offset};
 
 use crate::ledger::{self, FirstAppend};
@@ -35,6 +37,12 @@ impl<'a> Source<'a> {
             TransactionEnd::Open => Some(false),
             TransactionEnd::Unknown => None,
         }
+    }
+
+    /// Whether a producer is known to have a marker at one of these offsets.
+    pub fn has_marker(self, producer: i64, offsets: Range<Offset>) -> bool {
+        let end = self.view().map(|view| self.log.end_of(view, producer, offsets.start, offsets.end));
+        matches!(end, Some(TransactionEnd::Marker(_)))
     }
 
     /// The first of these offsets that the group must get: neither deletion nor compaction has passed it, it is no

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::run_time::Time;
-use protocol::{LeaderEpoch, Offset, Str, TopicPartition, Uuid};
+use protocol::{LeaderEpoch, Offset, Str, Uuid};
 
+use crate::rules::model::lineage::Stamp;
 use crate::rules::model::versions::Versions;
 use crate::rules::shares::spans::{ALL, Offsets, Shown, Spans};
 
@@ -26,11 +27,11 @@ impl Key {
 
 #[derive(Default)]
 pub struct SharePartition {
-    /// Its partition of `__share_group_state`.
-    pub home: Option<TopicPartition>,
     pub stored: Versions<Stored>,
-    /// Whether a record was written to a log whose earlier records are not known.
-    pub has_unknown_state: bool,
+    /// The requests to delete the state that no tombstone has followed.
+    pub asked_deletions: u32,
+    /// The one that was written last, in whichever log.
+    pub last_tombstone: Option<Offset>,
     /// The state epochs that initializations have asked for.
     pub asked_state_epochs: BTreeSet<i32>,
     /// The leader epochs that reads have named.
@@ -38,6 +39,8 @@ pub struct SharePartition {
     pub terms: BTreeMap<TermId, Term>,
     /// The last one of each host.
     pub leaders: BTreeMap<Arc<str>, Leader>,
+    /// The unanswered requests that acknowledge records of it, by connection and correlation id.
+    pub acknowledging: BTreeSet<(u64, i32)>,
     /// The hosts and members whose share sessions have it.
     pub sessions: BTreeSet<(Arc<str>, Str)>,
 }
@@ -98,12 +101,12 @@ pub struct Stored {
     pub term: TermId,
     pub leader_epoch: i32,
     pub content: Content,
-    /// The offset of the last snapshot, at which a load must begin.
-    pub snapshot: Offset,
+    /// The last snapshot, at which a load must begin.
+    pub snapshot: Stamp,
 }
 
 /// State epochs may begin anew after a deletion.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct TermId {
     pub last_tombstone: Option<Offset>,
     pub state_epoch: i32,
@@ -134,6 +137,13 @@ pub struct Term {
 }
 
 impl Term {
+    pub fn note_stored(&mut self, content: &Content) {
+        self.stored_start = self.stored_start.max(content.start);
+        for (offsets, _) in content.states.within(ALL).filter(|(_, state)| state.is_finished()) {
+            self.stored_finished.set(offsets, ());
+        }
+    }
+
     pub fn add_ending(&mut self, offsets: Offsets) {
         self.endings.set_or_change(offsets, 1, |endings| *endings += 1);
     }
@@ -172,7 +182,6 @@ pub struct Leader {
     /// The requests with acknowledgements that it has read and not answered, by connection and correlation id.
     pub requests: BTreeMap<(u64, i32), Acknowledging>,
     /// The lock time may change while the group works.
-    pub shortest_lock: Duration,
     pub longest_lock: Duration,
     /// When it last set or renewed a lock.
     pub locked_at: Time,
@@ -198,7 +207,6 @@ impl Leader {
             is_dropped: false,
             deliveries: Spans::default(),
             requests: BTreeMap::new(),
-            shortest_lock: Duration::MAX,
             longest_lock: Duration::ZERO,
             locked_at: Time::ZERO,
             writes: 0,
@@ -222,6 +230,8 @@ pub struct Delivery {
     pub count: i16,
     /// Whether its count is the limit.
     pub is_last: bool,
+    /// Its lock lasts at least so long.
+    pub lock: Duration,
     /// Its lock began between these times. A renewal takes effect between its request and its response.
     pub locked_earliest: Time,
     pub locked_latest: Time,

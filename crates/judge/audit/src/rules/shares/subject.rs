@@ -6,18 +6,22 @@ use std::time::Duration;
 
 use check::Reason;
 use check::lost::GROUP_CROSSED;
+use protocol::TopicPartition;
 use protocol::run_time::Time;
-use protocol::{Str, TopicPartition};
+use runtime::ShareLimits;
 
 use crate::ledger::Ledger;
+use crate::rules::access::Access;
 use crate::rules::groups::state::Groups;
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::cluster::Cluster;
 use crate::rules::model::replica::Replica;
 use crate::rules::reasons::DELETED;
 use crate::rules::ruling::Unknown;
+use crate::rules::shares::losses::{self, Part, StateRecords};
+use crate::rules::shares::settings;
 use crate::rules::shares::source::Source;
-use crate::rules::shares::state::{Key, Leader, SharePartition};
+use crate::rules::shares::state::{Key, Leader};
 use crate::stopwatch::TIMER_STEP;
 
 /// A step of a broker.
@@ -28,35 +32,33 @@ pub struct Step<'a> {
     pub host: &'a Arc<str>,
     pub now: Time,
     pub cluster: &'a Cluster,
+    pub access: &'a Access,
     pub groups: &'a Groups,
     pub ledger: &'a Ledger,
 }
 
 pub struct Subject<'a> {
     pub step: Step<'a>,
-    group: Str,
+    pub key: Key,
     /// The partition that the group reads, by the name that checkers use.
     partition: Option<TopicPartition>,
-    home: Option<TopicPartition>,
-    has_unknown_state: bool,
-    is_deleted: bool,
+    pub state_records: &'a StateRecords,
 }
 
 impl<'a> Subject<'a> {
-    pub fn new(step: Step<'a>, key: &Key, share: &SharePartition) -> Self {
+    pub fn new(step: Step<'a>, key: &Key, state_records: &'a StateRecords) -> Self {
         let topic = step.cluster.topics.get(&key.topic_id);
-        Self {
-            step,
-            group: key.group.clone(),
-            partition: topic.map(|topic| TopicPartition::new(topic.clone(), key.partition)),
-            home: share.home.clone(),
-            has_unknown_state: share.has_unknown_state,
-            is_deleted: step.cluster.deleted.contains(&key.topic_id),
-        }
+        let partition = topic.map(|topic| TopicPartition::new(topic.clone(), key.partition));
+        Self { step, key: key.clone(), partition, state_records }
+    }
+
+    /// The properties of the group at this node.
+    pub fn settings(&self) -> Option<ShareLimits> {
+        settings::in_force(self.step.access, self.step.judge?.node, &self.key.group)
     }
 
     pub fn judge(&self) -> Option<Judge<'_>> {
-        let judge = self.step.judge?.about("group", &self.group);
+        let judge = self.step.judge?.about("group", &self.key.group);
         Some(self.partition.as_ref().map_or(judge, |partition| judge.on(partition)))
     }
 
@@ -68,9 +70,7 @@ impl<'a> Subject<'a> {
 
     /// The log that the group reads. Without it an item of this promise is counted as not judged.
     pub fn source(&self, promise: Promise) -> Option<Source<'a>> {
-        let source = self.partition.as_ref().and_then(|partition| {
-            Some(Source { log: self.step.cluster.logs.get(partition)?, ledger: self.step.ledger.logs.get(partition)? })
-        });
+        let source = self.known_source();
         if source.is_none() {
             self.unjudged(promise, Unknown::Topic);
         }
@@ -103,10 +103,16 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// Judges a rule that rests on the history of the share-partition.
+    /// Judges a rule that rests on the stored state as a whole.
     #[track_caller]
     pub fn require(&self, promise: Promise, holds: bool, claim: &str, detail: Arguments<'_>) {
-        self.require_unless(promise, holds, None, claim, detail);
+        self.require_unless(promise, holds, || self.why_forgotten(&Part::Whole), claim, detail);
+    }
+
+    /// Judges a rule about the records of the log. `wrong` is the first one that breaks it.
+    #[track_caller]
+    pub fn require_none(&self, promise: Promise, wrong: Option<i64>, claim: &str, detail: Arguments<'_>) {
+        self.require_unless(promise, wrong.is_none(), || self.why_replaced(wrong?), claim, detail);
     }
 
     #[track_caller]
@@ -114,30 +120,33 @@ impl<'a> Subject<'a> {
         &self,
         promise: Promise,
         holds: bool,
-        excuse: Option<Reason>,
+        excuse: impl FnOnce() -> Option<Reason>,
         claim: &str,
         detail: Arguments<'_>,
     ) {
         if let Some(judge) = self.judge() {
-            let excuse = if holds { None } else { excuse.or_else(|| self.why_without_history()) };
-            judge.require_unless(promise, holds, excuse, claim, detail);
+            judge.require_unless(promise, holds, if holds { None } else { excuse() }, claim, detail);
         }
     }
 
     /// The excuse for work that is left undone.
     pub fn why_deleted(&self) -> Option<Reason> {
-        self.is_deleted.then_some(DELETED)
+        self.step.cluster.deleted.contains(&self.key.topic_id).then_some(DELETED)
     }
 
-    fn why_without_history(&self) -> Option<Reason> {
-        let of_group = self.step.groups.0.get(&self.group).map(|group| &group.home);
-        for partition in self.partition.iter().chain(&self.home).chain(of_group) {
-            if let Some(log) = self.step.ledger.logs.get(partition)
-                && log.borders().next().is_some()
-            {
-                return Some(GROUP_CROSSED);
-            }
-        }
-        self.has_unknown_state.then_some(Unknown::Log.into())
+    /// Why the share coordinator may lack this part of the state.
+    pub fn why_forgotten(&self, part: &Part) -> Option<Reason> {
+        self.state_records.has_lost(self.step.ledger, part).then_some(GROUP_CROSSED)
+    }
+
+    /// Why a leader may have taken this offset for something else than the log now has there.
+    pub fn why_replaced(&self, offset: i64) -> Option<Reason> {
+        let is_lost = self.known_source().is_some_and(|source| losses::has_lost_record(source, offset));
+        is_lost.then_some(GROUP_CROSSED).or_else(|| self.why_forgotten(&Part::Whole))
+    }
+
+    fn known_source(&self) -> Option<Source<'a>> {
+        let partition = self.partition.as_ref()?;
+        Some(Source { log: self.step.cluster.logs.get(partition)?, ledger: self.step.ledger.logs.get(partition)? })
     }
 }

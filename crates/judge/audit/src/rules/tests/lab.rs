@@ -6,7 +6,8 @@ use std::sync::Arc;
 use protocol::batch::{Batch, BatchBuilder, Codec, ControlRecord};
 use protocol::run_time::MILLISECOND;
 use protocol::{
-    Bytes, LeaderEpoch, Message, NodeId, Offset, PartitionEpoch, Request, Timestamp, TopicPartition, Uuid, versioned,
+    Bytes, ErrorCode, LeaderEpoch, Message, NodeId, Offset, PartitionEpoch, Request, Timestamp, TopicPartition, Uuid,
+    versioned,
 };
 use runtime::observation::ReplicaRole;
 use runtime::{CoordinatorStep, Fact, Frame, Observation, Outgoing, Route, WireMessage};
@@ -136,6 +137,9 @@ impl Lab {
         let number = |name: &str| match name {
             "controller.quorum.append.linger.ms" | "quota.window.num" | "quota.window.size.seconds" => 0,
             "group.max.size" => 2,
+            "group.share.delivery.count.limit" => 3,
+            "group.share.partition.max.record.locks" => 4,
+            "group.share.min.record.lock.duration.ms" => 100,
             _ => TIMEOUT.cast_signed(),
         };
         dispatcher.cluster.limits.insert(NodeId(1), Limits::new(number, true));
@@ -393,8 +397,15 @@ impl Lab {
 
     /// The leader of `orders` learns that it has joined the transaction of producer 7 in this epoch.
     pub fn confirm(&mut self, topic: &str, producer_epoch: i16) {
+        self.verify(topic, producer_epoch, ErrorCode::None);
+    }
+
+    /// The same with any answer of the transaction coordinator.
+    pub fn verify(&mut self, topic: &str, producer_epoch: i16, error: ErrorCode) {
+        let partition_error_code = error.code();
         let asked = m!(add_partitions_to_txn_request::AddPartitionsToTxnTransaction { producer_id: 7, producer_epoch });
-        let results_by_partition = vec![Default::default()];
+        let results_by_partition =
+            vec![m!(add_partitions_to_txn_response::AddPartitionsToTxnPartitionResult { partition_error_code })];
         let topic = m!(add_partitions_to_txn_response::AddPartitionsToTxnTopicResult {
             name: topic.into(),
             results_by_partition

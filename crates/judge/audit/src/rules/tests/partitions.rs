@@ -549,3 +549,16 @@ fn sequence_numbers_go_on_behind_a_marker_of_their_epoch() {
         });
     }
 }
+
+#[test]
+fn a_leader_passes_on_only_the_refusal_that_a_coordinator_gave_during_the_request() {
+    rule("a leader sent a request of its own epoch elsewhere", |lab, wrong| {
+        let error = ErrorCode::UnknownTopicOrPartition;
+        let (request, response) = produce(-1, 0, error);
+        lab.orders(1);
+        lab.verify(ORDERS, 0, error);
+        lab.serve(&request, |lab| lab.verify(pick(wrong, "audit", ORDERS), 0, error), &response);
+        lab.wait(1_001);
+        lab.commit(ORDERS);
+    });
+}

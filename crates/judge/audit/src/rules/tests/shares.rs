@@ -6,12 +6,15 @@ use std::time::Duration;
 use history::{PartitionRead, QueueDrain};
 use protocol::batch::{Batch, ControlRecord};
 use protocol::messages::{ShareFetchRequest, ShareFetchResponse};
-use protocol::topics::SHARE_GROUPS_TOPIC as STATE;
-use protocol::{Bytes, ErrorCode, LeaderEpoch, Offset, Timestamp};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC as STATE};
+use protocol::{Bytes, ErrorCode, LeaderEpoch, MetadataRecord, NodeId, Offset, PartitionEpoch, Timestamp, Uuid};
 use runtime::observation::ProducerBatch;
 use runtime::{Fact, Observation, ShareLimits, ShareStep};
 
-use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, key, marker, partition, pick, rule, value};
+use crate::ledger;
+use crate::rules::tests::lab::{
+    Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, ids, key, marker, partition, pick, rule, value,
+};
 use crate::run_end::RunEnd;
 
 const LIMITS: ShareLimits = ShareLimits::new(Duration::from_millis(TIMEOUT), 3, 4, true);
@@ -32,7 +35,11 @@ macro_rules! acknowledged {
 #[track_caller]
 fn queue(claim: &str, records: i32, play: impl Fn(&mut Lab, bool)) {
     rule(claim, |lab, wrong| {
+        // Every topic allows unclean elections.
+        lab.dispatcher.ledger = ledger::Shared::new(&Default::default(), [OFFSETS_TOPIC.to_owned()].into());
         lab.has_ledger = true;
+        lab.apply(0, m!(TopicRecord { name: ORDERS.into(), topic_id: ORDERS_ID }));
+        lab.configure_group(1, "share.isolation.level", "read_committed");
         lab.lead(ORDERS, 1);
         for sequence in 0..records {
             lab.produce(batch(0, sequence, false));
@@ -46,6 +53,41 @@ fn queue(claim: &str, records: i32, play: impl Fn(&mut Lab, bool)) {
 }
 
 impl Lab {
+    fn apply(&mut self, offset: i64, record: impl Into<MetadataRecord>) {
+        let records = vec![record.into().encode_framed(0).unwrap()];
+        self.fact(Fact::MetadataApplied { last: Offset(offset), records });
+    }
+
+    fn configure_group(&mut self, offset: i64, name: &str, value: &str) {
+        let name = name.into();
+        let value = Some(value.into());
+        self.apply(offset, m!(ConfigRecord { resource_type: 32, resource_name: "queue".into(), name, value }));
+    }
+
+    /// An unclean election loses a committed log from this offset on.
+    fn lose(&mut self, topic: &str, offset: i64) {
+        self.commit(topic);
+        self.event(Observation::PartitionCommitted {
+            partition: partition(topic),
+            topic_id: if topic == ORDERS { ORDERS_ID } else { Uuid::from_halves(9, 9) },
+            leader: NodeId(2),
+            leader_epoch: LeaderEpoch(2),
+            partition_epoch: PartitionEpoch(1),
+            isr: ids(&[2]),
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            replicas: ids(&[1, 2]),
+            offset: Offset(12),
+        });
+        self.compact_and_lose(topic, 0, offset);
+    }
+
+    fn ask_to_delete(&mut self) {
+        let partitions = vec![Default::default()];
+        let topics = vec![m!(delete_share_group_state_request::DeleteStateData { topic_id: ORDERS_ID, partitions })];
+        self.read(&m!(DeleteShareGroupStateRequest { group_id: "queue".into(), topics }));
+    }
+
     fn produce(&mut self, batch: Batch) {
         let base = self.log(ORDERS).end;
         let leader_epoch = LeaderEpoch(1);
@@ -137,9 +179,10 @@ impl Lab {
         self.call((request, m!(ReadShareGroupStateResponse { results })));
     }
 
-    fn confirm_write(&mut self, state_epoch: i32, done: &[i64]) {
+    fn confirm_write(&mut self, state_epoch: i32, start_offset: i64, done: &[i64]) {
         let state_batches = acknowledged!(write_share_group_state_request, done);
-        let partitions = vec![m!(write_share_group_state_request::PartitionData { state_epoch, state_batches })];
+        let partitions =
+            vec![m!(write_share_group_state_request::PartitionData { state_epoch, start_offset, state_batches })];
         let topics = vec![m!(write_share_group_state_request::WriteStateData { topic_id: ORDERS_ID, partitions })];
         let partitions = vec![Default::default()];
         let results = vec![m!(write_share_group_state_response::WriteStateResult { topic_id: ORDERS_ID, partitions })];
@@ -192,7 +235,10 @@ fn what_is_done_is_not_delivered_again() {
 
 #[test]
 fn a_lock_lasts_until_a_release_the_end_of_the_session_or_its_time() {
-    let between: [fn(&mut Lab, bool); 4] = [
+    let between: [fn(&mut Lab, bool); 5] = [
+        |lab, wrong| {
+            lab.acknowledge("a", 0, RELEASE, pick(wrong, ErrorCode::InvalidRequest, ErrorCode::RequestTimedOut));
+        },
         |lab, wrong| lab.wait(pick(wrong, TIMEOUT - 2, TIMEOUT)),
         |lab, wrong| lab.acknowledge(pick(wrong, "b", "a"), 0, RELEASE, ErrorCode::RequestTimedOut),
         |lab, wrong| lab.share(ShareStep::SessionEnded { member: pick(wrong, "b", "a").into() }),
@@ -279,10 +325,17 @@ fn every_record_gets_its_turn() {
         lab.idle(TIMEOUT + pick(wrong, 1_600, 1_400));
     });
     queue(claim, 1, |lab, wrong| {
+        lab.acquire("b", 0..1, 1);
         lab.share(ShareStep::WriteBegan { offsets: Vec::new() });
         if wrong {
             lab.share(ShareStep::WriteEnded { is_stored: false });
         }
+        lab.idle(3_000);
+    });
+    // A write holds up only records that are delivered.
+    queue(claim, 2, |lab, wrong| {
+        lab.acquire("b", pick(wrong, 1..2, 0..2), 1);
+        lab.share(ShareStep::WriteBegan { offsets: Vec::new() });
         lab.idle(3_000);
     });
     queue(claim, 0, |lab, wrong| {
@@ -390,6 +443,7 @@ fn the_state_topic_has_what_the_coordinator_knows() {
         lab.update(0, 0, &[0]);
     };
     queue("an update of a share-partition has no snapshot before it", 1, |lab, wrong| {
+        lab.ask_to_delete();
         lab.store(0, None);
         if !wrong {
             lab.initialize(1, 0);
@@ -420,14 +474,28 @@ fn the_state_topic_has_what_the_coordinator_knows() {
         lab.read_state(0, pick(wrong, &[], &[0]));
     });
     queue("a share coordinator accepted a write with an old epoch", 1, |lab, wrong| {
-        lab.confirm_write(pick(wrong, 0, 1), &[]);
+        lab.confirm_write(pick(wrong, 0, 1), 0, &[]);
     });
     queue("a share coordinator confirmed a write that is not committed", 1, |lab, wrong| {
         store_first(lab);
         if !wrong {
             lab.commit(STATE);
         }
-        lab.confirm_write(1, &[0]);
+        lab.confirm_write(1, 0, &[0]);
+    });
+    queue("a share coordinator confirmed a write that is not committed", 1, |lab, wrong| {
+        lab.confirm_write(1, pick(wrong, 1, 0), &[]);
+    });
+    let claim = "the state of a share-partition was deleted without a request, and its topic exists";
+    queue(claim, 1, |lab, wrong| {
+        lab.ask_to_delete();
+        for _ in 0..pick(wrong, 2, 1) {
+            lab.store(0, None);
+        }
+    });
+    queue(claim, 1, |lab, wrong| {
+        lab.apply(2, m!(RemoveTopicRecord { topic_id: pick(wrong, Uuid::ZERO, ORDERS_ID) }));
+        lab.store(0, None);
     });
 }
 
@@ -446,9 +514,112 @@ fn a_drain_leaves_nothing() {
         lab.finish(0);
         drain(lab, !wrong);
     });
+    queue("the lag of a share group did not reach 0 after the faults", 1, |lab, wrong| {
+        lab.finish(0);
+        lab.update(0, 0, &[0]);
+        lab.lose(STATE, pick(wrong, 1, 0));
+        drain(lab, false);
+    });
     queue("a share group has no lag although a record is not finished", 1, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         lab.acknowledge("a", 0, pick(wrong, RELEASE, ACCEPT), ErrorCode::None);
         drain(lab, true);
+    });
+}
+
+#[test]
+fn each_delivery_has_the_properties_of_its_time() {
+    let shorten = |lab: &mut Lab, offsets: Range<i64>, delivery_count, used_ms| {
+        lab.configure_group(2, "share.record.lock.duration.ms", "50");
+        let limits = ShareLimits::new(Duration::from_millis(used_ms), 3, 4, true);
+        let offsets = Offset(offsets.start)..Offset(offsets.end);
+        lab.share(ShareStep::Acquired { member: "b".into(), offsets, delivery_count, limits });
+    };
+    for ignoring in [50, TIMEOUT] {
+        queue("a leader delivers records under other properties than their group has", 1, |lab, wrong| {
+            shorten(lab, 0..1, 1, pick(wrong, ignoring, 100));
+        });
+    }
+    queue("a record was delivered while a member had its lock", 2, |lab, wrong| {
+        lab.acquire("a", 0..1, 1);
+        shorten(lab, 1..2, 1, 100);
+        lab.wait(100);
+        shorten(lab, pick(wrong, 0..1, 1..2), 2, 100);
+    });
+}
+
+#[test]
+fn a_border_in_the_state_topic_excuses_only_what_it_has_lost() {
+    let claim = "a record was delivered again after its accept or reject was confirmed";
+    queue(claim, 2, |lab, wrong| {
+        for offset in [0, 1] {
+            lab.finish(offset);
+            lab.update(0, offset, &[offset]);
+        }
+        lab.lose(STATE, 2);
+        lab.load(2, 1);
+        lab.acquire("b", pick(wrong, 0..2, 1..2), 1);
+    });
+    queue(claim, 1, |lab, wrong| {
+        lab.read_state(2, &[]);
+        lab.update(2, 0, &[]);
+        lab.lose(STATE, 1);
+        lab.finish(0);
+        lab.load(pick(wrong, 3, 2), 1);
+        lab.acquire("b", 0..1, 1);
+    });
+    queue(claim, 1, |lab, wrong| {
+        lab.finish(0);
+        lab.update(0, 0, &[0]);
+        lab.snapshot(1, 0, &[0]);
+        lab.commit(STATE);
+        if !wrong {
+            lab.event(Observation::LogStart { partition: partition(STATE), from: Offset(0), to: Offset(2) });
+        }
+        lab.lose(STATE, 2);
+        lab.load(2, 1);
+        lab.acquire("b", 0..1, 1);
+    });
+    queue("a delivery count is not above that of a confirmed release", 2, |lab, wrong| {
+        lab.acquire("a", 0..2, 1);
+        for offset in [0, 1] {
+            lab.acknowledge("a", offset, RELEASE, ErrorCode::None);
+            let range =
+                m!(share_update_value::StateBatch { first_offset: offset, last_offset: offset, delivery_count: 1 });
+            lab.store(1, Some(value(&m!(ShareUpdateValue { state_batches: vec![range] }))));
+        }
+        lab.lose(STATE, 2);
+        lab.load(2, 1);
+        lab.acquire("b", pick(wrong, 0..1, 1..2), 1);
+    });
+}
+
+#[test]
+fn a_border_in_the_partition_excuses_only_its_offsets_and_the_transactions_of_its_markers() {
+    let claim = "a record was stored as finished without an accept, a reject or its last delivery";
+    queue(claim, 2, |lab, wrong| {
+        lab.lose(ORDERS, 1);
+        lab.update(0, 0, &[pick(wrong, 0, 1)]);
+    });
+    queue(claim, 0, |lab, wrong| {
+        for sequence in [0, 1] {
+            lab.confirm(ORDERS, 0);
+            lab.produce(batch(0, sequence, true));
+            lab.produce(marker(0, 0));
+        }
+        lab.lose(ORDERS, 3);
+        lab.update(0, 0, &[pick(wrong, 0, 2)]);
+    });
+}
+
+#[test]
+fn a_border_in_the_log_of_the_group_excuses_only_a_state_epoch_that_is_used_again() {
+    queue("the stored start offset fell within a state epoch", 1, |lab, wrong| {
+        lab.finish(0);
+        lab.update(0, 1, &[]);
+        lab.coordinate(OFFSETS_TOPIC);
+        lab.record(OFFSETS_TOPIC, key(11, &["queue"]), None);
+        lab.lose(OFFSETS_TOPIC, 0);
+        if wrong { lab.snapshot(1, 0, &[]) } else { lab.initialize(1, 0) }
     });
 }

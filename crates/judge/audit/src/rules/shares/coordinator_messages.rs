@@ -1,0 +1,123 @@
+//! Reads the messages of the two coordinators, and gives each of their share-partitions to its rules.
+
+use protocol::ApiKey;
+use protocol::messages as m;
+use runtime::WireMessage;
+
+use crate::rules::exchange::Exchange;
+use crate::rules::ruling::{OrSkip, Ruling, Skip};
+use crate::rules::shares::followed::{Followed, Shares};
+use crate::rules::shares::state::Key;
+use crate::rules::shares::subject::Step;
+use crate::rules::shares::{coordinator, offsets};
+
+impl Shares {
+    pub(super) fn coordinator_is_asked(&mut self, step: Step<'_>, message: &WireMessage) -> Ruling {
+        match message.frame.api {
+            ApiKey::InitializeShareGroupState => {
+                let request: &m::InitializeShareGroupStateRequest = message.decode().or_undecoded()?;
+                for topic in &request.topics {
+                    for part in &topic.partitions {
+                        let key = Key::new(&request.group_id, topic.topic_id, part.partition);
+                        self.initializing(step, key, part.state_epoch, part.start_offset);
+                    }
+                }
+            }
+            ApiKey::DeleteShareGroupState => {
+                let request: &m::DeleteShareGroupStateRequest = message.decode().or_undecoded()?;
+                for topic in &request.topics {
+                    for part in &topic.partitions {
+                        let key = Key::new(&request.group_id, topic.topic_id, part.partition);
+                        self.0.entry(key).or_default().share.asked_deletions += 1;
+                    }
+                }
+            }
+            ApiKey::ReadShareGroupState => {
+                let request: &m::ReadShareGroupStateRequest = message.decode().or_undecoded()?;
+                for topic in &request.topics {
+                    for part in &topic.partitions {
+                        let key = Key::new(&request.group_id, topic.topic_id, part.partition);
+                        self.0.entry(key).or_default().share.asked_leader_epochs.insert(part.leader_epoch);
+                    }
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn initializing(&mut self, step: Step<'_>, key: Key, state_epoch: i32, start: i64) {
+        let of_group = step.groups.0.get(&key.group).and_then(|group| step.ledger.logs.get(&group.home));
+        let Followed { share, records } = self.0.entry(key).or_default();
+        share.asked_state_epochs.insert(state_epoch);
+        if let (Some(log), Some((id, term))) = (of_group, share.terms.last_key_value())
+            && id.state_epoch == state_epoch
+            && start >= 0
+        {
+            records.is_epoch_reused |= log.borders().any(|border| border.served_until >= term.initialized.0);
+        }
+    }
+
+    /// Takes a response of a share coordinator or a group coordinator.
+    pub(super) fn coordinated(&mut self, step: Step<'_>, x: &Exchange<'_>) -> Ruling {
+        match x.request.frame.api {
+            ApiKey::ReadShareGroupState => {
+                let (request, response) = x.decode::<m::ReadShareGroupStateRequest>()?;
+                for topic in &response.results {
+                    for result in topic.partitions.iter().filter(|result| result.error_code == 0) {
+                        let key = Key::new(&request.group_id, topic.topic_id, result.partition);
+                        let (subject, share) = self.of(step, &key);
+                        x.count(coordinator::read(&subject, x, share, result));
+                    }
+                }
+            }
+            ApiKey::WriteShareGroupState => {
+                let (request, response) = x.decode::<m::WriteShareGroupStateRequest>()?;
+                for topic in &request.topics {
+                    let results = response.results.iter().filter(|it| it.topic_id == topic.topic_id);
+                    for result in results.flat_map(|it| &it.partitions).filter(|it| it.error_code == 0) {
+                        if let Some(asked) = topic.partitions.iter().find(|it| it.partition == result.partition) {
+                            let key = Key::new(&request.group_id, topic.topic_id, result.partition);
+                            let (subject, share) = self.of(step, &key);
+                            x.count(coordinator::wrote(&subject, x, share, asked));
+                        }
+                    }
+                }
+            }
+            ApiKey::AlterShareGroupOffsets => self.altered(step, x)?,
+            ApiKey::DescribeShareGroupOffsets => {
+                for group in &x.response.decode::<m::DescribeShareGroupOffsetsResponse>().or_undecoded()?.groups {
+                    for topic in &group.topics {
+                        for result in topic.partitions.iter().filter(|result| result.error_code == 0) {
+                            let key = Key::new(&group.group_id, topic.topic_id, result.partition_index);
+                            let (subject, share) = self.of(step, &key);
+                            offsets::described(&subject, share, result.start_offset, result.lag, x.read_at);
+                        }
+                    }
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn altered(&mut self, step: Step<'_>, x: &Exchange<'_>) -> Ruling {
+        let (request, response) = x.decode::<m::AlterShareGroupOffsetsRequest>()?;
+        if response.error_code != 0 {
+            return Err(Skip::NoItem);
+        }
+        for topic in &response.responses {
+            for result in topic.partitions.iter().filter(|result| result.error_code == 0) {
+                let mut starts = Vec::new();
+                for asked in request.topics.iter().filter(|it| it.topic_name == topic.topic_name) {
+                    let named = asked.partitions.iter().filter(|it| it.partition_index == result.partition_index);
+                    starts.extend(named.map(|it| it.start_offset));
+                }
+                let key = Key::new(&request.group_id, topic.topic_id, result.partition_index);
+                let (subject, share) = self.of(step, &key);
+                offsets::altered(&subject, share, &starts, x.read_at);
+            }
+        }
+        Ok(())
+    }
+}
