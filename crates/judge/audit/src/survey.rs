@@ -43,12 +43,14 @@ pub struct HostSurvey {
 }
 
 /// One of several log directories.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct SurveyedDirectory {
     pub(crate) name: String,
     pub(crate) id: Option<Uuid>,
     /// The topic of each log, by the name of the log's directory.
     pub(crate) logs: BTreeMap<String, Uuid>,
+    /// Whether a fault has changed bytes of one of its files.
+    pub(crate) is_damaged: bool,
 }
 
 impl SurveyedDirectory {
@@ -57,8 +59,8 @@ impl SurveyedDirectory {
         path == "meta.properties" || path.ends_with("/partition.metadata")
     }
 
-    pub fn new(name: String, files: &BTreeMap<String, Chunks>) -> Self {
-        let mut directory = Self { name, id: None, logs: BTreeMap::new() };
+    pub fn new(name: String, files: &BTreeMap<String, Chunks>, is_damaged: bool) -> Self {
+        let mut directory = Self { name, id: None, logs: BTreeMap::new(), is_damaged };
         for (path, content) in files {
             let text = String::from_utf8(content.to_vec()).unwrap_or_default();
             let id_after = |key: &str| text.lines().find_map(|line| Uuid::parse(line.strip_prefix(key)?));

@@ -144,7 +144,8 @@ impl NodeDisks {
         survey.checkpoints = view.merge(|device| world.files_where(host, device, is_checkpoint));
         for device in broker.layout.for_replicas {
             let files = world.files_where(host, &device, SurveyedDirectory::needs);
-            survey.directories.push(SurveyedDirectory::new(device, &files));
+            let is_damaged = !world.damage(host, &device).is_empty();
+            survey.directories.push(SurveyedDirectory::new(device, &files, is_damaged));
         }
     }
 }

@@ -46,6 +46,7 @@ struct Debt {
     seen_at: Time,
     /// When a host that nothing hinders would have paid it.
     due_at: Time,
+    longest_period: Duration,
     is_counted: bool,
     times_put_off: u8,
 }
@@ -111,6 +112,7 @@ pub struct Debtor<'a> {
     /// The directory of work that is not repeated after an error of the disk.
     tried_once_in: Option<&'a str>,
     why_later: Option<Reason>,
+    keeps_period: bool,
 }
 
 impl<'a> Debtor<'a> {
@@ -129,6 +131,7 @@ impl<'a> Debtor<'a> {
             unknown: cluster.metadata.is_unknown.then_some(FORKED),
             tried_once_in: None,
             why_later: None,
+            keeps_period: false,
         }
     }
 
@@ -182,6 +185,11 @@ impl<'a> Debtor<'a> {
         Self { tried_once_in: Some(directory), ..self }
     }
 
+    /// For work that waits behind other work. Its period does not get shorter when that work is gone.
+    pub const fn behind_others(self) -> Self {
+        Self { keeps_period: true, ..self }
+    }
+
     pub const fn now(&self) -> Time {
         self.survey.at
     }
@@ -224,6 +232,7 @@ impl<'a> Debtor<'a> {
             since: now,
             seen_at: now,
             due_at,
+            longest_period: period,
             is_counted: false,
             times_put_off: 0,
         }
@@ -246,6 +255,8 @@ impl<'a> Debtor<'a> {
         let Debts { open, tally } = &mut *self.debts.borrow_mut();
         let debt = open.entry(self.named(claim).identity).or_insert_with(|| self.new_debt(period));
         debt.seen_at = now;
+        debt.longest_period = debt.longest_period.max(period);
+        let period = if self.keeps_period { debt.longest_period } else { period };
         let since = debt.since.max(self.not_before);
         if debt.is_counted || !self.is_over(since, period) {
             return;

@@ -8,7 +8,7 @@ use history::hosts::partition_of;
 use history::topics::{name_of, named};
 use protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use protocol::run_time::Time;
-use protocol::{ApiKey, ErrorCode, Str, TopicPartition, Uuid};
+use protocol::{ApiKey, ErrorCode, Offset, Str, TopicPartition, Uuid};
 use runtime::{Fact, Hindrance, Observation, WireMessage};
 
 use crate::damage::DamagedFile;
@@ -44,6 +44,8 @@ pub struct Cluster {
     failing_until: BTreeMap<Arc<str>, BTreeMap<String, Time>>,
     /// By host: the topic id of the log that it opens. A twin becomes the node only after it has told that.
     opening: BTreeMap<Arc<str>, Uuid>,
+    /// By host and path of a log, with its log directory: the metadata that the process had when it last took that log.
+    placed: BTreeMap<Arc<str>, BTreeMap<String, Offset>>,
     /// When the link between two hosts was last disturbed. Their names are in order.
     disturbed_at: BTreeMap<[Arc<str>; 2], Time>,
 }
@@ -96,6 +98,11 @@ fn follow_deletions(process: &mut Process, message: &WireMessage) -> Option<()> 
 impl Cluster {
     pub fn is_damaged(&self, host: &str, directory: &str) -> bool {
         self.damaged.get(host).is_some_and(|directories| directories.contains(directory))
+    }
+
+    /// The metadata that a broker had applied when it last took the log of this name in this log directory.
+    pub fn placed_at(&self, host: &str, directory: &str, log: &str) -> Option<Offset> {
+        self.placed.get(host)?.get(&format!("{directory}/{log}")).copied()
     }
 
     /// Whether an operation that may concern a directory has failed since shortly before a time.
@@ -198,6 +205,10 @@ impl Cluster {
                 }
                 if let Some(process) = self.processes.get_mut(&fact.host) {
                     process.observe_fact(what, at);
+                    if let Fact::ReplicaPlaced { partition, directory, .. } = what {
+                        let path = format!("{directory}/{}", directory_of(partition));
+                        known::of(&mut self.placed, &fact.host).insert(path, process.applied);
+                    }
                 }
             }
         }

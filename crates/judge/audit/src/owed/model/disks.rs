@@ -1,6 +1,6 @@
 //! What has become of the log directories of a process.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use protocol::Uuid;
@@ -16,6 +16,8 @@ pub struct Disks {
     pub reported: BTreeSet<Uuid>,
     /// The replicas that it has taken offline, by topic id and number.
     pub offline_replicas: BTreeSet<(Uuid, i32)>,
+    /// The directory from which it last served each replica. A move may still end after that has failed.
+    pub served_from: BTreeMap<(Uuid, i32), String>,
 }
 
 impl Disks {
@@ -24,6 +26,7 @@ impl Disks {
         offline: BTreeSet::new(),
         reported: BTreeSet::new(),
         offline_replicas: BTreeSet::new(),
+        served_from: BTreeMap::new(),
     };
 
     /// The process has read a heartbeat, or the response to one.

@@ -35,8 +35,8 @@ pub struct Metadata {
     /// When each topic was deleted, by name and id.
     pub deleted: BTreeMap<Str, BTreeMap<Uuid, Offset>>,
     pub brokers_changed: i64,
-    /// By partition: the brokers from which a reassignment has taken a replica.
-    pub former_replicas: BTreeMap<(Uuid, i32), Vec<i32>>,
+    /// By partition and broker: when a reassignment last took the replica away.
+    pub taken_away: BTreeMap<(Uuid, i32), BTreeMap<i32, Offset>>,
     pub of_topics: BTreeMap<Str, Configs>,
     /// By the broker's id as text; the empty one is for all brokers.
     pub of_brokers: BTreeMap<Str, Configs>,
@@ -87,7 +87,9 @@ impl Metadata {
                 if let (Some(replicas), Some(before)) = (&it.replicas, self.partition(it.topic_id, it.partition_id)) {
                     let left: Vec<i32> =
                         before.state.replicas.iter().copied().filter(|id| !replicas.contains(id)).collect();
-                    self.former_replicas.entry((it.topic_id, it.partition_id)).or_default().extend(left);
+                    for broker in left {
+                        self.taken_away.entry((it.topic_id, it.partition_id)).or_default().insert(broker, last);
+                    }
                 }
             }
             Record::RemoveTopic(it) => {

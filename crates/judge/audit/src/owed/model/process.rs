@@ -216,7 +216,8 @@ impl Process {
                 self.disks.offline_replicas.insert((*topic_id, partition.partition));
                 self.replicas.retain(|own, it| (it.topic_id, own.partition) != (*topic_id, partition.partition));
             }
-            Fact::ReplicaPlaced { partition, topic_id, .. } if self.replicas.contains_key(partition) => {
+            Fact::ReplicaPlaced { partition, topic_id, directory } if self.replicas.contains_key(partition) => {
+                self.disks.served_from.insert((*topic_id, partition.partition), directory.clone());
                 self.disks.offline_replicas.remove(&(*topic_id, partition.partition));
             }
             Fact::ClockSet { .. } => self.clock_set_at = at,

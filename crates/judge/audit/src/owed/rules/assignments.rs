@@ -23,7 +23,9 @@ pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>
             continue;
         }
         // The rules of directories judge a replica that is offline.
-        if node.process.disks.offline_replicas.contains(&(*topic_id, partition.partition)) {
+        if !node.host.directories.is_empty()
+            && node.process.disks.offline_replicas.contains(&(*topic_id, partition.partition))
+        {
             continue;
         }
         let role = if state.leader == id { ReplicaRole::Leader } else { ReplicaRole::Follower };

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use history::hosts::partition_of;
 use protocol::{TopicPartition, Uuid};
 
 use crate::metadata::replay::MetadataBroker;
@@ -58,12 +59,13 @@ impl Broker<'_> {
     fn report_failures(&self) {
         let node = self.node;
         let disks = &node.process.disks;
-        for SurveyedDirectory { name, id, .. } in node.host.directories.iter().filter(|it| self.is_offline(it)) {
+        for SurveyedDirectory { name, id, is_damaged, .. } in
+            node.host.directories.iter().filter(|it| self.is_offline(it))
+        {
             let debtor = node.debtor.named(name);
             if !disks.refusing.contains(name.as_str()) {
                 let claim = "a broker does not serve a log directory whose disk has refused nothing";
-                let debtor =
-                    debtor.unless(node.host.has_file_limit, FEW_FILES).unless(!node.host.damaged.is_empty(), DAMAGED);
+                let debtor = debtor.unless(node.host.has_file_limit, FEW_FILES).unless(*is_damaged, DAMAGED);
                 debtor.owes(Duration::ZERO, claim, format_args!("{name} is offline"));
             }
             if id.is_some_and(|id| self.registration.directories().contains(&id) && !disks.reported.contains(&id)) {
@@ -74,18 +76,34 @@ impl Broker<'_> {
         }
     }
 
+    /// Whether this is the future log of a replica that is online. That of an offline one may be its only copy.
+    fn is_moving_to(&self, log: &str) -> bool {
+        let Some((name, _)) = log.strip_suffix("-future").and_then(|stem| stem.rsplit_once('.')) else { return false };
+        if let Some(partition) = partition_of(name)
+            && let Some(topic_id) = self.node.cluster.metadata.ids.get(&partition.topic)
+        {
+            return !self.node.process.disks.offline_replicas.contains(&(*topic_id, partition.partition));
+        }
+        true
+    }
+
+    /// Whether a log in this directory belongs to a former replica: a reassignment has taken that away, and the broker
+    /// cannot remove the log.
+    fn is_left_over(&self, directory: &SurveyedDirectory, key: (Uuid, i32), log: &str) -> bool {
+        let node = self.node;
+        let taken_at = node.cluster.metadata.taken_away.get(&key).and_then(|from| from.get(&node.process.node.0));
+        self.is_offline(directory) && taken_at.copied() > node.cluster.placed_at(node.name(), &directory.name, log)
+    }
+
     fn finish_moves(&self) {
         let Some(mut debtor) = self.asking else { return };
         let mut last = None;
         // Moves take turns, so the progress of any counts for all.
-        for file in self.node.host.files.iter().filter(|file| file.directory().ends_with("-future")) {
+        for file in self.node.host.files.iter().filter(|file| self.is_moving_to(file.directory())) {
             debtor = debtor.in_state(&[file.id, file.size]);
             last = Some(file.directory());
         }
-        // The future log of an offline replica may be its only copy.
-        if let Some(name) = last
-            && self.node.process.disks.offline_replicas.is_empty()
-        {
+        if let Some(name) = last {
             let claim = "a move between log directories neither goes on nor is called off";
             debtor.tried_once_in(name).owes(self.patience, claim, format_args!("{name} does not change"));
         }
@@ -96,7 +114,8 @@ impl Broker<'_> {
         let id = node.process.node.0;
         let key = (*topic_id, partition.partition);
         let name = directory_of(partition);
-        let holders: Vec<_> = node.host.directories.iter().filter(|it| it.logs.get(&name) == Some(topic_id)).collect();
+        let mut holders: Vec<_> =
+            node.host.directories.iter().filter(|it| it.logs.get(&name) == Some(topic_id)).collect();
         let assigned = self.registration.directory_of(state);
         let is_damaged =
             node.cluster.is_damaged(node.name(), &name) || node.host.damaged.iter().any(|it| it == "meta.properties");
@@ -107,8 +126,10 @@ impl Broker<'_> {
 
         if node.process.disks.offline_replicas.contains(&key) {
             // A replica without a log may have one in any directory that the broker cannot read.
-            let may_have =
-                |it: &SurveyedDirectory| holders.is_empty() || it.id == assigned || it.logs.contains_key(&name);
+            let served_from = node.process.disks.served_from.get(&key);
+            let may_have = |it: &SurveyedDirectory| {
+                holders.is_empty() || served_from == Some(&it.name) || it.id == assigned || it.logs.contains_key(&name)
+            };
             if node.has_read(*changed) && !node.host.directories.iter().any(|it| self.is_offline(it) && may_have(it)) {
                 let claim = "a broker does not serve a replica whose log directory is online";
                 debtor.owes(Duration::ZERO, claim, format_args!("{name} is offline"));
@@ -122,14 +143,11 @@ impl Broker<'_> {
             }
             return;
         }
+        holders.retain(|it| !self.is_left_over(it, key, &name));
         match holders[..] {
             [one, other, ..] if node.has_read(*changed) => {
-                // The log of a replica that was taken from the broker stays in a directory that is offline.
-                let has_left = node.cluster.metadata.former_replicas.get(&key).is_some_and(|left| left.contains(&id));
-                if !(has_left && holders.iter().any(|it| self.is_offline(it))) {
-                    let claim = "a broker has a second log of a replica in another directory";
-                    debtor.owes(Duration::ZERO, claim, format_args!("{name} is in {} and in {}", one.name, other.name));
-                }
+                let claim = "a broker has a second log of a replica in another directory";
+                debtor.owes(Duration::ZERO, claim, format_args!("{name} is in {} and in {}", one.name, other.name));
             }
             [only] if only.id != assigned => {
                 let prefix = format!("{name}.");

@@ -172,6 +172,7 @@ impl<'a> Upkeep<'a> {
             log.by_settings()
                 .in_state(&[from.0, node.clock()])
                 .not_before(node.process.cleaner_gave_up_at)
+                .behind_others()
                 .put_off_if(is_busy, OTHERS_FIRST)
                 .unless(replica.has_cleaner_given_up, GIVEN_UP)
                 .unless(log.is_damaged || checkpoints::is_damaged(node, checkpoints::CLEANER), DAMAGED)

@@ -18,7 +18,7 @@ use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::owed::WorkDone;
 use crate::owed::debts::WORK;
-use crate::survey::{HostSurvey, Survey, SurveyedFile};
+use crate::survey::{HostSurvey, Survey, SurveyedDirectory, SurveyedFile};
 
 /// A message or a record with these fields, and the defaults of the others.
 macro_rules! with {
@@ -46,6 +46,7 @@ pub struct Disk {
     files: BTreeMap<String, (u64, u64)>,
     pub checkpoints: BTreeMap<String, String>,
     pub damaged: Vec<String>,
+    pub directories: Vec<SurveyedDirectory>,
 }
 
 pub struct Lab {
@@ -105,7 +106,7 @@ impl Lab {
 
     /// Both brokers apply a batch of the metadata, which b1 has written.
     pub fn commit(&mut self, records: impl IntoIterator<Item = Record>) {
-        let records: Vec<Bytes> = records.into_iter().map(|it| it.encode_framed(0).unwrap()).collect();
+        let records: Vec<Bytes> = records.into_iter().map(|it| framed(&it)).collect();
         let base = Offset(self.metadata_end);
         self.metadata_end += records.len() as i64;
         let last = Offset(self.metadata_end - 1);
@@ -240,6 +241,7 @@ impl Lab {
                 host.checkpoints.insert(path.clone(), format!("0\n1\n{line}\n").into_bytes().into());
             }
             host.damaged.clone_from(&disk.damaged);
+            host.directories.clone_from(&disk.directories);
             survey.hosts.push(host);
         }
         if self.is_cut {
@@ -276,6 +278,12 @@ impl Lab {
         self.pass(MARGIN_MS, &meanwhile);
         assert_eq!(self.checker.breach().map(|it| it.claim).as_deref(), Some(claim));
     }
+}
+
+/// The changes of partitions and brokers get a version with log directories.
+fn framed(record: &Record) -> Bytes {
+    let has_directories = matches!(record, Record::PartitionChange(_) | Record::BrokerRegistrationChange(_));
+    record.encode_framed(if has_directories { 2 } else { 0 }).unwrap()
 }
 
 /// A batch of one record.

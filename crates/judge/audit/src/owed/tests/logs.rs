@@ -311,6 +311,16 @@ fn a_log_waits_only_while_the_cleaner_is_busy_with_others() {
 }
 
 #[test]
+fn the_time_for_a_cleaning_does_not_shrink_when_bytes_go() {
+    let mut lab = with_two_segments(COMPACTED);
+    // These take 1.2 s.
+    lab.segment(10, 2_000_000);
+    lab.wait(1_000);
+    lab.segment(10, 50);
+    lab.breaks_after(500, DIRTY);
+}
+
+#[test]
 fn a_log_does_not_starve_behind_a_busy_cleaner() {
     let mut lab = with_two_segments(COMPACTED);
     lab.breaks_after_with(3 * 840 + 300, DIRTY, clean_another);
