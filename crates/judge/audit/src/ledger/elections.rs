@@ -3,16 +3,18 @@
 //! There are two kinds. The leader was neither in sync nor eligible, and its topic allows unclean elections or a client
 //! has asked for one. Or it had all that was committed and has lost some from its disk, which the budget must allow;
 //! with eligible leader replicas a crash does that only if `min.insync.replicas` replicas have crashed since the newest
-//! of these records was written.
+//! of these records was written. A twin lacks in the same way what its original has stored.
 
 use std::ops::Range;
 
+use history::hosts::original_of;
 use history::topics::{name_of, named};
 use history::{Keep, LossyElection};
 use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
+use runtime::observation::ReplicaRole;
 
 use super::Ledger;
 use super::borders::{Elected, Election, LostBatch};
@@ -115,7 +117,13 @@ impl Ledger {
         let has_lost = self.setup.keep == Keep::Nothing
             && replica.differs_from.unwrap_or(end) < owed
             && replica.lost.is_some_and(|lost| owed <= lost.to && (lost.harm == Harm::Damage || may_vanish()));
-        if !is_unclean && !has_lost {
+        // The original of a twin may go on to confirm records to the former leader. Those are lost with its disk.
+        let mut others = self.shadow.replicas(partition)?.values();
+        let may_lose = self.setup.keep == Keep::Nothing
+            && original_of(&event.host).is_some()
+            && owed <= replica.differs_from.unwrap_or(end)
+            && others.any(|other| other.role == ReplicaRole::Leader && other.leader_epoch < epoch);
+        if !is_unclean && !has_lost && !may_lose {
             return None;
         }
         let from = known.shared_end(replica, owed.min(end));

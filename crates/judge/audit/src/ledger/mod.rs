@@ -171,6 +171,7 @@ impl Ledger {
                     self.elections_answered(request, response);
                 }
             }
+            Fact::DirectoryOffline { .. } => self.crashes.observe_fact(fact),
             Fact::ProducerExpired { partition, id, next, .. } => self.shadow.expired(partition, fact.node, *id, *next),
             Fact::BatchWritten { partition, base, batch, .. } => {
                 self.shadow.note_size(partition, *base, batch.bytes.len());

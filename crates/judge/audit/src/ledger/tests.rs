@@ -18,6 +18,8 @@ pub(crate) struct Story {
     pub ledger: Shared,
     pub partition: TopicPartition,
     pub now_ms: u64,
+    /// The node whose process is a twin.
+    twin: Option<i32>,
 }
 
 impl Story {
@@ -25,7 +27,7 @@ impl Story {
     pub fn new(partition: TopicPartition, is_allowed: bool) -> Self {
         let topics = [protocol::topics::OFFSETS_TOPIC, protocol::topics::TRANSACTIONS_TOPIC].map(str::to_owned);
         let ledger = Shared::new(&Setup::default(), if is_allowed { topics.into() } else { [].into() });
-        let mut story = Self { ledger, partition, now_ms: 0 };
+        let mut story = Self { ledger, partition, now_ms: 0, twin: None };
         story.elect(1, 1, 0);
         story
     }
@@ -36,7 +38,7 @@ impl Story {
     }
 
     fn emit(&mut self, node: i32, what: Observation) -> &mut Self {
-        let host = format!("b{node}").into();
+        let host = if self.twin == Some(node) { format!("b{node}-twin") } else { format!("b{node}") }.into();
         let event = Stamped { id: 0, at_ns: self.now_ms * MILLISECOND, host, node: NodeId(node), cause: 0, what };
         self.ledger.lock().observe(&event);
         self
@@ -201,4 +203,22 @@ fn a_request_that_is_refused_allows_no_unclean_election() {
     };
     assert_eq!([ErrorCode::ElectionNotNeeded, ErrorCode::RequestTimedOut, ErrorCode::None].map(left_after), [0, 1, 1]);
     assert_eq!([ErrorCode::ClusterAuthorizationFailed, ErrorCode::NotController].map(left_after), [0, 1]);
+}
+
+#[test]
+fn only_the_election_of_a_twin_loses_what_the_former_leader_commits_afterwards() {
+    use history::Keep;
+    let partition = TopicPartition::new("orders", 0);
+    let borders = |twin, keep, end| {
+        let ledger = Shared::new(&Setup { keep, ..Setup::default() }, [].into());
+        let mut story = Story { ledger, partition: partition.clone(), now_ms: 0, twin };
+        story.elect(1, 1, 0).append(if end == 0 { &[1] } else { &[1, 2] }, 0, None).commit(0, 1);
+        story.at(10).elect(2, 2, end).append(&[1], 1, None).commit(1, 2);
+        let ledger = story.ledger.lock();
+        Vec::from_iter(ledger.logs.get(&partition).unwrap().borders().map(|border| border.loss.offsets.start))
+    };
+    assert_eq!(borders(Some(2), Keep::Nothing, 1), [Offset(1)]);
+    assert_eq!(borders(None, Keep::Nothing, 1), []);
+    assert_eq!(borders(Some(2), Keep::Committed, 1), []);
+    assert_eq!(borders(Some(2), Keep::Nothing, 0), []);
 }

@@ -43,6 +43,7 @@ pub struct ClusterState {
 
 impl ClusterState {
     /// A share group reports no states, so its first record tells where it lives.
+    #[inline]
     pub fn find_share_groups(&mut self, fact: &Fact) -> Option<()> {
         match fact {
             Fact::MessageRead(it) if it.frame.api == ApiKey::ShareGroupHeartbeat && !it.frame.is_answer => {

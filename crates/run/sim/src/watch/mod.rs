@@ -358,6 +358,7 @@ impl Watch {
         let stamp = |what| Stamped { id, at_ns, host: Arc::clone(&fact.host), node, cause: 0, what };
         match &fact.what {
             Fact::DirectoryOffline { directory, why } => {
+                self.fallen.observe_fact(fact);
                 // The budget must not rely on a process that lacks replicas, and that is about to be restarted.
                 self.budget.observe(&stamp(Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() }));
                 self.milestones.push(stamp(Observation::Note { what: format!("takes {directory} offline: {why}") }));
