@@ -206,6 +206,10 @@ impl Transactor {
             return None;
         }
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
+        // The record of the decision may then lack the new id, so a failover can still take that away.
+        if self.is_version_2 && next.0 != before.0 && !self.has_cluster_version_2() {
+            return None;
+        }
         self.identity = next;
         Some(())
     }
