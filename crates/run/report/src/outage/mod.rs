@@ -328,8 +328,8 @@ impl<'a> RunPast<'a> {
             }
             let index = states.partition_point(|state| state.at_ns <= at).checked_sub(1)?;
             let reason = self.reason_at(&states[index], gap, partition, at)?;
-            let next =
-                states[index + 1..].iter().find(|next| !next.leader.is_none() && next.leader != states[index].leader);
+            let former = states[..=index].iter().map(|state| state.leader).rfind(|leader| !leader.is_none());
+            let next = states[index + 1..].iter().find(|next| !next.leader.is_none() && Some(next.leader) != former);
             let over = next.filter(|next| next.at_ns <= gap.to_ns).map_or(0, |next| next.at_ns);
             Some((reason, over))
         })

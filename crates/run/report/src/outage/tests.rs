@@ -111,6 +111,17 @@ fn a_dead_leader_is_named_with_its_fault() {
 }
 
 #[test]
+fn a_leader_that_comes_back_is_no_other_one() {
+    for (leader, is_other) in [(2, true), (3, false)] {
+        let without_leader = committed(9 * S, 0, 1, -1, &[3]);
+        let events =
+            vec![quorum(2, "b1", QuorumRole::Leader), without_leader, committed(13 * S, 0, 2, leader, &[leader])];
+        let causes = causes(events, "kill", &["b3"], None);
+        assert_eq!(causes[0].contains("others led"), is_other, "{causes:?}");
+    }
+}
+
+#[test]
 fn missing_voters_explain_a_missing_controller() {
     let events = vec![quorum(2, "b3", QuorumRole::Leader), quorum(11 * S, "b3", QuorumRole::Resigned)];
     let side = |hosts: [&str; 2]| hosts.map(str::to_owned).to_vec();
