@@ -26,6 +26,9 @@ const RECORDS_MAX: f64 = 200_000.0;
 const LENGTHS_MAX: usize = 3;
 /// What a record is taken to cost at least, for the estimate of chance.
 const LEAST_HANDLING: Duration = Duration::from_millis(2);
+/// The request timeout of fast timers would end in the queue that the surge itself makes, and the repeated requests
+/// would count as work. This one is shorter than the time in which the cluster settles after faults.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The surges of one scenario.
 pub struct Surge {
@@ -236,6 +239,9 @@ fn steady_writer(load: &mut Load, step: RateStep, timers: Timers) -> Duration {
         if produce.keys == Keys::None {
             options.shape.is_sticky = Some(false);
         }
+    }
+    if timers == Timers::Fast && options.shape.request_timeout == 0 {
+        options.shape.request_timeout = nanos(REQUEST_TIMEOUT);
     }
     options.abandons = 0;
     if options.transaction <= 1 || step.rate == 0 {
