@@ -136,6 +136,14 @@ fn a_run_takes_the_defaults_of_its_cluster_and_says_what_it_does_not_take() {
     }
 }
 
+/// A connection alone proves nothing: a node that starts first tries whether its ports are free.
+fn ask_for_versions(address: &str) -> std::io::Result<()> {
+    use std::io::{Read, Write};
+    let mut stream = std::net::TcpStream::connect(address)?;
+    stream.write_all(&[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0, 0])?;
+    stream.read_exact(&mut [0; 4])
+}
+
 #[test]
 fn missing_rights_are_named_before_anything_is_created() {
     let workdir = Workdir::new();
@@ -152,8 +160,8 @@ listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security
     let properties = std::fs::read_to_string(workdir.path("server.properties")).unwrap();
     workdir.write("server.properties", &format!("{properties}\n{rights}"));
     let _broker = Process::start(&workdir, "serve --config server.properties");
-    let port = on.rsplit_once("kafka:").unwrap().1;
-    wait_until(|| std::net::TcpStream::connect(port).is_ok());
+    let address = on.rsplit_once("kafka:").unwrap().1;
+    wait_until(|| ask_for_versions(address).is_ok());
     workdir.write("t.toml", &scenario(1, &format!("{GROUP}\n{SHORT}")));
     let command = format!("run t.toml {on} --run mine");
     workdir.run(&command, 6, "--prefix");
