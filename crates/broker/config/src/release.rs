@@ -59,14 +59,6 @@ impl Release {
         self.broker_apis.iter().any(|api| api.key == ApiKey::EndTxn)
     }
 
-    /// This release without the requests and the feature of share groups.
-    #[must_use]
-    pub fn without_share_groups(mut self) -> Self {
-        self.broker_apis.retain(|api| !api.key.name().contains("Share"));
-        self.features.retain(|known| known.name != feature::SHARE_VERSION);
-        self
-    }
-
     /// The release of this source code.
     pub fn current() -> Self {
         let all = |keys: &[ApiKey]| keys.iter().map(|key| ServedApi::stable(*key)).collect();

@@ -72,7 +72,7 @@ const SHARE_STATE_PARTITIONS: u32 = 2;
 /// Kafka's number of replicas of `__consumer_offsets`. A smaller cluster has fewer.
 const OFFSETS_REPLICAS: u32 = 3;
 
-/// Whether something in the scenario may use share groups. Otherwise simulated nodes do not offer them.
+/// Whether something in the scenario may use share groups.
 pub fn has_share_groups(scenario: &Scenario) -> bool {
     let cluster = &scenario.cluster;
     let mut names = cluster.config.keys().chain(cluster.host_config.values().flat_map(BTreeMap::keys));

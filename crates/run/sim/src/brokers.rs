@@ -13,7 +13,7 @@ use config::secure::NodeSecurity;
 use futures_util::future::{Either, select};
 use history::Setup;
 use history::hosts::original_of;
-use protocol::{ApiKey, NodeId};
+use protocol::NodeId;
 use runtime::{Address, Env, Observation};
 use scenario::Scenario;
 use scenario::node::{self, PORT};
@@ -37,7 +37,6 @@ struct Process {
 
 pub struct Brokers {
     configs: BTreeMap<String, (Config, Properties)>,
-    release: Release,
     processes: BTreeMap<String, Arc<Process>>,
     /// Requests that were answered by processes that have ended.
     before: u64,
@@ -46,25 +45,15 @@ pub struct Brokers {
 }
 
 impl Brokers {
-    /// The brokers of a scenario. `is_open`: whether clients from outside the world can reach them.
-    pub fn new(scenario: &Scenario, is_open: bool) -> Result<Self, node::BadConfiguration> {
+    /// The brokers of a scenario.
+    pub fn new(scenario: &Scenario) -> Result<Self, node::BadConfiguration> {
         let mut configs = BTreeMap::new();
         for host in scenario.cluster.hosts() {
             let config = node::config(scenario, &host)?;
             let properties = node::node_properties(scenario, &host, &|host, port| Address::new(host, port));
             configs.insert(host, (config, Properties::from_iter(properties)));
         }
-        // Each API and feature lengthens messages, which would change the events of every seed.
-        let mut release = Release::current();
-        if !is_open && !node::has_share_groups(scenario) {
-            release = release.without_share_groups();
-        }
-        let places_replicas =
-            |config: &Config| config.layout().all().count() > 1 || config.given.contains_key("cordoned.log.dirs");
-        if !is_open && !configs.values().any(|(config, _)| places_replicas(config)) {
-            release.controller_apis.retain(|api| api.key != ApiKey::AssignReplicasToDirs);
-        }
-        Ok(Self { configs, release, processes: BTreeMap::new(), before: 0, failures: Arc::default() })
+        Ok(Self { configs, processes: BTreeMap::new(), before: 0, failures: Arc::default() })
     }
 
     /// The configuration of a host. A twin has that of its original, except for the address.
@@ -108,10 +97,7 @@ impl Program for Brokers {
         if let Some(old) = self.processes.insert(host.to_owned(), Arc::clone(&process)) {
             self.before += old.responses.load(Relaxed);
         }
-        env.spawn_detached(
-            "main",
-            main(env.clone(), config, self.release.clone(), security, process, Arc::clone(&self.failures)),
-        );
+        env.spawn_detached("main", main(env.clone(), config, security, process, Arc::clone(&self.failures)));
     }
 
     fn stop(&mut self, host: &str) {
@@ -138,15 +124,8 @@ impl Program for Brokers {
 }
 
 /// The main task of a process: it serves until it is asked to stop or cannot go on.
-async fn main(
-    env: Env,
-    config: Config,
-    release: Release,
-    security: NodeSecurity,
-    process: Arc<Process>,
-    failures: Arc<Notify>,
-) {
-    let mut broker = match Broker::start_secured(env.clone(), config, release, security).await {
+async fn main(env: Env, config: Config, security: NodeSecurity, process: Arc<Process>, failures: Arc<Notify>) {
+    let mut broker = match Broker::start_secured(env.clone(), config, Release::current(), security).await {
         Ok(broker) => broker,
         Err(error) => {
             env.observe(Observation::Fatal { why: error.to_string() });

@@ -99,7 +99,7 @@ fn a_vote_that_is_forgotten_is_found() {
 
 #[test]
 fn a_commit_below_the_own_epoch_is_found() {
-    finds("hw_at_epoch_start", "votes", "2", "quorum-high-watermark");
+    finds("hw_at_epoch_start", "votes", "1", "quorum-high-watermark");
 }
 
 #[test]

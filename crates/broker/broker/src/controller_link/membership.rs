@@ -15,10 +15,6 @@ const NEXT_LOOK: Timer =
     Timer::of(TimerKind::Repeat, "controller.quorum.fetch.timeout.ms", "a controller's next look at the voters");
 
 pub fn start(env: &Env, config: &Config, quorum: quorum::Handle) {
-    // With static voters only a leader of Apache Kafka needs the request, to raise `kraft.version`. A world has none.
-    if matches!(env, Env::Sim(_)) && config.bootstrap_servers.is_empty() && !config.joins_quorum() {
-        return;
-    }
     let member = Member {
         env: env.clone(),
         channel: ControllerChannel::new(env, quorum.clone(), ControllerOptions::new(config)),

@@ -190,15 +190,7 @@ impl Shard {
             (Some(Slot::Open(hosted, _)), _) if !is_forgotten => directories.all[hosted.place.directory].id,
             _ => assigned,
         };
-        if wanted == assigned || !is_known {
-            return;
-        }
-        // Only Kafka's controller needs the id of a broker's only directory, and no simulated cluster has one.
-        let is_needed = directories.are_several
-            || directories.is_cordoned(0)
-            || assigned == LOST
-            || directories.dir(0).disk().0.root().is_some();
-        if is_needed {
+        if wanted != assigned && is_known {
             directories.assign(id, wanted);
         }
     }

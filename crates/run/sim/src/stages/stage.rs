@@ -85,11 +85,8 @@ impl<'a> Stage<'a> {
             let watch = Arc::clone(&watch);
             move |id| lock(&watch).checkers().iter().any(|checker| checker.is_past_border(id))
         });
-        let program: Box<dyn Program> = if scenario.needs_cluster() {
-            Box::new(Brokers::new(scenario, bridge.is_some())?)
-        } else {
-            Box::new(EchoServers)
-        };
+        let program: Box<dyn Program> =
+            if scenario.needs_cluster() { Box::new(Brokers::new(scenario)?) } else { Box::new(EchoServers) };
         let clients = start::client_hosts(scenario);
         let mut hosts = SimulatedCluster::add_hosts(world, scenario, program, &clients, |id, name, node| {
             watched().name_host(id.0, name, node);

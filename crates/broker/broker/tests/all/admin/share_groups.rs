@@ -186,7 +186,10 @@ fn a_name_belongs_to_one_type_of_group_until_that_is_deleted() {
 
 #[test]
 fn a_cluster_gets_share_groups_when_all_its_nodes_have_them() {
-    run(broker::Release::current().without_share_groups(), async |cluster, _, _| {
+    let mut earlier = broker::Release::current();
+    earlier.broker_apis.retain(|api| !api.key.name().contains("Share"));
+    earlier.features.retain(|known| known.name != "share.version");
+    run(earlier, async |cluster, _, _| {
         let update = FeatureUpdateKey { feature: "share.version".into(), max_version_level: 1, ..Default::default() };
         let upgrade = m::UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
         cluster.release = broker::Release::current();

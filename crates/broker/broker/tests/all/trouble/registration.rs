@@ -83,9 +83,10 @@ fn a_broker_that_is_unregistered_before_it_has_caught_up_does_not_serve() {
         rig.until(async || rig.brokers().await == [1, 2]).await;
         rig.slow(3, "__cluster_metadata-0/*.log", 1_000);
         rig.restart(3, &[], true);
-        for _ in 0..100 {
-            rig.sleep(100).await;
-            rig.ask(1, &UnregisterBrokerRequest { broker_id: 3, ..Default::default() }).await;
+        // First the registration of the killed process, then that of the new one.
+        let request = UnregisterBrokerRequest { broker_id: 3, ..Default::default() };
+        for _ in 0..2 {
+            rig.until(async || rig.ask(1, &request).await.error_code == 0).await;
         }
         rig.sleep(10_000).await;
         assert!(rig.channels[2].connection().await.is_err());
