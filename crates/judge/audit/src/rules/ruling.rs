@@ -36,6 +36,7 @@ pub enum Unknown {
     Message,
     Limits,
     Superseded,
+    Outcome,
 }
 
 impl From<Unknown> for Reason {
@@ -53,6 +54,7 @@ impl From<Unknown> for Reason {
             Unknown::Message => "the message or the record cannot be decoded",
             Unknown::Limits => "the properties of the node are not known",
             Unknown::Superseded => "another process had taken the node's id",
+            Unknown::Outcome => "the response does not tell whether the request has acted",
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use check::Reason;
 use history::hosts::partition_of;
 use protocol::{TopicPartition, Uuid};
 
@@ -11,6 +12,8 @@ use crate::owed::model::cluster::directory_of;
 use crate::owed::model::metadata::Registered;
 use crate::owed::node::{DAMAGED, FEW_FILES, Node, Nodes, RECONNECT};
 use crate::survey::SurveyedDirectory;
+
+const OUT_OF_REACH: Reason = Reason::by_design("the work needs a log directory that has failed");
 
 /// A broker with several log directories.
 struct Broker<'a> {
@@ -76,15 +79,15 @@ impl Broker<'_> {
         }
     }
 
-    /// Whether this is the future log of a replica that is online. That of an offline one may be its only copy.
-    fn is_moving_to(&self, log: &str) -> bool {
-        let Some((name, _)) = log.strip_suffix("-future").and_then(|stem| stem.rsplit_once('.')) else { return false };
-        if let Some(partition) = partition_of(name)
+    /// The future log of an offline replica may be its only copy, so it stays.
+    fn is_of_offline_replica(&self, future_log: &str) -> bool {
+        if let Some((name, _)) = future_log.rsplit_once('.')
+            && let Some(partition) = partition_of(name)
             && let Some(topic_id) = self.node.cluster.metadata.ids.get(&partition.topic)
         {
-            return !self.node.process.disks.offline_replicas.contains(&(*topic_id, partition.partition));
+            return self.node.process.disks.offline_replicas.contains(&(*topic_id, partition.partition));
         }
-        true
+        false
     }
 
     /// Whether a log in this directory belongs to a former replica: a reassignment has taken that away, and the broker
@@ -96,15 +99,21 @@ impl Broker<'_> {
     }
 
     fn finish_moves(&self) {
-        let Some(mut debtor) = self.asking else { return };
+        let Some(asking) = self.asking else { return };
+        let claim = "a move between log directories neither goes on nor is called off";
+        let mut debtor = asking;
         let mut last = None;
-        // Moves take turns, so the progress of any counts for all.
-        for file in self.node.host.files.iter().filter(|file| self.is_moving_to(file.directory())) {
+        for file in self.node.host.files.iter().filter(|file| file.directory().ends_with("-future")) {
+            let name = file.directory();
+            if self.is_of_offline_replica(name) {
+                asking.named(name).unless(true, OUT_OF_REACH).owes(self.patience, claim, format_args!("{name} stays"));
+                continue;
+            }
+            // Moves take turns, so the progress of any counts for all.
             debtor = debtor.in_state(&[file.id, file.size]);
-            last = Some(file.directory());
+            last = Some(name);
         }
         if let Some(name) = last {
-            let claim = "a move between log directories neither goes on nor is called off";
             debtor.tried_once_in(name).owes(self.patience, claim, format_args!("{name} does not change"));
         }
     }
@@ -143,10 +152,13 @@ impl Broker<'_> {
             }
             return;
         }
-        holders.retain(|it| !self.is_left_over(it, key, &name));
+        let claim = "a broker has a second log of a replica in another directory";
+        for former in holders.extract_if(.., |it| self.is_left_over(it, key, &name)) {
+            let debtor = debtor.named(&former.name).unless(true, OUT_OF_REACH);
+            debtor.owes(Duration::ZERO, claim, format_args!("{name} is also in {}", former.name));
+        }
         match holders[..] {
             [one, other, ..] if node.has_read(*changed) => {
-                let claim = "a broker has a second log of a replica in another directory";
                 debtor.owes(Duration::ZERO, claim, format_args!("{name} is in {} and in {}", one.name, other.name));
             }
             [only] if only.id != assigned => {

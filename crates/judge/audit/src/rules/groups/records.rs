@@ -92,6 +92,7 @@ impl Groups {
                 let judge = if converts { None } else { judge.map(|judge| judge.about("member", &id)) };
                 group.write_member(&Write { judge, ..*write }, kind, (&name, &id));
             }
+            11 => group.share_epochs.push(stamp),
             _ => {}
         }
         Ok(())

@@ -13,7 +13,7 @@ use protocol::{NodeId, Str, TopicPartition, Uuid};
 
 use crate::rules::exchange::{Exchange, Led};
 use crate::rules::judge::{Judge, Promise};
-use crate::rules::model::lineage::View;
+use crate::rules::model::lineage::{Stamp, View};
 use crate::rules::model::versions::Versions;
 use crate::rules::parts::Key;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
@@ -117,6 +117,8 @@ pub struct Group {
     /// Only a consumer group has epochs.
     pub epoch: Versions<i32>,
     pub target_epoch: Versions<i32>,
+    /// Where the epochs of a share group were written.
+    pub share_epochs: Vec<Stamp>,
     pub members: BTreeMap<Str, Member>,
     /// The member that got each partition last.
     pub owners: BTreeMap<Partition, Versions<Str>>,
@@ -130,6 +132,7 @@ impl Group {
             classic: Versions::default(),
             epoch: Versions::default(),
             target_epoch: Versions::default(),
+            share_epochs: Vec::new(),
             members: BTreeMap::new(),
             owners: BTreeMap::new(),
             offsets: BTreeMap::new(),

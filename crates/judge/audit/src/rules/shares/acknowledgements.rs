@@ -8,8 +8,9 @@ use protocol::run_time::Time;
 
 use crate::rules::judge::Promise;
 use crate::rules::ruling::Unknown;
+use crate::rules::shares::losses::first_to_judge;
 use crate::rules::shares::spans::{ALL, Offsets, Shown, Spans};
-use crate::rules::shares::state::{Acknowledging, Action, Delivery, Leader, Release, Target, Term};
+use crate::rules::shares::state::{Acknowledging, Action, Confirmed, Delivery, Leader, Target, Term};
 use crate::rules::shares::subject::Subject;
 use crate::words::Or;
 
@@ -81,8 +82,7 @@ pub fn answered(
         | ErrorCode::InvalidShareSessionEpoch
         | ErrorCode::GroupAuthorizationFailed
         | ErrorCode::TopicAuthorizationFailed => take_back(leader, term, request),
-        // Its write may have taken effect.
-        _ => {}
+        _ => subject.unjudged(Promise::ShareOwner, Unknown::Outcome),
     }
 }
 
@@ -104,9 +104,10 @@ fn judge_holder(subject: &Subject<'_>, leader: &Leader, term: &Term, request: &A
     for target in &request.targets {
         foreign.remove(target.offsets.clone());
     }
-    let wrong = foreign.within(ALL).find_map(|(offsets, _)| {
-        source.first_record(offsets.start.max(source.highest_start(leader, term))..offsets.end, term)
-    });
+    if foreign.end() > 0 {
+        foreign.remove(0..source.highest_start(leader, term));
+    }
+    let wrong = first_to_judge(source, foreign.within(ALL).flat_map(|(offsets, _)| source.records(offsets, term)));
     subject.require_none(
         Promise::ShareOwner,
         wrong,
@@ -175,13 +176,14 @@ fn confirm(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, request:
                     delivery.is_returned = true;
                 }
             });
+            let confirmed = Confirmed { asked_at: read_at, count: *count, leader_epoch: leader.epoch };
             for (part, ()) in effective.within(ALL) {
                 match action {
                     Action::Finish => {
-                        term.done.set_or_change(part.clone(), leader.epoch, |_| {});
+                        term.done.raise(part.clone(), confirmed);
                         leader.deliveries.remove(part);
                     }
-                    Action::Release => term.released.raise(part, Release { count: *count, leader_epoch: leader.epoch }),
+                    Action::Release => term.released.raise(part, confirmed),
                     Action::Renew => leader.locked_at = now,
                 }
             }

@@ -9,7 +9,7 @@ use crate::rules::judge::Promise;
 use crate::rules::model::lineage::{Stamp, View};
 use crate::rules::model::versions::States;
 use crate::rules::ruling::{OrSkip, Ruling, Unknown, stored};
-use crate::rules::shares::losses::Part;
+use crate::rules::shares::losses::{Part, first_to_judge};
 use crate::rules::shares::spans::{ALL, Spans, inclusive};
 use crate::rules::shares::state::{Content, RecordState, SharePartition, Stored, Term, TermId};
 use crate::rules::shares::subject::Subject;
@@ -44,7 +44,9 @@ pub fn written(subject: &Subject<'_>, share: &mut SharePartition, kind: i16, wri
         Some(Some((stamp, None))) => (None, Some(stamp.offset)),
         None => (None, None),
         Some(None) => {
-            subject.unjudged(Promise::ShareReplay, Unknown::Log);
+            for promise in [Promise::ShareReplay, Promise::ShareStart, Promise::ShareComplete] {
+                subject.unjudged(promise, Unknown::Log);
+            }
             return written_after_unknown(share, kind, write);
         }
     };
@@ -90,13 +92,13 @@ fn written_after_unknown(share: &mut SharePartition, kind: i16, write: &Write<'_
 }
 
 fn deleted(subject: &Subject<'_>, share: &mut SharePartition, write: &Write<'_>) {
+    let request = share.asked_deletions.pop_front();
     subject.require_always(
         Promise::ShareReplay,
-        share.asked_deletions > 0 || !subject.step.access.has_topic(subject.key.topic_id),
+        request.is_some() || !subject.step.access.has_topic(subject.key.topic_id),
         "the state of a share-partition was deleted without a request, and its topic exists",
         format_args!("at {}", write.stamp.offset),
     );
-    share.asked_deletions = share.asked_deletions.saturating_sub(1);
     share.last_tombstone = Some(write.stamp.offset);
     share.stored.push(write.stamp, None);
 }
@@ -180,7 +182,7 @@ fn judge_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Co
     let Some(source) = subject.source(Promise::ShareStart) else { return };
     // The result of `share.auto.offset.reset` is stored only with the first write.
     let from = if before.start < 0 { term.loaded_start } else { before.start };
-    let passed = source.first_unfinished(from..after.start, term);
+    let passed = first_to_judge(source, source.unfinished(from..after.start, term));
     subject.require_none(
         Promise::ShareStart,
         passed,
@@ -189,7 +191,7 @@ fn judge_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Co
     );
     for (offsets, _) in after.states.within(ALL).filter(|(_, state)| state.is_finished()) {
         for new in term.stored_finished.gaps(offsets) {
-            let wrong = source.first_unfinished(new, term);
+            let wrong = first_to_judge(source, source.unfinished(new, term));
             subject.require_none(
                 Promise::ShareComplete,
                 wrong,

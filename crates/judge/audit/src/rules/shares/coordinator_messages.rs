@@ -1,13 +1,14 @@
 //! Reads the messages of the two coordinators, and gives each of their share-partitions to its rules.
 
-use protocol::ApiKey;
 use protocol::messages as m;
+use protocol::{ApiKey, ErrorCode};
 use runtime::WireMessage;
 
 use crate::rules::exchange::Exchange;
 use crate::rules::ruling::{OrSkip, Ruling, Skip};
 use crate::rules::shares::followed::{Followed, Shares};
-use crate::rules::shares::state::Key;
+use crate::rules::shares::losses::has_taken;
+use crate::rules::shares::state::{Key, RequestId};
 use crate::rules::shares::subject::Step;
 use crate::rules::shares::{coordinator, offsets};
 
@@ -28,7 +29,7 @@ impl Shares {
                 for topic in &request.topics {
                     for part in &topic.partitions {
                         let key = Key::new(&request.group_id, topic.topic_id, part.partition);
-                        self.0.entry(key).or_default().share.asked_deletions += 1;
+                        self.0.entry(key).or_default().share.asked_deletions.push_back(RequestId::of(message));
                     }
                 }
             }
@@ -47,14 +48,18 @@ impl Shares {
     }
 
     fn initializing(&mut self, step: Step<'_>, key: Key, state_epoch: i32, start: i64) {
-        let of_group = step.groups.0.get(&key.group).and_then(|group| step.ledger.logs.get(&group.home));
+        let group = step.groups.0.get(&key.group);
         let Followed { share, records } = self.0.entry(key).or_default();
         share.asked_state_epochs.insert(state_epoch);
-        if let (Some(log), Some((id, term))) = (of_group, share.terms.last_key_value())
+        if let Some(group) = group
+            && let Some(log) = step.ledger.logs.get(&group.home)
+            && let Some((id, term)) = share.terms.last_key_value()
             && id.state_epoch == state_epoch
             && start >= 0
         {
-            records.is_epoch_reused |= log.borders().any(|border| border.served_until >= term.initialized.0);
+            for border in log.borders().filter(|border| border.served_until >= term.initialized.0) {
+                records.is_epoch_reused |= group.share_epochs.iter().any(|stamp| has_taken(&border.loss, *stamp));
+            }
         }
     }
 
@@ -84,6 +89,7 @@ impl Shares {
                     }
                 }
             }
+            ApiKey::DeleteShareGroupState => self.deletion_answered(x)?,
             ApiKey::AlterShareGroupOffsets => self.altered(step, x)?,
             ApiKey::DescribeShareGroupOffsets => {
                 for group in &x.response.decode::<m::DescribeShareGroupOffsetsResponse>().or_undecoded()?.groups {
@@ -97,6 +103,23 @@ impl Shares {
                 }
             }
             _ => {}
+        }
+        Ok(())
+    }
+
+    /// Only a request whose time is over may still act.
+    fn deletion_answered(&mut self, x: &Exchange<'_>) -> Ruling {
+        let (request, response) = x.decode::<m::DeleteShareGroupStateRequest>()?;
+        for topic in &response.results {
+            for result in &topic.partitions {
+                let error = ErrorCode::from_code(result.error_code);
+                if !matches!(error, ErrorCode::CoordinatorNotAvailable | ErrorCode::RequestTimedOut)
+                    && let Some(followed) =
+                        self.0.get_mut(&Key::new(&request.group_id, topic.topic_id, result.partition))
+                {
+                    followed.share.asked_deletions.retain(|id| *id != RequestId::of(x.request));
+                }
+            }
         }
         Ok(())
     }

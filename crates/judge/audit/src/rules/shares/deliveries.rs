@@ -2,8 +2,8 @@
 
 use check::Reason;
 use history::Seconds;
-use protocol::run_time::nanos;
-use protocol::{LeaderEpoch, Str};
+use protocol::Str;
+use protocol::run_time::{Time, nanos};
 use runtime::ShareLimits;
 
 use crate::rules::judge::Promise;
@@ -11,7 +11,7 @@ use crate::rules::ruling::Unknown;
 use crate::rules::shares::losses::Part;
 use crate::rules::shares::settings::InWords;
 use crate::rules::shares::spans::{Offsets, Shown};
-use crate::rules::shares::state::{Delivery, Leader, Term};
+use crate::rules::shares::state::{Confirmed, Delivery, Leader, Term};
 use crate::rules::shares::subject::Subject;
 use crate::rules::shares::{acknowledgements, progress};
 
@@ -79,14 +79,14 @@ fn judge_settings(subject: &Subject<'_>, used: ShareLimits) {
 
 fn judge_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
     let claim = "a record was delivered again after its accept or reject was confirmed";
-    for (offsets, &confirmed_in) in term.done.within(acquired.offsets.clone()) {
+    for (offsets, confirmed) in term.done.within(acquired.offsets.clone()) {
         // A leader that was replaced cannot know what its successor has confirmed.
-        if leader.epoch < confirmed_in {
+        if leader.epoch < confirmed.leader_epoch {
             subject.unjudged(Promise::ShareDone, Unknown::Change);
             continue;
         }
         let detail = format_args!("{}, in leader epoch {}", Shown(&offsets), leader.epoch);
-        let excuse = || why_unaware(subject, leader, confirmed_in, &offsets);
+        let excuse = || why_unaware(subject, leader, confirmed, &offsets);
         subject.require_unless(Promise::ShareDone, false, excuse, claim, detail);
     }
     for offsets in term.done.gaps(acquired.offsets.clone()) {
@@ -96,9 +96,13 @@ fn judge_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Ac
 
 /// Why a leader may not know what was confirmed of these offsets. A border has taken the states of all of them, or the
 /// record that kept the earlier leader from writing.
-fn why_unaware(subject: &Subject<'_>, leader: &Leader, confirmed_in: LeaderEpoch, offsets: &Offsets) -> Option<Reason> {
-    let unfenced = if confirmed_in < leader.epoch { subject.why_forgotten(&Part::Fence(leader.epoch)) } else { None };
-    unfenced.or_else(|| subject.why_forgotten(&Part::States(offsets.clone())))
+fn why_unaware(subject: &Subject<'_>, leader: &Leader, confirmed: &Confirmed, offsets: &Offsets) -> Option<Reason> {
+    if confirmed.leader_epoch < leader.epoch
+        && let Some(why) = subject.why_forgotten(&Part::Fence(leader.epoch), Time::ZERO)
+    {
+        return Some(why);
+    }
+    subject.why_forgotten(&Part::States(offsets.clone()), confirmed.asked_at)
 }
 
 fn judge_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) {
@@ -153,7 +157,7 @@ fn judge_count(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &A
             if release.leader_epoch <= leader.epoch {
                 let detail = format_args!("{count} after {} for {}", release.count, Shown(&offsets));
                 let claim = "a delivery count is not above that of a confirmed release";
-                let excuse = || why_unaware(subject, leader, release.leader_epoch, &offsets);
+                let excuse = || why_unaware(subject, leader, release, &offsets);
                 subject.require_unless(Promise::ShareCount, count > release.count, excuse, claim, detail);
             }
         }

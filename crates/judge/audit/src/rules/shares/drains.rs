@@ -1,17 +1,21 @@
 //! At the end of a run the members of a load accept all that they get. Then their group finishes every record.
 
+use std::collections::BTreeMap;
+
 use check::lost::GROUP_CROSSED;
 use check::obstacle::obstacle;
 use check::{Reason, Tally, Violation};
-use history::{QueueDrain, Seconds};
-use protocol::TopicPartition;
+use history::{QueueDrain, Seconds, UpsetBy};
+use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{Offset, TopicPartition};
 
 use crate::damage::{DAMAGED, has_damaged_log};
 use crate::ledger::Ledger;
 use crate::rules::model::cluster::{Cluster, client_name};
+use crate::rules::ruling::Unknown;
 use crate::rules::shares::followed::Followed;
-use crate::rules::shares::losses::{Part, has_lost_record};
+use crate::rules::shares::losses::{Part, first_to_judge, has_lost_record};
 use crate::rules::shares::source::Source;
 use crate::rules::shares::state::Key;
 use crate::run_end::RunEnd;
@@ -25,78 +29,120 @@ pub struct End<'a> {
     pub ledger: &'a Ledger,
 }
 
+impl<'a> End<'a> {
+    fn partition(self, key: &Key) -> Option<TopicPartition> {
+        Some(TopicPartition::new(self.cluster.topics.get(&key.topic_id)?.clone(), key.partition))
+    }
+
+    fn source(self, partition: &TopicPartition) -> Option<Source<'a>> {
+        Some(Source { log: self.cluster.logs.get(partition)?, ledger: self.ledger.logs.get(partition)? })
+    }
+}
+
 /// `shares` are the share-partitions of the drained group.
 pub fn judge(end: End<'_>, drain: &QueueDrain, shares: &[(&Key, &Followed)], tally: &mut Tally) {
-    let about = |violation: Violation| {
-        Violation { at_ns: Some(drain.ended_ns), ..violation }.with("group", drain.group.as_str())
-    };
-    if !drain.is_empty {
-        let awaits_markers = shares.iter().any(|(_, it)| it.share.terms.values().any(|term| !term.reads_aborted));
-        // Which partitions of the coordinators the group needs is not known before they have its records.
-        let needs = |it: &TopicPartition| {
-            let is_read = drain.lags.is_empty() || drain.lags.contains_key(&client_name(it));
-            is_read
-                || it.topic == OFFSETS_TOPIC
-                || it.topic == SHARE_GROUPS_TOPIC
-                || awaits_markers && it.topic == TRANSACTIONS_TOPIC
-        };
-        let obstacle = obstacle(&end.run.black_box(), needs).map(Reason::excuse);
-        let is_lost = shares.iter().any(|(key, followed)| is_blocked_by_loss(end, drain, key, followed));
-        let excuse = obstacle.or(is_lost.then_some(GROUP_CROSSED)).or_else(|| why_damaged(end, needs));
-        return tally.count_breach(excuse, || {
-            let lags = Vec::from_iter(drain.lags.iter().map(|(partition, lag)| format!("{lag} in {partition}")));
-            about(Violation::new("the lag of a share group did not reach 0 after the faults"))
-                .with("lag", Listed(lags.iter()).to_string())
-                .with("waited", format!("from {} to {}", Seconds(drain.began_ns), Seconds(drain.ended_ns)))
-        });
+    let mut present = BTreeMap::new();
+    for (key, followed) in shares.iter().filter(|(key, _)| !end.cluster.deleted.contains(&key.topic_id)) {
+        match end.partition(key) {
+            Some(partition) => _ = present.insert(partition, *followed),
+            None => tally.excuse(1, Reason::from(Unknown::Topic)),
+        }
     }
-    for (key, Followed { share, records }) in shares {
-        let Some(topic) = end.cluster.topics.get(&key.topic_id) else { continue };
-        let partition = TopicPartition::new(topic.clone(), key.partition);
-        let read_back = &end.run.read_back;
-        let Some(read) = read_back.committed.get(&partition).or(read_back.partitions.get(&partition)) else { continue };
-        let Some(term) = share.terms.values().next_back() else { continue };
-        let Some((log, ledger)) = end.cluster.logs.get(&partition).zip(end.ledger.logs.get(&partition)) else {
-            continue;
-        };
-        let start = term.stored_start.max(term.loaded_start);
-        tally.judged += 1;
-        let source = Source { log, ledger };
-        if let Some(offset) = source.first_unfinished(start..read.end.0, term) {
-            let is_lost = has_lost_record(source, offset) || records.has_lost(end.ledger, &Part::Whole);
-            let damage = why_damaged(end, |it| *it == partition || Some(it) == records.home.as_ref());
-            tally.breach_unless(is_lost.then_some(GROUP_CROSSED).or(damage), || {
-                about(Violation::new("a share group has no lag although a record is not finished"))
-                    .with_place("record", (&partition, protocol::Offset(offset)))
-            });
+    if !drain.is_empty {
+        judge_lags(end, drain, &present, tally);
+    }
+    for (partition, followed) in &present {
+        if (drain.is_empty || has_no_lag(drain, partition))
+            && let Err(unknown) = judge_finished(end, drain, partition, followed, tally)
+        {
+            tally.excuse(1, Reason::from(unknown));
         }
     }
 }
 
-/// Whether a border has taken what a share-partition needs to reach a lag of 0: its state, or the end of a transaction.
-fn is_blocked_by_loss(end: End<'_>, drain: &QueueDrain, key: &Key, Followed { share, records }: &Followed) -> bool {
-    let Some(topic) = end.cluster.topics.get(&key.topic_id) else { return false };
-    let partition = TopicPartition::new(topic.clone(), key.partition);
-    if !drain.lags.is_empty() && !drain.lags.contains_key(&client_name(&partition)) {
-        return false;
+fn has_no_lag(drain: &QueueDrain, partition: &TopicPartition) -> bool {
+    drain.lags.get(&client_name(partition)) == Some(&0)
+}
+
+fn violation(drain: &QueueDrain, claim: &'static str) -> Violation {
+    Violation { at_ns: Some(drain.ended_ns), ..Violation::new(claim) }.with("group", drain.group.as_str())
+}
+
+/// Each partition that still has a lag needs its own excuse.
+fn judge_lags(end: End<'_>, drain: &QueueDrain, shares: &BTreeMap<TopicPartition, &Followed>, tally: &mut Tally) {
+    let awaits_markers = shares.values().any(|it| it.share.terms.values().any(|term| !term.reads_aborted));
+    // Which partitions of the coordinators the group needs is not known before they have its records.
+    let coordinates = |it: &TopicPartition| {
+        it.topic == OFFSETS_TOPIC || it.topic == SHARE_GROUPS_TOPIC || awaits_markers && it.topic == TRANSACTIONS_TOPIC
+    };
+    let is_read = |it: &TopicPartition| shares.is_empty() || shares.keys().any(|known| known.topic == it.topic);
+    // One request has the lags of all partitions, and waits for each leader.
+    let obstacle = obstacle(&end.run.black_box(), |it| coordinates(it) || is_read(it)).map(Reason::excuse);
+    let of_group = obstacle.or_else(|| why_damaged(end, coordinates));
+    let breach = || {
+        let lags = Vec::from_iter(drain.lags.iter().map(|(partition, lag)| format!("{lag} in {partition}")));
+        violation(drain, "the lag of a share group did not reach 0 after the faults")
+            .with("lag", Listed(lags.iter()).to_string())
+            .with("waited", format!("from {} to {}", Seconds(drain.began_ns), Seconds(drain.ended_ns)))
+    };
+    let mut lagging = Vec::new();
+    for (partition, read) in &end.run.read_back.partitions {
+        if is_read(partition) && !read.records.is_empty() && !has_no_lag(drain, partition) {
+            lagging.push(partition);
+        }
     }
-    if records.has_lost(end.ledger, &Part::Initialization) {
+    if shares.is_empty() || lagging.is_empty() {
+        return tally.count_breach(of_group, breach);
+    }
+    for partition in lagging {
+        let is_lost = shares.get(partition).is_some_and(|followed| is_blocked_by_loss(end, partition, followed));
+        let excuse = of_group.or(is_lost.then_some(GROUP_CROSSED)).or_else(|| why_damaged(end, |it| it == partition));
+        tally.count_breach(excuse, || breach().with("partition", partition.to_string()));
+    }
+}
+
+/// Judges a share-partition without a lag.
+fn judge_finished(
+    end: End<'_>,
+    drain: &QueueDrain,
+    partition: &TopicPartition,
+    Followed { share, records }: &Followed,
+    tally: &mut Tally,
+) -> Result<(), Unknown> {
+    let read_back = &end.run.read_back;
+    let read = read_back.committed.get(partition).or(read_back.partitions.get(partition)).ok_or(Unknown::Log)?;
+    let term = share.terms.values().next_back().ok_or(Unknown::Unwritten)?;
+    let source = end.source(partition).ok_or(Unknown::Log)?;
+    let start = term.stored_start.max(term.loaded_start);
+    tally.judged += 1;
+    if let Some(offset) = first_to_judge(source, source.unfinished(start..read.end.0, term)) {
+        let is_lost = has_lost_record(source, offset) || records.has_lost(end.ledger, &Part::Whole, Time::ZERO);
+        let damage = why_damaged(end, |it| it == partition || Some(it) == records.home.as_ref());
+        tally.breach_unless(is_lost.then_some(GROUP_CROSSED).or(damage), || {
+            violation(drain, "a share group has no lag although a record is not finished")
+                .with_place("record", (partition, Offset(offset)))
+        });
+    }
+    Ok(())
+}
+
+/// Whether a border has taken what a share-partition needs to reach a lag of 0: its state, or the end of a transaction.
+fn is_blocked_by_loss(end: End<'_>, partition: &TopicPartition, Followed { share, records }: &Followed) -> bool {
+    if records.has_lost(end.ledger, &Part::Initialization, Time::ZERO) {
         return true;
     }
-    let (Some(log), Some(ledger)) = (end.cluster.logs.get(&partition), end.ledger.logs.get(&partition)) else {
-        return false;
-    };
-    let source = Source { log, ledger };
-    let committed = ledger.committed_end.0;
+    let Some(source) = end.source(partition) else { return false };
     let Some(term) = share.terms.values().next_back() else { return false };
+    let committed = source.ledger.committed_end.0;
     // The group has finished offsets that the log has not reached again.
     if committed.0 < term.stored_start.max(term.stored_finished.end()) {
         return has_lost_record(source, committed.0);
     }
-    let stable = source.view().and_then(|view| log.last_stable(view, committed));
+    let stable = source.view().and_then(|view| source.log.last_stable(view, committed));
     let Some(open) = stable.filter(|stable| *stable < committed && !term.reads_aborted) else { return false };
-    let mut of_transactions = end.ledger.logs.iter().filter(|(it, _)| it.topic == TRANSACTIONS_TOPIC);
-    has_lost_record(source, open.0) || of_transactions.any(|(_, log)| log.borders().next().is_some())
+    let producer = source.producer_at(open.0);
+    let mut upsets = end.run.crashes.log_facts.upsets.iter();
+    has_lost_record(source, open.0) || upsets.any(|it| it.by == UpsetBy::Loss && Some(it.producer.0) == producer)
 }
 
 /// Whether a partition that the group `needs` has a damaged log at its leader.

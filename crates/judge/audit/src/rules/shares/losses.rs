@@ -1,5 +1,7 @@
 //! What a border has taken from a share-partition: the records of its log, or the records of its state.
 
+use history::LossyElection;
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::ledger::{self, Ledger};
@@ -35,17 +37,25 @@ impl StateRecords {
         self.parts.push((stamp, part));
     }
 
-    /// Whether elections have lost all of `needed`.
-    pub fn has_lost(&self, ledger: &Ledger, needed: &Part) -> bool {
+    /// Whether elections have lost all of `needed` at this time or later. An earlier loss cannot have taken what a
+    /// request of that time has stored.
+    pub fn has_lost(&self, ledger: &Ledger, needed: &Part, since: Time) -> bool {
         if self.is_epoch_reused {
             return true;
         }
         let Some(log) = self.home.as_ref().and_then(|home| ledger.logs.get(home)) else { return false };
         let mut lost_states = Spans::default();
-        for (_, part) in self.parts.iter().filter(|(stamp, _)| is_lost(log, *stamp)) {
+        let mut is_initialized_anew = false;
+        for (stamp, part) in self.parts.iter().rev() {
+            let Some(lost_at) = lost_at(log, *stamp) else {
+                is_initialized_anew |= *part == Part::Initialization;
+                continue;
+            };
             match part {
-                Part::States(offsets) => lost_states.set(offsets.clone(), ()),
-                _ if part == needed || *part == Part::Whole => return true,
+                Part::States(offsets) if since <= lost_at => lost_states.set(offsets.clone(), ()),
+                Part::Fence(_) if part == needed => return true,
+                Part::Initialization if part == needed && !is_initialized_anew => return true,
+                Part::Whole if !is_initialized_anew => return true,
                 _ => {}
             }
         }
@@ -53,13 +63,25 @@ impl StateRecords {
     }
 }
 
-fn is_lost(log: &ledger::Log, stamp: Stamp) -> bool {
-    log.losses_after(stamp.epoch).any(|loss| loss.offsets.contains(&stamp.offset))
+/// When an election has lost a record; or later, when its former leader committed for the last time.
+fn lost_at(log: &ledger::Log, stamp: Stamp) -> Option<Time> {
+    log.borders().find(|border| has_taken(&border.loss, stamp)).map(|border| Time(border.loss.at_ns))
+}
+
+pub fn has_taken(loss: &LossyElection, stamp: Stamp) -> bool {
+    stamp.epoch < loss.leader_epoch && loss.offsets.contains(&stamp.offset)
+}
+
+/// Of the offsets that break a rule: the first one that no border excuses, or else the first one.
+pub fn first_to_judge(source: Source<'_>, wrong: impl Iterator<Item = i64>) -> Option<i64> {
+    let mut wrong = wrong.peekable();
+    let first = *wrong.peek()?;
+    Some(wrong.find(|offset| !has_lost_record(source, *offset)).unwrap_or(first))
 }
 
 /// Whether an election has lost the record at an offset, or the marker that had ended its transaction.
 pub fn has_lost_record(source: Source<'_>, offset: i64) -> bool {
-    let producer = source.batch_at(offset).and_then(|(_, batch)| batch.producer).map(|producer| producer.id);
+    let producer = source.producer_at(offset);
     for border in source.ledger.borders() {
         let lost = &border.loss.offsets;
         if lost.contains(&Offset(offset)) {

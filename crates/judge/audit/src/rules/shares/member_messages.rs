@@ -13,7 +13,7 @@ use crate::rules::judge::Promise;
 use crate::rules::ruling::{OrSkip, Ruling, Unknown};
 use crate::rules::shares::followed::{Followed, Shares};
 use crate::rules::shares::spans::{ALL, Spans, inclusive};
-use crate::rules::shares::state::{Acknowledging, Action, Key};
+use crate::rules::shares::state::{Acknowledging, Action, Key, RequestId};
 use crate::rules::shares::subject::{Step, Subject};
 use crate::rules::shares::{acknowledgements, progress, responses};
 
@@ -57,7 +57,7 @@ impl Shares {
         member: &Str,
         actions: Spans<Action>,
     ) {
-        let id = (message.route.connection, message.correlation_id);
+        let id = RequestId::of(message);
         let (subject, share) = self.of(step, key);
         share.acknowledging.insert(id);
         if let Some((leader, term)) = share.leader_on(step.host) {
@@ -98,7 +98,7 @@ impl Shares {
         codes: &BTreeMap<(Uuid, i32), i16>,
     ) -> Ruling {
         let read_at = message.read_at().or_no_item()?;
-        let id = (message.route.connection, message.correlation_id);
+        let id = RequestId::of(message);
         for (key, Followed { share, records }) in self.of_group(group) {
             if !share.acknowledging.remove(&id) {
                 continue;
@@ -110,8 +110,8 @@ impl Shares {
                 && let Some(request) = leader.requests.remove(&id)
             {
                 acknowledgements::answered(&subject, (leader, term), &request, read_at, error);
-            } else if error.is_ok() {
-                // The share-partition was loaded after the request was read.
+            } else {
+                // The node had not loaded the share-partition, or has loaded it again since it read the request.
                 subject.unjudged(Promise::ShareOwner, Unknown::Change);
             }
         }

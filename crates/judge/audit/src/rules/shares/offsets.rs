@@ -1,10 +1,12 @@
 //! What an administrator is told of a share group's offsets.
 
+use check::Reason;
 use protocol::run_time::Time;
 
 use crate::rules::judge::Promise;
 use crate::rules::shares::losses::Part;
-use crate::rules::shares::state::SharePartition;
+use crate::rules::shares::spans::Offsets;
+use crate::rules::shares::state::{SharePartition, Term};
 use crate::rules::shares::subject::Subject;
 use crate::words::Listed;
 
@@ -28,8 +30,20 @@ pub fn described(subject: &Subject<'_>, share: &SharePartition, start: i64, lag:
     let is_current = start == term.stored_start && term.last_done_at.max(term.initialized.0) < read_at;
     if is_current && lag >= 0 && term.done.gaps(start..end.0).is_empty() {
         let claim = "a share group has a lag although all its records are done";
-        let excuse = || (start..end.0).find_map(|offset| subject.why_forgotten(&Part::States(offset..offset + 1)));
+        let excuse = || why_any_forgotten(subject, term, start..end.0);
         let detail = format_args!("{lag}, from {start} to {end}");
         subject.require_unless(Promise::ShareComplete, lag == 0, excuse, claim, detail);
     }
+}
+
+/// Why the share coordinator may not know that one of these records is done.
+fn why_any_forgotten(subject: &Subject<'_>, term: &Term, offsets: Offsets) -> Option<Reason> {
+    for (done, confirmed) in term.done.within(offsets) {
+        for offset in done {
+            if let Some(why) = subject.why_forgotten(&Part::States(offset..offset + 1), confirmed.asked_at) {
+                return Some(why);
+            }
+        }
+    }
+    None
 }

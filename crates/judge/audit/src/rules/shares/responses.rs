@@ -10,6 +10,7 @@ use crate::rules::model::log::TransactionEnd;
 use crate::rules::model::replica::Replica;
 use crate::rules::reasons::REMOVED;
 use crate::rules::ruling::Unknown;
+use crate::rules::shares::losses::first_to_judge;
 use crate::rules::shares::source::Source;
 use crate::rules::shares::spans::{ALL, Shown, Spans, inclusive};
 use crate::rules::shares::state::{Leader, Term};
@@ -68,7 +69,7 @@ pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
             judge_isolation(subject, source, replica, header, read_at);
         }
     }
-    let absent = missing.within(ALL).find_map(|(offsets, ())| source.first_record(offsets, term));
+    let absent = first_to_judge(source, missing.within(ALL).flat_map(|(offsets, ())| source.records(offsets, term)));
     subject.require_unless(
         Promise::ShareTrue,
         absent.is_none(),

@@ -24,10 +24,21 @@ impl<'a> Source<'a> {
 
     /// The committed batch that has an offset, with its first offset.
     pub fn batch_at(self, offset: i64) -> Option<(i64, &'a FirstAppend)> {
-        let epoch = self.ledger.origins.epoch_at(Offset(offset))?;
+        // The ledger lacks a batch that its committing leader was not seen to append.
+        let of_leader = self.view().and_then(|view| view.epoch_at(Offset(offset)));
+        let batch = of_leader.and_then(|epoch| self.batch_of(epoch, offset));
+        batch.or_else(|| self.batch_of(self.ledger.origins.epoch_at(Offset(offset))?, offset))
+    }
+
+    fn batch_of(self, epoch: LeaderEpoch, offset: i64) -> Option<(i64, &'a FirstAppend)> {
         let mut before = self.ledger.first_seen.range(..=(Offset(offset), LeaderEpoch(i32::MAX)));
         let ((base, _), batch) = before.rfind(|((_, of), _)| *of == epoch)?;
         (batch.last.0 >= offset).then_some((base.0, batch))
+    }
+
+    pub fn producer_at(self, offset: i64) -> Option<i64> {
+        let (_, batch) = self.batch_at(offset)?;
+        Some(batch.producer?.id)
     }
 
     /// `None` if that is not known.
@@ -61,13 +72,23 @@ impl<'a> Source<'a> {
         None
     }
 
-    /// The first record of these that nothing can have finished.
-    pub fn first_unfinished(self, offsets: Offsets, term: &Term) -> Option<i64> {
-        term.endings.gaps(offsets).into_iter().find_map(|gap| self.first_record(gap, term))
+    /// All such offsets.
+    pub fn records(self, offsets: Offsets, term: &Term) -> impl Iterator<Item = i64> {
+        let mut rest = offsets;
+        std::iter::from_fn(move || {
+            let record = self.first_record(rest.clone(), term)?;
+            rest.start = record + 1;
+            Some(record)
+        })
+    }
+
+    /// The records among these offsets that nothing can have finished.
+    pub fn unfinished(self, offsets: Offsets, term: &Term) -> impl Iterator<Item = i64> {
+        term.endings.gaps(offsets).into_iter().flat_map(move |gap| self.records(gap, term))
     }
 
     /// The highest start offset that a leader may have in its memory.
     pub fn highest_start(self, leader: &Leader, term: &Term) -> i64 {
-        self.first_unfinished(leader.start.max(term.stored_start)..i64::MAX, term).unwrap_or(i64::MAX)
+        self.unfinished(leader.start.max(term.stored_start)..i64::MAX, term).next().unwrap_or(i64::MAX)
     }
 }

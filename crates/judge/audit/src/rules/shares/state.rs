@@ -1,12 +1,13 @@
 //! What is known of one partition in one share group: its stored states, its deliveries, and its leaders' locks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset, Str, Uuid};
+use runtime::WireMessage;
 
 use crate::rules::model::lineage::Stamp;
 use crate::rules::model::versions::Versions;
@@ -25,11 +26,23 @@ impl Key {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RequestId {
+    connection: u64,
+    correlation_id: i32,
+}
+
+impl RequestId {
+    pub fn of(request: &WireMessage) -> Self {
+        Self { connection: request.route.connection, correlation_id: request.correlation_id }
+    }
+}
+
 #[derive(Default)]
 pub struct SharePartition {
     pub stored: Versions<Stored>,
-    /// The requests to delete the state that no tombstone has followed.
-    pub asked_deletions: u32,
+    /// The requests to delete the state that may still lead to a tombstone, the oldest first.
+    pub asked_deletions: VecDeque<RequestId>,
     /// The one that was written last, in whichever log.
     pub last_tombstone: Option<Offset>,
     /// The state epochs that initializations have asked for.
@@ -39,8 +52,8 @@ pub struct SharePartition {
     pub terms: BTreeMap<TermId, Term>,
     /// The last one of each host.
     pub leaders: BTreeMap<Arc<str>, Leader>,
-    /// The unanswered requests that acknowledge records of it, by connection and correlation id.
-    pub acknowledging: BTreeSet<(u64, i32)>,
+    /// The unanswered requests that acknowledge records of it.
+    pub acknowledging: BTreeSet<RequestId>,
     /// The hosts and members whose share sessions have it.
     pub sessions: BTreeSet<(Arc<str>, Str)>,
 }
@@ -126,9 +139,9 @@ pub struct Term {
     /// The highest delivery count.
     pub counts: Spans<i16>,
     /// The last release that was confirmed.
-    pub released: Spans<Release>,
-    /// An accept or a reject was confirmed, by the leader of this epoch.
-    pub done: Spans<LeaderEpoch>,
+    pub released: Spans<Confirmed>,
+    /// The last accept or reject that was confirmed.
+    pub done: Spans<Confirmed>,
     pub last_done_at: Time,
     /// How many events may have finished a record: requests of its holders, and deliveries at the limit.
     pub endings: Spans<u32>,
@@ -162,8 +175,12 @@ impl Term {
     }
 }
 
+/// An acknowledgement that a leader has confirmed. The later of two is the greater one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Release {
+pub struct Confirmed {
+    /// When the leader read the request.
+    pub asked_at: Time,
+    /// The count of the delivery.
     pub count: i16,
     pub leader_epoch: LeaderEpoch,
 }
@@ -179,8 +196,8 @@ pub struct Leader {
     pub deliveries: Spans<Delivery>,
     /// The offset behind the highest one that it has delivered.
     pub end: i64,
-    /// The requests with acknowledgements that it has read and not answered, by connection and correlation id.
-    pub requests: BTreeMap<(u64, i32), Acknowledging>,
+    /// The requests with acknowledgements that it has read and not answered.
+    pub requests: BTreeMap<RequestId, Acknowledging>,
     /// The lock time may change while the group works.
     pub longest_lock: Duration,
     /// When it last set or renewed a lock.

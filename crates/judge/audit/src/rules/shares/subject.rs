@@ -106,10 +106,10 @@ impl<'a> Subject<'a> {
     /// Judges a rule that rests on the stored state as a whole.
     #[track_caller]
     pub fn require(&self, promise: Promise, holds: bool, claim: &str, detail: Arguments<'_>) {
-        self.require_unless(promise, holds, || self.why_forgotten(&Part::Whole), claim, detail);
+        self.require_unless(promise, holds, || self.why_forgotten(&Part::Whole, Time::ZERO), claim, detail);
     }
 
-    /// Judges a rule about the records of the log. `wrong` is the first one that breaks it.
+    /// Judges a rule about the records of the log. `wrong` is what [`losses::first_to_judge`] has chosen.
     #[track_caller]
     pub fn require_none(&self, promise: Promise, wrong: Option<i64>, claim: &str, detail: Arguments<'_>) {
         self.require_unless(promise, wrong.is_none(), || self.why_replaced(wrong?), claim, detail);
@@ -134,15 +134,15 @@ impl<'a> Subject<'a> {
         self.step.cluster.deleted.contains(&self.key.topic_id).then_some(DELETED)
     }
 
-    /// Why the share coordinator may lack this part of the state.
-    pub fn why_forgotten(&self, part: &Part) -> Option<Reason> {
-        self.state_records.has_lost(self.step.ledger, part).then_some(GROUP_CROSSED)
+    /// Why the share coordinator may lack this part of the state, which was stored at this time or later.
+    pub fn why_forgotten(&self, part: &Part, since: Time) -> Option<Reason> {
+        self.state_records.has_lost(self.step.ledger, part, since).then_some(GROUP_CROSSED)
     }
 
     /// Why a leader may have taken this offset for something else than the log now has there.
     pub fn why_replaced(&self, offset: i64) -> Option<Reason> {
         let is_lost = self.known_source().is_some_and(|source| losses::has_lost_record(source, offset));
-        is_lost.then_some(GROUP_CROSSED).or_else(|| self.why_forgotten(&Part::Whole))
+        is_lost.then_some(GROUP_CROSSED).or_else(|| self.why_forgotten(&Part::Whole, Time::ZERO))
     }
 
     fn known_source(&self) -> Option<Source<'a>> {

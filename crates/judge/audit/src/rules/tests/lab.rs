@@ -307,7 +307,7 @@ impl Lab {
             role,
             leader_epoch: LeaderEpoch(epoch),
             log_end_offset: end,
-            high_watermark,
+            high_watermark: high_watermark.min(end),
             epoch_start: end,
         });
     }

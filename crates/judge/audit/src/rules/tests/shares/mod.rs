@@ -1,0 +1,6 @@
+//! Share groups.
+
+mod borders;
+mod drains;
+mod promises;
+mod steps;
