@@ -157,7 +157,7 @@ impl Quotas {
             quota.set_limits(count(max).min(self.config.descriptors_max / 8 * eighths), count(max_per_ip));
         };
         set(&self.clients, max, if self.brokers.is_some() { 4 } else { 5 });
-        set(&self.controllers, max, 1);
+        set(&self.controllers, max, if self.config.client_listeners().next().is_some() { 1 } else { 5 });
         if let Some(brokers) = &self.brokers {
             set(brokers, i64::MAX, 1);
         }
