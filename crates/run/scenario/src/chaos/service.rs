@@ -12,7 +12,7 @@ use protocol::ApiKey;
 
 use crate::chaos::chains::{Step, messages};
 use crate::chaos::dice::Dice;
-use crate::chaos::drawn::{DrawnFault, MS, S, at_once, lasting, returning};
+use crate::chaos::drawn::{DrawnFault, MS, S, lasting, returning};
 use crate::chaos::messages::between;
 use crate::chaos::targets::{DrawnPartition, Targets, placeless};
 use crate::fault::{Action, DiskAction, MessageTerm, NetworkAction, ProcessAction, Slower};
@@ -28,7 +28,9 @@ pub(super) fn draw(scenario: &mut Scenario, length: u64, dice: &mut Dice) -> Vec
     let mut steps = Vec::new();
     let mut after = dice.even(0, 500) * MS;
     if has_standing {
-        steps.extend(standing(targets, dice).map(|action| Step { after, on: None, fault: at_once(action) }));
+        // In a written plan, a loss without `for` is that of one message.
+        let whole_run = scenario.phases.iter().map(|phase| phase.length).sum();
+        steps.extend(standing(targets, dice).map(|action| Step { after, on: None, fault: lasting(action, whole_run) }));
         after += lasts * 3 / 4;
         lasts += lasts / 2;
     }

@@ -381,6 +381,17 @@ fn a_share_of_the_seeds_owes_service() {
 }
 
 #[test]
+fn the_plans_of_the_swarm_read_back() {
+    let swarm = include_str!("../../../../../scenarios/swarm.toml");
+    let serving = GOOD.replacen("swarm  = true", "swarm = true\nservice = \"100%\"", 1);
+    for scenario in [good(swarm), good(&serving)] {
+        for plan in (0..100).map(|seed| scenario.derive(seed)) {
+            assert_eq!(placeless(&good(&plan.resolved())), placeless(&plan));
+        }
+    }
+}
+
+#[test]
 fn chains_with_every_word_read_back_with_their_details() {
     let mut text = with_every_word().resolved().replacen("chains = \"0%\"", "chains = \"60%\"", 1);
     text += "[load.members]\nconsume = \"orders\"\ngroup = \"billing\"\nclients = 2\n";
