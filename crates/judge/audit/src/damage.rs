@@ -11,6 +11,7 @@ use crate::run_end::HostDisk;
 
 pub(crate) const DAMAGED: Reason = Reason::excuse("a fault had damaged a file that was read");
 pub(crate) const DISK_FAILED: Reason = Reason::excuse("an operation of the disk had failed");
+pub(crate) const CUT_IN_GAP: Reason = Reason::excuse("the log was cut where compaction had left a gap");
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum DamagedFile {

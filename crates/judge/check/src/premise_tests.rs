@@ -165,3 +165,14 @@ fn a_group_is_not_judged_while_its_rights_or_settings_keep_its_members_out() {
     }
     assert_eq!(outcomes(vec![refusal(ErrorCode::UnknownServerError)], false), [None, None]);
 }
+
+#[test]
+fn a_member_that_is_heard_after_its_refusal_has_a_place() {
+    let is_judged = |heard_ns| {
+        let refusal = sample::step(950, 0, GroupAct::Failed(ErrorCode::TopicAuthorizationFailed.code()));
+        let mut fixture = Fixture::of(sample::group(vec![refusal, sample::step(heard_ns, 0, GroupAct::Heard)]));
+        fixture.run.groups_ended_ns = 1_000;
+        matches!(fixture.judge("C-GRP-LIVE"), crate::Judgement::Held { .. })
+    };
+    assert_eq!([950, 951].map(is_judged), [false, true]);
+}

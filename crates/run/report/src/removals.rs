@@ -69,6 +69,15 @@ impl Removals {
         }
     }
 
+    /// Takes an event of a process whose id a duplicate broker has taken. The node's log lacks what it appends.
+    pub fn observe_superseded(&mut self, event: &Stamped) {
+        match &event.what {
+            Observation::Acknowledged { .. } => self.observe(event),
+            Observation::Appended { partition, base, last, .. } => self.log(partition).cut.push(*base..last.plus(1)),
+            _ => {}
+        }
+    }
+
     fn log(&mut self, partition: &TopicPartition) -> &mut Removed {
         self.logs.entry(partition.clone()).or_default()
     }

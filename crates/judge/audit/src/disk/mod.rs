@@ -39,7 +39,7 @@ use runtime::observation::ProducerEnd;
 use runtime::{Fact, Observation, SpinLock};
 
 use crate::checker::Checker;
-use crate::damage::DAMAGED;
+use crate::damage::{CUT_IN_GAP, DAMAGED};
 use crate::event::{Stamped, StampedFact};
 pub use crate::released::sound_logs;
 use crate::run_end::{HostDisk, RunEnd};
@@ -193,7 +193,7 @@ impl RecoverySound {
             // No file says where a log ends that was cut behind its last batch.
             let is_in_gap =
                 cut == Some(durable) && self.cleaned.get(partition).is_some_and(|cleaned| durable <= *cleaned);
-            self.tally.breach_unless(is_in_gap.then_some("the log was cut where compaction had left a gap"), || {
+            self.tally.breach_unless(is_in_gap.then_some(CUT_IN_GAP), || {
                 Violation::new("a recovered log lacks bytes that were fsynced")
                     .with("log", format!("{partition} on {}", event.host))
                     .with("durable", format!("below {}", durable.0))

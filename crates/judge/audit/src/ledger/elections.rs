@@ -117,12 +117,15 @@ impl Ledger {
         let has_lost = self.setup.keep == Keep::Nothing
             && replica.differs_from.unwrap_or(end) < owed
             && replica.lost.is_some_and(|lost| owed <= lost.to && (lost.harm == Harm::Damage || may_vanish()));
-        // The original of a twin may go on to confirm records to the former leader. Those are lost with its disk.
+        // The original of a twin may go on to lead, or to confirm records to the former leader. What is committed in
+        // that way is lost with its disk.
         let mut others = self.shadow.replicas(partition)?.values();
+        let has_former_leader = known.led.range(..epoch).next_back().is_some_and(|(_, (node, _))| *node == event.node)
+            || others.any(|other| other.role == ReplicaRole::Leader && other.leader_epoch < epoch);
         let may_lose = self.setup.keep == Keep::Nothing
             && original_of(&event.host).is_some()
             && owed <= replica.differs_from.unwrap_or(end)
-            && others.any(|other| other.role == ReplicaRole::Leader && other.leader_epoch < epoch);
+            && has_former_leader;
         if !is_unclean && !has_lost && !may_lose {
             return None;
         }

@@ -222,3 +222,19 @@ fn only_the_election_of_a_twin_loses_what_the_former_leader_commits_afterwards()
     assert_eq!(borders(Some(2), Keep::Committed, 1), []);
     assert_eq!(borders(Some(2), Keep::Nothing, 0), []);
 }
+
+#[test]
+fn a_twin_loses_what_its_original_commits_as_the_former_leader() {
+    let partition = TopicPartition::new("orders", 0);
+    let elections = |twin| {
+        let ledger = Shared::new(&Setup { keep: history::Keep::Nothing, ..Setup::default() }, [].into());
+        let mut story = Story { ledger, partition: partition.clone(), now_ms: 0, twin: None };
+        story.elect(1, 1, 0).append(&[1], 0, None).commit(0, 1);
+        story.twin = twin;
+        story.at(10).elect(1, 2, 1);
+        let ledger = story.ledger.lock();
+        Vec::from_iter(ledger.logs.get(&partition).unwrap().losses_after(LeaderEpoch(1)).map(|it| it.offsets.clone()))
+    };
+    assert_eq!(elections(Some(1)).first(), Some(&(Offset(1)..Offset(1))));
+    assert_eq!(elections(None), []);
+}

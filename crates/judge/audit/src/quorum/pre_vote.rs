@@ -3,8 +3,8 @@
 
 use check::Violation;
 use history::Seconds;
-use protocol::NodeId;
 use protocol::run_time::Time;
+use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::observation::{Observation, QuorumRole};
 
 use crate::event::Stamped;
@@ -23,7 +23,8 @@ enum Naming {
     #[default]
     NotOrdered,
     Ordered,
-    /// This leader has given up its epoch for that. If it commits nothing more, its successor does the same.
+    /// This leader has given up its epoch for that. Only its process knows the order, so after its end or another
+    /// voter's election the next leader does the same.
     Begun(NodeId),
     Done,
 }
@@ -63,6 +64,9 @@ impl PreVotes {
             Observation::ProcessEnded { .. } => (None, false),
             _ => return None,
         };
+        if matches!(role, None | Some(QuorumRole::Follower)) && self.naming == Naming::Begun(voter.id) {
+            self.naming = Naming::Ordered;
+        }
         // An observer gives up its leader without a change of its state.
         let is_attached = is_attached && sets.holds_itself_for_voter(voter.id);
         if voter.is_attached != is_attached {
@@ -75,7 +79,10 @@ impl PreVotes {
         if role != Some(QuorumRole::Candidate) || before.is_none() {
             return None;
         }
-        let names = before == Some(QuorumRole::Leader) && matches!(self.naming, Naming::Ordered | Naming::Begun(_));
+        let Observation::QuorumState { epoch, .. } = event.what else { return None };
+        let names = before == Some(QuorumRole::Leader)
+            && matches!(self.naming, Naming::Ordered | Naming::Begun(_))
+            && sets.named(LeaderEpoch(epoch.0 - 1), Offset(i64::MAX)).is_none();
         if names {
             self.naming = Naming::Begun(event.node);
         }

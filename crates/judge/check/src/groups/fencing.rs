@@ -44,11 +44,15 @@ impl<'a> Generations<'a> {
 pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     for (group, steps) in by_group(history) {
-        let rollbacks =
-            facts_of(run, group).rollbacks.iter().map(|it| (Time(it.lost_ns.max(it.elected_ns)), GROUP_CROSSED));
-        let removals =
-            removals(run, group, &steps).into_iter().map(|at| (at, Reason::by_design("the group had expired")));
-        let mut beginnings: Vec<_> = removals.chain(rollbacks).collect();
+        let mut beginnings = Vec::new();
+        for at in removals(run, group, &steps) {
+            beginnings.push((at, Reason::by_design("the group had expired")));
+        }
+        for rollback in &facts_of(run, group).rollbacks {
+            // The new coordinator counts anew at once, and the former one may go on until the border closes.
+            beginnings.push((Time(rollback.elected_ns), GROUP_CROSSED));
+            beginnings.push((Time(rollback.lost_ns.max(rollback.elected_ns)), GROUP_CROSSED));
+        }
         beginnings.sort_unstable();
         let mut beginnings = beginnings.into_iter().peekable();
         let mut generations = Generations::default();

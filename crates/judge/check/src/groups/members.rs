@@ -15,18 +15,22 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     let last: BTreeMap<_, _> = history.groups.iter().map(|step| (step.client_id(), step)).collect();
     let refused = refusals::of_members(run);
+    let failures = history.groups.iter().filter(|step| matches!(step.what, GroupAct::Failed(_)));
+    let failed_ns: BTreeMap<_, _> = failures.map(|step| (step.client_id(), step.at_ns)).collect();
     for (client, step) in last {
         let Some(group) = history.group_of(client.load) else { continue };
         if history.paused[usize::from(client.load)] {
             continue;
         }
-        if let Some(Some(why)) = refused.get(&client) {
+        let is_heard = step.heard_ns + group.session_ns >= run.groups_ended_ns;
+        let is_back = is_heard && failed_ns.get(&client).is_some_and(|failed_ns| *failed_ns < step.heard_ns);
+        if !is_back && let Some(Some(why)) = refused.get(&client) {
             tally.excuse(1, *why);
             continue;
         }
         let why = match step.what {
             GroupAct::Failed(code) => format!("the group refused it with {}", ErrorName(code)),
-            _ if step.heard_ns + group.session_ns >= run.groups_ended_ns => {
+            _ if is_heard => {
                 tally.judged += 1;
                 continue;
             }

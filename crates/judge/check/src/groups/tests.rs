@@ -199,6 +199,8 @@ fn generations_begin_again_only_after_an_expiry_or_a_rollback() {
     assert_eq!(judge(10, &|_| {}), Some(0), "the commit was on its way");
     assert_eq!(judge(25, &|facts| facts.removed.push(15)), Some(1));
     assert_eq!(judge(25, &|facts| facts.rollbacks.push(rollback(9, 15))), Some(1));
+    let open_from = |elected_ns| judge(25, &|facts| facts.rollbacks.push(Rollback::new(40, elected_ns, elected_ns)));
+    assert_eq!([9, 15, 31].map(open_from), [None, Some(1), None]);
     assert_eq!(judge(25, &|facts| facts.removed.extend([9, 31])), None);
     assert_eq!(judge(25, &|facts| facts.sizes = vec![(15, 0), (18, 1)]), None, "it was empty, and had an offset");
 }

@@ -199,5 +199,20 @@ pub(super) fn at_the_end(
         });
         whole && read_back.partitions.get(partition).is_some_and(|read| read.incomplete.is_none())
     };
-    setup.partitions().filter(|it| !is_well(it)).map(|it| scene.classify(HealPhase::End, &it)).collect()
+    let mut stuck = Vec::new();
+    for partition in setup.partitions() {
+        if !is_well(&partition) {
+            stuck.push(scene.classify(HealPhase::End, &partition));
+        } else if is_below_min_isr(setup, watch, &partition) {
+            // Without the nodes that cannot start it takes no marker.
+            stuck.extend(Some(scene.classify(HealPhase::End, &partition)).filter(|it| it.allowed));
+        }
+    }
+    stuck
+}
+
+fn is_below_min_isr(setup: &Setup, watch: &Watch, partition: &TopicPartition) -> bool {
+    let Some(topic) = setup.topics.iter().find(|topic| partition.topic == *topic.name) else { return false };
+    let Some(state) = watch.cluster.partitions.get(partition) else { return false };
+    state.isr.len() < state.replicas.len().min(topic.min_isr.unsigned_abs() as usize)
 }

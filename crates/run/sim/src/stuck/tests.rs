@@ -201,3 +201,15 @@ fn a_running_broker_that_stays_fenced_is_a_bug() {
     is(&down().cluster(), StuckClass::Bug, false, "b3 does not stay up");
     is(&down().harmed(&[3], Harm::Rot).cluster(), StuckClass::RottenData, false, "b3 does not stay up");
 }
+
+#[test]
+fn nodes_that_cannot_start_hold_a_partition_up_only_below_its_minimum_isr() {
+    let stuck = |isr: &[i32]| {
+        let mut facts = Facts::new(scenario(1, "nothing", ""), 1, isr).harmed(&[2, 3], Harm::Rot).down(&["b3"]);
+        facts.watch.processes.given_up_by_disk.extend([NodeId(2), NodeId(3)]);
+        let mut read_back = ReadBack::default();
+        read_back.partitions.insert(orders(), history::PartitionRead::new(Offset(0), Offset(0)));
+        at_the_end(&facts.scenario, &facts.setup, &facts.watch, &facts.up, &read_back).len()
+    };
+    assert_eq!([stuck(&[1]), stuck(&[1, 2])], [1, 0]);
+}

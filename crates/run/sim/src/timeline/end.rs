@@ -36,6 +36,7 @@ impl Driver<'_> {
         for index in 0..self.timeline.faults.len() {
             self.enforce(index);
         }
+        self.topics.are_faults_over = true;
         self.await_topics(1_200).await;
         self.note("everything is healed".to_owned());
     }

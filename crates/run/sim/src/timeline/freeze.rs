@@ -26,6 +26,7 @@ impl Driver<'_> {
         for index in 0..self.timeline.faults.len() {
             self.topics_end(index);
         }
+        self.topics.are_faults_over = true;
         self.await_topics(MAX_TICKS).await;
         self.await_stops(MAX_TICKS).await;
         for (host, _) in std::mem::take(&mut self.stopping) {

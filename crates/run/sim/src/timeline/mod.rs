@@ -12,6 +12,7 @@ mod end;
 mod freeze;
 mod messages;
 mod process;
+mod properties;
 mod security;
 mod state;
 mod status;

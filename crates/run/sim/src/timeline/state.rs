@@ -10,6 +10,8 @@ use protocol::NodeId;
 use protocol::run_time::Time;
 use world::FaultId;
 
+use crate::watch::Resource;
+
 /// What a fault has done to the world. It has the same index as in the timeline.
 pub(super) struct Applied {
     pub(super) ids: Vec<FaultId>,
@@ -95,6 +97,17 @@ pub(super) struct TopicJobs {
     pub(super) removed_voters: BTreeMap<usize, Vec<String>>,
     /// The topics that are deleted for good, or will be when their jobs are done.
     pub(super) given_up: BTreeSet<String>,
+    /// By the subject of the jobs.
+    pub(super) former: BTreeMap<String, FormerProperties>,
+    /// Whether each change of properties has ended, and no other will begin.
+    pub(super) are_faults_over: bool,
+}
+
+/// The values that the faults of a topic or a broker have found. `None` stands for no value of its own.
+#[derive(Clone)]
+pub(super) struct FormerProperties {
+    pub(super) resource: Resource,
+    pub(super) values: BTreeMap<String, Option<String>>,
 }
 
 impl TopicJobs {

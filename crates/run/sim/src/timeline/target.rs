@@ -219,9 +219,10 @@ impl<'a> Target<'a> for Driver<'a> {
 }
 
 impl Driver<'_> {
-    /// Reports how far the run has come, and ends processes that cannot go on.
+    /// Reports how far the run has come, ends processes that cannot go on, and undoes late changes of properties.
     pub fn report_progress(&mut self) {
         self.reap_failed();
+        self.restore_properties();
         let now = self.now();
         (self.progress)(now);
     }

@@ -105,6 +105,7 @@ impl Driver<'_> {
         let Some((topic, order)) = self.topics.undo.remove(&index) else { return };
         let label = self.timeline.faults[index].span.label.clone();
         self.world.observe(None, Observation::FaultEnded { label });
+        self.note_former_properties(&topic, &order);
         self.topics.jobs.push(Job { index: None, topic, order, begun: None });
         self.topics_go_on();
     }

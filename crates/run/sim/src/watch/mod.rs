@@ -5,6 +5,7 @@ mod changes;
 mod cluster;
 mod logs;
 mod processes;
+mod properties;
 mod registrations;
 mod surveyor;
 #[cfg(test)]
@@ -38,6 +39,8 @@ use cluster::ClusterState;
 use logs::LogEnds;
 use player::budget::Budget;
 use processes::Processes;
+use properties::Properties;
+pub(crate) use properties::Resource;
 pub(crate) use surveyor::Surveyor;
 
 /// The hosts whose events go into the trace.
@@ -66,6 +69,7 @@ pub struct Watch {
     pub processes: Processes,
     pub ends: LogEnds,
     pub(crate) changes: Changes,
+    pub(crate) properties: Properties,
     twins: Twins,
     pub(crate) surveyor: Surveyor,
     pub(crate) disks: NodeDisks,
@@ -112,6 +116,7 @@ impl Watch {
             processes: Processes::default(),
             ends: LogEnds::default(),
             changes: Changes::default(),
+            properties: Properties::default(),
             twins: Twins::default(),
             surveyor: Surveyor::default(),
             disks: NodeDisks::default(),
@@ -175,6 +180,9 @@ impl Watch {
 
     /// Shows the hosts to the checkers after an event, if that is due.
     pub(crate) fn survey(&mut self, world: &world::World, event: &world::Event) {
+        if let (Observation::DiskFault { .. }, Some(host)) = (&event.what, event.host) {
+            self.disks.note_damage(world, host);
+        }
         if let Some(survey) = self.surveyor.survey(world, &self.disks, &self.hosts, event) {
             for checker in &mut self.checkers {
                 checker.observe_survey(&survey);
@@ -287,6 +295,7 @@ impl Watch {
         } else {
             let node = self.twins.shared_id(&stamped.host).unwrap_or(node);
             self.follow_process(&Stamped { node, ..stamped.clone() });
+            self.removals.observe_superseded(&stamped);
             for checker in &mut self.checkers {
                 checker.observe_superseded(&stamped);
             }
@@ -341,6 +350,7 @@ impl Watch {
             }
         } else {
             self.disks.follow(fact.host, &stamped.what);
+            self.properties.fact(&stamped.what);
             self.follow_directories(&stamped);
             self.topics.rename_fact(&mut stamped);
             if let Some(changing) = &mut self.budget.changing_voters {

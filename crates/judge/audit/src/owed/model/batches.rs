@@ -38,8 +38,8 @@ pub struct Batches {
     open: BTreeMap<i64, Offset>,
     /// In the order of their markers.
     ended: Vec<Ended>,
-    /// Whether any replica has been compacted.
-    pub is_cleaned: bool,
+    /// Below this offset a replica has been compacted.
+    pub cleaned: Option<Offset>,
 }
 
 impl Batches {

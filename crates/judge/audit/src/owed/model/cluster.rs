@@ -167,7 +167,10 @@ impl Cluster {
             Observation::LogRemoved { partition } => {
                 known::of(&mut self.damaged, host).remove(&directory_of(partition));
             }
-            Observation::LogCleaned { partition, .. } => known::of(&mut self.batches, partition).is_cleaned = true,
+            Observation::LogCleaned { partition, end } => {
+                let batches = known::of(&mut self.batches, partition);
+                batches.cleaned = batches.cleaned.max(Some(*end));
+            }
             _ => {}
         }
         if let Some(process) = self.processes.get_mut(host) {

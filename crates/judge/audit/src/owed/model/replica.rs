@@ -64,8 +64,8 @@ pub struct Replica {
     pub maximal_isr: Vec<NodeId>,
     /// When it was opened, or last cut.
     pub cut_at: Time,
-    /// Whether it was cut since it was opened.
-    pub was_cut: bool,
+    /// Where it was last cut since it was opened.
+    pub cut_to: Option<Offset>,
     /// The offset of the metadata that its process had at the last append.
     pub metadata_at_append: Offset,
     pub has_cleaner_given_up: bool,
@@ -93,7 +93,7 @@ impl Replica {
             in_sync: 0,
             maximal_isr: Vec::new(),
             cut_at: at,
-            was_cut: false,
+            cut_to: None,
             metadata_at_append: Offset::NONE,
             has_cleaner_given_up: false,
             producers: BTreeMap::new(),
@@ -141,7 +141,7 @@ impl Replica {
                 self.durable = self.durable.min(*to);
                 self.unflushed = *to;
                 self.cut_at = at;
-                self.was_cut = true;
+                self.cut_to = Some(*to);
                 self.producers.clear();
             }
             Observation::LogFlushed { end, .. } => {

@@ -7,6 +7,7 @@ use protocol::NodeId;
 use protocol::run_time::Time;
 use runtime::observation::ReplicaRole;
 
+use crate::damage::CUT_IN_GAP;
 use crate::owed::debts::Debtor;
 use crate::owed::node::{DAMAGED, FEW_FILES, Log, Node, Nodes};
 
@@ -65,11 +66,15 @@ pub fn follow<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
     let debtor = between(log.debtor.with_peers(&peers), node, log, &leader);
     if own.end != theirs.end {
         let detail = format_args!("its log ends at {}, that of {name} at {}", own.end, theirs.end);
-        debtor.in_state(&[own.end.0]).owes(fetch_period(node), "a follower does not copy its leader's log", detail);
+        // Behind the leader's last batch there is nothing to copy, until it appends again.
+        let cleaned = log.batches.and_then(|batches| batches.cleaned);
+        let ends_in_gap = own.end < theirs.end && theirs.cut_to == Some(theirs.end) && theirs.cut_to <= cleaned;
+        let debtor = debtor.in_state(&[own.end.0, ends_in_gap.into()]).unless(ends_in_gap, CUT_IN_GAP);
+        debtor.owes(fetch_period(node), "a follower does not copy its leader's log", detail);
     } else if own.high_watermark < theirs.high_watermark {
         let claim = "the high watermark of a follower stays behind that of its leader";
         let detail = format_args!("it has {}, and {name} has {}", own.high_watermark, theirs.high_watermark);
-        let was_told = own.was_cut && theirs.high_watermark_at <= own.cut_at;
+        let was_told = own.cut_to.is_some() && theirs.high_watermark_at <= own.cut_at;
         let debtor = debtor.in_state(&[own.high_watermark.0, was_told.into()]);
         debtor.unless(was_told, TOLD_ONCE).owes(fetch_period(node), claim, detail);
     }

@@ -64,7 +64,7 @@ pub fn roll(log: &Log<'_>) {
     }
     // A follower may never get a batch that its leader has compacted.
     let has_all = |is_cleaned: bool| replica.role == ReplicaRole::Leader || !is_cleaned;
-    let step = log.batches.filter(|it| has_all(it.is_cleaned)).and_then(|it| it.step_below(replica.end));
+    let step = log.batches.filter(|it| has_all(it.cleaned.is_some())).and_then(|it| it.step_below(replica.end));
     // The log may have other batches than those of another epoch.
     let Some(step) = step.filter(|step| step.base >= seen.end && step.reached_in == Some(replica.epoch)) else {
         return;

@@ -93,6 +93,23 @@ fn a_follower_that_has_cut_its_log_owes_only_a_later_high_watermark() {
 }
 
 #[test]
+fn a_follower_need_not_reach_the_end_of_a_log_that_was_cut_among_compacted_offsets() {
+    let cut = |cleaned| {
+        let mut lab = Lab::new(&[("log.cleanup.policy", "compact")]);
+        lab.appended(1, &orders(), 14);
+        lab.event(1, Observation::LogCleaned { partition: orders(), end: Offset(cleaned) });
+        let leader_epoch = LeaderEpoch(0);
+        lab.event(1, Observation::Truncated { partition: orders(), from: Offset(15), to: Offset(12), leader_epoch });
+        lab
+    };
+    cut(11).breaks_after(FETCH_MS, UNCOPIED);
+    let mut lab = cut(12);
+    lab.wait(3_000);
+    lab.appended(1, &orders(), 12);
+    lab.breaks_after(FETCH_MS, UNCOPIED);
+}
+
+#[test]
 fn a_follower_has_time_to_connect_again_after_a_fault_of_its_link() {
     let mut lab = Lab::new(&[]);
     lab.appended(1, &orders(), 10);

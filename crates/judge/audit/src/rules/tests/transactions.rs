@@ -92,6 +92,18 @@ fn states_follow_each_other() {
 }
 
 #[test]
+fn an_id_begins_anew_if_its_last_record_is_lost_and_compaction_has_removed_the_others() {
+    let begin_anew = |lab: &mut Lab, compacted: i64, producer_id: i64| {
+        prepare(lab, true);
+        lab.compact_and_lose(TRANSACTIONS_TOPIC, compacted, 1);
+        lab.record(TRANSACTIONS_TOPIC, key(0, &["t"]), Some(value(&m!(TransactionLogValue { producer_id }))));
+    };
+    let claim = "a transaction got a state that cannot follow its last one";
+    rule(claim, |lab, wrong| begin_anew(lab, pick(wrong, 1, 2), 8));
+    rule(claim, |lab, wrong| begin_anew(lab, 2, pick(wrong, 7, 8)));
+}
+
+#[test]
 fn a_transaction_ends_by_request_or_by_its_timeout() {
     let claim = "a transaction was ended in its producer's epoch although no request of that epoch asked for it";
     rule(claim, |lab, wrong| {

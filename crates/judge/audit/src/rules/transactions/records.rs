@@ -52,7 +52,10 @@ impl Transactions {
                 }
                 if let Some(judge) = write.judge {
                     let judge = judge.about("transactional id", &name);
-                    judge_step(&judge, &name, old, new);
+                    // A coordinator without a record of the id gives it a new producer.
+                    let is_new = new.phase == Phase::Empty && new.producer != old.producer;
+                    let gone = if is_new { id.states.why_gone(write.view, |_| true) } else { None };
+                    judge_step(&judge, &name, old, new, gone);
                     match new.phase {
                         Phase::Prepare(commits) => judge_decision(&judge, &name, old, new, commits),
                         Phase::Complete(_) => markers.judge_completion(&judge, old, stamp),
@@ -73,7 +76,8 @@ impl Transactions {
     }
 }
 
-fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction) {
+/// `gone` says why the coordinator may lack the `old` state.
+fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction, gone: Option<Reason>) {
     let detail = format_args!("{new} after {old}");
     let is_idle = matches!(old.phase, Phase::Empty | Phase::Complete(_));
     let may_follow = match new.phase {
@@ -82,7 +86,8 @@ fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transactio
         Phase::Prepare(true) => old.phase == Phase::Ongoing,
         Phase::Complete(commits) => old.phase == Phase::Prepare(commits),
     };
-    judge.require(Promise::Step, may_follow, "a transaction got a state that cannot follow its last one", detail);
+    let claim = "a transaction got a state that cannot follow its last one";
+    judge.require_unless(Promise::Step, may_follow, gone, claim, detail);
     let stays = new.is_of((old.producer, old.epoch));
     let rises = new.producer == old.producer && new.follows((old.producer, old.epoch));
     let is_renewed = new.producer != old.producer && old.epoch >= LAST_EPOCH;
@@ -97,9 +102,10 @@ fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transactio
         Phase::Prepare(_) => rises || stays && !new.has_own_epoch,
         Phase::Complete(_) => stays || is_renewed,
     };
-    judge.require(Promise::Step, is_right, "a producer's epoch took a step that the protocol does not have", detail);
+    let claim = "a producer's epoch took a step that the protocol does not have";
+    judge.require_unless(Promise::Step, is_right, gone, claim, detail);
     let keeps_all = old.phase != Phase::Ongoing || new.partitions.is_superset(&old.partitions);
-    judge.require(Promise::Step, keeps_all, "an open transaction lost a partition", detail);
+    judge.require_unless(Promise::Step, keeps_all, gone, "an open transaction lost a partition", detail);
 }
 
 fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction, commits: bool) {

@@ -72,6 +72,7 @@ pub async fn run(mut caller: Caller) {
         is_version_2: false,
         timeout_ms: 0,
         positions: default(),
+        former_ids: default(),
         renaming: default(),
     };
     let mut is_known = false;
@@ -117,6 +118,7 @@ impl Transactor {
     async fn live(&mut self, acts: &[Act], is_known: bool) -> Option<()> {
         self.renew(is_known).await?;
         if self.renaming.is_due(self.caller.recorder().0, &self.id) {
+            self.former_ids.fill(Some(self.id.clone()));
             self.id = self.caller.new_name("transaction");
             self.forget();
             return None;

@@ -54,6 +54,8 @@ pub struct Transactor {
     pub timeout_ms: i32,
     /// Where it reads each partition next.
     pub positions: [Position; 2],
+    /// For each partition: a former id of the producer, until a read shows that it has left no transaction open there.
+    pub former_ids: [Option<Str>; 2],
 }
 
 impl Transactor {

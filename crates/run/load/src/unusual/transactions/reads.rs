@@ -64,12 +64,7 @@ impl Transactor {
             return None;
         }
         if is_settled && self.is_alone() {
-            let verdict = same(
-                &data.last_stable_offset,
-                &data.high_watermark,
-                "a transaction hangs: its coordinator has ended it",
-            );
-            self.caller.judge(verdict.unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::NewLeader], Time::ZERO))?;
+            self.judge_stable(index, data.last_stable_offset, data.high_watermark)?;
         }
         let mut listed = data.aborted_transactions.unwrap_or_default();
         let mut aborted = BTreeSet::new();
@@ -90,6 +85,19 @@ impl Transactor {
             self.positions[index].advance(end, sent);
         }
         self.caller.judge(self.model.has_read(partition, self.positions[index].next))
+    }
+
+    /// No transaction is open in a partition. A breach is about the id that may have left one.
+    fn judge_stable(&mut self, index: usize, last_stable: i64, high_watermark: i64) -> Option<()> {
+        let verdict = same(&last_stable, &high_watermark, "a transaction hangs: its coordinator has ended it")
+            .unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::NewLeader], Time::ZERO);
+        if last_stable == high_watermark {
+            self.former_ids[index] = None;
+        }
+        self.caller.subject.transactional_id = Some(self.former_ids[index].as_ref().unwrap_or(&self.id).clone());
+        let held = self.caller.judge(verdict);
+        self.caller.subject.transactional_id = Some(self.id.clone());
+        held
     }
 
     /// Whether every batch in the topic was verified.

@@ -3,6 +3,8 @@
 //! Most checks know a log by its partition. So the disks of a broker with several directories are shown as one: each
 //! log from the disk that has it, with the entries of that disk's checkpoints.
 
+mod moved_damage;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
@@ -12,6 +14,8 @@ use history::hosts::{DEVICE, partition_of};
 use protocol::Chunks;
 use runtime::{Damage, Fact, lock};
 use world::{HostId, World};
+
+use moved_damage::{Found, MovedDamage};
 
 const CLEAN_MARK: &str = ".kafka_cleanshutdown";
 
@@ -31,6 +35,7 @@ struct Broker {
     is_repaired: bool,
     /// By the name of a log: the directory in which the broker last had it.
     placed: BTreeMap<String, String>,
+    moved_damage: MovedDamage,
 }
 
 /// Where the files are that are shown as a log.
@@ -51,7 +56,13 @@ struct View {
 impl NodeDisks {
     pub fn add(&self, host: HostId, layout: Layout) {
         if layout.for_replicas.len() > 1 {
-            let broker = Broker { layout, offline: BTreeSet::new(), is_repaired: false, placed: BTreeMap::new() };
+            let broker = Broker {
+                layout,
+                offline: BTreeSet::new(),
+                is_repaired: false,
+                placed: BTreeMap::new(),
+                moved_damage: MovedDamage::default(),
+            };
             lock(&self.0).entry(host).or_insert(broker);
         }
     }
@@ -118,7 +129,17 @@ impl NodeDisks {
                 }
             }
         }
+        let mut moved = broker.moved_damage;
+        all.extend(moved.follow(&all, |damage| view.read(world, host, damage)));
+        self.change(host, |broker| broker.moved_damage = moved);
         all
+    }
+
+    /// A fault has changed bytes, which a move may copy before the next survey.
+    pub fn note_damage(&self, world: &World, host: HostId) {
+        if lock(&self.0).contains_key(&host) {
+            self.damage(world, host);
+        }
     }
 
     /// Adds the files that a running process uses to its survey.
@@ -185,6 +206,17 @@ impl View {
             Some(_) if name == dir => None,
             _ => Some(path.to_owned()),
         }
+    }
+
+    /// `None` if no log has bytes at the place of this damage.
+    fn read(&self, world: &World, host: HostId, damage: &Damage) -> Option<Found> {
+        let (log, file) = damage.path.split_once('/')?;
+        let Source { device, dir } = self.logs.get(log)?;
+        let path = format!("{dir}/{file}");
+        let content = world.files_where(host, device, |it| it == path).remove(&path)?;
+        let from = usize::try_from(damage.from).ok()?;
+        let to = usize::try_from(damage.to).ok()?.min(content.len());
+        (from < to).then(|| Found { device: device.clone(), bytes: content.slice(from, to).to_vec() })
     }
 
     fn merge(&self, read: impl Fn(&str) -> Files) -> Files {

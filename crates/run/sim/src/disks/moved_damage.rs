@@ -1,0 +1,67 @@
+//! A move copies the files of a log byte by byte, and with them what a fault has changed. The world marks such bytes
+//! only on the disk that the fault has struck.
+
+use runtime::Damage;
+
+/// The bytes at the place of a damage, in the log that the broker has now.
+#[derive(Clone)]
+pub(super) struct Found {
+    pub device: String,
+    pub bytes: Vec<u8>,
+}
+
+#[derive(Clone)]
+struct Known {
+    damage: Damage,
+    first: Found,
+    has_moved: bool,
+}
+
+/// The damage in the logs of one broker.
+#[derive(Clone, Default)]
+pub(super) struct MovedDamage(Vec<Known>);
+
+impl MovedDamage {
+    /// Takes what the world has `marked` now. Returns the earlier damage whose bytes a move has copied.
+    pub fn follow(&mut self, marked: &[Damage], read: impl Fn(&Damage) -> Option<Found>) -> Vec<Damage> {
+        let mut copied = Vec::new();
+        for mut known in std::mem::take(&mut self.0) {
+            if !marked.contains(&known.damage) {
+                let Some(found) = read(&known.damage) else { continue };
+                known.has_moved |= found.device != known.first.device;
+                if !known.has_moved || found.bytes != known.first.bytes {
+                    continue;
+                }
+                copied.push(known.damage.clone());
+            }
+            self.0.push(known);
+        }
+        for damage in marked {
+            if self.0.iter().all(|known| known.damage != *damage)
+                && let Some(first) = read(damage)
+            {
+                self.0.push(Known { damage: damage.clone(), first, has_moved: false });
+            }
+        }
+        copied
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn damage_follows_only_the_same_bytes_to_another_disk() {
+        let copies = |later: &[(&str, u8)]| {
+            let damage = Damage { path: "orders-0/0.log".to_owned(), from: 7, to: 8, word: "bit_rot" };
+            let found = |device: &str, byte| Some(Found { device: device.to_owned(), bytes: vec![byte] });
+            let mut moved = MovedDamage::default();
+            assert_eq!(moved.follow(&[damage], |_| found("a", 1)), []);
+            Vec::from_iter(later.iter().map(|(device, byte)| moved.follow(&[], |_| found(device, *byte)).len()))
+        };
+        assert_eq!(copies(&[("b", 1), ("a", 1), ("a", 2), ("a", 1)]), [1, 1, 0, 0]);
+        assert_eq!(copies(&[("b", 2)]), [0], "it was copied before the fault");
+        assert_eq!(copies(&[("a", 1), ("b", 1)]), [0, 0], "it was written anew");
+    }
+}
