@@ -58,6 +58,10 @@ impl Scenario {
     pub fn plan_with(&self, seed: u64, fit: &mut dyn FnMut(&mut Self)) -> Plan {
         let (mut scenario, mut drawn) = self.with_themes_of(seed);
         drawn.extend(swarm::draw(&mut scenario, seed));
+        if let Some(secured) = &mut scenario.security {
+            // A written plan names no mechanism without SASL.
+            secured.mechanism = secured.sasl().unwrap_or(::security::sasl::Mechanism::Plain);
+        }
         fit(&mut scenario);
         let mut plan = Plan { scenario, drawn, taken: Vec::new(), left_out: Vec::new(), pace: 1_000 };
         if let Some(chaos) = plan.scenario.chaos.take() {
