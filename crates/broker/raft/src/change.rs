@@ -31,6 +31,8 @@ pub enum ChangeRefusal {
     LastVoter,
     /// No observer with this id and directory has reached the leader's end.
     Behind,
+    /// The leader of two voters has just resigned for its removal, and was elected again.
+    ElectedAgain,
 }
 
 /// A control batch whose only record names the voters. Its append completes like that of any other batch.

@@ -20,6 +20,8 @@ pub struct Quorum {
     pub(crate) config: Config,
     /// Whether the node may become a voter.
     pub(crate) is_controller: bool,
+    /// When it last resigned so that the other of two voters removes it.
+    pub(crate) resigned_for_removal: Option<Monotonic>,
     pub(crate) rng: ChaCha8Rng,
     /// Invariant: its epoch never decreases, and it equals the last [`Effect::Persist`].
     pub(crate) election: Election,

@@ -44,6 +44,7 @@ impl Quorum {
         let mut quorum = Self {
             config,
             is_controller,
+            resigned_for_removal: None,
             rng,
             election: restored.election.unwrap_or(Election::NONE),
             persisted: restored.election,

@@ -72,6 +72,9 @@ impl From<ChangeRefusal> for ChangeError {
             ChangeRefusal::Duplicate => Self::new(DuplicateVoter, "a voter has this id: remove that one first"),
             ChangeRefusal::NotFound => Self::new(VoterNotFound, "no voter has this id and this directory id"),
             ChangeRefusal::LastVoter => Self::new(VoterNotFound, "the last voter cannot be removed"),
+            ChangeRefusal::ElectedAgain => {
+                Self::new(RequestTimedOut, "this voter has just resigned for its removal, and leads again: try later")
+            }
             ChangeRefusal::Behind => {
                 Self::new(RequestTimedOut, "no observer with this id and this directory id has caught up")
             }

@@ -12,6 +12,9 @@ use crate::message::VoterKey;
 use crate::quorum::Quorum;
 use crate::role::{Role, RoleName};
 
+/// Without a pause, two voters that are both to be removed would resign in turns for as long as clients ask.
+const FETCH_TIMEOUTS_BETWEEN_RESIGNATIONS: u32 = 5;
+
 impl Quorum {
     /// Whether [`Self::change_voters`] would accept a change now.
     pub fn check_change(&self, change: VoterChange) -> Result<(), ChangeRefusal> {
@@ -62,6 +65,11 @@ impl Quorum {
             // If this node wrote the record and lost its epoch before the other one had it, neither could ever be
             // elected: this one as no voter, the other for its shorter log. So the other one has to make the change.
             VoterChange::Remove(key) if self.is_me(key) && self.config.voters.len() == 2 => {
+                let pause = self.config.fetch_timeout * FETCH_TIMEOUTS_BETWEEN_RESIGNATIONS;
+                if self.resigned_for_removal.is_some_and(|at| now.mono < at + pause) {
+                    return Err(ChangeRefusal::ElectedAgain);
+                }
+                self.resigned_for_removal = Some(now.mono);
                 self.become_resigned(now, out);
                 return Err(ChangeRefusal::NotLeader);
             }

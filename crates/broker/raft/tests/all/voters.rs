@@ -71,6 +71,26 @@ fn one_of_two_voters_leaves_its_removal_to_the_other() {
 }
 
 #[test]
+fn a_voter_that_is_elected_again_resigns_for_its_removal_only_after_a_pause() {
+    let mut node = leader_of(2);
+    assert_eq!(change(&mut node, remove(1)), Err(ChangeRefusal::NotLeader));
+    node.wait(2_000);
+    node.respond_to_all(|request| vote(request, true));
+    node.respond_to_all(|request| vote(request, true));
+    let view = node.quorum.view();
+    node.disk(view.log_end.0);
+    node.fetch(2, view.log_end.0, view.epoch.0);
+    node.step(Event::Replayed { end: view.log_end, bytes: 0 });
+    for (ms, refusal, role) in
+        [(7_999, ChangeRefusal::ElectedAgain, RoleName::Leader), (1, ChangeRefusal::NotLeader, RoleName::Resigned)]
+    {
+        node.now.mono = node.now.mono + std::time::Duration::from_millis(ms);
+        assert_eq!(node.quorum.change_voters(node.now, view.epoch, 1, remove(1), &mut node.out), Err(refusal));
+        assert_eq!(node.role(), role);
+    }
+}
+
+#[test]
 fn the_last_voter_stays_and_needs_no_fetches() {
     let mut node = leader_of(2);
     assert_eq!(change(&mut node, remove(2)), Ok(offset(3)));
