@@ -61,7 +61,7 @@ pub struct LostEnd {
 pub struct Replica {
     /// Batches with their base offsets. Invariant: they are in order, do not overlap and end below `end`.
     batches: Vec<(Offset, HeldBatch)>,
-    /// Those that it had on the disk of the node's other host, when a twin or the original last took over.
+    /// Those on the disk of the node's other host, from which a twin or the original last took over.
     other_disk: Vec<(Offset, HeldBatch)>,
     /// From where its disk has other batches than that one, until it cuts them or has led.
     pub(crate) differs_from: Option<Offset>,
@@ -334,6 +334,19 @@ impl Shadow {
             replica.differs_from = first;
         }
         unseen
+    }
+
+    /// The process that has lost the node's id has appended a batch.
+    pub(crate) fn append_on_other_disk(
+        &mut self,
+        partition: &TopicPartition,
+        node: NodeId,
+        base: Offset,
+        batch: HeldBatch,
+    ) {
+        let batches = &mut self.at(partition, node).other_disk;
+        batches.truncate(batches.partition_point(|(first, _)| *first < base));
+        batches.push((base, batch));
     }
 
     /// A leader has written a batch of this size.

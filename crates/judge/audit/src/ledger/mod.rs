@@ -22,6 +22,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use history::Setup;
+use history::hosts::{node_id, original_of};
 use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Observation, SpinGuard, SpinLock, WireMessage};
@@ -30,7 +31,7 @@ use crate::by_partition::ByPartition;
 use crate::crashes::Crashes;
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::known::Offset0;
-use crate::shadow::Shadow;
+use crate::shadow::{HeldBatch, Shadow};
 use crate::takeovers::Takeovers;
 pub(crate) use borders::{Elected, Election};
 pub(crate) use log::{BatchId, CommittedIsr, Contradiction, FirstAppend, Log};
@@ -148,6 +149,10 @@ impl Ledger {
                     let seen =
                         FirstAppend { node: event.node, last: *last, crc: *crc, at: event.at(), producer: *producer };
                     log.superseded.entry((*base, *leader_epoch)).or_insert(seen);
+                    let node = node_id(original_of(&event.host).unwrap_or(&event.host));
+                    let producer = producer.map(|batch| batch.id);
+                    let batch = HeldBatch { last: *last, epoch: *leader_epoch, crc: *crc, producer };
+                    self.shadow.append_on_other_disk(partition, node, *base, batch);
                 }
             }
             _ => {}
