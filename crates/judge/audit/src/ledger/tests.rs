@@ -238,3 +238,17 @@ fn a_twin_loses_what_its_original_commits_as_the_former_leader() {
     assert_eq!(elections(Some(1)).first(), Some(&(Offset(1)..Offset(1))));
     assert_eq!(elections(None), []);
 }
+
+#[test]
+fn the_origins_have_only_the_committed_batches_that_the_leader_was_seen_to_append() {
+    let mut story = story(true, 3);
+    story.append(&[2], 3, None).append(&[1], 4, None).append(&[1], 5, None).commit(3, 5);
+    let covered = |story: &Story| {
+        let ledger = story.ledger.lock();
+        let origins = &ledger.logs.get(&story.partition).unwrap().origins;
+        Vec::from_iter((0..7).filter(|offset| origins.has_batch_at(Offset(*offset))))
+    };
+    assert_eq!(covered(&story), [0, 1, 2, 4]);
+    story.cut(2, 1).elect(2, 2, 1);
+    assert_eq!(covered(&story), [0]);
+}

@@ -8,7 +8,7 @@ use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupHeartbeatRequest,
     ConsumerGroupMemberMetadataValue as Subscription, ConsumerGroupMetadataValue,
     ConsumerGroupTargetAssignmentMemberValue, ConsumerGroupTargetAssignmentMetadataValue, GroupMetadataValue,
-    JoinGroupRequest, LeaveGroupRequest, OffsetCommitValue,
+    JoinGroupRequest, LeaveGroupRequest, OffsetCommitValue, ShareGroupMetadataValue,
 };
 use protocol::run_time::Time;
 use protocol::{Str, TopicPartition};
@@ -92,7 +92,7 @@ impl Groups {
                 let judge = if converts { None } else { judge.map(|judge| judge.about("member", &id)) };
                 group.write_member(&Write { judge, ..*write }, kind, (&name, &id));
             }
-            11 => group.share_epochs.push(stamp),
+            11 => group.share_epochs.push((stamp, write.value().map(|value: ShareGroupMetadataValue| value.epoch))),
             _ => {}
         }
         Ok(())

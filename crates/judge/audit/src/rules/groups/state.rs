@@ -117,8 +117,8 @@ pub struct Group {
     /// Only a consumer group has epochs.
     pub epoch: Versions<i32>,
     pub target_epoch: Versions<i32>,
-    /// Where the epochs of a share group were written.
-    pub share_epochs: Vec<Stamp>,
+    /// The epochs that were written for a share group; `None` for a tombstone.
+    pub share_epochs: Vec<(Stamp, Option<i32>)>,
     pub members: BTreeMap<Str, Member>,
     /// The member that got each partition last.
     pub owners: BTreeMap<Partition, Versions<Str>>,

@@ -8,11 +8,9 @@ use protocol::run_time::Time;
 
 use crate::rules::judge::Promise;
 use crate::rules::ruling::Unknown;
-use crate::rules::shares::losses::first_to_judge;
 use crate::rules::shares::spans::{ALL, Offsets, Shown, Spans};
 use crate::rules::shares::state::{Acknowledging, Action, Confirmed, Delivery, Leader, Target, Term};
 use crate::rules::shares::subject::Subject;
-use crate::words::Or;
 
 /// Adds a range of a request, which has one type for all its offsets or one for each.
 pub fn add_actions(actions: &mut Spans<Action>, offsets: Offsets, types: &[i8]) {
@@ -107,12 +105,11 @@ fn judge_holder(subject: &Subject<'_>, leader: &Leader, term: &Term, request: &A
     if foreign.end() > 0 {
         foreign.remove(0..source.highest_start(leader, term));
     }
-    let wrong = first_to_judge(source, foreign.within(ALL).flat_map(|(offsets, _)| source.records(offsets, term)));
     subject.require_none(
         Promise::ShareOwner,
-        wrong,
+        foreign.within(ALL).flat_map(|(offsets, _)| source.records(offsets, term)),
         "an acknowledgement succeeded for a record that its member did not hold",
-        format_args!("offset {} by {}", Or(wrong, "none"), request.member),
+        format_args!("by {}", request.member),
     );
 }
 
@@ -176,14 +173,15 @@ fn confirm(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, request:
                     delivery.is_returned = true;
                 }
             });
-            let confirmed = Confirmed { asked_at: read_at, count: *count, leader_epoch: leader.epoch };
+            let confirmed =
+                Confirmed { asked_at: read_at, answered_at: now, count: *count, leader_epoch: leader.epoch };
             for (part, ()) in effective.within(ALL) {
                 match action {
                     Action::Finish => {
-                        term.done.raise(part.clone(), confirmed);
+                        term.done.push(part.clone(), confirmed);
                         leader.deliveries.remove(part);
                     }
-                    Action::Release => term.released.raise(part, confirmed),
+                    Action::Release => term.released.push(part, confirmed),
                     Action::Renew => leader.locked_at = now,
                 }
             }

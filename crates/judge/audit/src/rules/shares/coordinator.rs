@@ -9,9 +9,9 @@ use crate::rules::judge::Promise;
 use crate::rules::model::lineage::{Stamp, View};
 use crate::rules::model::versions::States;
 use crate::rules::ruling::{OrSkip, Ruling, Unknown, stored};
-use crate::rules::shares::losses::{Part, first_to_judge};
+use crate::rules::shares::losses::Part;
 use crate::rules::shares::spans::{ALL, Spans, inclusive};
-use crate::rules::shares::state::{Content, RecordState, SharePartition, Stored, Term, TermId};
+use crate::rules::shares::state::{Content, Deletion, RecordState, SharePartition, Stored, Term, TermId};
 use crate::rules::shares::subject::Subject;
 use crate::rules::write::Write;
 use crate::words::Or;
@@ -92,13 +92,18 @@ fn written_after_unknown(share: &mut SharePartition, kind: i16, write: &Write<'_
 }
 
 fn deleted(subject: &Subject<'_>, share: &mut SharePartition, write: &Write<'_>) {
-    let request = share.asked_deletions.pop_front();
-    subject.require_always(
-        Promise::ShareReplay,
-        request.is_some() || !subject.step.access.has_topic(subject.key.topic_id),
-        "the state of a share-partition was deleted without a request, and its topic exists",
-        format_args!("at {}", write.stamp.offset),
-    );
+    let step = subject.step;
+    let started_at = step.judge.map(|judge| judge.node.started_at);
+    let is_own = |it: &Deletion| it.host == *step.host && Some(it.read_at) >= started_at;
+    match share.asked_deletions.iter().position(is_own).map(|index| share.asked_deletions.remove(index)) {
+        Some(request) if request.has_timed_out => subject.unjudged(Promise::ShareReplay, Unknown::Outcome),
+        request => subject.require_always(
+            Promise::ShareReplay,
+            request.is_some() || !step.access.has_topic(subject.key.topic_id),
+            "the state of a share-partition was deleted without a request, and its topic exists",
+            format_args!("at {}", write.stamp.offset),
+        ),
+    }
     share.last_tombstone = Some(write.stamp.offset);
     share.stored.push(write.stamp, None);
 }
@@ -182,21 +187,19 @@ fn judge_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Co
     let Some(source) = subject.source(Promise::ShareStart) else { return };
     // The result of `share.auto.offset.reset` is stored only with the first write.
     let from = if before.start < 0 { term.loaded_start } else { before.start };
-    let passed = first_to_judge(source, source.unfinished(from..after.start, term));
     subject.require_none(
         Promise::ShareStart,
-        passed,
+        source.unfinished(from..after.start, term),
         "the stored start offset passed a record that is not finished",
-        format_args!("offset {}, from {from} to {}", Or(passed, "none"), after.start),
+        format_args!("from {from} to {}", after.start),
     );
     for (offsets, _) in after.states.within(ALL).filter(|(_, state)| state.is_finished()) {
         for new in term.stored_finished.gaps(offsets) {
-            let wrong = first_to_judge(source, source.unfinished(new, term));
             subject.require_none(
                 Promise::ShareComplete,
-                wrong,
+                source.unfinished(new, term),
                 "a record was stored as finished without an accept, a reject or its last delivery",
-                format_args!("offset {}", Or(wrong, "none")),
+                format_args!("in the state with {after}"),
             );
         }
     }

@@ -1,5 +1,7 @@
 //! Reads the messages of the two coordinators, and gives each of their share-partitions to its rules.
 
+use std::sync::Arc;
+
 use protocol::messages as m;
 use protocol::{ApiKey, ErrorCode};
 use runtime::WireMessage;
@@ -8,7 +10,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::ruling::{OrSkip, Ruling, Skip};
 use crate::rules::shares::followed::{Followed, Shares};
 use crate::rules::shares::losses::has_taken;
-use crate::rules::shares::state::{Key, RequestId};
+use crate::rules::shares::state::{Deletion, Key, RequestId};
 use crate::rules::shares::subject::Step;
 use crate::rules::shares::{coordinator, offsets};
 
@@ -29,7 +31,12 @@ impl Shares {
                 for topic in &request.topics {
                     for part in &topic.partitions {
                         let key = Key::new(&request.group_id, topic.topic_id, part.partition);
-                        self.0.entry(key).or_default().share.asked_deletions.push_back(RequestId::of(message));
+                        self.0.entry(key).or_default().share.asked_deletions.push(Deletion {
+                            request: RequestId::of(message),
+                            host: Arc::clone(step.host),
+                            read_at: step.now,
+                            has_timed_out: false,
+                        });
                     }
                 }
             }
@@ -58,7 +65,11 @@ impl Shares {
             && start >= 0
         {
             for border in log.borders().filter(|border| border.served_until >= term.initialized.0) {
-                records.is_epoch_reused |= group.share_epochs.iter().any(|stamp| has_taken(&border.loss, *stamp));
+                for (stamp, epoch) in &group.share_epochs {
+                    // Compaction may have dropped the record of this epoch for a later one.
+                    let keeps_epoch = *epoch == Some(state_epoch) || border.is_compacted;
+                    records.is_epoch_reused |= keeps_epoch && has_taken(&border.loss, *stamp);
+                }
             }
         }
     }
@@ -112,12 +123,17 @@ impl Shares {
         let (request, response) = x.decode::<m::DeleteShareGroupStateRequest>()?;
         for topic in &response.results {
             for result in &topic.partitions {
-                let error = ErrorCode::from_code(result.error_code);
-                if !matches!(error, ErrorCode::CoordinatorNotAvailable | ErrorCode::RequestTimedOut)
-                    && let Some(followed) =
-                        self.0.get_mut(&Key::new(&request.group_id, topic.topic_id, result.partition))
+                let key = Key::new(&request.group_id, topic.topic_id, result.partition);
+                let asked = &mut self.0.entry(key).or_default().share.asked_deletions;
+                if let Some(index) =
+                    asked.iter().position(|it| it.request == RequestId::of(x.request) && !it.has_timed_out)
                 {
-                    followed.share.asked_deletions.retain(|id| *id != RequestId::of(x.request));
+                    match ErrorCode::from_code(result.error_code) {
+                        ErrorCode::CoordinatorNotAvailable | ErrorCode::RequestTimedOut => {
+                            asked[index].has_timed_out = true
+                        }
+                        _ => drop(asked.remove(index)),
+                    }
                 }
             }
         }

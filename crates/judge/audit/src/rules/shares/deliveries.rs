@@ -1,14 +1,14 @@
 //! A leader gives records to a member: none that is done or locked, with the next count, and within the window.
 
 use check::Reason;
+use check::lost::GROUP_CROSSED;
 use history::Seconds;
 use protocol::Str;
-use protocol::run_time::{Time, nanos};
+use protocol::run_time::nanos;
 use runtime::ShareLimits;
 
 use crate::rules::judge::Promise;
 use crate::rules::ruling::Unknown;
-use crate::rules::shares::losses::Part;
 use crate::rules::shares::settings::InWords;
 use crate::rules::shares::spans::{Offsets, Shown};
 use crate::rules::shares::state::{Confirmed, Delivery, Leader, Term};
@@ -79,7 +79,7 @@ fn judge_settings(subject: &Subject<'_>, used: ShareLimits) {
 
 fn judge_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
     let claim = "a record was delivered again after its accept or reject was confirmed";
-    for (offsets, confirmed) in term.done.within(acquired.offsets.clone()) {
+    for (offsets, confirmed) in term.done.each_within(acquired.offsets.clone()) {
         // A leader that was replaced cannot know what its successor has confirmed.
         if leader.epoch < confirmed.leader_epoch {
             subject.unjudged(Promise::ShareDone, Unknown::Change);
@@ -97,12 +97,11 @@ fn judge_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Ac
 /// Why a leader may not know what was confirmed of these offsets. A border has taken the states of all of them, or the
 /// record that kept the earlier leader from writing.
 fn why_unaware(subject: &Subject<'_>, leader: &Leader, confirmed: &Confirmed, offsets: &Offsets) -> Option<Reason> {
-    if confirmed.leader_epoch < leader.epoch
-        && let Some(why) = subject.why_forgotten(&Part::Fence(leader.epoch), Time::ZERO)
-    {
-        return Some(why);
-    }
-    subject.why_forgotten(&Part::States(offsets.clone()), confirmed.asked_at)
+    let records = subject.state_records;
+    let ledger = subject.step.ledger;
+    let is_lost = records.has_lost_fence(ledger, leader.epoch, confirmed)
+        || records.has_lost_states(ledger, offsets.clone(), confirmed);
+    is_lost.then_some(GROUP_CROSSED).or_else(|| subject.why_forgotten())
 }
 
 fn judge_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) {
@@ -153,7 +152,7 @@ fn judge_count(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &A
         let detail = format_args!("{count} after {before} for {}", Shown(&first));
         let claim = "a delivery count includes deliveries that did not happen";
         subject.require(Promise::ShareCount, count <= before + 1, claim, detail);
-        for (offsets, release) in term.released.within(first.clone()) {
+        for (offsets, release) in term.released.each_within(first.clone()) {
             if release.leader_epoch <= leader.epoch {
                 let detail = format_args!("{count} after {} for {}", release.count, Shown(&offsets));
                 let claim = "a delivery count is not above that of a confirmed release";

@@ -6,16 +6,16 @@ use check::lost::GROUP_CROSSED;
 use check::obstacle::obstacle;
 use check::{Reason, Tally, Violation};
 use history::{QueueDrain, Seconds, UpsetBy};
-use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Offset, TopicPartition};
 
 use crate::damage::{DAMAGED, has_damaged_log};
 use crate::ledger::Ledger;
 use crate::rules::model::cluster::{Cluster, client_name};
+use crate::rules::reasons::DELETED;
 use crate::rules::ruling::Unknown;
 use crate::rules::shares::followed::Followed;
-use crate::rules::shares::losses::{Part, first_to_judge, has_lost_record};
+use crate::rules::shares::losses::{Part, has_lost_record, items_of};
 use crate::rules::shares::source::Source;
 use crate::rules::shares::state::Key;
 use crate::run_end::RunEnd;
@@ -34,6 +34,14 @@ impl<'a> End<'a> {
         Some(TopicPartition::new(self.cluster.topics.get(&key.topic_id)?.clone(), key.partition))
     }
 
+    /// Whether a load of the group reads the topic of this partition.
+    fn reads(self, group: &str, partition: &TopicPartition) -> bool {
+        let history = &self.run.history;
+        let topic = client_name(partition).topic;
+        let mut loads = history.queues.groups.iter().filter(|(_, name)| *name == group);
+        loads.any(|(load, _)| history.loads[usize::from(*load)].topic == topic.as_str())
+    }
+
     fn source(self, partition: &TopicPartition) -> Option<Source<'a>> {
         Some(Source { log: self.cluster.logs.get(partition)?, ledger: self.ledger.logs.get(partition)? })
     }
@@ -42,8 +50,9 @@ impl<'a> End<'a> {
 /// `shares` are the share-partitions of the drained group.
 pub fn judge(end: End<'_>, drain: &QueueDrain, shares: &[(&Key, &Followed)], tally: &mut Tally) {
     let mut present = BTreeMap::new();
-    for (key, followed) in shares.iter().filter(|(key, _)| !end.cluster.deleted.contains(&key.topic_id)) {
+    for (key, followed) in shares {
         match end.partition(key) {
+            _ if end.cluster.deleted.contains(&key.topic_id) => tally.excuse(1, DELETED),
             Some(partition) => _ = present.insert(partition, *followed),
             None => tally.excuse(1, Reason::from(Unknown::Topic)),
         }
@@ -75,10 +84,11 @@ fn judge_lags(end: End<'_>, drain: &QueueDrain, shares: &BTreeMap<TopicPartition
     let coordinates = |it: &TopicPartition| {
         it.topic == OFFSETS_TOPIC || it.topic == SHARE_GROUPS_TOPIC || awaits_markers && it.topic == TRANSACTIONS_TOPIC
     };
-    let is_read = |it: &TopicPartition| shares.is_empty() || shares.keys().any(|known| known.topic == it.topic);
+    let is_read = |it: &TopicPartition| end.reads(&drain.group, it);
+    let run = end.run.black_box();
+    let of_group = obstacle(&run, coordinates).map(Reason::excuse).or_else(|| why_damaged(end, coordinates));
     // One request has the lags of all partitions, and waits for each leader.
-    let obstacle = obstacle(&end.run.black_box(), |it| coordinates(it) || is_read(it)).map(Reason::excuse);
-    let of_group = obstacle.or_else(|| why_damaged(end, coordinates));
+    let of_report = obstacle(&run, is_read).map(Reason::excuse);
     let breach = || {
         let lags = Vec::from_iter(drain.lags.iter().map(|(partition, lag)| format!("{lag} in {partition}")));
         violation(drain, "the lag of a share group did not reach 0 after the faults")
@@ -91,12 +101,15 @@ fn judge_lags(end: End<'_>, drain: &QueueDrain, shares: &BTreeMap<TopicPartition
             lagging.push(partition);
         }
     }
-    if shares.is_empty() || lagging.is_empty() {
-        return tally.count_breach(of_group, breach);
+    if lagging.is_empty() {
+        return tally.count_breach(of_group.or(of_report), breach);
     }
     for partition in lagging {
         let is_lost = shares.get(partition).is_some_and(|followed| is_blocked_by_loss(end, partition, followed));
-        let excuse = of_group.or(is_lost.then_some(GROUP_CROSSED)).or_else(|| why_damaged(end, |it| it == partition));
+        let is_reported = drain.lags.get(&client_name(partition)).is_some_and(|lag| *lag >= 0);
+        let of_leader = if is_reported { obstacle(&run, |it| it == partition).map(Reason::excuse) } else { of_report };
+        let excuse = of_group.or(of_leader).or(is_lost.then_some(GROUP_CROSSED));
+        let excuse = excuse.or_else(|| why_damaged(end, |it| it == partition));
         tally.count_breach(excuse, || breach().with("partition", partition.to_string()));
     }
 }
@@ -114,11 +127,12 @@ fn judge_finished(
     let term = share.terms.values().next_back().ok_or(Unknown::Unwritten)?;
     let source = end.source(partition).ok_or(Unknown::Log)?;
     let start = term.stored_start.max(term.loaded_start);
-    tally.judged += 1;
-    if let Some(offset) = first_to_judge(source, source.unfinished(start..read.end.0, term)) {
-        let is_lost = has_lost_record(source, offset) || records.has_lost(end.ledger, &Part::Whole, Time::ZERO);
+    let unfinished = items_of(source, source.unfinished(start..read.end.0, term));
+    tally.judged += u64::from(unfinished.is_empty());
+    for offset in unfinished {
+        let is_lost = has_lost_record(source, offset) || records.has_lost(end.ledger, &Part::Whole);
         let damage = why_damaged(end, |it| it == partition || Some(it) == records.home.as_ref());
-        tally.breach_unless(is_lost.then_some(GROUP_CROSSED).or(damage), || {
+        tally.count_breach(is_lost.then_some(GROUP_CROSSED).or(damage), || {
             violation(drain, "a share group has no lag although a record is not finished")
                 .with_place("record", (partition, Offset(offset)))
         });
@@ -128,7 +142,7 @@ fn judge_finished(
 
 /// Whether a border has taken what a share-partition needs to reach a lag of 0: its state, or the end of a transaction.
 fn is_blocked_by_loss(end: End<'_>, partition: &TopicPartition, Followed { share, records }: &Followed) -> bool {
-    if records.has_lost(end.ledger, &Part::Initialization, Time::ZERO) {
+    if records.has_lost(end.ledger, &Part::Initialization) {
         return true;
     }
     let Some(source) = end.source(partition) else { return false };
@@ -140,9 +154,9 @@ fn is_blocked_by_loss(end: End<'_>, partition: &TopicPartition, Followed { share
     }
     let stable = source.view().and_then(|view| source.log.last_stable(view, committed));
     let Some(open) = stable.filter(|stable| *stable < committed && !term.reads_aborted) else { return false };
-    let producer = source.producer_at(open.0);
+    let producer = source.batch_at(open.0).and_then(|(_, batch)| batch.producer).map(|it| (it.id, it.epoch));
     let mut upsets = end.run.crashes.log_facts.upsets.iter();
-    has_lost_record(source, open.0) || upsets.any(|it| it.by == UpsetBy::Loss && Some(it.producer.0) == producer)
+    has_lost_record(source, open.0) || upsets.any(|it| it.by == UpsetBy::Loss && Some(it.producer) == producer)
 }
 
 /// Whether a partition that the group `needs` has a damaged log at its leader.

@@ -8,6 +8,7 @@ use crate::ledger::{self, Ledger};
 use crate::rules::model::lineage::Stamp;
 use crate::rules::shares::source::Source;
 use crate::rules::shares::spans::{Offsets, Spans};
+use crate::rules::shares::state::Confirmed;
 
 /// What a record of `__share_group_state` is the only one to store.
 #[derive(Clone, PartialEq)]
@@ -37,30 +38,66 @@ impl StateRecords {
         self.parts.push((stamp, part));
     }
 
-    /// Whether elections have lost all of `needed` at this time or later. An earlier loss cannot have taken what a
-    /// request of that time has stored.
-    pub fn has_lost(&self, ledger: &Ledger, needed: &Part, since: Time) -> bool {
+    fn log<'a>(&self, ledger: &'a Ledger) -> Option<&'a ledger::Log> {
+        ledger.logs.get(self.home.as_ref()?)
+    }
+
+    /// Whether elections have lost this part or the whole, and no initialization has followed.
+    pub fn has_lost(&self, ledger: &Ledger, needed: &Part) -> bool {
         if self.is_epoch_reused {
             return true;
         }
-        let Some(log) = self.home.as_ref().and_then(|home| ledger.logs.get(home)) else { return false };
-        let mut lost_states = Spans::default();
-        let mut is_initialized_anew = false;
+        let Some(log) = self.log(ledger) else { return false };
         for (stamp, part) in self.parts.iter().rev() {
-            let Some(lost_at) = lost_at(log, *stamp) else {
-                is_initialized_anew |= *part == Part::Initialization;
-                continue;
-            };
-            match part {
-                Part::States(offsets) if since <= lost_at => lost_states.set(offsets.clone(), ()),
-                Part::Fence(_) if part == needed => return true,
-                Part::Initialization if part == needed && !is_initialized_anew => return true,
-                Part::Whole if !is_initialized_anew => return true,
+            match lost_at(log, *stamp) {
+                Some(_) if part == needed || *part == Part::Whole => return true,
+                None if *part == Part::Initialization => return false,
                 _ => {}
             }
         }
-        matches!(needed, Part::States(offsets) if lost_states.gaps(offsets.clone()).is_empty())
+        false
     }
+
+    /// Whether elections have lost what an acknowledgement had stored of all these offsets. That was written before
+    /// the response, and lost after the request.
+    pub fn has_lost_states(&self, ledger: &Ledger, offsets: Offsets, confirmed: &Confirmed) -> bool {
+        let Some(log) = self.log(ledger) else { return false };
+        let mut lost = Spans::default();
+        for (stamp, part) in self.written_before(confirmed) {
+            if let Part::States(written) = part
+                && lost_at(log, *stamp) >= Some(confirmed.asked_at)
+            {
+                lost.set(written.clone(), ());
+            }
+        }
+        lost.gaps(offsets).is_empty()
+    }
+
+    /// Whether an earlier leader could confirm an acknowledgement because the fence of this epoch was lost.
+    pub fn has_lost_fence(&self, ledger: &Ledger, epoch: LeaderEpoch, confirmed: &Confirmed) -> bool {
+        let Some(log) = self.log(ledger) else { return false };
+        let mut is_lost = false;
+        let mut is_fenced = false;
+        for (stamp, part) in self.written_before(confirmed) {
+            match *part {
+                Part::Initialization => is_fenced = false,
+                Part::Fence(fence) if fence > confirmed.leader_epoch => {
+                    is_lost |= fence == epoch && lost_at(log, *stamp).is_some();
+                    is_fenced |= stamp.at < confirmed.asked_at && is_committed(log, *stamp);
+                }
+                _ => {}
+            }
+        }
+        is_lost && !is_fenced
+    }
+
+    fn written_before(&self, confirmed: &Confirmed) -> impl Iterator<Item = &(Stamp, Part)> {
+        self.parts.iter().filter(|(stamp, _)| stamp.at <= confirmed.answered_at)
+    }
+}
+
+fn is_committed(log: &ledger::Log, stamp: Stamp) -> bool {
+    log.origins.has_batch_at(stamp.offset) && log.origins.epoch_at(stamp.offset) == Some(stamp.epoch)
 }
 
 /// When an election has lost a record; or later, when its former leader committed for the last time.
@@ -72,11 +109,16 @@ pub fn has_taken(loss: &LossyElection, stamp: Stamp) -> bool {
     stamp.epoch < loss.leader_epoch && loss.offsets.contains(&stamp.offset)
 }
 
-/// Of the offsets that break a rule: the first one that no border excuses, or else the first one.
-pub fn first_to_judge(source: Source<'_>, wrong: impl Iterator<Item = i64>) -> Option<i64> {
-    let mut wrong = wrong.peekable();
-    let first = *wrong.peek()?;
-    Some(wrong.find(|offset| !has_lost_record(source, *offset)).unwrap_or(first))
+/// Of the offsets that break a rule: all up to the first one whose record no election has lost. Each is one item.
+pub fn items_of(source: Source<'_>, wrong: impl Iterator<Item = i64>) -> Vec<i64> {
+    let mut items = Vec::new();
+    for offset in wrong {
+        items.push(offset);
+        if !has_lost_record(source, offset) {
+            break;
+        }
+    }
+    items
 }
 
 /// Whether an election has lost the record at an offset, or the marker that had ended its transaction.

@@ -1,10 +1,10 @@
 //! What an administrator is told of a share group's offsets.
 
 use check::Reason;
+use check::lost::GROUP_CROSSED;
 use protocol::run_time::Time;
 
 use crate::rules::judge::Promise;
-use crate::rules::shares::losses::Part;
 use crate::rules::shares::spans::Offsets;
 use crate::rules::shares::state::{SharePartition, Term};
 use crate::rules::shares::subject::Subject;
@@ -38,12 +38,13 @@ pub fn described(subject: &Subject<'_>, share: &SharePartition, start: i64, lag:
 
 /// Why the share coordinator may not know that one of these records is done.
 fn why_any_forgotten(subject: &Subject<'_>, term: &Term, offsets: Offsets) -> Option<Reason> {
-    for (done, confirmed) in term.done.within(offsets) {
+    for (done, confirmations) in term.done.within(offsets) {
         for offset in done {
-            if let Some(why) = subject.why_forgotten(&Part::States(offset..offset + 1), confirmed.asked_at) {
-                return Some(why);
+            let is_lost = |it| subject.state_records.has_lost_states(subject.step.ledger, offset..offset + 1, it);
+            if confirmations.iter().all(is_lost) {
+                return Some(GROUP_CROSSED);
             }
         }
     }
-    None
+    subject.why_forgotten()
 }

@@ -10,12 +10,10 @@ use crate::rules::model::log::TransactionEnd;
 use crate::rules::model::replica::Replica;
 use crate::rules::reasons::REMOVED;
 use crate::rules::ruling::Unknown;
-use crate::rules::shares::losses::first_to_judge;
 use crate::rules::shares::source::Source;
 use crate::rules::shares::spans::{ALL, Shown, Spans, inclusive};
 use crate::rules::shares::state::{Leader, Term};
 use crate::rules::shares::subject::Subject;
-use crate::words::Or;
 
 /// A later delivery may have taken the records before the response leaves.
 pub fn judge_acquired(subject: &Subject<'_>, leader: &Leader, term: &Term, member: &Str, data: &PartitionData) {
@@ -69,13 +67,12 @@ pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
             judge_isolation(subject, source, replica, header, read_at);
         }
     }
-    let absent = first_to_judge(source, missing.within(ALL).flat_map(|(offsets, ())| source.records(offsets, term)));
-    subject.require_unless(
+    subject.require_none_unless(
         Promise::ShareTrue,
-        absent.is_none(),
-        || replica.damage.at(Offset(absent?), read_at).or(subject.why_replaced(absent?)),
+        missing.within(ALL).flat_map(|(offsets, ())| source.records(offsets, term)),
+        |absent| replica.damage.at(Offset(absent), read_at),
         "a ShareFetch response lacks a record that it names as acquired",
-        format_args!("offset {}", Or(absent, "none")),
+        format_args!("which is in none of its batches"),
     );
 }
 

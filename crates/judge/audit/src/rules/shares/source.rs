@@ -24,10 +24,15 @@ impl<'a> Source<'a> {
 
     /// The committed batch that has an offset, with its first offset.
     pub fn batch_at(self, offset: i64) -> Option<(i64, &'a FirstAppend)> {
-        // The ledger lacks a batch that its committing leader was not seen to append.
-        let of_leader = self.view().and_then(|view| view.epoch_at(Offset(offset)));
-        let batch = of_leader.and_then(|epoch| self.batch_of(epoch, offset));
-        batch.or_else(|| self.batch_of(self.ledger.origins.epoch_at(Offset(offset))?, offset))
+        let at = Offset(offset);
+        // Only the log of the leader tells which batch it has committed without a reported append.
+        if at < self.ledger.committed_end.0
+            && !self.ledger.origins.has_batch_at(at)
+            && let Some(epoch) = self.view().and_then(|view| view.epoch_at(at))
+        {
+            return self.batch_of(epoch, offset);
+        }
+        self.batch_of(self.ledger.origins.epoch_at(at)?, offset)
     }
 
     fn batch_of(self, epoch: LeaderEpoch, offset: i64) -> Option<(i64, &'a FirstAppend)> {

@@ -138,6 +138,18 @@ impl<T: Copy + Ord> Spans<T> {
     }
 }
 
+impl<T: Copy + PartialEq> Spans<Vec<T>> {
+    /// Adds a value to the list of each of these offsets.
+    pub fn push(&mut self, offsets: Offsets, value: T) {
+        self.set_or_change(offsets, vec![value], |known| known.push(value));
+    }
+
+    /// Each value of each list in a range.
+    pub fn each_within(&self, offsets: Offsets) -> impl Iterator<Item = (Offsets, &T)> {
+        self.within(offsets).flat_map(|(part, values)| values.iter().map(move |value| (part.clone(), value)))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,6 @@
 //! What is known of one partition in one share group: its stored states, its deliveries, and its leaders' locks.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,11 +38,19 @@ impl RequestId {
     }
 }
 
+/// A DeleteShareGroupState that a host has read.
+pub struct Deletion {
+    pub request: RequestId,
+    pub host: Arc<str>,
+    pub read_at: Time,
+    pub has_timed_out: bool,
+}
+
 #[derive(Default)]
 pub struct SharePartition {
     pub stored: Versions<Stored>,
     /// The requests to delete the state that may still lead to a tombstone, the oldest first.
-    pub asked_deletions: VecDeque<RequestId>,
+    pub asked_deletions: Vec<Deletion>,
     /// The one that was written last, in whichever log.
     pub last_tombstone: Option<Offset>,
     /// The state epochs that initializations have asked for.
@@ -138,10 +146,10 @@ pub struct Term {
     pub reads_aborted: bool,
     /// The highest delivery count.
     pub counts: Spans<i16>,
-    /// The last release that was confirmed.
-    pub released: Spans<Confirmed>,
-    /// The last accept or reject that was confirmed.
-    pub done: Spans<Confirmed>,
+    /// The releases that were confirmed.
+    pub released: Spans<Vec<Confirmed>>,
+    /// The accepts and rejects that were confirmed.
+    pub done: Spans<Vec<Confirmed>>,
     pub last_done_at: Time,
     /// How many events may have finished a record: requests of its holders, and deliveries at the limit.
     pub endings: Spans<u32>,
@@ -175,11 +183,12 @@ impl Term {
     }
 }
 
-/// An acknowledgement that a leader has confirmed. The later of two is the greater one.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// An acknowledgement that a leader has confirmed.
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Confirmed {
     /// When the leader read the request.
     pub asked_at: Time,
+    pub answered_at: Time,
     /// The count of the delivery.
     pub count: i16,
     pub leader_epoch: LeaderEpoch,

@@ -106,13 +106,33 @@ impl<'a> Subject<'a> {
     /// Judges a rule that rests on the stored state as a whole.
     #[track_caller]
     pub fn require(&self, promise: Promise, holds: bool, claim: &str, detail: Arguments<'_>) {
-        self.require_unless(promise, holds, || self.why_forgotten(&Part::Whole, Time::ZERO), claim, detail);
+        self.require_unless(promise, holds, || self.why_forgotten(), claim, detail);
     }
 
-    /// Judges a rule about the records of the log. `wrong` is what [`losses::first_to_judge`] has chosen.
+    /// Judges a rule about the records of the log, which these offsets break. The evidence names one before `detail`.
     #[track_caller]
-    pub fn require_none(&self, promise: Promise, wrong: Option<i64>, claim: &str, detail: Arguments<'_>) {
-        self.require_unless(promise, wrong.is_none(), || self.why_replaced(wrong?), claim, detail);
+    pub fn require_none(&self, promise: Promise, wrong: impl Iterator<Item = i64>, claim: &str, detail: Arguments<'_>) {
+        self.require_none_unless(promise, wrong, |_| None, claim, detail);
+    }
+
+    #[track_caller]
+    pub fn require_none_unless(
+        &self,
+        promise: Promise,
+        wrong: impl Iterator<Item = i64>,
+        excuse: impl Fn(i64) -> Option<Reason>,
+        claim: &str,
+        detail: Arguments<'_>,
+    ) {
+        let Some(source) = self.source(promise) else { return };
+        let items = losses::items_of(source, wrong);
+        if items.is_empty() {
+            self.require_always(promise, true, claim, detail);
+        }
+        for offset in items {
+            let excuse = || excuse(offset).or_else(|| self.why_replaced(offset));
+            self.require_unless(promise, false, excuse, claim, format_args!("offset {offset}, {detail}"));
+        }
     }
 
     #[track_caller]
@@ -134,15 +154,15 @@ impl<'a> Subject<'a> {
         self.step.cluster.deleted.contains(&self.key.topic_id).then_some(DELETED)
     }
 
-    /// Why the share coordinator may lack this part of the state, which was stored at this time or later.
-    pub fn why_forgotten(&self, part: &Part, since: Time) -> Option<Reason> {
-        self.state_records.has_lost(self.step.ledger, part, since).then_some(GROUP_CROSSED)
+    /// Why the share coordinator may lack the state as a whole.
+    pub fn why_forgotten(&self) -> Option<Reason> {
+        self.state_records.has_lost(self.step.ledger, &Part::Whole).then_some(GROUP_CROSSED)
     }
 
     /// Why a leader may have taken this offset for something else than the log now has there.
     pub fn why_replaced(&self, offset: i64) -> Option<Reason> {
         let is_lost = self.known_source().is_some_and(|source| losses::has_lost_record(source, offset));
-        is_lost.then_some(GROUP_CROSSED).or_else(|| self.why_forgotten(&Part::Whole, Time::ZERO))
+        is_lost.then_some(GROUP_CROSSED).or_else(|| self.why_forgotten())
     }
 
     fn known_source(&self) -> Option<Source<'a>> {

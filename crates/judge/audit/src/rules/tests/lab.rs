@@ -164,6 +164,11 @@ impl Lab {
         reasons.into_iter().collect()
     }
 
+    /// How many items were set aside for a reason.
+    pub fn set_aside(&self, why: check::Reason) -> u64 {
+        self.dispatcher.tallies.borrow().iter().filter_map(|tally| tally.excused.get(&why)).sum()
+    }
+
     pub fn event(&mut self, what: Observation) {
         self.now_ns += 1_000;
         let host = format!("b{}", self.node).into();

@@ -1,19 +1,19 @@
 //! What a border excuses, and the nearest breach that it does not.
 
+use check::lost::GROUP_CROSSED;
+use protocol::Offset;
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC as STATE};
-use protocol::{ErrorCode, Offset};
 use runtime::Observation;
 
-use crate::rules::tests::lab::{ORDERS, batch, key, marker, partition, pick, value};
-use crate::rules::tests::shares::steps::{RELEASE, deletion, queue};
+use crate::rules::tests::lab::{Lab, ORDERS, batch, key, marker, partition, pick, value};
+use crate::rules::tests::shares::steps::{ACCEPT, RELEASE, deletion, queue};
 
 #[test]
 fn a_border_in_the_state_topic_excuses_only_what_it_has_lost() {
     let claim = "a record was delivered again after its accept or reject was confirmed";
     queue(claim, 2, |lab, wrong| {
         for offset in [0, 1] {
-            lab.finish(offset);
-            lab.update(0, offset, &[offset]);
+            lab.settle(offset, 1, ACCEPT);
         }
         lab.lose(STATE, 2);
         lab.load(2, 1);
@@ -40,12 +40,8 @@ fn a_border_in_the_state_topic_excuses_only_what_it_has_lost() {
         lab.acquire("b", 0..1, 1);
     });
     queue("a delivery count is not above that of a confirmed release", 2, |lab, wrong| {
-        lab.acquire("a", 0..2, 1);
         for offset in [0, 1] {
-            lab.acknowledge("a", offset, RELEASE, ErrorCode::None);
-            let range =
-                m!(share_update_value::StateBatch { first_offset: offset, last_offset: offset, delivery_count: 1 });
-            lab.store(1, Some(value(&m!(ShareUpdateValue { state_batches: vec![range] }))));
+            lab.settle(offset, 1, RELEASE);
         }
         lab.lose(STATE, 2);
         lab.load(2, 1);
@@ -71,13 +67,17 @@ fn a_border_in_the_partition_excuses_only_its_offsets_and_the_transactions_of_it
     });
 }
 
+fn write_epoch(lab: &mut Lab, group: &str, epoch: i32) {
+    lab.record(OFFSETS_TOPIC, key(11, &[group]), Some(value(&m!(ShareGroupMetadataValue { epoch }))));
+}
+
 #[test]
 fn a_border_in_the_log_of_the_group_excuses_only_a_state_epoch_that_is_used_again() {
     queue("the stored start offset fell within a state epoch", 1, |lab, wrong| {
         lab.finish(0);
         lab.update(0, 1, &[]);
         lab.coordinate(OFFSETS_TOPIC);
-        lab.record(OFFSETS_TOPIC, key(11, &["queue"]), None);
+        write_epoch(lab, "queue", 1);
         lab.lose(OFFSETS_TOPIC, 0);
         if wrong { lab.snapshot(1, 0, &[]) } else { lab.initialize(1, 0) }
     });
@@ -89,9 +89,9 @@ fn a_state_epoch_may_be_used_again_only_if_the_group_has_lost_its_own_epoch() {
         lab.finish(0);
         lab.update(0, 1, &[]);
         lab.coordinate(OFFSETS_TOPIC);
-        for group in ["queue", "other"] {
-            lab.record(OFFSETS_TOPIC, key(11, &[group]), None);
-        }
+        write_epoch(lab, "queue", 1);
+        write_epoch(lab, "queue", 2);
+        write_epoch(lab, "other", 1);
         lab.lose(OFFSETS_TOPIC, pick(wrong, 1, 0));
         lab.initialize(1, 0);
     });
@@ -101,8 +101,7 @@ fn a_state_epoch_may_be_used_again_only_if_the_group_has_lost_its_own_epoch() {
 fn a_lost_write_does_not_excuse_what_is_confirmed_later() {
     for state_epoch in [1, 2] {
         queue("a record was delivered again after its accept or reject was confirmed", 1, |lab, wrong| {
-            lab.finish(0);
-            lab.update(0, 0, &[0]);
+            lab.settle(0, 1, ACCEPT);
             lab.lose(STATE, 1);
             lab.wait(1);
             lab.initialize(state_epoch, 0);
@@ -130,9 +129,46 @@ fn a_lost_tombstone_excuses_until_the_next_initialization() {
 }
 
 #[test]
-fn a_lost_record_does_not_hide_the_one_behind_it() {
-    queue("the stored start offset passed a record that is not finished", 1, |lab, wrong| {
+fn each_lost_record_is_counted_and_does_not_hide_the_one_behind_it() {
+    queue("the stored start offset passed a record that is not finished", 3, |lab, wrong| {
         lab.lose(ORDERS, 0);
-        lab.update(0, pick(wrong, 2, 1), &[]);
+        lab.update(0, pick(wrong, 4, 3), &[]);
+        assert_eq!(lab.set_aside(GROUP_CROSSED), 3);
+    });
+}
+
+#[test]
+fn a_lost_write_does_not_excuse_what_was_confirmed_before() {
+    queue("a delivery count is not above that of a confirmed release", 1, |lab, wrong| {
+        lab.settle(0, 1, RELEASE);
+        lab.settle(0, 2, RELEASE);
+        lab.lose(STATE, 2);
+        lab.load(2, 1);
+        lab.acquire("b", 0..1, pick(wrong, 1, 2));
+    });
+}
+
+#[test]
+fn a_lost_fence_excuses_only_what_is_confirmed_after_it_and_without_another_fence() {
+    let fence = |lab: &mut Lab, epoch| {
+        lab.read_state(epoch, &[]);
+        lab.update(epoch, 0, &[]);
+    };
+    let claim = "a record was delivered again after its accept or reject was confirmed";
+    queue(claim, 2, |lab, wrong| {
+        lab.finish(0);
+        fence(lab, 2);
+        lab.lose(STATE, 1);
+        lab.finish(1);
+        lab.load(2, 1);
+        lab.acquire("b", pick(wrong, 0..1, 1..2), 1);
+    });
+    queue(claim, 1, |lab, wrong| {
+        fence(lab, 2);
+        fence(lab, 3);
+        lab.lose(STATE, pick(wrong, 2, 1));
+        lab.finish(0);
+        lab.load(3, 1);
+        lab.acquire("b", 0..1, 1);
     });
 }

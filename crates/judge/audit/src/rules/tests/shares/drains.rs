@@ -1,18 +1,21 @@
 //! The end of a run.
 
-use history::{PartitionRead, QueueDrain, Upset, UpsetBy, Value};
+use history::{PartitionRead, QueueDrain, Stuck, StuckClass, Upset, UpsetBy, Value};
 use protocol::topics::SHARE_GROUPS_TOPIC as STATE;
-use protocol::{ErrorCode, Offset, TopicPartition};
+use protocol::{ErrorCode, NodeId, Offset, TopicPartition};
+use runtime::Damage;
 
-use crate::rules::tests::lab::{Lab, ORDERS, batch, marker, pick};
+use crate::rules::reasons::DELETED;
+use crate::rules::tests::lab::{Lab, ORDERS, batch, marker, partition, pick};
 use crate::rules::tests::shares::steps::{ACCEPT, RELEASE, queue};
-use crate::run_end::RunEnd;
+use crate::run_end::{HostDisk, RunEnd};
 
 const LAGS: &str = "the lag of a share group did not reach 0 after the faults";
 
 /// The partitions of `orders` have a record each, and these lags.
 fn with_lags(lags: &[i64]) -> RunEnd {
-    let mut run = RunEnd::default();
+    let mut run = RunEnd { history: history::sample::history(), ..RunEnd::default() };
+    run.history.queues.groups.insert(1, "queue".to_owned());
     let mut drain = QueueDrain::default();
     drain.group = "queue".to_owned();
     drain.is_empty = lags.iter().all(|lag| *lag == 0);
@@ -89,10 +92,60 @@ fn an_open_transaction_excuses_a_lag_only_if_a_border_has_taken_its_marker_or_it
         lab.lose(ORDERS, 1);
         drain(lab, &[1]);
     });
-    queue(LAGS, 0, |lab, wrong| {
-        open_transaction(lab);
+    for other in [(8, 0), (7, 1)] {
+        queue(LAGS, 0, |lab, wrong| {
+            open_transaction(lab);
+            let mut run = with_lags(&[1]);
+            run.crashes.log_facts.upsets.push(Upset::new(pick(wrong, other, (7, 0)), 0, UpsetBy::Loss));
+            lab.dispatcher.judge_drains(&run);
+        });
+    }
+}
+
+fn drain_without(lab: &mut Lab, stuck: TopicPartition, lags: &[i64]) {
+    let mut run = with_lags(lags);
+    let class = StuckClass::NoEligibleLeader;
+    run.stuck.push(Stuck { in_core: false, partition: Some(stuck), class, allowed: true, why: String::new() });
+    lab.dispatcher.judge_drains(&run);
+}
+
+#[test]
+fn a_partition_without_a_leader_excuses_its_own_lag_and_those_that_are_not_reported() {
+    queue(LAGS, 1, |lab, wrong| drain_without(lab, partition(ORDERS), &[1, pick(wrong, 1, -1)]));
+    queue(LAGS, 1, |lab, wrong| drain_without(lab, partition(pick(wrong, "other", STATE)), &[-1, -1]));
+}
+
+#[test]
+fn only_damage_at_the_leader_of_a_needed_log_excuses_a_lag() {
+    for other in [(2, ORDERS), (1, "other")] {
+        queue(LAGS, 1, |lab, wrong| {
+            let (node, topic) = pick(wrong, other, (1, ORDERS));
+            let damage = vec![Damage { path: format!("{topic}-0/{:020}.log", 0), from: 0, to: 1, word: "bit_rot" }];
+            let mut run = with_lags(&[1]);
+            run.disks.push(HostDisk { host: format!("b{node}").into(), node: NodeId(node), files: [].into(), damage });
+            lab.dispatcher.judge_drains(&run);
+        });
+    }
+}
+
+#[test]
+fn a_topic_without_a_share_partition_needs_its_own_excuse() {
+    queue(LAGS, 1, |lab, wrong| {
+        lab.lose(STATE, 0);
         let mut run = with_lags(&[1]);
-        run.crashes.log_facts.upsets.push(Upset::new((pick(wrong, 8, 7), 0), 0, UpsetBy::Loss));
+        let read = run.read_back.partitions[&partition(ORDERS)].clone();
+        run.read_back.partitions.insert(partition("audit"), read);
+        run.history.loads[0].topic = "audit".to_owned();
+        run.history.queues.groups.insert(0, pick(wrong, "queue", "other").to_owned());
         lab.dispatcher.judge_drains(&run);
+    });
+}
+
+#[test]
+fn a_share_partition_of_a_deleted_topic_is_counted() {
+    queue("a share group has no lag although a record is not finished", 1, |lab, wrong| {
+        lab.delete(pick(wrong, "other", ORDERS));
+        drain(lab, &[0]);
+        assert_eq!(lab.set_aside(DELETED), pick(wrong, 0, 1));
     });
 }

@@ -308,6 +308,13 @@ fn the_state_topic_has_what_the_coordinator_knows() {
         let result = m!(delete_share_group_state_response::DeleteStateResult { topic_id: ORDERS_ID, partitions });
         lab.call((deletion(), m!(DeleteShareGroupStateResponse { results: vec![result] })));
         lab.store(0, None);
+        assert_eq!(lab.set_aside(Unknown::Outcome.into()), pick(wrong, 0, 1));
+    });
+    queue(claim, 1, |lab, wrong| {
+        lab.node = pick(wrong, 2, 1);
+        lab.read(&deletion());
+        lab.node = 1;
+        lab.store(0, None);
     });
     queue(claim, 1, |lab, wrong| {
         lab.apply(2, m!(RemoveTopicRecord { topic_id: pick(wrong, Uuid::ZERO, ORDERS_ID) }));

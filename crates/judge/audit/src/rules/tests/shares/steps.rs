@@ -4,7 +4,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use protocol::batch::Batch;
-use protocol::messages::{DeleteShareGroupStateRequest, ShareFetchRequest, ShareFetchResponse};
+use protocol::messages::{
+    DeleteShareGroupStateRequest, ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest,
+    ShareFetchResponse,
+};
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC as STATE};
 use protocol::{Bytes, ErrorCode, LeaderEpoch, MetadataRecord, NodeId, Offset, PartitionEpoch, Uuid};
 use runtime::observation::ProducerBatch;
@@ -102,19 +105,21 @@ impl Lab {
     }
 
     pub(super) fn acknowledge(&mut self, member: &str, offset: i64, kind: i8, error: ErrorCode) {
-        let acknowledgement_batches = vec![m!(share_acknowledge_request::AcknowledgementBatch {
+        self.call(acknowledgement(member, offset, kind, error));
+    }
+
+    /// Member `a` gets a record and accepts or releases it. The new state is written before the response.
+    pub(super) fn settle(&mut self, offset: i64, delivery_count: i16, kind: i8) {
+        self.acquire("a", offset..offset + 1, delivery_count);
+        let (request, response) = acknowledgement("a", offset, kind, ErrorCode::None);
+        let delivery_state = if kind == ACCEPT { 2 } else { 0 };
+        let state_batches = vec![m!(share_update_value::StateBatch {
             first_offset: offset,
             last_offset: offset,
-            acknowledge_types: vec![kind]
+            delivery_state,
+            delivery_count
         })];
-        let partitions = vec![m!(share_acknowledge_request::AcknowledgePartition { acknowledgement_batches })];
-        let topics = vec![m!(share_acknowledge_request::AcknowledgeTopic { topic_id: ORDERS_ID, partitions })];
-        let partitions = vec![m!(share_acknowledge_response::PartitionData { error_code: error.code() })];
-        let topic = m!(share_acknowledge_response::ShareAcknowledgeTopicResponse { topic_id: ORDERS_ID, partitions });
-        self.call((
-            m!(ShareAcknowledgeRequest { group_id: Some("queue".into()), member_id: Some(member.into()), topics }),
-            m!(ShareAcknowledgeResponse { responses: vec![topic] }),
-        ));
+        self.serve(&request, |lab| lab.store(1, Some(value(&m!(ShareUpdateValue { state_batches })))), &response);
     }
 
     /// Member `a` gets a record and accepts it.
@@ -179,6 +184,27 @@ impl Lab {
         let request = m!(WriteShareGroupStateRequest { group_id: "queue".into(), topics });
         self.call((request, m!(WriteShareGroupStateResponse { results })));
     }
+}
+
+fn acknowledgement(
+    member: &str,
+    offset: i64,
+    kind: i8,
+    error: ErrorCode,
+) -> (ShareAcknowledgeRequest, ShareAcknowledgeResponse) {
+    let acknowledgement_batches = vec![m!(share_acknowledge_request::AcknowledgementBatch {
+        first_offset: offset,
+        last_offset: offset,
+        acknowledge_types: vec![kind]
+    })];
+    let partitions = vec![m!(share_acknowledge_request::AcknowledgePartition { acknowledgement_batches })];
+    let topics = vec![m!(share_acknowledge_request::AcknowledgeTopic { topic_id: ORDERS_ID, partitions })];
+    let partitions = vec![m!(share_acknowledge_response::PartitionData { error_code: error.code() })];
+    let topic = m!(share_acknowledge_response::ShareAcknowledgeTopicResponse { topic_id: ORDERS_ID, partitions });
+    (
+        m!(ShareAcknowledgeRequest { group_id: Some("queue".into()), member_id: Some(member.into()), topics }),
+        m!(ShareAcknowledgeResponse { responses: vec![topic] }),
+    )
 }
 
 pub(super) fn share_fetch() -> ShareFetchRequest {
