@@ -521,6 +521,21 @@ mod tests {
     }
 
     #[test]
+    fn what_a_replaced_process_appends_counts_only_if_it_is_of_another_epoch() {
+        for (epoch, differing) in [(1, 1), (2, 0)] {
+            let mut shadow = Shadow::default();
+            let partition = TopicPartition::new("t", 0);
+            let node = NodeId(1);
+            shadow.at(&partition, node).append(Offset(0), mark(0));
+            shadow.change_disk(node);
+            shadow.at(&partition, node).append(Offset(1), HeldBatch { epoch: LeaderEpoch(2), ..mark(1) });
+            let own = HeldBatch { epoch: LeaderEpoch(epoch), ..mark(1) };
+            shadow.append_on_other_disk(&partition, node, Offset(1), own);
+            assert_eq!(shadow.change_disk(node), differing);
+        }
+    }
+
+    #[test]
     fn a_file_that_only_an_opening_reads_does_not_damage_an_open_log() {
         for is_open in [false, true] {
             let mut shadow = Shadow::default();

@@ -129,3 +129,34 @@ impl Removals {
         logs
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replaced_process_adds_only_its_own_batches_to_what_was_removed() {
+        let partition = history::sample::orders;
+        let leader_epoch = LeaderEpoch(0);
+        let [base, last] = [3, 4].map(Offset);
+        let mut removals = Removals::default();
+        for what in [
+            Observation::Appended { partition: partition(), base, last, leader_epoch, crc: 0, producer: None },
+            Observation::Acknowledged { partition: partition(), base, last, acks: 1, leader_epoch },
+            Observation::Truncated { partition: partition(), from: last, to: Offset(0), leader_epoch },
+        ] {
+            removals.observe_superseded(&Stamped {
+                id: 1,
+                at_ns: 1,
+                host: "b1".into(),
+                node: NodeId(1),
+                cause: 0,
+                what,
+            });
+        }
+        assert!(removals.log(&partition()).cut.iter().eq([&(base..Offset(5))]));
+        assert_eq!(removals.surviving_end(&partition()), None);
+        removals.elected(&partition(), LeaderEpoch(1), base, 2);
+        assert_eq!(removals.surviving_end(&partition()), Some(Offset(0)));
+    }
+}

@@ -365,3 +365,25 @@ fn a_node_that_is_alone_keeps_a_number_of_replicas_that_was_given() {
         assert_eq!((client.internal_replicas(0).await, client.internal_replicas(1).await), (None, Some(1)));
     });
 }
+
+#[test]
+fn a_controller_has_the_descriptors_of_clients_unless_it_is_a_broker_too() {
+    let alone = [("process.roles", "controller"), ("listeners", "CONTROLLER://b1:9093")];
+    for (properties, takes_all) in [(alone.to_vec(), true), (Vec::new(), false)] {
+        World::run(1, |world| async move {
+            let mut node = Node::new(&world, 1, 256, &properties);
+            assert!(node.start().await);
+            let env = world.start(world.add_host("client"));
+            let mut served = Vec::new();
+            for _ in 0..100 {
+                let options = ChannelOptions::new(ClientOptions::new("test"));
+                let channel = Channel::new(&env, Address::new("b1", 9093), options);
+                if channel.connection().await.is_ok() {
+                    served.push(channel);
+                }
+            }
+            let expected = if takes_all { 100..=100 } else { 1..=256 / 8 };
+            assert!(expected.contains(&served.len()), "{} connections", served.len());
+        });
+    }
+}

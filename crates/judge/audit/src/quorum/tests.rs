@@ -159,25 +159,32 @@ fn a_leader_may_begin_one_epoch_to_name_the_voters() {
 }
 
 #[test]
-fn a_leader_that_was_killed_begins_another_epoch_only_if_the_voters_are_not_named() {
-    let is_found = |are_named: bool| {
+fn a_leader_that_was_killed_or_replaced_begins_another_epoch_only_if_the_voters_are_not_named() {
+    let is_found = |are_named: bool, is_killed: bool| {
         let mut fixture = QuorumFixture::new();
         fixture.emit(-1, Observation::FaultBegan { label: "f".into(), what: "upgrade kraft.version".into() });
         if are_named {
-            fixture.names(2, 0, &[1, 2, 3], &[]);
+            fixture.names(3, 0, &[1, 2, 3], &[]);
         }
-        for epoch in 1..=2 {
+        for epoch in [1, 3] {
             for node in [2, 3] {
                 fixture.state(node, QuorumRole::Follower, epoch, 1, 1).high_watermark(node, 0);
             }
             fixture.state(1, QuorumRole::Leader, epoch, 1, 1).high_watermark(1, 0);
             fixture.state(1, QuorumRole::Candidate, epoch + 1, -1, 1);
-            let how = runtime::observation::ProcessEnd::Killed;
-            fixture.emit(1, Observation::ProcessEnded { how, why: String::new() });
+            if is_killed {
+                let how = runtime::observation::ProcessEnd::Killed;
+                fixture.emit(1, Observation::ProcessEnded { how, why: String::new() });
+            } else {
+                fixture.state(1, QuorumRole::Follower, epoch + 1, 2, 1);
+            }
         }
         fixture.verdicts().iter().any(|(_, claim)| claim.contains("no majority had lost the leader"))
     };
-    assert_eq!([false, true].map(is_found), [false, true]);
+    for is_killed in [true, false] {
+        assert!(!is_found(false, is_killed));
+        assert!(is_found(true, is_killed));
+    }
 }
 
 #[test]
