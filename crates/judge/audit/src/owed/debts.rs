@@ -22,7 +22,7 @@ pub const WORK: Duration = Duration::from_millis(500);
 /// That time is so much longer for each partition of the cluster, since all may become due together.
 pub const WORK_EACH: Duration = Duration::from_millis(2);
 
-/// How often a debt may be put off.
+/// How often a debt may be put off since a survey last showed more urgent work.
 const PUT_OFF_AT_MOST: u8 = 3;
 
 const FORKED: Reason = Reason::unjudged("the nodes have not applied one sound metadata log");
@@ -112,6 +112,7 @@ pub struct Debtor<'a> {
     /// The directory of work that is not repeated after an error of the disk.
     tried_once_in: Option<&'a str>,
     why_later: Option<Reason>,
+    is_outranked: bool,
     keeps_period: bool,
 }
 
@@ -131,6 +132,7 @@ impl<'a> Debtor<'a> {
             unknown: cluster.metadata.is_unknown.then_some(FORKED),
             tried_once_in: None,
             why_later: None,
+            is_outranked: false,
             keeps_period: false,
         }
     }
@@ -178,6 +180,11 @@ impl<'a> Debtor<'a> {
     /// That has an end.
     pub fn put_off_if(self, condition: bool, why: Reason) -> Self {
         Self { why_later: condition.then_some(why), ..self }
+    }
+
+    /// If the condition holds, the host has more urgent work of the same kind.
+    pub const fn outranked_if(self, condition: bool) -> Self {
+        Self { is_outranked: condition, ..self }
     }
 
     /// For work in a directory that a process does not repeat after an error of its disk there.
@@ -255,6 +262,9 @@ impl<'a> Debtor<'a> {
         let Debts { open, tally } = &mut *self.debts.borrow_mut();
         let debt = open.entry(self.named(claim).identity).or_insert_with(|| self.new_debt(period));
         debt.seen_at = now;
+        if self.is_outranked {
+            debt.times_put_off = 0;
+        }
         debt.longest_period = debt.longest_period.max(period);
         let period = if self.keeps_period { debt.longest_period } else { period };
         let since = debt.since.max(self.not_before);

@@ -107,8 +107,8 @@ pub struct Process {
     cleaned: Option<(TopicPartition, Time)>,
     /// When it last compacted another log than that.
     cleaned_other_at: Time,
-    /// When its cleaner last gave up a log. It waits for its back-off then.
-    pub cleaner_gave_up_at: Time,
+    /// Until when its cleaner may have been occupied with a log that it could not finish. Its back-off follows.
+    pub cleaner_free_at: Time,
     /// By the names that checkers use.
     pub replicas: BTreeMap<TopicPartition, Replica>,
     pub coordinators: BTreeMap<TopicPartition, Coordinator>,
@@ -133,7 +133,7 @@ impl Process {
             clock_set_at: Time::ZERO,
             cleaned: None,
             cleaned_other_at: Time::ZERO,
-            cleaner_gave_up_at: Time::ZERO,
+            cleaner_free_at: Time::ZERO,
             replicas: BTreeMap::new(),
             coordinators: BTreeMap::new(),
             asked_deletions: BTreeMap::new(),
@@ -156,6 +156,12 @@ impl Process {
     pub fn observe(&mut self, event: &Stamped) {
         self.node = event.node;
         let at = event.at();
+        // A throttled cleaner also waits for the bytes that it has read in vain.
+        if let Observation::LogRemoved { partition } | Observation::Truncating { partition, .. } = &event.what
+            && let Some(cleaning) = self.replicas.get(partition).and_then(|replica| replica.cleaning.take())
+        {
+            self.cleaner_free_at = self.cleaner_free_at.max(at + cleaning);
+        }
         match &event.what {
             Observation::BrokerRunning { epoch } => {
                 if self.running.is_none_or(|running| running.epoch != epoch.0) {
@@ -227,7 +233,7 @@ impl Process {
                 }
             }
             Fact::CleanerGaveUp { partition, .. } => {
-                self.cleaner_gave_up_at = at;
+                self.cleaner_free_at = self.cleaner_free_at.max(at);
                 if let Some(replica) = self.replicas.get_mut(partition) {
                     replica.has_cleaner_given_up = true;
                 }

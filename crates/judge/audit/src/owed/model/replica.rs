@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, Uuid};
@@ -69,6 +70,8 @@ pub struct Replica {
     /// The offset of the metadata that its process had at the last append.
     pub metadata_at_append: Offset,
     pub has_cleaner_given_up: bool,
+    /// The longest time that its compaction takes, as of the last survey.
+    pub cleaning: Cell<Option<Duration>>,
     /// The producers that it certainly knows, each with the last offset of its last batch.
     pub producers: BTreeMap<i64, Offset>,
     /// Producers that expired while appends were under way, with the offset behind these.
@@ -96,6 +99,7 @@ impl Replica {
             cut_to: None,
             metadata_at_append: Offset::NONE,
             has_cleaner_given_up: false,
+            cleaning: Cell::new(None),
             producers: BTreeMap::new(),
             expired: BTreeMap::new(),
             active: Cell::new(None),

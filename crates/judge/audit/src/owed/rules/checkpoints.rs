@@ -23,17 +23,20 @@ pub fn is_damaged(node: &Node<'_>, file: &str) -> bool {
     node.host.damaged.iter().any(|path| path == file)
 }
 
+/// The offset with which a start of the broker would begin. A file may leave out what that would find anyway.
+fn restored(file: &str, log: &Log<'_>, stored: Option<Offset>) -> Offset {
+    let first = log.directory.segments.first().filter(|_| file == LOG_STARTS).map(|segment| segment.base);
+    stored.max(first).unwrap_or(Offset::ZERO)
+}
+
 /// The offset that a file should have for a log, if it has another one.
-fn missing(file: &str, log: &Log<'_>, stored: Option<Offset>) -> Option<Offset> {
+fn missing(file: &str, log: &Log<'_>, restored: Offset) -> Option<Offset> {
     let replica = log.replica;
-    // A file may leave out what a start would find anyway.
-    let stored = stored.unwrap_or(Offset::ZERO);
-    let first = log.directory.segments.first().map_or(Offset::ZERO, |segment| segment.base);
     match file {
         _ if replica.role == ReplicaRole::Offline => None,
-        HIGH_WATERMARKS if stored != replica.high_watermark => Some(replica.high_watermark),
-        RECOVERY_POINTS if stored < replica.durable => Some(replica.durable),
-        LOG_STARTS if stored.max(first) < replica.start => Some(replica.start),
+        HIGH_WATERMARKS if restored != replica.high_watermark => Some(replica.high_watermark),
+        RECOVERY_POINTS if restored < replica.durable => Some(replica.durable),
+        LOG_STARTS if restored < replica.start => Some(replica.start),
         _ => None,
     }
 }
@@ -50,15 +53,14 @@ pub fn write(node: &Node<'_>) {
         let interval = if file == HIGH_WATERMARKS { of_high_watermarks } else { of_logs };
         for (log, name) in node.logs.values().zip(&names) {
             let stored = offsets.get(name).copied();
-            if let Some(due) = missing(file, log, stored) {
+            let restored = restored(file, log, stored);
+            if let Some(due) = missing(file, log, restored) {
                 let debtor = debtor.on_log(log.partition, log.replica.cut_at);
                 let detail = format_args!("{file} has {}, the log {due}", Or(stored, "nothing"));
                 // After a cut the log passes the stored offset again, and the file may get just that once more.
-                debtor.in_state(&[stored.map_or(-1, |offset| offset.0), i64::from(stored < Some(due))]).owes(
-                    interval,
-                    "a checkpoint stays behind its log",
-                    detail,
-                );
+                debtor
+                    .in_state(&[stored.map_or(-1, |offset| offset.0), restored.0, i64::from(stored < Some(due))])
+                    .owes(interval, "a checkpoint stays behind its log", detail);
             }
         }
         for partition in offsets.keys() {

@@ -135,12 +135,14 @@ impl Broker<'_> {
 
         if node.process.disks.offline_replicas.contains(&key) {
             // A replica without a log may have one in any directory that the broker cannot read.
-            let served_from = node.process.disks.served_from.get(&key);
-            let may_have = |it: &SurveyedDirectory| {
-                holders.is_empty() || served_from == Some(&it.name) || it.id == assigned || it.logs.contains_key(&name)
-            };
+            let may_have =
+                |it: &SurveyedDirectory| holders.is_empty() || it.id == assigned || it.logs.contains_key(&name);
             if node.has_read(*changed) && !node.host.directories.iter().any(|it| self.is_offline(it) && may_have(it)) {
                 let claim = "a broker does not serve a replica whose log directory is online";
+                // The directory that the log was leaving has failed before the end of the move.
+                let disks = &node.process.disks;
+                let has_source_failed = disks.served_from.get(&key).is_some_and(|it| disks.offline.contains(it));
+                let debtor = debtor.unless(has_source_failed, OUT_OF_REACH);
                 debtor.owes(Duration::ZERO, claim, format_args!("{name} is offline"));
             }
             if let Some(asking) = asking
@@ -153,7 +155,8 @@ impl Broker<'_> {
             return;
         }
         let claim = "a broker has a second log of a replica in another directory";
-        for former in holders.extract_if(.., |it| self.is_left_over(it, key, &name)) {
+        let has_several = holders.len() > 1;
+        for former in holders.extract_if(.., |it| self.is_left_over(it, key, &name)).filter(|_| has_several) {
             let debtor = debtor.named(&former.name).unless(true, OUT_OF_REACH);
             debtor.owes(Duration::ZERO, claim, format_args!("{name} is also in {}", former.name));
         }

@@ -2,6 +2,7 @@
 
 mod assignments;
 mod checkpoints;
+mod compaction;
 mod controller;
 mod coordinators;
 mod directories;
@@ -12,7 +13,6 @@ mod replication;
 mod stopping;
 mod writing;
 
-use crate::disk::reader::checkpointed;
 use crate::owed::model::metadata::Metadata;
 use crate::owed::node::Nodes;
 use crate::survey::Survey;
@@ -32,7 +32,6 @@ pub fn list_debts(nodes: &Nodes<'_>, metadata: &Metadata, survey: &Survey) {
         assignments::remove_logs(node);
         directories::keep(node, &partitions, nodes);
         checkpoints::write(node);
-        let cleaned = checkpointed(&node.host.checkpoints, checkpoints::CLEANER);
         let upkeep = removal::Upkeep::of(node);
         for log in node.logs.values() {
             replication::follow(node, log, nodes);
@@ -48,8 +47,10 @@ pub fn list_debts(nodes: &Nodes<'_>, metadata: &Metadata, survey: &Survey) {
             if log.is_configured && !survey.are_logs_held {
                 upkeep.remove_below_start(log);
                 upkeep.apply_retention(log);
-                upkeep.compact(log, cleaned.get(&checkpoints::name(log)).copied());
             }
+        }
+        if !survey.are_logs_held {
+            compaction::compact(node, upkeep.cleaning);
         }
     }
 }

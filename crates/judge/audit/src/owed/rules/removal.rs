@@ -1,8 +1,7 @@
-//! A log loses what is due: segments beyond its retention, files that are set aside, replaced records, and producers.
+//! A log loses what is due: segments beyond its retention, files that are set aside, and producers.
 
 use std::time::Duration;
 
-use check::Reason;
 use protocol::Offset;
 use protocol::run_time::Time;
 use runtime::observation::ReplicaRole;
@@ -10,11 +9,6 @@ use runtime::observation::ReplicaRole;
 use crate::owed::debts::Debtor;
 use crate::owed::model::directory::{Directory, numbered};
 use crate::owed::node::{DAMAGED, Log, Node};
-use crate::owed::rules::checkpoints;
-
-const GIVEN_UP: Reason = Reason::by_design("the cleaner leaves a log alone after an error");
-
-const OTHERS_FIRST: Reason = Reason::by_design("the cleaner was busy with other logs");
 
 /// A cleaner reads and writes at least so many bytes in a second, unless it is throttled.
 const CLEANER_RATE: f64 = 5e6;
@@ -25,7 +19,7 @@ pub struct Upkeep<'a> {
     begins_at: Time,
     retention_interval: Duration,
     /// The longest time that it takes to compact all logs once. Each is read twice, and written.
-    cleaning: Duration,
+    pub cleaning: Duration,
     /// The same with the logs that are not compacted now, but may have been.
     pub cleaning_of_all: Duration,
 }
@@ -64,23 +58,25 @@ pub fn remove_below(debtor: &Debtor<'_>, directory: &Directory<'_>, start: Offse
 
 impl<'a> Upkeep<'a> {
     pub fn of(node: &'a Node<'a>) -> Self {
-        let mut bytes = 0;
-        let mut all_bytes = 0;
-        for log in node.logs.values() {
-            let size: i64 = log.directory.segments.iter().map(|segment| segment.size).sum();
-            all_bytes += size;
-            if log.settings.is_compacted {
-                bytes += size;
-            }
-        }
         let throttle = node.settings.text("log.cleaner.io.max.bytes.per.second").and_then(|text| text.parse().ok());
         let rate = throttle.unwrap_or(CLEANER_RATE).clamp(1.0, CLEANER_RATE);
+        let mut cleaning = Duration::ZERO;
+        let mut cleaning_of_all = Duration::ZERO;
+        for log in node.logs.values() {
+            let size: i64 = log.directory.segments.iter().map(|segment| segment.size).sum();
+            let own = Duration::from_secs_f64(3.0 * size as f64 / rate);
+            cleaning_of_all += own;
+            if log.settings.is_compacted {
+                cleaning += own;
+                log.replica.cleaning.set(Some(own));
+            }
+        }
         Self {
             node,
             begins_at: node.tasks_begin_at(),
             retention_interval: node.settings.time("log.retention.check.interval.ms", 300_000),
-            cleaning: Duration::from_secs_f64(3.0 * bytes as f64 / rate),
-            cleaning_of_all: Duration::from_secs_f64(3.0 * all_bytes as f64 / rate),
+            cleaning,
+            cleaning_of_all,
         }
     }
 
@@ -130,54 +126,6 @@ impl<'a> Upkeep<'a> {
             .not_before(self.begins_at)
             .unless(log.is_damaged, DAMAGED)
             .owes(self.retention_period(log), "a segment stays beyond the retention of its topic", detail);
-    }
-
-    /// `cleaned` is the first dirty offset, as the checkpoint has it.
-    pub fn compact(&self, log: &Log<'_>, cleaned: Option<Offset>) {
-        let node = self.node;
-        let replica = log.replica;
-        let settings = log.settings;
-        let has_cleaner = node.settings.is_on("log.cleaner.enable", true);
-        if !settings.is_compacted || !has_cleaner || node.settings.number("log.cleaner.threads", 1) < 1 {
-            return;
-        }
-        let from = cleaned.unwrap_or(Offset::ZERO).max(replica.start);
-        let committed = replica.high_watermark.min(replica.durable);
-        let undecided = log.batches.map(|batches| batches.undecided_below(replica.high_watermark));
-        let stable = undecided.iter().flat_map(|all| all.values()).fold(committed, |end, first| end.min(*first));
-        let mut clean_bytes = 0;
-        let mut dirty_bytes = 0;
-        let mut is_overdue = false;
-        for segment in &log.directory.segments {
-            let Some(end) = segment.end else { break };
-            if segment.base < from {
-                clean_bytes += segment.size;
-            }
-            if end <= from {
-                continue;
-            }
-            let newest_ms = log.newest_below(end);
-            if end > stable || settings.min_lag_ms > 0 && !node.is_older(newest_ms, settings.min_lag_ms) {
-                break;
-            }
-            dirty_bytes += segment.size;
-            is_overdue |= segment.size > 0 && node.is_older(newest_ms, settings.max_lag_ms);
-        }
-        let is_dirty = dirty_bytes as f64 > settings.dirty_ratio * (clean_bytes + dirty_bytes) as f64;
-        if is_dirty || is_overdue {
-            let detail = format_args!("{dirty_bytes} bytes from offset {from} on are dirty, {clean_bytes} are clean");
-            let period = node.settings.time("log.cleaner.backoff.ms", 15_000) + self.cleaning;
-            // Dirtier logs go first. The period has one turn for each, but the cleaner may find them dirty again.
-            let is_busy = !log.debtor.is_over(node.process.cleaned_besides(log.partition), self.cleaning);
-            log.by_settings()
-                .in_state(&[from.0, node.clock()])
-                .not_before(node.process.cleaner_gave_up_at)
-                .behind_others()
-                .put_off_if(is_busy, OTHERS_FIRST)
-                .unless(replica.has_cleaner_given_up, GIVEN_UP)
-                .unless(log.is_damaged || checkpoints::is_damaged(node, checkpoints::CLEANER), DAMAGED)
-                .owes(period, "a log is not compacted when that is due", detail);
-        }
     }
 
     pub fn expire_producers(&self, log: &Log<'_>) {

@@ -68,7 +68,9 @@ pub fn follow<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
         let detail = format_args!("its log ends at {}, that of {name} at {}", own.end, theirs.end);
         // Behind the leader's last batch there is nothing to copy, until it appends again.
         let cleaned = log.batches.and_then(|batches| batches.cleaned);
-        let ends_in_gap = own.end < theirs.end && theirs.cut_to == Some(theirs.end) && theirs.cut_to <= cleaned;
+        let has_later_batch = leader.log.directory.segments.iter().any(|it| it.base >= own.end && it.size > 0);
+        let is_cut_in_gap = theirs.cut_to == Some(theirs.end) && theirs.cut_to <= cleaned;
+        let ends_in_gap = own.end < theirs.end && is_cut_in_gap && !has_later_batch;
         let debtor = debtor.in_state(&[own.end.0, ends_in_gap.into()]).unless(ends_in_gap, CUT_IN_GAP);
         debtor.owes(fetch_period(node), "a follower does not copy its leader's log", detail);
     } else if own.high_watermark < theirs.high_watermark {

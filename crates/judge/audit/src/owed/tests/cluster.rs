@@ -104,6 +104,9 @@ fn a_follower_need_not_reach_the_end_of_a_log_that_was_cut_among_compacted_offse
     };
     cut(11).breaks_after(FETCH_MS, UNCOPIED);
     let mut lab = cut(12);
+    lab.segment(10, 70);
+    lab.breaks_after(FETCH_MS, UNCOPIED);
+    let mut lab = cut(12);
     lab.wait(3_000);
     lab.appended(1, &orders(), 12);
     lab.breaks_after(FETCH_MS, UNCOPIED);

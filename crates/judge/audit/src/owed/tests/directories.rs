@@ -5,6 +5,7 @@ use protocol::{LeaderEpoch, NodeId, TopicPartition, Uuid};
 use runtime::observation::QuorumRole;
 use runtime::{Fact, Observation};
 
+use crate::checker::Checker;
 use crate::owed::tests::lab::{Lab, ORDERS, orders, with};
 use crate::survey::SurveyedDirectory;
 
@@ -45,6 +46,13 @@ fn idle(lab: &mut Lab) {
     lab.commit([NoOpRecord::default().into()]);
 }
 
+/// Waits, and returns how many debts were set aside for a failed directory.
+fn out_of_reach(lab: &mut Lab) -> u64 {
+    lab.wait(2_000);
+    let excused = lab.checker.excused();
+    excused.iter().filter(|(reason, _)| reason.why.ends_with("directory that has failed")).map(|(_, it)| it).sum()
+}
+
 #[test]
 fn only_its_own_damage_excuses_an_offline_directory() {
     let damaged = |index: usize| {
@@ -70,7 +78,7 @@ fn only_the_log_of_a_former_replica_may_stay_beside_the_present_one() {
         place(&mut lab, 1);
         lab
     };
-    moved(false).wait(2_000);
+    assert_eq!(out_of_reach(&mut moved(false)), 1);
     moved(true).breaks_after(0, "a broker has a second log of a replica in another directory");
 }
 
@@ -86,7 +94,7 @@ fn an_offline_replica_holds_up_only_its_own_move() {
     lab.file(2, "audit-0.0123-future/partition.metadata", 1);
     lab.wait(3_000);
     idle(&mut lab);
-    lab.wait(20);
+    assert_eq!(out_of_reach(&mut lab), 1);
     lab.file(2, "orders-0.0123-future/partition.metadata", 1);
     lab.breaks_after_with(PATIENCE_MS, "a move between log directories neither goes on nor is called off", idle);
 }
@@ -117,6 +125,6 @@ fn a_replica_stays_offline_if_its_directory_has_failed_before_the_end_of_its_mov
         lab.fact(2, Fact::ReplicaOffline { partition: orders(), topic_id: ORDERS });
         lab
     };
-    moved(false).wait(2_000);
+    assert_eq!(out_of_reach(&mut moved(false)), 1);
     moved(true).breaks_after(0, "a broker does not serve a replica whose log directory is online");
 }

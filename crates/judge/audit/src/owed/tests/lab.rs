@@ -250,7 +250,7 @@ impl Lab {
         self.checker.observe_survey(&survey);
     }
 
-    fn pass(&mut self, ms: u64, meanwhile: &impl Fn(&mut Self)) {
+    pub fn pass(&mut self, ms: u64, meanwhile: &impl Fn(&mut Self)) {
         for _ in 0..ms / SURVEY_MS {
             self.now = self.now + Duration::from_millis(SURVEY_MS);
             meanwhile(self);

@@ -321,9 +321,48 @@ fn the_time_for_a_cleaning_does_not_shrink_when_bytes_go() {
 }
 
 #[test]
+fn a_cleaner_may_wait_for_the_bytes_of_a_log_that_was_cut() {
+    let mut lab = with_two_segments(COMPACTED);
+    // These take 1.2 s.
+    lab.segment(10, 2_000_000);
+    lab.wait(20);
+    lab.event(1, Observation::Truncating { partition: orders(), to: Offset(20) });
+    lab.segment(10, 50);
+    lab.breaks_after(1_200 + 300, DIRTY);
+}
+
+#[test]
 fn a_log_does_not_starve_behind_a_busy_cleaner() {
     let mut lab = with_two_segments(COMPACTED);
     lab.breaks_after_with(3 * 840 + 300, DIRTY, clean_another);
+}
+
+#[test]
+fn a_log_waits_as_long_as_the_cleaner_works_on_a_dirtier_one() {
+    let starves = |dirty_bytes_of_other| {
+        let mut lab = with_two_segments(COMPACTED);
+        lab.segment(10, 200);
+        lab.segment(20, 0);
+        let other = TopicPartition::new("audit", 0);
+        lab.create(&other, protocol::Uuid([2; 16]));
+        for node in [1, 2] {
+            lab.appended(node, &other, 99);
+            lab.high_watermark(node, &other, 100);
+            lab.event(node, Observation::LogFlushed { partition: other.clone(), end: Offset(100) });
+        }
+        lab.file(1, &format!("audit-0/{:020}.log", 100), 0);
+        for cleaned in 1..60 {
+            let checkpoint = format!("orders 0 10\naudit 0 {cleaned}");
+            lab.disks[0].checkpoints.insert("cleaner-offset-checkpoint".to_owned(), checkpoint);
+            let segment = format!("audit-0/{cleaned:020}.log");
+            lab.file(1, &segment, dirty_bytes_of_other);
+            lab.pass(100, &clean_another);
+            lab.remove(1, &segment);
+        }
+        lab.checker.breach().map(|it| it.claim)
+    };
+    assert_eq!(starves(201), None);
+    assert_eq!(starves(200).as_deref(), Some(DIRTY));
 }
 
 #[test]
@@ -406,6 +445,14 @@ fn checkpoints_follow_their_logs() {
     };
     let store =
         |lab: &mut Lab, file: &str, line: &str| lab.disks[1].checkpoints.insert(file.to_owned(), line.to_owned());
+
+    // The removal of a segment stores a log start as well as the file does.
+    let mut lab = with_checkpoints();
+    lab.file(2, &format!("orders-0/{:020}.log", 2), 100);
+    lab.event(2, Observation::LogStart { partition: orders(), from: Offset(0), to: Offset(5) });
+    lab.wait(800);
+    lab.remove(2, &format!("orders-0/{:020}.log", 0));
+    lab.breaks_after(600, BEHIND);
 
     let mut lab = with_checkpoints();
     store(&mut lab, "replication-offset-checkpoint", "orders 0 9");

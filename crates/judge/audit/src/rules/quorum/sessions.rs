@@ -228,9 +228,14 @@ impl Term {
 fn judge_unfencing(x: &Exchange<'_>, controller: &Controller, request: &BrokerHeartbeatRequest, stays: bool) -> Ruling {
     let id = NodeId(request.broker_id);
     let newest = controller.brokers.get(&id).and_then(Records::newest).or_unjudged(Promise::Prompt, Unknown::Past)?;
+    let holds = !stays || request.current_metadata_offset < newest.0;
+    // A response may leave before the records that it has waited for are reported, such as a repeated registration.
+    if !holds && x.node.voter.high_watermark.since() >= x.read_at {
+        return Err(Skip::Unjudged(Promise::Prompt, Unknown::Change));
+    }
     x.require(
         Promise::Prompt,
-        !stays || request.current_metadata_offset < newest.0,
+        holds,
         "the controller keeps a broker fenced that has caught up",
         format_args!(
             "{} has read offset {}; its last record is {newest}",

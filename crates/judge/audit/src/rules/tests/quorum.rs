@@ -173,6 +173,18 @@ fn a_broker_that_has_caught_up_is_unfenced() {
 }
 
 #[test]
+fn only_a_heartbeat_that_has_waited_for_a_commit_may_rest_on_unknown_records() {
+    excused("the controller keeps a broker fenced that has caught up", "a role, a log", |lab, wrong| {
+        enter(lab, QuorumRole::Leader, -1);
+        broker(lab, 2, 2, true, 2);
+        commit(lab, pick(wrong, 4, 3));
+        let request = m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, current_metadata_offset: 2 });
+        let meanwhile = |lab: &mut Lab| if wrong { lab.wait(1) } else { commit(lab, 4) };
+        lab.serve(&request, meanwhile, &m!(BrokerHeartbeatResponse { is_fenced: true }));
+    });
+}
+
+#[test]
 fn a_voter_stays_with_a_leader_that_answers() {
     let claim = "a voter gave up its leader before its fetch timeout";
     let give_up = |lab: &mut Lab, meanwhile: &dyn Fn(&mut Lab)| {
