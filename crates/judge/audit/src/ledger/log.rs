@@ -52,7 +52,7 @@ pub struct Log {
     /// A replica may have compacted or deleted everything below, so that its batches differ from those of others.
     pub cleaned: Offset0,
     /// The highest end of a compaction.
-    pub(super) compacted: Offset0,
+    pub compacted: Offset0,
     /// The committed batches from `cleaned` on, by base offset.
     pub committed: BTreeMap<Offset, HeldBatch>,
     /// The epoch of each committed offset is that of the leader which wrote it.

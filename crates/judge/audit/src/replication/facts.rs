@@ -54,6 +54,8 @@ impl Memory {
                 }
             }
         }
+        // What this replica lacks by compaction was not deleted now, although another one may still have it.
+        known.read_end.0 = known.read_end.0.max(offsets.end.min(committed.compacted.0));
     }
 
     pub(super) fn add_facts(&mut self, ledger: &Ledger, run: &RunEnd, all: &mut LogFacts) {
@@ -115,5 +117,27 @@ impl Memory {
             }
         }
         clients
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use history::sample::orders;
+    use protocol::NodeId;
+
+    use super::*;
+    use crate::ledger::tests::Story;
+
+    #[test]
+    fn what_the_first_replica_lacks_is_read_from_the_next_unless_it_was_compacted() {
+        for (compacted, read_end) in [(0, 0), (2, 2), (9, 3)] {
+            let mut story = Story::new(orders(), false);
+            story.compact(1, compacted);
+            let mut memory = Memory::new(Default::default());
+            memory.deleting = Some((orders(), Offset(0)..Offset(3)));
+            let disk = HostDisk { host: "b1".into(), node: NodeId(1), files: [].into(), damage: Vec::new() };
+            memory.read_deleted(&story.ledger.lock(), &disk);
+            assert_eq!(memory.partitions.of(&orders()).read_end.0, Offset(read_end));
+        }
     }
 }
