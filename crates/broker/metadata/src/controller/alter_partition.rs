@@ -84,12 +84,24 @@ impl Work<'_> {
             target_recovery: LeaderRecovery::from_code(wish.leader_recovery_state).ok_or(ErrorCode::InvalidRequest)?,
             ..self.change_of(id, &partition, &acceptable)
         };
+        // By an earlier, lower minimum the leader would go on to commit without the replicas that become eligible.
+        if change.eligible().iter().any(|id| partition.isr.contains(id)) && !self.knows_min_isr(sender) {
+            return Err(ErrorCode::OperationNotAttempted);
+        }
         let leader = partition.leader;
         if let Some(record) = change.build() {
             self.push(record.into());
         }
         let partition = PartitionRegistration::clone(self.state.partitions.get(&id).expect("changed just now"));
         if partition.leader == leader { Ok(partition) } else { Err(ErrorCode::NewLeaderElected) }
+    }
+
+    /// Whether a broker has shown that it has read the last change of `min.insync.replicas`. It has read all before its
+    /// registration, whose epoch is an offset.
+    fn knows_min_isr(&self, broker: NodeId) -> bool {
+        let changed_at = *self.state.min_isr_changed_at.get();
+        let session = self.active.sessions.get(&broker);
+        session.is_some_and(|it| changed_at <= it.metadata_offset || changed_at.0 < it.epoch.0)
     }
 
     fn check(

@@ -52,7 +52,7 @@ pub(super) struct PartitionChange<'a> {
 
 impl PartitionChange<'_> {
     /// The eligible replicas that are not in the target ISR.
-    fn eligible(&self) -> Vec<NodeId> {
+    pub(super) fn eligible(&self) -> Vec<NodeId> {
         if self.min_isr.is_none_or(|min_isr| self.target_isr.len() >= min_isr) {
             return Vec::new();
         }

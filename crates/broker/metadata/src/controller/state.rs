@@ -31,6 +31,9 @@ pub(super) struct State {
     pub(super) kept: TimelineMap<Subject, Arc<Record>>,
     /// The first producer id that was not given to a broker.
     pub(super) next_producer_id: TimelineValue<i64>,
+    /// The offset of the last record that may have changed a `min.insync.replicas` under eligible leader replicas.
+    /// After a snapshot it is the end of that.
+    pub(super) min_isr_changed_at: TimelineValue<Offset>,
     /// The records of an open metadata transaction, which take effect when it ends.
     transaction: TimelineValue<Option<Arc<Vec<Record>>>>,
     committed: Offset,
@@ -52,6 +55,7 @@ impl State {
             features: TimelineMap::new(),
             kept: TimelineMap::new(),
             next_producer_id: TimelineValue::new(0),
+            min_isr_changed_at: TimelineValue::new(Offset::NONE),
             transaction: TimelineValue::new(None),
             committed: Offset::NONE,
             changes: 0,
@@ -88,6 +92,7 @@ impl State {
             self.features.commit(offset);
             self.kept.commit(offset);
             self.next_producer_id.commit(offset);
+            self.min_isr_changed_at.commit(offset);
             self.transaction.commit(offset);
         }
     }
@@ -105,6 +110,7 @@ impl State {
         self.features.revert(to);
         self.kept.revert(to);
         self.next_producer_id.revert(to);
+        self.min_isr_changed_at.revert(to);
         self.transaction.revert(to);
     }
 
@@ -192,6 +198,7 @@ impl State {
                 self.partitions.insert(offset, id, Arc::new(new));
             }
             Record::ClearElr(record) => {
+                self.min_isr_changed_at.set(offset, offset);
                 let named = (!record.topic_name.is_empty()).then(|| {
                     let id = self.ids.get(&record.topic_name).copied();
                     id.unwrap_or_else(|| panic!("offset {offset}: the unknown topic {} is cleared", record.topic_name))
@@ -234,6 +241,9 @@ impl State {
                 self.features.remove(offset, record.name.detached());
             }
             Record::FeatureLevel(record) => {
+                if *record.name == *ELR_VERSION {
+                    self.min_isr_changed_at.set(offset, offset);
+                }
                 self.features.insert(offset, record.name.detached(), record.feature_level);
             }
             Record::ProducerIds(record) => {

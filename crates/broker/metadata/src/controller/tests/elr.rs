@@ -178,6 +178,23 @@ fn changing_min_isr_clears_eligible_replicas_of_led_partitions() {
     assert_eq!(cluster.eligible(lost), (2, vec![2], vec![]));
 }
 
+#[test]
+fn a_leader_makes_replicas_eligible_only_when_it_has_read_the_min_isr() {
+    for (kind, name) in [(TOPIC, "orders"), (BROKER, "")] {
+        let mut cluster = with_elr(3, 1);
+        let id = cluster.topic_on("orders", &[1, 2, 3]);
+        let before = cluster.high_watermark.0 - 1;
+        assert_eq!(cluster.set_min_isr(kind, name, Some("2")), ErrorCode::None);
+        cluster.beat_with(1, |beat| beat.current_metadata_offset = before);
+        assert_eq!(cluster.set_isr(id, &[1, 2]).error_code, 0, "nobody becomes eligible");
+        assert_eq!(cluster.set_isr(id, &[1]).error_code, ErrorCode::OperationNotAttempted.code());
+        assert_eq!(cluster.eligible(id), (1, vec![1, 2], vec![]));
+        cluster.beat(1);
+        assert_eq!(cluster.set_isr(id, &[1]).error_code, 0);
+        assert_eq!(cluster.eligible(id), (1, vec![1], vec![2]));
+    }
+}
+
 /// Updates one feature. Returns the error code, and whether anything was written.
 fn update(
     cluster: &mut Cluster,
