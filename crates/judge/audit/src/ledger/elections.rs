@@ -194,13 +194,18 @@ impl Log {
 
     /// Below which offset the leader of an epoch must have all that was committed. A node that was cut off may report
     /// late that it leads an epoch that is over. It need not have what later leaders committed.
-    fn owed_by(&self, epoch: LeaderEpoch) -> Offset {
+    pub(super) fn owed_by(&self, epoch: LeaderEpoch) -> Offset {
         let mut owed = self.committed_end.max(self.acknowledged_end).0;
         if self.led.iter().any(|(later, (_, end))| *later > epoch && *end > Offset::NONE) {
-            let own = self.led.range(..=epoch).map(|(_, (_, end))| *end).max();
+            let own = self.led.range(..=epoch).map(|(led, (_, end))| self.kept_of(*led, *end)).max();
             owed = own.unwrap_or(Offset::ZERO).max(Offset::ZERO).min(owed);
         }
-        self.losses_after(epoch).fold(owed, |owed, election| owed.min(election.offsets.start))
+        self.kept_of(epoch, owed)
+    }
+
+    /// What later elections have left of the offsets below `end` that were committed by this epoch.
+    fn kept_of(&self, epoch: LeaderEpoch, end: Offset) -> Offset {
+        self.losses_after(epoch).fold(end, |end, election| end.min(election.offsets.start))
     }
 
     /// Whether the node of this event is the first to lead after an unclean election. It may miss epochs, and the

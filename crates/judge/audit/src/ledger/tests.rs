@@ -252,3 +252,16 @@ fn the_origins_have_only_the_committed_batches_that_the_leader_was_seen_to_appen
     story.cut(2, 1).elect(2, 2, 1);
     assert_eq!(covered(&story), [0]);
 }
+
+#[test]
+fn a_leader_that_begins_late_owes_only_what_earlier_elections_have_left() {
+    for (leader, end) in [(2, 1), (1, 3)] {
+        let mut story = story(true, 3);
+        story.elect(leader, 2, end).elect(leader, 4, end);
+        let mut ledger = story.ledger.lock();
+        let log = ledger.logs.of(&story.partition);
+        log.committed_end.0 = Offset(5);
+        log.led.insert(LeaderEpoch(4), (NodeId(leader), Offset(5)));
+        assert_eq!(log.owed_by(LeaderEpoch(3)), Offset(end));
+    }
+}
