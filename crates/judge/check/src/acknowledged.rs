@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn only_the_bytes_of_that_time_make_a_deletion_due() {
-        let is_early = |intended_ns: u64| {
+        let is_early = |intended_ns: u64, log_end: Option<i64>| {
             let mut fixture = Fixture::new(Keep::Committed);
             fixture.run.setup.kept.insert("orders".to_owned(), Retention { ms: None, bytes: Some(500) });
             for id in 0..4 {
@@ -118,13 +118,16 @@ mod tests {
                 sends.change(index, |send| send.intended_ns = intended_ns);
             }
             let facts = fixture.run.log_facts.to_mut().partitions.entry(orders()).or_default();
-            facts.starts.push(LogStart::new(NodeId(1), Offset(1), 1 << 40));
+            let mut start = LogStart::new(NodeId(1), Offset(1), 1 << 40);
+            start.end = log_end.map(Offset);
+            facts.starts.push(start);
             let records = (1..4).map(|id| (Offset(id), Value::Of(id.cast_unsigned()))).collect();
             let read = PartitionRead { records, ..PartitionRead::new(Offset(1), Offset(4)) };
             fixture.run.read_back.to_mut().partitions.insert(orders(), read);
             violated(&fixture.judge("C-ACK"))
         };
-        assert_eq!([is_early(1 << 40), is_early((1 << 40) + 1)], [false, true]);
+        assert_eq!([is_early(1 << 40, None), is_early((1 << 40) + 1, None)], [false, true]);
+        assert_eq!([4, 2].map(|end| is_early((1 << 40) + 1, Some(end))), [false, true], "records that were cut off");
     }
 
     #[test]

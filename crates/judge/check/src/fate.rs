@@ -99,8 +99,9 @@ impl<'a> RecordOutcomes<'a> {
             let named_so = named(send.partition);
             run.history.deletions.iter().any(|deletion| deletion.partition == named_so && offset < deletion.below)
         };
+        let log_end = start.and_then(|start| start.end);
         let is_full =
-            |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, send.partition, offset, at) >= bytes;
+            |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, send.partition, offset, at, log_end) >= bytes;
         if due == Some(Due::ByAge) || is_wanted() || kept.bytes.is_some_and(is_full) {
             if is_seen || self.was_consumed(send) { RecordOutcome::There } else { RecordOutcome::Excused(UNSEEN) }
         } else if due.is_some() {

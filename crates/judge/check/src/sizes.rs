@@ -54,12 +54,22 @@ impl<'a> Sizes<'a> {
         sizes
     }
 
-    /// The most bytes that may have lain behind an offset at a time.
-    pub(crate) fn behind(&self, run: &Run<'_>, partition: &TopicPartition, offset: Offset, at: Time) -> u64 {
+    /// The most bytes that may have lain behind an offset at a time. `log_end` is where the log ended then.
+    pub(crate) fn behind(
+        &self,
+        run: &Run<'_>,
+        partition: &TopicPartition,
+        offset: Offset,
+        at: Time,
+        log_end: Option<Offset>,
+    ) -> u64 {
         let (mut count, mut sum) = after(self.placed.get(partition), &offset);
+        let mut unsent = 0;
         // After an election that lost records, later ones may have lower offsets.
         if run.log_facts.of(partition).elections.is_empty() {
-            sum = sum.saturating_sub(after(self.intended.get(partition), &at).1);
+            let (sends, bytes) = after(self.intended.get(partition), &at);
+            unsent = sends;
+            sum = sum.saturating_sub(bytes);
         }
         for (sends, bytes) in self.unplaced.get(partition).into_iter().chain(self.unknown.get(&named(partition))) {
             count += sends;
@@ -67,7 +77,9 @@ impl<'a> Sizes<'a> {
         }
         // The other offsets have markers, or copies of records whose producer is not idempotent.
         let end = run.read_back.partitions.get(partition).map_or(offset, |read| read.end);
-        let others = (end.0 - offset.0 - 1 - count).max(0).cast_unsigned();
+        // Those that were cut off later have counted too.
+        let end = log_end.map_or(end.0, |then| then.0.saturating_add(unsent).max(end.0));
+        let others = (end - offset.0 - 1).saturating_sub(count).max(0).cast_unsigned();
         sum.saturating_add(others.saturating_mul(self.largest))
     }
 }

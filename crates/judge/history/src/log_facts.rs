@@ -131,11 +131,13 @@ pub struct LogStart {
     pub node: NodeId,
     pub offset: Offset,
     pub at_ns: u64,
+    /// The end of that log then, with what was not committed.
+    pub end: Option<Offset>,
 }
 
 impl LogStart {
     pub const fn new(node: NodeId, offset: Offset, at_ns: u64) -> Self {
-        Self { node, offset, at_ns }
+        Self { node, offset, at_ns, end: None }
     }
 }
 

@@ -33,7 +33,9 @@ impl Memory {
             return;
         }
         if known.facts.starts.last().is_none_or(|last| last.offset < offsets.end) {
-            known.facts.starts.push(LogStart::new(event.node, offsets.end, event.at_ns));
+            let mut start = LogStart::new(event.node, offsets.end, event.at_ns);
+            start.end = Some(replica.end);
+            known.facts.starts.push(start);
         }
         let offsets = offsets.start.max(known.read_end.0)..offsets.end.min(log.committed_end.0);
         self.deleting = (!offsets.is_empty() && !replica.is_damaged()).then(|| (partition.clone(), offsets));

@@ -314,7 +314,8 @@ impl Writer<'_> {
             }
             for start in &facts.starts {
                 self.begin("log_start").field("node", start.node.0).partition(partition);
-                self.field("offset", start.offset.0).field("at_ns", start.at_ns).done()?;
+                self.field("offset", start.offset.0).field("at_ns", start.at_ns);
+                self.maybe("end", start.end.map(|end| end.0)).done()?;
             }
             for (at_ns, below) in &facts.cleanings {
                 self.begin("compaction").partition(partition).field("below", below.0).field("at_ns", *at_ns).done()?;

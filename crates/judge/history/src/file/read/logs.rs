@@ -47,6 +47,7 @@ pub fn start(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         node: NodeId(fields.need("node")?.int()?),
         offset: fields.need("offset")?.offset()?,
         at_ns: reader.time(fields.need("at_ns")?)?,
+        end: fields.maybe("end", Field::offset)?,
     };
     facts(reader, fields)?.starts.push(start);
     Ok(())
