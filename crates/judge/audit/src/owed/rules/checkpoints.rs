@@ -25,8 +25,11 @@ pub fn is_damaged(node: &Node<'_>, file: &str) -> bool {
 
 /// The offset with which a start of the broker would begin. A file may leave out what that would find anyway.
 fn restored(file: &str, log: &Log<'_>, stored: Option<Offset>) -> Offset {
-    let first = log.directory.segments.first().filter(|_| file == LOG_STARTS).map(|segment| segment.base);
-    stored.max(first).unwrap_or(Offset::ZERO)
+    let stored = stored.unwrap_or(Offset::ZERO);
+    match log.directory.segments.first() {
+        Some(first) if file == LOG_STARTS => stored.max(first.base),
+        _ => stored,
+    }
 }
 
 /// The offset that a file should have for a log, if it has another one.

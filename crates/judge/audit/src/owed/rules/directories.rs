@@ -156,9 +156,11 @@ impl Broker<'_> {
         }
         let claim = "a broker has a second log of a replica in another directory";
         let has_several = holders.len() > 1;
-        for former in holders.extract_if(.., |it| self.is_left_over(it, key, &name)).filter(|_| has_several) {
-            let debtor = debtor.named(&former.name).unless(true, OUT_OF_REACH);
-            debtor.owes(Duration::ZERO, claim, format_args!("{name} is also in {}", former.name));
+        for former in holders.extract_if(.., |it| self.is_left_over(it, key, &name)) {
+            if has_several {
+                let debtor = debtor.named(&former.name).unless(true, OUT_OF_REACH);
+                debtor.owes(Duration::ZERO, claim, format_args!("{name} is also in {}", former.name));
+            }
         }
         match holders[..] {
             [one, other, ..] if node.has_read(*changed) => {
