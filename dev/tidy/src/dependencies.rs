@@ -2,28 +2,30 @@
 
 use crate::sources::{crates, read};
 
-/// The picture of ARCHITECTURE.md: for each crate the crates of this project that it may use.
+/// Crates without dependencies of ours, which every crate may use.
+const FOUNDATION: &[&str] = &["instrument"];
+
+/// The picture of ARCHITECTURE.md: for each crate the other crates of this project that it may use.
 const MAY_USE: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("instrument", &[]),
-    ("probe", &["instrument"]),
+    ("probe", &[]),
     ("problem", &[]),
-    ("security", &["protocol", "instrument"]),
+    ("security", &["protocol"]),
     ("tls", &["protocol", "problem", "security", "runtime", "transport"]),
-    ("log", &["protocol", "instrument"]),
-    ("timeline", &["protocol", "instrument"]),
-    ("raft", &["protocol", "instrument", "log", "timeline"]),
-    ("metadata", &["protocol", "instrument", "security", "log", "timeline"]),
-    ("replication", &["protocol", "instrument", "log", "timeline"]),
-    ("coordinator", &["protocol", "instrument", "security", "timeline", "metadata"]),
-    ("runtime", &["protocol", "instrument"]),
-    ("transport", &["protocol", "instrument", "security", "runtime"]),
-    ("storage", &["protocol", "instrument", "runtime", "log"]),
+    ("log", &["protocol"]),
+    ("timeline", &["protocol"]),
+    ("raft", &["protocol", "log", "timeline"]),
+    ("metadata", &["protocol", "security", "log", "timeline"]),
+    ("replication", &["protocol", "log", "timeline"]),
+    ("coordinator", &["protocol", "security", "timeline", "metadata"]),
+    ("runtime", &["protocol"]),
+    ("transport", &["protocol", "security", "runtime"]),
+    ("storage", &["protocol", "runtime", "log"]),
     (
         "broker",
         &[
             "protocol",
-            "instrument",
             "log",
             "timeline",
             "raft",
@@ -38,19 +40,19 @@ const MAY_USE: &[(&str, &[&str])] = &[
         ],
     ),
     ("server", &["protocol", "problem", "metadata", "runtime", "storage", "transport", "broker", "security", "tls"]),
-    ("client", &["protocol", "instrument", "runtime", "transport"]),
-    ("world", &["protocol", "instrument", "runtime"]),
+    ("client", &["protocol", "runtime", "transport"]),
+    ("world", &["protocol", "runtime"]),
     ("program_host", &["protocol", "runtime", "transport", "world"]),
     ("config", &["protocol", "security", "metadata", "coordinator", "runtime", "transport"]),
     ("history", &["protocol", "problem"]),
     ("check", &["protocol", "history"]),
-    ("audit", &["protocol", "instrument", "runtime", "history", "check"]),
+    ("audit", &["protocol", "runtime", "history", "check"]),
     ("transcript", &["protocol", "runtime", "history"]),
     (
         "scenario",
         &["protocol", "security", "probe", "problem", "runtime", "world", "client", "config", "history", "check"],
     ),
-    ("load", &["protocol", "instrument", "security", "runtime", "transport", "client", "history", "check", "scenario"]),
+    ("load", &["protocol", "security", "runtime", "transport", "client", "history", "check", "scenario"]),
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("program_checks", &["protocol", "runtime", "history", "check", "scenario", "report", "program_host"]),
     ("program_cases", &["protocol", "scenario", "report", "program_checks"]),
@@ -125,7 +127,6 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "audit",
             "client",
             "history",
-            "instrument",
             "load",
             "program_host",
             "protocol",
@@ -179,7 +180,6 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "explain",
             "gateway",
             "history",
-            "instrument",
             "pages",
             "probe",
             "program_cases",
@@ -196,7 +196,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
         ],
     ),
     ("simctl", &["cli"]),
-    ("cargo_features", &["instrument"]),
+    ("cargo_features", &[]),
     ("tidy", &[]),
     ("releases", &[]),
 ];
@@ -229,7 +229,7 @@ fn dependencies(name: &str) -> Vec<String> {
 
 #[test]
 fn crates_use_only_what_the_picture_allows() {
-    let ours: Vec<&str> = MAY_USE.iter().map(|(name, _)| *name).collect();
+    let ours: Vec<&str> = MAY_USE.iter().map(|(name, _)| *name).filter(|name| !FOUNDATION.contains(name)).collect();
     let mut wrong = Vec::new();
     for (name, allowed) in MAY_USE {
         for dependency in dependencies(name) {

@@ -264,6 +264,9 @@ impl Cleaning {
     /// Removes the files that are not complete.
     pub async fn abandon(self) {
         if let Some(base) = self.unfinished {
+            if self.output.is_none() {
+                instrument::sometimes!("cleaning_failed_at_finish");
+            }
             for kind in [Kind::Log, Kind::Index, Kind::TimeIndex, Kind::TxnIndex] {
                 // What is left is removed at the next start.
                 let _ = self.disk.remove(&cleaned(base, kind, &self.plan.dir)).await;

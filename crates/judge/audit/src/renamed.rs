@@ -17,6 +17,9 @@ impl Topics {
         let mut dirs = Vec::new();
         for (path, content) in &disk.files {
             let Some(dir) = path.strip_suffix("/partition.metadata") else { continue };
+            if dir.contains(METADATA_TOPIC) && id_in(content).is_some_and(|id| id != Uuid::METADATA_TOPIC) {
+                instrument::sometimes!("metadata_topic_id_corrupt");
+            }
             // The metadata log is never made again, so another id in its file is damage.
             if let (Some(partition), Some(id)) = (partition_of_file(path), id_in(content))
                 && partition.topic != METADATA_TOPIC

@@ -177,6 +177,9 @@ impl Replica {
     pub fn forgotten(&self, id: i64, next: Offset) -> Option<(Offset, Forgetting)> {
         let expired = self.expired.get(&id).and_then(|ends| ends.iter().rfind(|below| **below <= next));
         let expired = expired.filter(|below| **below >= self.known_from);
+        if expired.is_some() && self.expired[&id].last().is_some_and(|latest| *latest > next) {
+            instrument::sometimes!("producer_expired_again_before_append");
+        }
         let started = (self.known_from > Offset::ZERO).then_some((self.known_from, Forgetting::LogStart));
         let far_back = self.far_back(id).map(|below| (below, Forgetting::FarBack));
         expired.map(|below| (*below, Forgetting::Expiry)).or(far_back).or(started)

@@ -21,6 +21,9 @@ impl Takeovers {
             return false;
         }
         let takes_over = self.would_take_over(event);
+        if takes_over && self.0.get(&event.node) == Some(&event.host) {
+            instrument::sometimes!("duplicate_replaced_duplicate");
+        }
         self.0.insert(event.node, Arc::clone(&event.host));
         takes_over
     }

@@ -133,6 +133,9 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
         let TopicPartition { topic, partition } = run.history.partition_of(read);
         let last = last_of_name.insert((read.client_id(), name_of(topic), *partition), read.partition);
+        if last != Some(read.partition) && positions.contains_key(&reader) {
+            instrument::sometimes!("consumer_returned_to_topic");
+        }
         if last != Some(read.partition) || run.seeks.contains(&index) {
             positions.remove(&reader);
         }

@@ -130,6 +130,8 @@ pub async fn end<C: Ending>(
     // It is no longer whole if a session that a fault had interrupted has run out meanwhile.
     if has_recovered && cluster.is_whole() {
         healed.bound = healed.bound.min(cluster.now() - healed.at);
+    } else if has_recovered {
+        instrument::sometimes!("degraded_after_read_back");
     }
     Ok(Ended { healed, read_back, groups, groups_ended })
 }

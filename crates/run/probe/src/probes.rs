@@ -215,6 +215,230 @@ pub const PROBES: &[Probe] = &[
     probe("group_member_expelled", "a member of a group learned that its group had gone on without it"),
     probe("group_partitions_lost", "a member of a group stopped to read partitions that may have another owner"),
     probe("group_topics_changed", "the leader of a group found another number of partitions, and let all join again"),
+    probe(
+        "unversioned_marker_spared_request",
+        "a marker without a transaction version did not end a waiting request of the next transaction",
+    ),
+    probe("marker_connect_timed_out", "a transaction marker timed out while it waited for a connection"),
+    probe("cleaning_failed_at_finish", "compaction failed to sync or index a new segment, and removed its files"),
+    probe(
+        "cleaner_skipped_backoff",
+        "truncation or removal of a log interrupted its compaction, and the cleaner did not back off",
+    ),
+    probe(
+        "stable_offset_in_compacted_gap",
+        "a read_committed fetch was empty because the last stable offset lay among compacted offsets",
+    ),
+    probe("superseded_broker_compacted", "a broker compacted a log after a duplicate broker had taken over its id"),
+    probe("duplicate_replaced_duplicate", "a duplicate broker took over directly from an earlier duplicate"),
+    probe(
+        "recovery_record_keyed_for_fault",
+        "the records that test recovery had keys only because a fault enables compaction",
+    ),
+    probe(
+        "late_topic_config_undone",
+        "a delayed request changed a topic property after its fault, and the simulator restored it",
+    ),
+    probe(
+        "late_broker_config_undone",
+        "a delayed request changed a broker property after its fault, and the simulator restored it",
+    ),
+    probe(
+        "last_epoch_without_new_id",
+        "below transaction.version 2, EndTxn returned the exhausted epoch instead of a new producer id",
+    ),
+    probe(
+        "new_producer_id_not_stored",
+        "below transaction.version 2, EndTxn returned a new producer id that a failover may lose",
+    ),
+    probe(
+        "former_id_left_transaction_open",
+        "the protocol fuzzer attributed a hanging transaction to its previous transactional id",
+    ),
+    probe(
+        "deadline_extended_by_large_change",
+        "a deadline was extended after a coordinator had rolled back a change that was too large",
+    ),
+    probe(
+        "group_recreated_before_tombstone",
+        "a deleted classic group restarted at generation 0 before its tombstone was written",
+    ),
+    probe(
+        "group_upgraded_before_join_response",
+        "a static KIP-848 member replaced a classic member that still waited for its JoinGroup response",
+    ),
+    probe("marker_waits_for_own_broker", "a network fault delayed a marker that a coordinator sent to its own broker"),
+    probe(
+        "share_state_recreated_in_unknown_log",
+        "a deleted share-partition got a snapshot in a log whose earlier records the checker does not know",
+    ),
+    probe(
+        "share_batch_without_append",
+        "a share group reached a batch that its leader had committed without a reported append",
+    ),
+    probe(
+        "producer_append_unreported",
+        "a compacted log held a later batch of a producer than the last reported append",
+    ),
+    probe(
+        "retry_below_log_start_refused",
+        "a leader refused a retried batch after it had rebuilt its producer state from a trimmed log",
+    ),
+    probe(
+        "damaged_joiner_targeted",
+        "the fault budget was asked to damage a replica again while it was joining the ISR",
+    ),
+    probe(
+        "reader_passed_restored_record",
+        "a consumer passed a lost record that a later unclean election brought back",
+    ),
+    probe(
+        "revocation_refused_all_records",
+        "a generated revocation of permissions explained why all records of a workload were refused",
+    ),
+    probe(
+        "producer_expired_again_before_append",
+        "a producer expired again while its batch from after an earlier expiry waited for the disk",
+    ),
+    probe(
+        "unclean_election_in_created_topic",
+        "an unclean election lost committed records of a topic that a client had created",
+    ),
+    probe(
+        "transactional_batch_full",
+        "a transactional producer closed a batch because the next record would exceed the batch size",
+    ),
+    probe(
+        "lag_check_ignored_fenced_fetch",
+        "the follower lag check ignored a fetch with an old leader epoch that would have changed the follower's offset",
+    ),
+    probe(
+        "stopped_before_recovery",
+        "a broker stopped before it had recovered its logs, and wrote no clean shutdown marker",
+    ),
+    probe(
+        "takeover_by_log_removal",
+        "a process took over from a duplicate broker, and removed a log before it opened any",
+    ),
+    probe("metadata_topic_id_corrupt", "a disk had a well-formed but wrong topic id for the metadata log"),
+    probe(
+        "elr_beside_smaller_first_partition",
+        "a partition had eligible leader replicas while its ISR was as large as the replica set of partition 0",
+    ),
+    probe(
+        "transactional_commit_with_two_coordinators",
+        "a member committed offsets in a transaction while two brokers acted as its group coordinator",
+    ),
+    probe(
+        "heartbeat_with_two_coordinators",
+        "the ownership check ignored a heartbeat of a member that may have returned to its former coordinator",
+    ),
+    probe(
+        "core_extended_after_reassignment",
+        "the set of healed nodes needed another replica, because a partition had too few replicas in it",
+    ),
+    probe("clear_elr_raised_partition_epoch", "a ClearElrRecord raised the epoch of a partition"),
+    probe(
+        "consumer_resumed_at_former_leader",
+        "a consumer kept its committed offset although a leader of an older epoch reported it as out of range",
+    ),
+    probe(
+        "quorum_elected_while_batches_wait",
+        "a voter was elected while batches that it had fetched waited for disk space",
+    ),
+    probe(
+        "failover_undid_leave",
+        "a group was not empty, because a coordinator failover had restored a member that had left",
+    ),
+    probe(
+        "degraded_after_read_back",
+        "a cluster that had recovered at the read-back was degraded at the end of the run",
+    ),
+    probe(
+        "recovered_while_awaiting_groups",
+        "a degraded cluster recovered after the read-back, while the run waited for its groups",
+    ),
+    probe(
+        "quorum_log_failed_during_wait",
+        "the metadata log failed while the quorum waited for a log operation, such as a truncation",
+    ),
+    probe(
+        "node_started_for_pending_stop",
+        "the final healing started a node that had exited, while another node was still shutting down",
+    ),
+    probe(
+        "pipeline_skipped_copied_record",
+        "a pipeline skipped a record that it had copied before its offset was reset",
+    ),
+    probe(
+        "power_failure_skipped_at_rename",
+        "a power failure was skipped, because it could lose a segment that was being renamed",
+    ),
+    probe(
+        "damage_skipped_during_creation",
+        "a fault that damages data was skipped, because partitions were being created",
+    ),
+    probe(
+        "old_incremental_fetch_at_follower",
+        "a consumer continued a fetch session with a version below 11 at a follower of one of its partitions",
+    ),
+    probe(
+        "leader_ahead_of_reported_isr",
+        "a leader advanced its high watermark with a smaller ISR that no controller had reported as committed",
+    ),
+    probe(
+        "acks_one_append_lost_leadership",
+        "a leader was replaced during an append with acks=1, and responded with REQUEST_TIMED_OUT",
+    ),
+    probe(
+        "follower_restarted_inside_batch",
+        "a follower discarded its records and restarted at the batch that contains its leader's log start offset",
+    ),
+    probe("flush_ended_during_truncation", "a flush reported offsets that a pending truncation removes"),
+    probe("log_lost_before_open", "a log that the previous process never opened was missing at the next start"),
+    probe("compacted_gap_between_segments", "a compacted log on disk had a durable offset gap between two segments"),
+    probe(
+        "duplicate_batch_after_log_start",
+        "a log on disk held an out-of-sequence batch whose predecessor is below the log start",
+    ),
+    probe(
+        "storage_error_in_old_version",
+        "a leader with a disk error returned NOT_LEADER_OR_FOLLOWER to an old client",
+    ),
+    probe(
+        "fetch_before_topic_known",
+        "a Fetch returned records of a topic that the broker learned of while the Fetch waited",
+    ),
+    probe("expiry_during_deletion_request", "an offset expired while a deletion request for its group was unanswered"),
+    probe(
+        "reassignment_elected_joiner",
+        "one metadata record added a replica to the ISR, ended a reassignment and elected the replica",
+    ),
+    probe("lost_records_served_again", "a new leader served records that an earlier election had lost"),
+    probe(
+        "consumer_returned_to_topic",
+        "a consumer alternated between a deleted topic and its successor of the same name",
+    ),
+    probe("new_fetch_session_evicted", "a fetch session was evicted while its first Fetch waited"),
+    probe(
+        "verification_outlived_epoch",
+        "a batch found a transaction verification pending from an earlier leader epoch",
+    ),
+    probe("group_upgraded_in_rebalance", "a classic group became a consumer group during a rebalance"),
+    probe(
+        "full_heartbeat_repeated",
+        "a consumer asked for its assignment again because an abandoned heartbeat may have received it",
+    ),
+    probe("commit_outlived_topic", "a topic was deleted between an offset commit and its response"),
+    probe(
+        "removal_timed_from_request",
+        "a member stayed beyond a removal deadline that was set before its last renewal",
+    ),
+    probe(
+        "join_timed_from_first_request",
+        "a protocol fuzzer joined a generation that may have begun with its earlier JoinGroup",
+    ),
+    probe("superseded_broker_restarted", "a broker stopped after its duplicate had ended, and was restarted"),
 ];
 
 static COUNTERS: LazyLock<[Counter; PROBES.len()]> =

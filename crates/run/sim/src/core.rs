@@ -150,7 +150,12 @@ fn missing(
     let of_partition = partitions.iter().find_map(|partition| {
         let electable = watch.budget.electable(partition);
         let lost = !electable.is_empty() && !electable.iter().any(|id| core.contains(id));
-        if lost { watch.budget.eligible(partition, rng) } else { watch.budget.lacking(partition, core) }
+        if lost {
+            return watch.budget.eligible(partition, rng);
+        }
+        let replica = watch.budget.lacking(partition, core)?;
+        instrument::sometimes!("core_extended_after_reassignment");
+        Some(replica)
     });
     of_partition.or_else(|| watch.budget.companions(core).first().copied())
 }

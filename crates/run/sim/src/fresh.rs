@@ -84,6 +84,9 @@ impl FreshSends {
         });
         // A request that changes the policy may arrive after its fault has ended.
         let key = scenario.topics.iter().any(|topic| setup.compacted.contains_key(&topic.name.value)).then_some(KEY);
+        if key.is_some() && !scenario.topics.iter().any(scenario::Topic::is_compacted) {
+            instrument::sometimes!("recovery_record_keyed_for_fault");
+        }
         Self { env: env.clone(), producer, recorder: recorder.clone(), load, key, states, sends: BTreeMap::new() }
     }
 

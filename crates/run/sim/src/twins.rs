@@ -122,6 +122,9 @@ impl Twins {
         match found {
             _ if which == pair.is_node => Origin::Node(pair.node),
             Some(disk) if !is_superseded => {
+                if matches!(what, Observation::LogRemoved { .. }) {
+                    instrument::sometimes!("takeover_by_log_removal");
+                }
                 pair.is_node = which;
                 Origin::TakesOver(pair.node, disk)
             }

@@ -171,6 +171,7 @@ impl Consumer {
             let known = self.cluster.metadata().leader(&partition.topic, partition.partition);
             let is_resumed = assigned.high_watermark.is_none() && assigned.failures < DOUBTS_MAX;
             if error == ErrorCode::OffsetOutOfRange && is_resumed && known.is_none_or(|(_, known)| known < epoch) {
+                instrument::sometimes!("consumer_resumed_at_former_leader");
                 return self.all_failed(&[partition]);
             }
             let leader = NodeId(response.current_leader.leader_id);

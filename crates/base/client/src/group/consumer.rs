@@ -94,6 +94,9 @@ impl GroupConsumer {
     fn heartbeat(&mut self, held: &BTreeSet<TopicPartition>, has_news: bool) -> ConsumerGroupHeartbeatRequest {
         let joins = self.phase == Phase::Away;
         let is_full = joins || self.heartbeats.owned.is_none() || self.heartbeats.in_doubt >= Some(FULL_EVERY);
+        if is_full && !joins && self.heartbeats.owned.is_some() {
+            instrument::sometimes!("full_heartbeat_repeated");
+        }
         self.heartbeats.in_doubt = self.heartbeats.in_doubt.map(|count| if is_full { 1 } else { count + 1 });
         let metadata = self.cluster().metadata();
         let owned = by_topic(held).into_iter().map(|(topic, partitions)| TopicPartitions {

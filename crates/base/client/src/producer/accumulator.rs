@@ -269,6 +269,9 @@ impl Accumulator {
         let queue = &mut self.partitions[slot];
         let mut news = false;
         if queue.open.as_ref().is_some_and(|open| open.size + size > self.config.batch_size) {
+            if self.transactional.is_some() {
+                instrument::sometimes!("transactional_batch_full");
+            }
             queue.full.extend(queue.open.take());
             news = true;
         }

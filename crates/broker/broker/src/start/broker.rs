@@ -266,6 +266,9 @@ impl Broker {
         if let Some((lifecycle, shards)) = &self.broker {
             let has_recovered = shards.has_recovered() || instrument::planted!(clean_flag_before_recovery);
             shards.stop().await;
+            if !has_recovered {
+                instrument::sometimes!("stopped_before_recovery");
+            }
             clean_epoch = has_recovered.then(|| (shards, lifecycle.status().epoch));
         }
         self.see_others_off().await;

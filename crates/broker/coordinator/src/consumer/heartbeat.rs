@@ -127,6 +127,9 @@ impl Groups {
 
         // The partitions of a group that was rebalancing may lack owners.
         let was_rebalancing = old.is_some_and(|old| !old.members.is_empty() && old.phase != Phase::Stable);
+        if was_rebalancing {
+            instrument::sometimes!("group_upgraded_in_rebalance");
+        }
         if let Some(old) = classic.remove(name) {
             self.upgrade(core, old, converted);
         }

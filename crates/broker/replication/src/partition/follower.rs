@@ -121,6 +121,9 @@ impl Follower {
             if is_obsolete && first.last >= end && !instrument::planted!(start_inside_batch) {
                 // The start of the leader's log lies inside this batch. The copy contains the whole batch, so it begins
                 // with its base offset.
+                if replica.log_start_offset < end {
+                    instrument::sometimes!("follower_restarted_inside_batch");
+                }
                 replica.restart(first.base, out);
             } else {
                 self.mistrust("a batch below the log's end", out);

@@ -43,6 +43,9 @@ impl ApiConduct {
         }
         let mut excuses = surprise.breach.excuses.iter();
         if let Some(excuse) = excuses.find(|excuse| self.evidence.has(**excuse, &fact.host, surprise)) {
+            if matches!(excuse, Excuse::LeaveUndone { .. }) {
+                instrument::sometimes!("failover_undid_leave");
+            }
             return self.tally.excuse(1, reason(*excuse));
         }
         if let Some(why) = self.evidence.border(surprise) {

@@ -262,6 +262,9 @@ impl RecoverySound {
             && log.partition.topic != OFFSETS_TOPIC
         {
             let is_deleted = log.producers.wrong_after.is_some_and(|after| after < log_start(run, &log.partition));
+            if is_deleted {
+                instrument::sometimes!("duplicate_batch_after_log_start");
+            }
             self.tally.breach_unless(is_deleted.then_some(reason(Forgetting::LogStart)), || {
                 Violation::new("a log holds a batch of a producer that does not follow the one before")
                     .with("log", format!("{} on {host}", log.partition))
@@ -338,13 +341,16 @@ impl Checker for RecoverySound {
     }
 
     fn before_start(&mut self, disk: &HostDisk) {
+        let mut logs = self.logs(disk);
         // The process before may have ended before it opened a log, and a power failure may have taken that since.
-        for (_, known) in self.known.iter_mut().filter(|((node, _), _)| *node == disk.node) {
+        for ((_, partition), known) in self.known.iter_mut().filter(|((node, _), _)| *node == disk.node) {
+            if known.found.is_some() && logs.iter().all(|log| log.partition != *partition) {
+                instrument::sometimes!("log_lost_before_open");
+            }
             known.damaged = false;
             known.found = None;
         }
         let starts = reader::checkpointed(&disk.files, "log-start-offset-checkpoint");
-        let mut logs = self.logs(disk);
         for log in &mut logs {
             let end = end_before_damage(disk, log);
             let start = starts.get(&named(&log.partition)).copied();
@@ -403,6 +409,9 @@ impl Checker for RecoverySound {
             }
             Observation::LogFlushed { partition, end } => {
                 let known = self.known(event.node, partition);
+                if known.cutting.is_some_and(|to| to < *end) {
+                    instrument::sometimes!("flush_ended_during_truncation");
+                }
                 known.durable = known.durable.max(Some(known.cutting.map_or(*end, |to| to.min(*end))));
             }
             // From the request on, a crash may find the log cut or not.

@@ -159,6 +159,9 @@ impl Producers {
     /// Whether the last batch or marker of a producer ends at this offset or later. A process may end before it
     /// reports an append.
     pub fn ends(&self, id: i64, at: Offset) -> bool {
+        if self.last.get(&id).is_some_and(|last| last.offset > at) {
+            instrument::sometimes!("producer_append_unreported");
+        }
         self.last.get(&id).is_some_and(|last| last.offset >= at) || self.markers.get(&id) >= Some(&at)
     }
 

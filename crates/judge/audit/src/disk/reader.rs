@@ -211,6 +211,7 @@ fn read(mut log: ReplicaLog, segments: &[(i64, &Chunks)], files: &BTreeMap<Strin
     for (number, (base, content)) in segments.iter().enumerate() {
         // A log may have been cut where compaction had left a gap. Below what is durable no crash has made it.
         if log.compacted && log.end.0 < *base && is_durable(files, &log.partition, Offset(*base)) {
+            instrument::sometimes!("compacted_gap_between_segments");
             log.end = Offset(*base);
         }
         if *base != log.end.0 {

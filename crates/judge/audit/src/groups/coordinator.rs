@@ -188,6 +188,9 @@ impl Coordinator {
                             changes.push(Change::OffsetRemoved(key.name.clone(), partition.clone(), Offset(offset)));
                         }
                         if is_due {
+                            if step.deletions.is_open(&step.fact.host, &key.name) {
+                                instrument::sometimes!("expiry_during_deletion_request");
+                            }
                             changes.push(Change::Expired(key.name.clone()));
                         }
                         self.judge_removal(&key, early, step, tally);

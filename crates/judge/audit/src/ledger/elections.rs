@@ -104,6 +104,9 @@ impl Ledger {
         let inherits = name != TRANSACTIONS_TOPIC && !self.setup.topics.iter().any(|topic| topic.name == name);
         let is_allowed = self.unclean.contains(if inherits { OFFSETS_TOPIC } else { name }) || known.unclean_asked > 0;
         let is_unclean = is_allowed && known.is_unclean(event, epoch);
+        if is_unclean && inherits && !name.starts_with("__") && known.unclean_asked == 0 && end < owed {
+            instrument::sometimes!("unclean_election_in_created_topic");
+        }
         known.unclean_asked = known.unclean_asked.saturating_sub(is_unclean.into());
         let may_vanish = || {
             let newest = known.origins.epoch_at(owed.plus(-1)).and_then(|epoch| {
@@ -142,6 +145,7 @@ impl Ledger {
         known.forget_from(from);
         // It serves records again that an earlier election had lost.
         if (is_unclean || replica.differs_from.is_some()) && from < high_watermark {
+            instrument::sometimes!("lost_records_served_again");
             self.commit(event, partition, epoch, from..high_watermark);
         }
         Some(loss)

@@ -474,6 +474,9 @@ fn remember(
         let called = topics.checker_name(&topic.name.as_str().into(), id);
         let states = history.entry(TopicPartition::new(called, number)).or_default();
         if states.last().is_none_or(|last| last.partition_epoch != partition.partition_epoch) {
+            if !states.is_empty() && matches!(record, protocol::MetadataRecord::ClearElr(_)) {
+                instrument::sometimes!("clear_elr_raised_partition_epoch");
+            }
             states.push(partition.clone());
         }
     }
@@ -506,6 +509,9 @@ fn unsound(
     }
     if !partition.elr.is_empty() && (!has_elr || members.len() >= state.min_isr(topic)) {
         return Some("brokers are eligible although enough are in sync".to_owned());
+    }
+    if !partition.elr.is_empty() && topic.partitions.get(&0).is_some_and(|it| it.replicas.len() <= members.len()) {
+        instrument::sometimes!("elr_beside_smaller_first_partition");
     }
     let last_of_leaderless = !has_elr && partition.leader == -1 && members.len() == 1;
     if last_of_leaderless {

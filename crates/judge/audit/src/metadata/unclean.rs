@@ -24,6 +24,7 @@ pub(super) fn needless(
         let [before, after] = history.get(&partition)?.last_chunk()?;
         // One record adds it to the ISR, ends the reassignment and elects it.
         if before.removing.contains(&before.leader) && is_proposed(&partition, before, after.leader) {
+            instrument::sometimes!("reassignment_elected_joiner");
             return None;
         }
         let can_lead = |id: i32| state.brokers.get(&id).is_some_and(|broker| broker.can_lead(after));

@@ -89,7 +89,16 @@ impl Memory {
         if replica.end != next {
             return;
         }
-        let Some(at) = replica.recent(batch) else { return };
+        let Some(at) = replica.recent(batch) else {
+            if let (Some((_, Forgetting::LogStart)), Some(records)) = (forgotten, records) {
+                // The batch is a retry if the log has its successor.
+                let base_sequence = batch.base_sequence.wrapping_add_unsigned(records);
+                if replica.recent(ProducerBatch { base_sequence, ..batch }).is_some() {
+                    instrument::sometimes!("retry_below_log_start_refused");
+                }
+            }
+            return;
+        };
         self.no_duplicate.judged += 1;
         let excuse = forgotten.filter(|(below, _)| at < *below).map(|(_, cause)| reason(cause));
         let ends_elsewhere = |records: u32| match replica.held(at) {

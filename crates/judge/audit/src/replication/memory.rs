@@ -167,6 +167,7 @@ impl Memory {
             }
             // Its disk may become that of the node again.
             Observation::LogCleaned { partition, end } => {
+                instrument::sometimes!("superseded_broker_compacted");
                 self.partition(partition).facts.cleanings.push((event.at_ns, *end));
             }
             _ => {}

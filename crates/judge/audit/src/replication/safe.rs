@@ -31,6 +31,11 @@ impl Memory {
         let controller = known.and_then(|known| known.controller_isr.as_ref());
         let heard = known.map_or(0, |known| known.heard_epoch);
         let present = controller.filter(|isr| isr.leader_epoch == epoch && isr.partition_epoch >= heard);
+        if present.is_none()
+            && controller.is_some_and(|isr| isr.leader_epoch == epoch && isr.members.len() > claimed.len())
+        {
+            instrument::sometimes!("leader_ahead_of_reported_isr");
+        }
         let others = present.iter().flat_map(|isr| &isr.members).filter(|node| !claimed.contains(node));
         let members = claimed.iter().chain(others);
         let behind = members.clone().filter_map(|node| {

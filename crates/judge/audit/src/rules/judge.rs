@@ -155,6 +155,9 @@ impl<'a> Judge<'a> {
             return self.excuse(Promise::Prompt, DISK_FULL);
         }
         if self.is_in_time(self.now, since, bound) {
+            if self.node.too_large_at >= Some(since) && self.now > self.stopwatch().deadline(since, bound, []).at {
+                instrument::sometimes!("deadline_extended_by_large_change");
+            }
             return self.require(Promise::Prompt, true, claim, detail);
         }
         let deadline = self.deadline(since, bound);

@@ -58,6 +58,12 @@ impl<'a> Membership<'a> {
             _ if is_sole => heard_at,
             _ => Time::ZERO,
         };
+        if let GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } = &step.what
+            && !self.commits_prove
+            && self.facts.two_coordinators.iter().any(|time| time.contains(sent_ns) && time.contains(&step.heard_ns))
+        {
+            instrument::sometimes!("transactional_commit_with_two_coordinators");
+        }
         let changes = || self.facts.new_coordinators.iter().copied().map(Time);
         if changes().any(|at| *proven < at && at <= proof) {
             *proven = proof;
@@ -69,6 +75,9 @@ impl<'a> Membership<'a> {
         // A member may also return to a former coordinator after it has reached the present one.
         let is_doubtful =
             proof != heard_at && self.facts.two_coordinators.iter().any(|time| time.contains(&step.heard_ns));
+        if is_doubtful && heard_at > *heard && (*proven..=replaced).contains(&heard_at) {
+            instrument::sometimes!("heartbeat_with_two_coordinators");
+        }
         if (*proven..=replaced).contains(&heard_at) && !is_doubtful {
             *heard = (*heard).max(heard_at);
         }

@@ -298,7 +298,10 @@ impl Member {
         let offsets = offsets
             .iter()
             .filter_map(|(partition, offset)| Some((self.input.partitions.get(partition)?.index, *offset)));
-        let offsets = offsets.filter(|(index, _)| !recorder.was_gone(*index, Time(sent.0))).collect();
+        let offsets: Vec<_> = offsets.filter(|(index, _)| !recorder.was_gone(*index, Time(sent.0))).collect();
+        if offsets.iter().any(|(index, _)| recorder.is_gone(*index)) {
+            instrument::sometimes!("commit_outlived_topic");
+        }
         GroupAct::Committed { offsets, sent_ns: sent.0, outcome }
     }
 
@@ -367,6 +370,8 @@ impl Member {
                 let value = recorder.value_of_record(record);
                 let input = Input { partition: index, offset: record.offset, value };
                 self.uncopied.push(Uncopied { partition: partition.clone(), input, read_at: Time(now.0) });
+            } else if self.is_pipeline {
+                instrument::sometimes!("pipeline_skipped_copied_record");
             }
         }
     }

@@ -180,6 +180,13 @@ impl Budget {
                 let may_be_whole =
                     !partition.damaged.contains_key(id) || self.is_corrupt(*id) || self.nodes[id].running;
                 let newly = harmed.contains(id) && may_be_whole;
+                if newly
+                    && partition.damaged.contains_key(id)
+                    && !self.is_corrupt(*id)
+                    && partition.joining.contains(id)
+                {
+                    instrument::sometimes!("damaged_joiner_targeted");
+                }
                 // Without eligible leader replicas, a member that is not well cannot be relied on anyway.
                 let crashes = self.has_elr && impact.may_end(*id) && self.nodes[id].lives();
                 newly

@@ -333,6 +333,9 @@ impl Record<'_> {
                 // The reader had the log of a leader that lacked the record.
                 let was_away = dropped_ns.is_some_and(|dropped_ns| dropped_ns <= at);
                 let is_kept = logs.kept(self.id) == Some(offset);
+                if was_away && is_kept {
+                    instrument::sometimes!("reader_passed_restored_record");
+                }
                 // Retention may have removed it after the group gave it up.
                 let was_there =
                     is_kept || !log.has_compacted(offset, at) && !logs.is_missing(self.id, self.place, offset);

@@ -57,7 +57,10 @@ const DENIALS: [ErrorCode; 3] = [
 fn may_cause(action: &Action, error: ErrorCode) -> bool {
     let config = match action {
         Action::Clock(_) => return error == ErrorCode::InvalidTimestamp,
-        Action::Security(SecurityFault::Revoke(_)) => return DENIALS.contains(&error),
+        Action::Security(SecurityFault::Revoke(_)) if DENIALS.contains(&error) => {
+            instrument::sometimes!("revocation_refused_all_records");
+            return true;
+        }
         Action::Topic(TopicAction { order: TopicOrder::AlterConfig(config), .. }) => config,
         Action::BrokerConfig(change) => &change.config,
         _ => return false,

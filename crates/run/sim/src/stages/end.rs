@@ -196,7 +196,11 @@ impl Ending for Recovering<'_, '_> {
         let unmuted = || lock(watch).muted_until.get(&ApiKey::Fetch).copied().unwrap_or(Time::ZERO);
         let due = || unmuted().clamp(began, began + RECOVERY_MAX) + bound;
         while world.now() < due() && !recorder.are_groups_whole(world.now().0) {
+            let was_whole = ending::is_whole(&lock(watch));
             driver.wait_until(due().min(world.now() + Duration::from_millis(500)).0).await;
+            if !was_whole && ending::is_whole(&lock(watch)) {
+                instrument::sometimes!("recovered_while_awaiting_groups");
+            }
         }
         Ok(())
     }

@@ -59,9 +59,6 @@ impl Unmeasured {
         result.themes = plan.themes();
         result.plant = probe::chosen().map(str::to_owned);
         result.is_plant_unreached = probe::is_unreached();
-        for probe in probe::PROBES {
-            result.sometimes.push((probe.name.to_owned(), probe::times(probe.name).unwrap_or(0)));
-        }
         let course = Course {
             scenario: &plan.scenario,
             setup: &end.setup,
@@ -89,6 +86,9 @@ impl Unmeasured {
             judged_responses: &observed.judged_responses,
         };
         course.conclude(&mut result, records, played.inconclusive_reasons);
+        for probe in probe::PROBES {
+            result.sometimes.push((probe.name.to_owned(), probe::times(probe.name).unwrap_or(0)));
+        }
         result.measured.unserved.extend(observed.without_coordinator);
         let evidence = Evidence { history: end.history, ..evidence };
         Finished {

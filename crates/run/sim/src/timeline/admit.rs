@@ -22,6 +22,7 @@ impl Driver<'_> {
         } else if self.moves_damage(line, hosts) {
             ("budget", "a move would copy damaged bytes, and the world would not know them as damaged".to_owned())
         } else if impact.harms_data().next().is_some() && self.is_placing_replicas() {
+            instrument::sometimes!("damage_skipped_during_creation");
             ("budget", "partitions are being created, and they rely on the disks that are sound now".to_owned())
         } else {
             let refusal = if counted >= limit {
@@ -55,6 +56,7 @@ impl Driver<'_> {
                 self.world.devices(id).iter().flat_map(|it| self.world.endangered_files(id, it)).collect();
             let partition =
                 files.iter().filter(|path| path.ends_with(".log")).find_map(|path| partition_of_file(path))?;
+            instrument::sometimes!("power_failure_skipped_at_rename");
             Some(BudgetRefusal::Partition { partition, damaged: vec![node_id(host)] })
         })
     }

@@ -19,7 +19,9 @@ impl Driver<'_> {
             if !self.stopping.is_empty() {
                 // No fault starts a node that has given up.
                 for host in names.iter() {
-                    _ = self.cluster.start(host);
+                    if self.cluster.start(host) {
+                        instrument::sometimes!("node_started_for_pending_stop");
+                    }
                 }
             }
             // The checkers judge a stop that takes longer than a minute.

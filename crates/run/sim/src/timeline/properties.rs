@@ -36,8 +36,14 @@ impl Driver<'_> {
             }
             self.with_watch(|watch| watch.properties.forget(&resource));
             let order = match resource {
-                Resource::Topic(_) => JobKind::Alter(values),
-                Resource::Broker(node) => JobKind::AlterBrokers(node, values),
+                Resource::Topic(_) => {
+                    instrument::sometimes!("late_topic_config_undone");
+                    JobKind::Alter(values)
+                }
+                Resource::Broker(node) => {
+                    instrument::sometimes!("late_broker_config_undone");
+                    JobKind::AlterBrokers(node, values)
+                }
             };
             self.topics.jobs.push(Job { index: None, topic: subject, order, begun: None });
             self.topics_go_on();

@@ -163,6 +163,9 @@ impl<'a> Target<'a> for Driver<'a> {
         self.cluster.end_failed_processes();
         let (running, ended): (Vec<_>, Vec<_>) = running.into_iter().partition(|host| self.cluster.is_up(host));
         self.processes.outlived = running;
+        if ended.iter().any(|host| outlived.contains(host)) {
+            instrument::sometimes!("superseded_broker_restarted");
+        }
         faults::start_again(self, &ended);
         self.restart_repaired();
     }

@@ -86,6 +86,7 @@ impl PendingFetch {
                 if fetching.waits_for_session() {
                     // The response to a full Fetch has all its partitions, also if its session was evicted.
                     if fetching.session.as_ref().is_some_and(|hold| hold.is_new && hold.len() == 0) {
+                        instrument::sometimes!("new_fetch_session_evicted");
                         fetching.report_lost_session();
                         return true;
                     }

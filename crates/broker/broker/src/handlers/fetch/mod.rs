@@ -279,6 +279,14 @@ impl Fetching {
             Err(error) => part.error = error,
             Ok(_) if requested.max_bytes < 0 || self.is_below_zero => part.error = ErrorCode::UnknownServerError,
             Ok(named) => {
+                let node = self.broker.config.node_id;
+                if version <= 10
+                    && self.min_bytes <= 1
+                    && self.session.as_ref().is_some_and(|hold| !hold.is_new)
+                    && image.partition(named.id).is_some_and(|it| it.leader != node && it.replicas.contains(&node))
+                {
+                    instrument::sometimes!("old_incremental_fetch_at_follower");
+                }
                 let request = FetchPart {
                     part: self.sent.len(),
                     partition: named.id,

@@ -98,6 +98,7 @@ impl Driver {
             }
             // After a failure of the log no further message may come.
             if self.ended.is_some() {
+                instrument::sometimes!("quorum_log_failed_during_wait");
                 return;
             }
             // Only an emptied log may wait for room on the disk. It needs a call to try again.

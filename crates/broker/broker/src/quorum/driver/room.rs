@@ -65,6 +65,7 @@ impl Driver {
             Appending::Copied(epoch, bytes) => {
                 // This node may have been elected while these batches waited for room.
                 if self.log.epochs().latest_epoch() > epoch {
+                    instrument::sometimes!("quorum_elected_while_batches_wait");
                     self.log.forget_empty_epochs();
                 }
                 self.log.append_as_follower(bytes, epoch, now)

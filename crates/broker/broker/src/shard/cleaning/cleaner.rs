@@ -180,6 +180,9 @@ impl Cleaner {
         };
         let is_disturbed = Arc::strong_count(&alive) == 1;
         self.submit(CleaningRequest::End(chosen.log, end), &chosen.name);
+        if is_disturbed && !matches!(end, CleaningEnd::Clean(_)) {
+            instrument::sometimes!("cleaner_skipped_backoff");
+        }
         is_disturbed || matches!(end, CleaningEnd::Clean(_))
     }
 

@@ -58,7 +58,13 @@ impl Shard {
             let post = self.ctx.post.clone();
             let marked = move |response| ShardMessage::Marked(Marked { partition, flight, response });
             match self.channel(broker, "txn-marker-sender", |shard| &mut shard.marker_channels) {
-                Some(channel) => channel.submit(request, move |result| post.post(marked(result.ok()))),
+                Some(channel) => channel.submit(request, move |result| {
+                    use transport::client::{Reason, RpcError};
+                    if matches!(result, Err(RpcError::Connect { reason: Reason::Timeout, .. })) {
+                        instrument::sometimes!("marker_connect_timed_out");
+                    }
+                    post.post(marked(result.ok()));
+                }),
                 None => post.post(marked(None)),
             }
         }

@@ -87,6 +87,7 @@ impl HostedPartition {
         }
         self.note_first(header);
         if self.verifications.waiting.get(&id).is_some_and(|it| it.leader_epoch != self.view.leader_epoch) {
+            instrument::sometimes!("verification_outlived_epoch");
             self.refuse_unverified(id, ErrorCode::NotLeaderOrFollower);
         }
         if let Some(waiting) = self.verifications.waiting.get_mut(&id) {
@@ -164,6 +165,9 @@ impl HostedPartition {
         // The request tells, too: at `transaction.version` 0 a coordinator does not store the producer's version, so
         // its successor repeats the marker without it.
         let has_ended = |epoch: i16, epoch_each: bool| {
+            if epoch == end.producer_epoch && !end.epoch_each && epoch_each {
+                instrument::sometimes!("unversioned_marker_spared_request");
+            }
             epoch < end.producer_epoch || epoch == end.producer_epoch && !end.epoch_each && !epoch_each
         };
         let (ended, kept): (BTreeMap<_, _>, _) = std::mem::take(&mut self.verifications.commits).into_iter().partition(

@@ -18,7 +18,10 @@ impl HostedPartition {
                     Fired::NotEnoughReplicas => (ErrorCode::NotEnoughReplicasAfterAppend, wait.base, wait.end),
                     // The append is under way, and its records may stay. With acks=1 Kafka's NOT_LEADER_OR_FOLLOWER
                     // says that nothing was written.
-                    Fired::NotLeader if wait.acks == 1 => (ErrorCode::RequestTimedOut, Offset::NONE, Offset::NONE),
+                    Fired::NotLeader if wait.acks == 1 => {
+                        instrument::sometimes!("acks_one_append_lost_leadership");
+                        (ErrorCode::RequestTimedOut, Offset::NONE, Offset::NONE)
+                    }
                     Fired::NotLeader | Fired::Changed => (ErrorCode::NotLeaderOrFollower, Offset::NONE, Offset::NONE),
                     Fired::Deleted => (ErrorCode::UnknownTopicOrPartition, Offset::NONE, Offset::NONE),
                     Fired::Storage => (ErrorCode::KafkaStorageError, Offset::NONE, Offset::NONE),

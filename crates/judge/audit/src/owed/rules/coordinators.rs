@@ -51,6 +51,10 @@ fn end_transaction<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>, id: &S
             && let Some(reached_from) = node.reaches_from(leader)
         {
             let detail = format_args!("{partition} has not confirmed the marker of {id}, which was sent {sent} times");
+            if leader.name() == node.name() && node.cluster.disturbed_at(node.name(), node.name()) == Some(debtor.now())
+            {
+                instrument::sometimes!("marker_waits_for_own_broker");
+            }
             // A request to a former leader may be under way, which waits for its turn, its connection and its response.
             let period = RECONNECT + 2 * node.settings.request_timeout() + BACKOFF;
             debtor

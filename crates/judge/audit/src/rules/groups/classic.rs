@@ -117,8 +117,14 @@ impl Classic {
                 |id: &Option<Str>| id.is_some() && joined().map(|it| &it.instance).chain(joining()).any(|it| it == id);
             let is_upgraded = (phase, generation, size) == (Phase::Stable, old + 1, 1)
                 && heartbeats.any(|it| it.member_epoch == 0 && is_held(&it.instance_id));
+            if is_upgraded && joined().all(|it| it.instance.is_none()) {
+                instrument::sometimes!("group_upgraded_before_join_response");
+            }
             // The tombstone of a removed group may follow this event, too. The rule of its record judges that.
             let is_new = before == Phase::Empty && generation == 0;
+            if is_new && generation != old + step {
+                instrument::sometimes!("group_recreated_before_tombstone");
+            }
             judge.require_unless(
                 Promise::Step,
                 generation == old + step || is_new,

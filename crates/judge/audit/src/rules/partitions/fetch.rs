@@ -195,6 +195,9 @@ impl Part<'_> {
                 reader.reads_committed && log.is_some_and(|log| log.lineage.may_have_gap(x.node.id, Offset(end)));
             let removed = (ends_in_gap || !reads_beyond(replica.last_possible_gap(offset))).then_some(REMOVED);
             let is_crowded_out = || fetched.answered.iter().any(|other| size(other.data) > 0);
+            if ends_in_gap && reads_beyond(replica.last_possible_gap(offset)) && is_plain(data) && !is_crowded_out() {
+                instrument::sometimes!("stable_offset_in_compacted_gap");
+            }
             return x.require_unless(
                 Promise::State,
                 !reads_beyond(offset) || !is_plain(data) || is_crowded_out(),
@@ -240,12 +243,13 @@ impl Part<'_> {
     fn judge_wait(&self, request: &FetchRequest) {
         let Self { x, reader, replica, asked, data } = self;
         let offset = replica.last_possible_gap(asked.offset);
+        if request.min_bytes > 1 || size(data) == 0 {
+            return;
+        }
         // As in Kafka, a Fetch does not wait for a topic that the broker has only learnt of later.
-        if request.min_bytes <= 1
-            && replica.role.always(x.read_at, |role| role.topic == replica.partition.topic)
-            && size(data) > 0
-            && let Some(since) = reader.has_records_since(replica, x.free_at, offset, data.last_stable_offset)
-        {
+        if !replica.role.always(x.read_at, |role| role.topic == replica.partition.topic) {
+            instrument::sometimes!("fetch_before_topic_known");
+        } else if let Some(since) = reader.has_records_since(replica, x.free_at, offset, data.last_stable_offset) {
             let claim = "a waiting Fetch was not answered when its records came";
             let may_wait = x.is_in_time(x.now, x.free_at, millis(request.max_wait_ms));
             let throttled = if may_wait { reader.throttled(replica, x.read_at) } else { None };

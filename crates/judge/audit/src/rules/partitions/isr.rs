@@ -174,6 +174,9 @@ impl Leaders {
             let asked = &mut leader.followers.entry(replica).or_default().asked;
             // A Fetch of an older epoch is refused, and says nothing of the follower's present log.
             if (0..leader.epoch).contains(&part.current_leader_epoch) {
+                if asked.is_none_or(|(offset, _)| offset.0 != part.fetch_offset) {
+                    instrument::sometimes!("lag_check_ignored_fenced_fetch");
+                }
                 continue;
             }
             let offset = Offset(part.fetch_offset);

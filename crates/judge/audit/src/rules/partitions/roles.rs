@@ -110,6 +110,7 @@ impl Roles {
             {
                 let claim = "a leader sent a request of its own epoch elsewhere";
                 if error == ErrorCode::NotLeaderOrFollower && hides_storage_error(x) {
+                    instrument::sometimes!("storage_error_in_old_version");
                     judge.require_unless(Promise::Valid, false, Some(DISK_FAILED), claim, detail);
                 } else {
                     let violation = judge.violation(claim, detail);

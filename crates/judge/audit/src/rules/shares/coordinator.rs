@@ -80,6 +80,9 @@ fn written_after_unknown(share: &mut SharePartition, kind: i16, write: &Write<'_
     let content = Content { start: -1, states: Spans::default() };
     let nothing = Stored { term, leader_epoch: -1, content, snapshot: write.stamp };
     let after = if kind == SNAPSHOT {
+        if share.last_tombstone.is_some() {
+            instrument::sometimes!("share_state_recreated_in_unknown_log");
+        }
         let after = snapshot(write, share.last_tombstone)?;
         share.stored.push(write.stamp, Some(after.clone()));
         after

@@ -30,6 +30,9 @@ impl<'a> Source<'a> {
             && !self.ledger.origins.has_batch_at(at)
             && let Some(epoch) = self.view().and_then(|view| view.epoch_at(at))
         {
+            if self.ledger.origins.epoch_at(at) != Some(epoch) {
+                instrument::sometimes!("share_batch_without_append");
+            }
             return self.batch_of(epoch, offset);
         }
         self.batch_of(self.ledger.origins.epoch_at(at)?, offset)

@@ -79,6 +79,9 @@ impl Member {
         self.life.who.id = joined.member_id.clone();
         self.life.who.epoch = joined.generation_id;
         self.life.joins_since = None;
+        if is_new && self.life.is_admitted && since < self.caller.span.sent {
+            instrument::sometimes!("join_timed_from_first_request");
+        }
         // A generation may begin without a request of a static member.
         let may_be_late = self.life.is_admitted && self.life.who.instance.is_some();
         if self.life.is_admitted {

@@ -204,6 +204,9 @@ impl GroupModel {
         }
         let verdict = demand(span.proven <= due + PROMPT, claim, format_args!("no member {id} any more"));
         let earliest = since.min(membership.renewed).min(membership.unhurried);
+        if verdict.is_err() && since < membership.renewed.min(membership.unhurried) {
+            instrument::sometimes!("removal_timed_from_request");
+        }
         let [due_ns, seen_ns] = [(due + PROMPT).0, span.proven.0];
         let late = if is_of_session {
             Excuse::SlowSession { from_ns: since.0, due_ns, seen_ns }

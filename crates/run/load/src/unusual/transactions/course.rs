@@ -203,11 +203,13 @@ impl Transactor {
         );
         // Below version 2 a cluster has no new id after a timeout or a failover. The producer then begins anew.
         if next == (before.0, i16::MAX) && !self.has_cluster_version_2() {
+            instrument::sometimes!("last_epoch_without_new_id");
             return None;
         }
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
         // The record of the decision may then lack the new id, so a failover can still take that away.
         if self.is_version_2 && next.0 != before.0 && !self.has_cluster_version_2() {
+            instrument::sometimes!("new_producer_id_not_stored");
             return None;
         }
         self.identity = next;

@@ -94,6 +94,9 @@ impl Transactor {
         if last_stable == high_watermark {
             self.former_ids[index] = None;
         }
+        if self.former_ids[index].is_some() {
+            instrument::sometimes!("former_id_left_transaction_open");
+        }
         self.caller.subject.transactional_id = Some(self.former_ids[index].as_ref().unwrap_or(&self.id).clone());
         let held = self.caller.judge(verdict);
         self.caller.subject.transactional_id = Some(self.id.clone());
