@@ -1,0 +1,70 @@
+//! Values in Avro, with the framing of a schema registry: a zero, the schema's id in four bytes, and the datum.
+//!
+//! The codec is our own because `serde_avro_fast` has no permissive licence, and because `apache-avro` is slow to build
+//! and keeps the entries of its map values in hash order.
+
+mod decode;
+mod encode;
+mod schema;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use self::encode::Mismatch;
+use self::schema::{Schema, SchemaError};
+use crate::toml_text::quoted;
+
+/// `avro` of a load, or of `copies`.
+#[derive(Clone, Debug)]
+pub struct Avro {
+    text: String,
+    schema: Arc<Schema>,
+    id: u32,
+}
+
+/// Why a value cannot be sent as Avro.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum AvroError {
+    #[error("it is no JSON: {0}")]
+    NoJson(#[from] serde_json::Error),
+    #[error(transparent)]
+    Mismatch(#[from] Mismatch),
+}
+
+impl Avro {
+    pub(crate) fn new(text: &str, id: u32) -> Result<Self, SchemaError> {
+        Ok(Self { text: text.to_owned(), schema: Arc::new(Schema::parse(text)?), id })
+    }
+
+    /// Appends the framed datum of a JSON text.
+    pub fn encode(&self, json: &[u8], mut out: Vec<u8>) -> Result<Vec<u8>, AvroError> {
+        let value: Value = serde_json::from_slice(json)?;
+        out.push(0);
+        out.extend(self.id.to_be_bytes());
+        encode::write(&self.schema, &self.schema.root, &value, &mut out)?;
+        Ok(out)
+    }
+
+    /// Reads a framed datum, whichever id it has. `None` if it is none of this schema, or has a field of bytes.
+    pub fn decode(&self, framed: &[u8]) -> Option<Value> {
+        let [0, _, _, _, _, datum @ ..] = framed else { return None };
+        decode::read(&self.schema, datum)
+    }
+
+    /// In the form of a scenario.
+    pub(crate) fn table(&self) -> String {
+        format!("{{ schema = {}, id = {} }}", quoted(&self.text), self.id)
+    }
+}
+
+impl PartialEq for Avro {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text && self.id == other.id
+    }
+}
+
+impl Eq for Avro {}
