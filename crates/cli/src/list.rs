@@ -1,10 +1,10 @@
 //! `simctl list`: the scenarios, the bugs that can be planted, and the branches worth reaching.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use collections::{SortedMap, StableSort};
 use computer::exit::USAGE;
 use computer::shipped;
 use report::Verdict;
@@ -92,7 +92,7 @@ fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
             list.push(path);
         }
     }
-    list.sort_by_key(|path| path.with_extension(""));
+    list.stable_sort_by_key(|path| path.with_extension(""));
     Ok(list)
 }
 
@@ -131,7 +131,7 @@ pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8
             return Ok(USAGE);
         }
     };
-    let mut groups: BTreeMap<(usize, String), String> = BTreeMap::new();
+    let mut groups: SortedMap<(usize, String), String> = SortedMap::new();
     for path in &found {
         let Ok(reading) = load_any(path, &[]) else {
             terminal.error(&format!("{0} has errors; `simctl check {0}` shows them", path.display()));

@@ -1,11 +1,11 @@
 //! `simctl plot`: draws stored runs over time, together in one SVG file.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use collections::SortedSet;
 use computer::folder;
 use history::{Seconds, counted};
 use pages::curves::{Choice, NamedRun, OverlayError, Series, overlay};
@@ -171,7 +171,7 @@ fn own_names(results: &[StoredResult], paths: &[PathBuf]) -> Vec<String> {
     }
     let builds = results.iter().map(|result| format!("build {}", result.build.commit)).collect();
     for names in [differences, builds] {
-        if BTreeSet::from_iter(&names).len() == names.len() {
+        if SortedSet::from_iter(&names).len() == names.len() {
             return names;
         }
     }

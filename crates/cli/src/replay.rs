@@ -1,12 +1,12 @@
 //! `simctl replay`: makes a run again, and prints its events, messages and log lines: those of a window of time, of
 //! some hosts, or of a partition, a group or a transactional id.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::ops::RangeInclusive;
 
 use audit::event::{describe, is_milestone};
 use clap::Args;
+use collections::{SortedSet, StableSort};
 use computer::times::exact_time;
 use explain::diagnosis::Diagnosis;
 use explain::focus::{Focus, GROUP, TRANSACTION, log_of, names, parse_partition};
@@ -146,7 +146,7 @@ fn short_list(names: &[String]) -> String {
     }
 }
 
-fn check_known(what: &'static str, name: &str, known: BTreeSet<&str>) -> Result<(), UnknownName> {
+fn check_known(what: &'static str, name: &str, known: SortedSet<&str>) -> Result<(), UnknownName> {
     if known.contains(name) {
         return Ok(());
     }
@@ -157,7 +157,7 @@ fn check_known(what: &'static str, name: &str, known: BTreeSet<&str>) -> Result<
 fn focuses(arguments: &ReplayArguments, played: &Played) -> Result<Vec<Focus>, UnknownName> {
     let mut focuses = Vec::new();
     if let Some(name) = &arguments.partition {
-        let all: BTreeSet<_> = played.evidence.milestones.iter().filter_map(|it| log_of(&it.what)).collect();
+        let all: SortedSet<_> = played.evidence.milestones.iter().filter_map(|it| log_of(&it.what)).collect();
         let all: Vec<String> = all.iter().map(ToString::to_string).collect();
         let partition = parse_partition(name);
         let name = partition.as_ref().map_or_else(|| name.clone(), ToString::to_string);
@@ -214,7 +214,7 @@ impl View {
         if self.messages {
             self.add_messages(&played.transcript, &mut entries);
         }
-        entries.sort_by_key(|entry| entry.at);
+        entries.stable_sort_by_key(|entry| entry.at);
         entries
     }
 

@@ -1,11 +1,10 @@
 //! Checks each property by itself: whether a node knows its name and acts on it, whether its value has the right type,
 //! and whether the value is likely to be a mistake.
 
-use std::collections::BTreeMap;
-
 use broker::Config;
 use broker::config::names::{self, Removed, Standing};
 use broker::config::secure::{self, AUTHORIZER};
+use collections::SortedMap;
 use metadata::broker_configs::{ConfigType, broker_config, broker_configs};
 use metadata::config_value::is_true;
 use metadata::configs::topic_config;
@@ -46,7 +45,11 @@ pub fn is_needed(property: &Property) -> bool {
 }
 
 /// Checks one of the properties that were `given`.
-pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, problems: &mut Problems) -> PropertyUse {
+pub fn check_property(
+    property: &Property,
+    given: &SortedMap<String, Property>,
+    problems: &mut Problems,
+) -> PropertyUse {
     let name = property.name.as_str();
     let value_at = || Some(property.value_at.clone());
     if let Some(known) = broker_config(name)
@@ -112,7 +115,7 @@ fn doubt(property: &Property, problems: &mut Problems) {
 }
 
 /// Reports a name that only older releases of Kafka have.
-fn gone(property: &Property, removed: Removed, given: &BTreeMap<String, Property>, problems: &mut Problems) {
+fn gone(property: &Property, removed: Removed, given: &SortedMap<String, Property>, problems: &mut Problems) {
     let title = format!("property `{}` was removed in Kafka 4 or before", property.name);
     let place = Some(property.name_at.clone());
     let harmless = removed.unless.is_none_or(|unless| given.contains_key(unless));
@@ -122,7 +125,7 @@ fn gone(property: &Property, removed: Removed, given: &BTreeMap<String, Property
 
 /// Reports an unknown name, with the most similar known one. If a file names plug-ins, unknown properties may belong to
 /// them.
-fn unknown(property: &Property, given: &BTreeMap<String, Property>, problems: &mut Problems) {
+fn unknown(property: &Property, given: &SortedMap<String, Property>, problems: &mut Problems) {
     let name = property.name.as_str();
     let place = Some(property.name_at.clone());
     let known = broker_configs().iter().map(|config| config.name);

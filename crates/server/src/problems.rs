@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use collections::StableSort;
 use problem::{Place, Problem, Severity, Text, secret};
 
 /// A text that contains properties.
@@ -49,7 +50,7 @@ impl Problems {
     /// The text of all problems, in the order of their places. `styled` adds terminal colours.
     pub fn render(&self, sources: &[Source], styled: bool) -> String {
         let mut list: Vec<&Problem> = self.list.iter().collect();
-        list.sort_by_key(|it| it.place.as_ref().map_or((usize::MAX, 0), |place| (place.source, place.start())));
+        list.stable_sort_by_key(|it| it.place.as_ref().map_or((usize::MAX, 0), |place| (place.source, place.start())));
         let sources: Vec<Text<'_>> = sources.iter().map(|it| Text { path: &it.path, text: &it.text }).collect();
         problem::render(list, &sources, styled)
     }

@@ -1,11 +1,11 @@
 //! The only place where properties keep their secrets: on their way into the settings of TLS and SASL.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
 use broker::Config;
 use broker::config::secure::{self, FIRST_USERS, NodeSecurity, Protocol};
+use collections::{SortedMap, SortedSet};
 use problem::Severity;
 use problem::secret::is_secret;
 use runtime::credentials::Credentials;
@@ -25,7 +25,7 @@ const OF_LIBRDKAFKA: [(&str, &str); 4] = [
 ];
 
 /// The last property of each name.
-struct Given(BTreeMap<String, Property>);
+struct Given(SortedMap<String, Property>);
 
 impl Given {
     fn new(all: Vec<Property>) -> Self {
@@ -69,7 +69,7 @@ pub fn of_node(config: &Config, all: Vec<Property>, problems: &mut Problems) -> 
     };
     let listeners = config.listeners.iter().map(|it| &it.name);
     let listeners = listeners.chain([&config.controller_listener_name, &config.broker_listener_name]);
-    let prefixes: BTreeSet<_> = listeners.map(|name| format!("listener.name.{}.", name.to_lowercase())).collect();
+    let prefixes: SortedSet<_> = listeners.map(|name| format!("listener.name.{}.", name.to_lowercase())).collect();
     for property in given.0.values().filter(|it| it.name.starts_with("listener.name.") && secure::acts_on(&it.name)) {
         if !prefixes.iter().any(|prefix| property.name.starts_with(prefix)) {
             let is_of_case = prefixes.iter().any(|prefix| property.name.to_lowercase().starts_with(prefix));

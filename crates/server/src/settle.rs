@@ -9,6 +9,7 @@ use std::path::PathBuf;
 
 use broker::config::secure::{NodeSecurity, Protocol};
 use broker::{Config, ConfigError};
+use collections::SortedMap;
 use metadata::configs::inherited_from_file;
 use problem::secret::{HIDDEN, is_secret};
 use problem::{Decoded, Place, Severity, decode_text};
@@ -154,7 +155,7 @@ fn with_secrets(sources: &[Source]) -> Vec<Property> {
 }
 
 /// Replaces placeholders, and returns the properties that had some. A property whose value is not found is removed.
-fn resolve(given: &mut BTreeMap<String, Property>, problems: &mut Problems) -> Vec<Property> {
+fn resolve(given: &mut SortedMap<String, Property>, problems: &mut Problems) -> Vec<Property> {
     let providers = Providers::of(given.values());
     let replaced = SECOND_NAMES.map(|(second, first)| given.contains_key(first).then_some(second));
     let mut resolved = Vec::new();
@@ -179,9 +180,9 @@ fn gather(
     file: Option<File>,
     command_line: &str,
     problems: &mut Problems,
-) -> (BTreeMap<String, Property>, Vec<Source>) {
+) -> (SortedMap<String, Property>, Vec<Source>) {
     let mut sources = Vec::new();
-    let mut given = BTreeMap::new();
+    let mut given = SortedMap::new();
     if let Some((path, decoded)) = file {
         for property in properties::read(&path, &decoded.text, 0, problems) {
             let guess = [&property.name_at, &property.value_at]
@@ -237,7 +238,7 @@ fn typed(text: &str, source: usize, problems: &mut Problems) -> Vec<Property> {
 }
 
 struct Settling {
-    given: BTreeMap<String, Property>,
+    given: SortedMap<String, Property>,
     /// Properties of Kafka that no node acts on. DescribeConfigs shows them.
     reported: Vec<(String, String)>,
     problems: Problems,

@@ -3,11 +3,12 @@
 use crate::sources::{crates, read};
 
 /// Crates without dependencies of ours, which every crate may use.
-const FOUNDATION: &[&str] = &["instrument"];
+const FOUNDATION: &[&str] = &["collections", "instrument"];
 
 /// The picture of ARCHITECTURE.md: for each crate the other crates of this project that it may use.
 const MAY_USE: &[(&str, &[&str])] = &[
     ("protocol", &[]),
+    ("collections", &[]),
     ("instrument", &[]),
     ("probe", &[]),
     ("problem", &[]),
@@ -204,6 +205,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
 /// Crates that decide. They do no IO, so they use no library that could.
 const PURE: &[&str] = &[
     "protocol",
+    "collections",
     "instrument",
     "probe",
     "problem",

@@ -1,8 +1,8 @@
 //! The connections to a cluster's nodes, and the metadata that the parts of a client share.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use collections::{SortedMap, StableSort};
 use protocol::messages::find_coordinator_response::Coordinator;
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{FindCoordinatorRequest, MetadataRequest};
@@ -49,7 +49,7 @@ struct Inner {
 
 struct State {
     metadata: Arc<Metadata>,
-    channels: BTreeMap<NodeId, Channel>,
+    channels: SortedMap<NodeId, Channel>,
     bootstrap: Vec<Channel>,
     /// How channels to brokers connect.
     options: ChannelOptions,
@@ -69,7 +69,7 @@ impl Cluster {
         let bootstrap = config.bootstrap_servers.iter().map(channel).collect();
         let random = env.rng(&format!("client {}", config.client_id));
         let options = config.channel_options();
-        let state = State { metadata: Arc::default(), channels: BTreeMap::new(), bootstrap, options, random };
+        let state = State { metadata: Arc::default(), channels: SortedMap::new(), bootstrap, options, random };
         Self(Arc::new(Inner { env: env.clone(), config, state: Mutex::new(state) }))
     }
 
@@ -119,7 +119,7 @@ impl Cluster {
             let nodes: Vec<NodeId> = state.metadata.brokers.keys().copied().collect();
             let mut brokers: Vec<Channel> = nodes.into_iter().filter_map(|node| self.channel_in(state, node)).collect();
             rotate(&mut brokers, &mut state.random);
-            brokers.sort_by_key(|channel| !channel.connected());
+            brokers.stable_sort_by_key(|channel| !channel.connected());
             let mut bootstrap = state.bootstrap.clone();
             rotate(&mut bootstrap, &mut state.random);
             bootstrap.retain(|server| brokers.iter().all(|broker| broker.address() != server.address()));

@@ -8,7 +8,6 @@
 use std::any::Any;
 use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::{Pin, pin};
@@ -16,6 +15,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Once};
 use std::task::{Context, Poll};
 
+use collections::SortedMap;
 use futures_util::task::{ArcWake, waker_ref};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
@@ -123,7 +123,7 @@ struct NodeState {
     /// Tasks that became ready while the node was paused.
     parked: SpinLock<Vec<Arc<Turn>>>,
     /// All tasks that have not ended, by number.
-    tasks: SpinLock<BTreeMap<u64, Arc<Turn>>>,
+    tasks: SpinLock<SortedMap<u64, Arc<Turn>>>,
     spawned: AtomicU64,
 }
 

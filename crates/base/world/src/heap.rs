@@ -193,8 +193,8 @@ fn is_current(places: &[Option<Entry>], turn: &Turn) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
+    use collections::SortedMap;
     use proptest::prelude::*;
 
     use super::*;
@@ -215,7 +215,7 @@ mod tests {
         #[test]
         fn events_come_by_time_and_then_by_number(steps in prop::collection::vec((0..8_u8, 0..200_u64), 0..400)) {
             let mut heap = Heap::default();
-            let mut plain = BTreeMap::new();
+            let mut plain = SortedMap::new();
             let mut keys = Vec::new();
             for (what, number) in steps {
                 match what {

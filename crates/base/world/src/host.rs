@@ -1,10 +1,11 @@
 //! A host and the process that runs on it.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::task::Waker;
+
+use collections::SortedMap;
 
 use crate::clock::{ClockSetting, HostClock};
 use crate::disk::device::Device;
@@ -55,7 +56,7 @@ pub(crate) struct HostState {
     /// The clocks without the effect of faults.
     pub clock_setting: ClockSetting,
     pub net: HostNet,
-    pub devices: BTreeMap<Arc<str>, Device>,
+    pub devices: SortedMap<Arc<str>, Device>,
     pub paused: u32,
     /// The effects at which a process of this host is to end.
     pub crash_points: Vec<CrashPoint>,

@@ -4,10 +4,10 @@
 //! subscribers, and destructors. These are collected in [`Out`], and the caller runs them after it has released the
 //! lock.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Waker;
 
+use collections::SortedMap;
 use protocol::run_time::Time;
 use runtime::cause::Cause;
 use runtime::observation::ProcessEnd;
@@ -97,7 +97,7 @@ pub(crate) struct Inner {
     pub epoch_ms: i64,
     pub heap: Heap,
     pub hosts: Vec<HostState>,
-    pub by_name: BTreeMap<Arc<str>, HostId>,
+    pub by_name: SortedMap<Arc<str>, HostId>,
     pub net: Net,
     pub hardware: Hardware,
     pub faults: Faults,

@@ -1,7 +1,6 @@
 //! The handle of a world, through which tests and scenarios run it.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::{Pin, pin};
@@ -11,6 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::run_time::Time;
 use rand_chacha::ChaCha8Rng;
 use runtime::cause::{self, Cause};
@@ -166,7 +166,7 @@ impl World {
                 epoch_ms: EPOCH_MS,
                 heap: Heap::default(),
                 hosts: Vec::new(),
-                by_name: BTreeMap::new(),
+                by_name: SortedMap::new(),
                 net: Net::new(config.link, config.tcp),
                 hardware: Hardware::default(),
                 faults: Faults::default(),
@@ -212,7 +212,7 @@ impl World {
                 clock: Arc::new(HostClock::new(inner.epoch_ms)),
                 clock_setting: ClockSetting::default(),
                 net: HostNet::default(),
-                devices: BTreeMap::new(),
+                devices: SortedMap::new(),
                 paused: 0,
                 crash_points: Vec::new(),
                 parked: Vec::new(),

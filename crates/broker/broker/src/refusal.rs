@@ -1,5 +1,6 @@
 //! The response that refuses all of a request, for any API. It repeats only what the request names.
 
+use collections::StableSort;
 use metadata::controller::Request;
 use protocol::messages as m;
 use protocol::{ApiKey, Chunks, Decoder, Encoder, ErrorCode, Message};
@@ -237,7 +238,7 @@ impl RefusedRequest {
             ApiKey::AlterUserScramCredentials => self.with(|out, it: m::AlterUserScramCredentialsRequest| {
                 mirror!(out.results, it.deletions, |out, it| out.user = it.name);
                 mirror!(out.results, it.upsertions, |out, it| out.user = it.name);
-                out.results.sort_by(|a, b| a.user.cmp(&b.user));
+                out.results.stable_sort_by(|a, b| a.user.cmp(&b.user));
                 out.results.dedup();
             }),
             _ => None,

@@ -2,10 +2,10 @@
 //!
 //! The requests go over the wire, also to this broker, since the coordinator may be on any broker of the cluster.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::SortedMap;
 use config::Config;
 use instrument::{Timer, TimerKind};
 use protocol::messages::{self, FindCoordinatorRequest};
@@ -99,7 +99,7 @@ pub struct StateClient {
     env: Env,
     config: Arc<Config>,
     image: ImageCell,
-    channels: Arc<Mutex<BTreeMap<NodeId, Channel>>>,
+    channels: Arc<Mutex<SortedMap<NodeId, Channel>>>,
 }
 
 impl StateClient {

@@ -28,6 +28,7 @@ pub mod values;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use metadata::MetadataVersion;
 use metadata::broker_configs::broker_config;
 use metadata::config_value::trimmed;
@@ -205,7 +206,7 @@ impl Config {
     fn read<'a>(properties: impl IntoIterator<Item = (&'a str, &'a str)>) -> (Self, Vec<ConfigError>) {
         let mut errors = Vec::new();
         let mut numbers = Numbers::default();
-        let mut texts: BTreeMap<&str, &str> = BTreeMap::new();
+        let mut texts: SortedMap<&str, &str> = SortedMap::new();
         let mut given = BTreeMap::new();
         for (name, value) in properties {
             given.insert(name.to_owned(), trimmed(value).to_owned());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use collections::SortedMap;
 use transport::server::Budget;
 
 use super::error::{ConfigError, invalid};
@@ -37,7 +38,7 @@ impl MemoryLimits {
     }
 
     /// What is wrong with the values of these properties.
-    pub(crate) fn problems(texts: &BTreeMap<&str, &str>) -> Vec<ConfigError> {
+    pub(crate) fn problems(texts: &SortedMap<&str, &str>) -> Vec<ConfigError> {
         let problem = |name: &str| {
             let value = texts.get(name)?;
             match number(name, value) {

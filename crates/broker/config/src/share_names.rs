@@ -1,6 +1,6 @@
 //! The names of a node's properties for share groups, and the check of their values.
 
-use std::collections::BTreeMap;
+use collections::SortedMap;
 
 use super::error::{ConfigError, invalid};
 use super::numbers::number;
@@ -42,7 +42,7 @@ pub const NAMES: &[&str] = &[
 ];
 
 /// What is wrong with the values of these properties.
-pub(crate) fn problems(texts: &BTreeMap<&str, &str>) -> Vec<ConfigError> {
+pub(crate) fn problems(texts: &SortedMap<&str, &str>) -> Vec<ConfigError> {
     let mut problems = Vec::new();
     for name in NAMES {
         let Some(value) = texts.get(name) else { continue };

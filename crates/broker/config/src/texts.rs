@@ -1,7 +1,6 @@
 //! Reads the properties whose value is a text.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use coordinator::config::Assignor;
 use protocol::{NodeId, Str};
 use runtime::Address;
@@ -39,7 +38,7 @@ pub fn assignor(word: &str) -> Option<Assignor> {
 
 /// The given properties, and the problems found in them.
 pub struct Texts<'a> {
-    pub texts: BTreeMap<&'a str, &'a str>,
+    pub texts: SortedMap<&'a str, &'a str>,
     pub errors: Vec<ConfigError>,
 }
 

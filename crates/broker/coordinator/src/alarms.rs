@@ -3,8 +3,7 @@
 //! An alarm is a reminder, not a decision. When it rings, the group looks at its own deadline, which may have moved:
 //! then it sets the alarm again. So a heartbeat only writes the new end of the session and leaves the queue alone.
 
-use std::collections::BTreeSet;
-
+use collections::{SortedSet, StableSort};
 use protocol::{Monotonic, Str};
 
 use crate::record::MemberKey;
@@ -28,7 +27,7 @@ pub enum Alarm {
 
 /// The alarms by time.
 #[derive(Clone, Debug, Default)]
-pub struct Alarms(BTreeSet<(Monotonic, Alarm)>);
+pub struct Alarms(SortedSet<(Monotonic, Alarm)>);
 
 impl Alarms {
     pub fn set(&mut self, at: Monotonic, alarm: Alarm) {
@@ -56,7 +55,7 @@ impl Alarms {
                 sessions.push(((group, member), *at));
             }
         }
-        sessions.sort_unstable();
+        sessions.stable_sort();
         sessions.dedup_by_key(|(of, _)| *of);
         sessions
     }

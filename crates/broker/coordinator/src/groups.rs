@@ -1,7 +1,6 @@
 //! Requests of administrators about groups of both kinds, and the deletion of groups.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::GroupMetadataValue;
 use protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use protocol::messages::list_groups_response::ListedGroup;
@@ -27,9 +26,9 @@ pub(crate) struct Entry {
 
 impl Coordinator {
     /// The names of all groups: those with members or epochs, and those that only have offsets.
-    pub(crate) fn names(&self) -> BTreeSet<Str> {
+    pub(crate) fn names(&self) -> SortedSet<Str> {
         let state = &self.core.state;
-        let mut names: BTreeSet<Str> = state.classic.iter().map(|(name, _)| name.clone()).collect();
+        let mut names: SortedSet<Str> = state.classic.iter().map(|(name, _)| name.clone()).collect();
         names.extend(self.consumer.all.keys().cloned());
         let mut next = OffsetKey::first(Str::EMPTY);
         while let Some((key, _)) = state.offsets.range(next..).next() {

@@ -1,8 +1,8 @@
 //! [`Coordinator`]: passes events to the groups.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet};
 use metadata::Image;
 use protocol::messages::{
     HeartbeatResponse, JoinGroupRequest, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
@@ -36,7 +36,7 @@ const KEY_BYTES_MAX: usize = 64 << 20;
 #[derive(Debug)]
 pub struct Coordinator {
     pub(crate) core: Core,
-    pub(crate) classic: BTreeMap<Str, Group>,
+    pub(crate) classic: SortedMap<Str, Group>,
     pub(crate) consumer: consumer::Groups,
     share: ShareGroups,
     phase: Serving,
@@ -57,7 +57,7 @@ impl Coordinator {
     pub fn new(config: Config, image: Arc<Image>, now: Now, random: ChaCha8Rng) -> Self {
         Self {
             core: Core::new(config, image, now, random),
-            classic: BTreeMap::new(),
+            classic: SortedMap::new(),
             consumer: consumer::Groups::default(),
             share: ShareGroups::default(),
             phase: Serving::Loading,
@@ -241,7 +241,7 @@ impl Coordinator {
         match request {
             Request::Join(caller, mut request) => {
                 // Groups count the members that support a protocol.
-                let mut names = BTreeSet::new();
+                let mut names = SortedSet::new();
                 request.protocols.retain(|protocol| names.insert(protocol.name.clone()));
                 self.join(token, &caller, &request);
             }

@@ -82,6 +82,8 @@ pub fn jitter(log: &str, base: Offset, segment_jitter_ms: i64, segment_ms: i64) 
 
 #[cfg(test)]
 mod tests {
+    use collections::SortedSet;
+
     use super::*;
 
     const LIMITS: RollLimits = RollLimits { segment_bytes: 1000, segment_ms: 100 };
@@ -133,7 +135,7 @@ mod tests {
     #[test]
     fn jitter_differs_by_segment_and_stays_below_its_limit() {
         let draw = |log: &str, base| jitter(log, Offset(base), 1000, 5000);
-        let draws: std::collections::BTreeSet<_> = (0..50).map(|n| draw(&format!("t-{n}"), 0)).collect();
+        let draws: SortedSet<_> = (0..50).map(|n| draw(&format!("t-{n}"), 0)).collect();
         assert!(draws.len() > 40, "{draws:?}");
         assert_ne!(draw("t-0", 0), draw("t-0", 1));
         assert!(draws.iter().all(|draw| (0..1000).contains(draw)));

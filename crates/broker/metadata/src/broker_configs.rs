@@ -6,6 +6,8 @@
 
 use std::sync::LazyLock;
 
+use collections::StableSort;
+
 pub use crate::config_value::ConfigType;
 use crate::config_value::{Read, ValueError, read};
 
@@ -40,7 +42,7 @@ pub struct BrokerConfig {
 pub fn broker_configs() -> &'static [BrokerConfig] {
     static TABLE: LazyLock<Vec<BrokerConfig>> = LazyLock::new(|| {
         let mut table: Vec<_> = include_str!("broker_configs.csv").lines().skip(1).map(row).collect();
-        table.sort_by_key(|config| config.name);
+        table.stable_sort_by_key(|config| config.name);
         table
     });
     &TABLE

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::{LeaderEpoch, MetadataRecord as Record, NodeId, Offset, Str, TopicIdPartition, TopicPartition, Uuid};
 
 use crate::broker::{BrokerRegistration, ControllerRegistration};
@@ -31,8 +32,8 @@ pub struct Image {
     brokers: Arc<BTreeMap<NodeId, Arc<BrokerRegistration>>>,
     controllers: Arc<BTreeMap<NodeId, Arc<ControllerRegistration>>>,
     /// Invariant: the same topics as `names`.
-    topics: Arc<BTreeMap<Uuid, Arc<TopicImage>>>,
-    names: Arc<BTreeMap<Str, Uuid>>,
+    topics: Arc<SortedMap<Uuid, Arc<TopicImage>>>,
+    names: Arc<SortedMap<Str, Uuid>>,
     configs: Arc<BTreeMap<ConfigResource, Arc<Configs>>>,
     features: Arc<BTreeMap<Str, i16>>,
     /// The first producer id that was not given to a broker.

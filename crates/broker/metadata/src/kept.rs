@@ -1,9 +1,9 @@
 //! Quotas, ACLs, SCRAM credentials and delegation tokens. They are kept as their records, so that a snapshot of a log
 //! from Kafka loses nothing.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use collections::{SortedMap, StableSort};
 use protocol::{MetadataRecord as Record, Str, Uuid};
 use security::acl::Acls;
 use security::quota::{Entity, Quotas};
@@ -43,7 +43,7 @@ impl Subject {
 
 pub(crate) fn entity<'a>(parts: impl Iterator<Item = (&'a Str, &'a Option<Str>)>) -> Entity {
     let mut entity: Entity = parts.map(|(kind, name)| (kind.detached(), name.as_ref().map(Str::detached))).collect();
-    entity.sort_unstable();
+    entity.stable_sort();
     entity
 }
 
@@ -53,13 +53,13 @@ pub(crate) fn entity<'a>(parts: impl Iterator<Item = (&'a Str, &'a Option<Str>)>
 pub struct Access {
     pub acls: Acls,
     pub quotas: Quotas,
-    pub users: BTreeMap<Str, Vec<Credential>>,
+    pub users: SortedMap<Str, Vec<Credential>>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RetainedRecords {
     /// The newest record for each subject.
-    records: BTreeMap<Subject, Arc<Record>>,
+    records: SortedMap<Subject, Arc<Record>>,
     /// Made when it is first needed, so that a replay does not make it for each batch.
     access: OnceLock<Arc<Access>>,
 }

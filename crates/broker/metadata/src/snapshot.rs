@@ -1,8 +1,8 @@
 //! Converts an image to records and back, for snapshots of the metadata (KIP-630; Kafka: `MetadataImage.write`).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use collections::{SortedSet, StableSort};
 use protocol::messages::feature_level_record::FeatureLevelRecord;
 use protocol::messages::producer_ids_record::ProducerIdsRecord;
 use protocol::messages::topic_record::TopicRecord;
@@ -35,7 +35,7 @@ impl Image {
     pub fn records(&self) -> impl Iterator<Item = Record> + Send + use<> {
         let mut features: Vec<(Str, i16)> =
             self.features().iter().map(|(name, level)| (name.clone(), *level)).collect();
-        features.sort_by_key(|(name, _)| &**name != METADATA_VERSION);
+        features.stable_sort_by_key(|(name, _)| &**name != METADATA_VERSION);
         let feature = |(name, feature_level)| FeatureLevelRecord { name, feature_level, ..Default::default() }.into();
         let brokers: Vec<_> = self.brokers().cloned().collect();
         let controllers: Vec<_> = self.controllers().cloned().collect();
@@ -84,7 +84,7 @@ impl Image {
                 }
             }
         }
-        let brokers: BTreeSet<_> = former.brokers().chain(self.brokers()).map(|broker| broker.id).collect();
+        let brokers: SortedSet<_> = former.brokers().chain(self.brokers()).map(|broker| broker.id).collect();
         for id in brokers {
             let old = former.broker(id).cloned();
             let new = self.broker(id).cloned();

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use collections::StableSort;
 use log::Retention;
 use protocol::{NodeId, Uuid};
 
@@ -58,7 +59,7 @@ impl Config {
     /// Kafka's defaults for a quorum of `voters`, which are known only by their ids.
     pub fn new(node: NodeId, voters: impl IntoIterator<Item = NodeId>) -> Self {
         let mut voters: Vec<VoterKey> = voters.into_iter().map(VoterKey::of).collect();
-        voters.sort();
+        voters.stable_sort();
         voters.dedup();
         Self {
             node,

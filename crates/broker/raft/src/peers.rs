@@ -3,9 +3,9 @@
 //!
 //! As in Kafka, every change of role forgets all requests in flight. Responses that arrive later are ignored.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use instrument::{Timer, TimerKind};
 use protocol::{Monotonic, NodeId};
 use rand::RngExt;
@@ -22,7 +22,7 @@ pub(crate) const PRE_VOTE_AGAIN: Timer =
 #[derive(Debug)]
 pub(crate) struct Peers {
     /// The nodes that cannot be sent a request now.
-    busy: BTreeMap<NodeId, Busy>,
+    busy: SortedMap<NodeId, Busy>,
     next: Correlation,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct Pause {
 
 impl Peers {
     pub(crate) fn new() -> Self {
-        Self { busy: BTreeMap::new(), next: 1 }
+        Self { busy: SortedMap::new(), next: 1 }
     }
 
     /// Forgets all requests in flight and all pauses.

@@ -2,8 +2,9 @@
 //!
 //! An error names a position and never quotes the text, which has passwords.
 
-use std::collections::BTreeMap;
 use std::fmt;
+
+use collections::SortedMap;
 
 use crate::properties::Secret;
 
@@ -12,7 +13,7 @@ use crate::properties::Secret;
 #[non_exhaustive]
 pub struct Module {
     pub class: String,
-    pub options: BTreeMap<String, Secret>,
+    pub options: SortedMap<String, Secret>,
 }
 
 /// What is wrong with a text of JAAS, and where.
@@ -76,9 +77,9 @@ pub fn module(text: &str) -> Result<Module, ParseError> {
 }
 
 /// Reads the sections of a file. As in Java, `${NAME}` in a value is a system property.
-pub fn sections(text: &str, system: SystemProperties<'_>) -> Result<BTreeMap<String, Vec<Module>>, ParseError> {
+pub fn sections(text: &str, system: SystemProperties<'_>) -> Result<SortedMap<String, Vec<Module>>, ParseError> {
     let mut parser = Parser { text, rest: text, system: Some(system) };
-    let mut all = BTreeMap::new();
+    let mut all = SortedMap::new();
     while !parser.is_at_end() {
         let at_name = parser.clone();
         let name = parser.word("the name of a section")?;
@@ -134,7 +135,7 @@ impl Parser<'_> {
         if !["required", "requisite", "sufficient", "optional"].contains(&&*self.word("`required`")?.to_lowercase()) {
             return Err(at_flag.expected("`required`"));
         }
-        let mut options = BTreeMap::new();
+        let mut options = SortedMap::new();
         while !self.take(';') {
             let name = self.word("an option or `;`")?;
             if !self.take('=') {
@@ -244,7 +245,7 @@ mod tests {
 
     #[test]
     fn a_placeholder_in_a_file_is_a_system_property_and_never_its_own_text() {
-        let system = |name: &str| BTreeMap::from([("word", "rose"), ("empty", "")]).get(name).map(|it| it.to_string());
+        let system = |name: &str| SortedMap::from([("word", "rose"), ("empty", "")]).get(name).map(|it| it.to_string());
         let read = |value: &str| {
             let file = sections(&format!("S {{ A required p=\"{value}\"; }};"), &system)?;
             Ok::<_, ParseError>(file["S"][0].options["p"].expose().to_owned())

@@ -1,10 +1,10 @@
 //! Properties that may hold secrets, and the prefixes by which a listener has values of its own.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use collections::SortedMap;
 use ring::digest::{SHA256, digest};
 use subtle::ConstantTimeEq as _;
 
@@ -51,7 +51,7 @@ impl fmt::Display for Mistake {
 
 /// Properties by name.
 #[derive(Clone, Default, Debug)]
-pub struct Properties(BTreeMap<String, Secret>);
+pub struct Properties(SortedMap<String, Secret>);
 
 impl<K: AsRef<str>, V: AsRef<str>> FromIterator<(K, V)> for Properties {
     fn from_iter<T: IntoIterator<Item = (K, V)>>(pairs: T) -> Self {

@@ -3,8 +3,7 @@
 //! A start trusts these files without reading the batches, and a damaged entry may look valid. (A damaged offset index
 //! shows when it is used.) A wrong or stale checksum does no harm: the files are built again from the batches.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use crate::names::Kind;
@@ -14,7 +13,7 @@ use crate::names::Kind;
 pub const INDEX_CHECKSUMS: &str = "__cluster_metadata-0/index-checksums.deleted";
 
 /// The checksums of each log's segments in rising order, by the name of its directory.
-pub type IndexChecksums = BTreeMap<String, Vec<SegmentChecksums>>;
+pub type IndexChecksums = SortedMap<String, Vec<SegmentChecksums>>;
 
 /// The checksums of the segment with this base offset, as long as it has this size.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -5,10 +5,11 @@
 //! durable under names that end with `.cleaned`, which the next start removes. `log::cleaning` decides which records
 //! stay.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
 
+use collections::SortedSet;
 use instrument::Scale;
 use log::cleaning::{Fate, Filter, Filtered, GroupLimits, Indexing, KeyOffsets, Producers, SegmentSizes, groups};
 use log::{AbortedTransaction, AbortedTransactions, BadBatch, BatchSpan, LeaderEpochCache, ProducerSnapshot};
@@ -141,7 +142,7 @@ struct Output {
     end: Offset,
     /// The producers whose transactions are open where it begins, and which have no marker in it yet. `None` until a
     /// marker may be removed.
-    open: Option<BTreeSet<i64>>,
+    open: Option<SortedSet<i64>>,
 }
 
 enum Stage {

@@ -1,8 +1,8 @@
 //! The disk operations of one log that are under way, and the purpose of each.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::{FilePart, Offset};
 use runtime::{Disk, DiskOp, DiskOutput, DiskResult, OpenFile};
 
@@ -46,7 +46,7 @@ pub(crate) struct Io {
     disk: Disk,
     completions: Completions,
     next: u64,
-    waiting: BTreeMap<Token, Submitted>,
+    waiting: SortedMap<Token, Submitted>,
     segments: Account,
     small_files: Account,
 }
@@ -61,7 +61,7 @@ struct Submitted {
 impl Io {
     pub(crate) fn new(disk: Disk, completions: Completions) -> Self {
         let (segments, small_files) = Descriptors::new(usize::MAX, usize::MAX).accounts();
-        Self { disk, completions, next: 0, waiting: BTreeMap::new(), segments, small_files }
+        Self { disk, completions, next: 0, waiting: SortedMap::new(), segments, small_files }
     }
 
     /// Takes further descriptors from `descriptors`. The open files must then be [adopted](Self::adopt).

@@ -8,6 +8,7 @@
 use std::io;
 use std::sync::Arc;
 
+use collections::StableSort;
 use log::SnapshotId;
 use protocol::{Chunks, LeaderEpoch, Offset};
 use runtime::{DirEntry, Disk, OpenMode};
@@ -43,7 +44,7 @@ impl SnapshotFiles {
                 self.remove_file(&join(&self.dir, &entry.name)).await?;
             }
         }
-        found.sort_unstable();
+        found.stable_sort();
         Ok(found)
     }
 

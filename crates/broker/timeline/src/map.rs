@@ -1,9 +1,10 @@
 //! [`TimelineMap`]: an ordered map whose uncommitted writes can be taken back.
 
 use std::borrow::Borrow;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::RangeBounds;
 
+use collections::SortedMap;
 use protocol::Offset;
 
 /// An ordered map that can be read as of now and as of its committed offset.
@@ -12,7 +13,7 @@ use protocol::Offset;
 #[derive(Clone, Debug)]
 pub struct TimelineMap<K, V> {
     /// Invariant: no entry is empty, and none begins with a removal that is final.
-    entries: BTreeMap<K, Versions<V>>,
+    entries: SortedMap<K, Versions<V>>,
     /// Every write above `committed`, oldest first.
     /// Invariant: offsets never decrease and are all above `committed`.
     journal: VecDeque<(Offset, K)>,
@@ -38,7 +39,7 @@ impl<V> Versions<V> {
 
 impl<K, V> Default for TimelineMap<K, V> {
     fn default() -> Self {
-        Self { entries: BTreeMap::new(), journal: VecDeque::new(), committed: Offset::NONE, len: 0 }
+        Self { entries: SortedMap::new(), journal: VecDeque::new(), committed: Offset::NONE, len: 0 }
     }
 }
 
@@ -251,12 +252,12 @@ mod tests {
 
     /// The naive model: a full copy of the map after every offset.
     struct Model {
-        snapshots: BTreeMap<Offset, BTreeMap<u8, u32>>,
+        snapshots: SortedMap<Offset, SortedMap<u8, u32>>,
         committed: Offset,
     }
 
     impl Model {
-        fn as_of(&self, offset: Offset) -> BTreeMap<u8, u32> {
+        fn as_of(&self, offset: Offset) -> SortedMap<u8, u32> {
             self.snapshots.range(..=offset).next_back().map(|(_, map)| map.clone()).unwrap_or_default()
         }
     }
@@ -282,7 +283,7 @@ mod tests {
         #[test]
         fn the_map_equals_full_copies_at_every_offset(ops in prop::collection::vec(op(), 1..120)) {
             let mut map = TimelineMap::new();
-            let mut model = Model { snapshots: BTreeMap::new(), committed: Offset::NONE };
+            let mut model = Model { snapshots: SortedMap::new(), committed: Offset::NONE };
             let mut end = Offset(0);
             for op in ops {
                 match op {
@@ -313,11 +314,11 @@ mod tests {
                     }
                 }
                 map.check_invariants();
-                let now: BTreeMap<_, _> = map.iter().map(|(k, v)| (*k, *v)).collect();
+                let now: SortedMap<_, _> = map.iter().map(|(k, v)| (*k, *v)).collect();
                 prop_assert_eq!(now, model.as_of(Offset(i64::MAX)));
-                let committed: BTreeMap<_, _> = map.iter_committed().map(|(k, v)| (*k, *v)).collect();
+                let committed: SortedMap<_, _> = map.iter_committed().map(|(k, v)| (*k, *v)).collect();
                 prop_assert_eq!(committed, model.as_of(model.committed));
-                let committed: BTreeMap<_, _> = map.range_committed(2..).map(|(k, v)| (*k, *v)).collect();
+                let committed: SortedMap<_, _> = map.range_committed(2..).map(|(k, v)| (*k, *v)).collect();
                 prop_assert_eq!(committed, model.as_of(model.committed).split_off(&2));
                 for key in 0..6 {
                     prop_assert_eq!(map.get(&key).copied(), model.as_of(Offset(i64::MAX)).get(&key).copied());

@@ -7,6 +7,7 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use collections::StableSort;
 use computer::machine::{self, Stopwatch};
 use computer::pool;
 use protocol::hash::mix64;
@@ -42,7 +43,7 @@ fn times(most: usize, limit: Duration, step: &mut dyn FnMut(u64) -> io::Result<(
         step(all.len() as u64)?;
         all.push(began.elapsed().as_nanos() as u64);
     }
-    all.sort_unstable();
+    all.stable_sort();
     Ok(all)
 }
 
@@ -118,7 +119,7 @@ fn wake_ups(limit: Duration) -> io::Result<Vec<u64>> {
     })?;
     drop(sender);
     let mut all = sleeper.join().expect("the thread only collects");
-    all.sort_unstable();
+    all.stable_sort();
     Ok(all)
 }
 

@@ -4,6 +4,7 @@
 //! proportions of the presets, and gets one factor. Kafka's own code is much dearer than the presets say, while the
 //! clients and the system stay the same, so its groups have a mean of their own.
 
+use collections::StableSort;
 use report::WorkRow;
 use runtime::Work;
 use scenario::Price;
@@ -122,7 +123,7 @@ pub fn fit(usual: &Prices, samples: &[Sample], broker: Broker) -> (Prices, Vec<f
         Price { each: scaled(each, 0), per_record: scaled(per_record, 1), per_kib: scaled(per_kib, 2) }
     });
     let mut errors: Vec<f64> = rows.iter().map(|(row, _)| error(row, &factors).abs()).collect();
-    errors.sort_by(f64::total_cmp);
+    errors.stable_sort_by(f64::total_cmp);
     (prices, errors)
 }
 

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::path::Path;
 
+use collections::StableSort;
 use computer::pool;
 use real_cluster::local;
 use real_cluster::measure::measure;
@@ -61,7 +62,7 @@ impl Run {
 
 pub fn median(values: impl Iterator<Item = f64>) -> f64 {
     let mut sorted = Vec::from_iter(values);
-    sorted.sort_by(f64::total_cmp);
+    sorted.stable_sort_by(f64::total_cmp);
     sorted[(sorted.len() - 1) / 2].midpoint(sorted[sorted.len() / 2])
 }
 

@@ -1,5 +1,6 @@
 //! What makes real latencies differ from the model's: pauses and stalls, and the errors that remain.
 
+use collections::StableSort;
 use report::duration;
 
 use super::devices::quantiles;
@@ -20,14 +21,14 @@ impl Stalls {
     pub fn of(gaps: &[u64], usual: u64, explained: u64) -> Self {
         let least = (UNUSUAL * usual).max(SHORTEST).max(explained + usual);
         let mut lengths: Vec<u64> = gaps.iter().filter(|gap| **gap > least).map(|gap| gap - usual).collect();
-        lengths.sort_unstable();
+        lengths.stable_sort();
         Self { lengths }
     }
 
     /// Adds those of another run.
     pub fn add(&mut self, other: Self) {
         self.lengths.extend(other.lengths);
-        self.lengths.sort_unstable();
+        self.lengths.stable_sort();
     }
 
     pub fn longest(&self) -> u64 {
@@ -53,7 +54,7 @@ impl Stalls {
 /// twentieths. It always has the prediction itself.
 pub fn errors(figure: &str, ratios: impl Iterator<Item = f64>) -> String {
     let mut percents: Vec<f64> = ratios.filter(|ratio| ratio.is_normal()).map(|ratio| ratio * 100.0 - 100.0).collect();
-    percents.sort_by(f64::total_cmp);
+    percents.stable_sort_by(f64::total_cmp);
     let outer = percents.len() / 20;
     let Some((low, high)) = percents.get(outer).zip(percents.iter().nth_back(outer)) else { return String::new() };
     let [low, high] = [low.floor().min(0.0), high.ceil().max(0.0)].map(|percent| (percent as i32).clamp(-99, 100_000));

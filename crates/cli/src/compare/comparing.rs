@@ -1,7 +1,6 @@
 //! What paired and unpaired comparisons share: the names of the sides, the limits, and the lines of scenarios.
 
-use std::collections::BTreeSet;
-
+use collections::{SortedSet, StableSort};
 use pages::sheet::Table;
 use search::figures::Kind;
 
@@ -25,7 +24,7 @@ pub fn undecided<'a>(
 ) -> Option<String> {
     let mut families: Vec<&str> = kinds.map(|kind| kind.family.as_str()).collect();
     families.retain(|family| allowed(arguments, family).is_none_or(f64::is_finite));
-    families.sort_unstable();
+    families.stable_sort();
     families.dedup();
     let flags: Vec<String> = families.iter().map(|family| format!("{family}=any")).collect();
     let flags = flags.join(",");
@@ -39,8 +38,8 @@ pub fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
 }
 
 /// The lines of a scenario, each with the heading of its table.
-fn placed_lines(plan: &str) -> BTreeSet<(&str, &str)> {
-    let mut placed = BTreeSet::new();
+fn placed_lines(plan: &str) -> SortedSet<(&str, &str)> {
+    let mut placed = SortedSet::new();
     let mut table = "";
     for line in plan.lines() {
         if line.starts_with('[') {

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use collections::StableSort;
 use computer::folder;
 use report::{Build, StoredResult, Verdict, read_result};
 use search::child::ChildRun;
@@ -136,7 +137,7 @@ impl Side {
         if runs.iter().all(|run| run.figures.is_empty()) {
             return Err(SideError::NoFigures { path: path.to_owned() });
         }
-        runs.sort_by(|one, other| one.key().cmp(&other.key()));
+        runs.stable_sort_by(|one, other| one.key().cmp(&other.key()));
         let head = &parts[0].head;
         let trust = parts.iter().find_map(|part| Some(part.head.hardware.as_ref()?.trust.as_str()));
         let whose = Part::whose(&parts);
@@ -147,7 +148,7 @@ impl Side {
 
     /// `folders` is not empty.
     fn of_runs(mut folders: Vec<PathBuf>) -> Result<Self, SideError> {
-        folders.sort();
+        folders.stable_sort();
         let mut all = Self::of_run(&folders[0])?;
         for folder in &folders[1..] {
             let one = Self::of_run(folder)?;
@@ -163,7 +164,7 @@ impl Side {
             }
             all.runs.extend(one.runs);
         }
-        all.runs.sort_by(|one, other| one.key().cmp(&other.key()));
+        all.runs.stable_sort_by(|one, other| one.key().cmp(&other.key()));
         if all.is_simulated() {
             // A seed that was simulated twice is one run.
             all.runs.dedup_by(|one, other| one.key() == other.key());

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use collections::StableSort;
 use report::csv_line;
 
 use super::tally::{Rate, Tally, Yield};
@@ -51,7 +52,7 @@ pub fn totals(tallies: &[Tally]) -> String {
     let all = found(Tally::all);
     let black_box = found(Tally::black_box);
     let mut medians: Vec<u64> = tallies.iter().filter_map(|tally| tally.all().seeds_to_find(0.5)).collect();
-    medians.sort_unstable();
+    medians.stable_sort();
     let middle = medians.get(tallies.len().saturating_sub(1) / 2);
     let middle = middle.map_or(String::new(), |seeds| format!("; median seeds to find: {seeds}"));
     let crashes = match tallies.iter().filter(|tally| tally.is_found_by_crashes()).count() {

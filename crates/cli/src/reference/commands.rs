@@ -1,6 +1,7 @@
 //! The page of all commands, from what clap knows of them.
 
 use clap::{Arg, ArgAction, Command, CommandFactory};
+use collections::StableSort;
 
 use super::markdown::{help_text, inline, paragraph, table};
 use crate::arguments::Cli;
@@ -92,7 +93,7 @@ fn section(command: &Command, name: &str, inherited: &[&Arg], level: usize) -> S
 /// A table, in which the arguments without a name come first.
 fn options(options: &[&Arg]) -> String {
     let mut sorted = options.to_vec();
-    sorted.sort_by_key(|option| !option.is_positional());
+    sorted.stable_sort_by_key(|option| !option.is_positional());
     table(&["argument", "meaning", "default"], &Vec::from_iter(sorted.into_iter().map(row)))
 }
 

@@ -1,6 +1,6 @@
 //! The page of exit codes, and of the codes of errors and warnings, which the comments of `scenario::code` describe.
 
-use std::collections::BTreeMap;
+use collections::SortedMap;
 
 use super::markdown::{inline, paragraph, table};
 use crate::arguments::help::{EXIT_CODES, SEVERAL_RUNS};
@@ -10,9 +10,9 @@ const ERROR: &str = "Error: ";
 const WARNING: &str = "Warning: ";
 
 /// The comment of each code in the module `code` of this source.
-fn comments(source: &str) -> BTreeMap<&str, String> {
+fn comments(source: &str) -> SortedMap<&str, String> {
     let (_, module) = source.split_once("pub mod code {").expect("the module of the codes");
-    let mut comments = BTreeMap::new();
+    let mut comments = SortedMap::new();
     let mut lines: Vec<&str> = Vec::new();
     for line in module.lines().take_while(|line| *line != "}").map(str::trim) {
         if let Some(comment) = line.strip_prefix("/// ") {

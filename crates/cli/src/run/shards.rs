@@ -1,9 +1,9 @@
 //! The file in which a shard of a run leaves its counts, and `simctl report merge` of such files.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use collections::{SortedSet, StableSort};
 use computer::exit::UNFIT;
 use computer::folder;
 use computer::machine::Meter;
@@ -54,8 +54,8 @@ pub struct ShardFile {
 }
 
 /// The files of shards at these paths or below them.
-pub fn files(paths: &[PathBuf]) -> BTreeSet<PathBuf> {
-    fn search(path: &Path, depth: usize, found: &mut BTreeSet<PathBuf>) {
+pub fn files(paths: &[PathBuf]) -> SortedSet<PathBuf> {
+    fn search(path: &Path, depth: usize, found: &mut SortedSet<PathBuf>) {
         found.extend(path.canonicalize().ok().filter(|path| path.ends_with(FILE)));
         if depth == 0 {
             return;
@@ -66,7 +66,7 @@ pub fn files(paths: &[PathBuf]) -> BTreeSet<PathBuf> {
             }
         }
     }
-    let mut found = BTreeSet::new();
+    let mut found = SortedSet::new();
     for path in paths.iter() {
         search(path, DEPTH, &mut found);
     }
@@ -114,7 +114,7 @@ fn read(arguments: &MergeArguments) -> Result<Vec<ShardFile>, ShardError> {
         }
         shards.push((path, shard));
     }
-    shards.sort_by_key(|(_, file)| file.shard);
+    shards.stable_sort_by_key(|(_, file)| file.shard);
     Ok(shards.into_iter().map(|(_, file)| file).collect())
 }
 

@@ -17,6 +17,7 @@ mod trial;
 
 use std::ops::RangeInclusive;
 
+use collections::StableSort;
 use computer::folder::marked;
 use pages::sheet::Sheet;
 use scenario::{Scenario, Severity};
@@ -59,7 +60,7 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
     };
     let of_all = search.surge_of_all()?;
     let Search { mut trials, further, .. } = search;
-    trials.sort_by_key(|trial| trial.size);
+    trials.stable_sort_by_key(|trial| trial.size);
 
     let objectives: Vec<&str> = scenario.expect.slo.iter().map(|slo| slo.text.value.as_str()).collect();
     let mut notes = vec![

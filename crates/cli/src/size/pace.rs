@@ -1,8 +1,8 @@
 //! Whether a size keeps up with its load, judged by how long it took for the records of a surge.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::nanos;
 use report::StoredResult;
 use report::measure::{BIN_NS, Bin, OUTAGE_NS};
@@ -37,7 +37,7 @@ impl Took {
     }
 
     /// Until a group had read all. It reads the last records in the bin after the last one with a lag.
-    fn of_group(lag: &BTreeMap<u64, u64>, from_ns: u64, end_ns: u64) -> Self {
+    fn of_group(lag: &SortedMap<u64, u64>, from_ns: u64, end_ns: u64) -> Self {
         let last = lag.iter().rfind(|(_, records)| **records > 0);
         let until_ns = last.map_or(0, |(at_ns, _)| at_ns + 2 * BIN_NS).max(from_ns);
         Self { time: Duration::from_nanos(until_ns.min(end_ns) - from_ns), is_bound: until_ns >= end_ns }
@@ -126,7 +126,7 @@ impl Measurement {
 
     /// The groups that are behind, and the other readers that had records left in the end.
     pub fn readers_behind(&self, result: &StoredResult) -> Vec<String> {
-        let mut names = BTreeSet::new();
+        let mut names = SortedSet::new();
         if let Some(window) = result.windows.iter().find(|window| window.name == PHASE)
             && let Some(delivery) = result.usage.as_ref().and_then(|usage| usage.delivery.as_ref())
         {

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use collections::StableSort;
 use computer::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
 use computer::{folder, interrupt};
 use pages::page;
@@ -141,7 +142,7 @@ impl Conclusion<'_> {
     fn shrink_alarms(&self, night: &mut Night<'_>, errors: &mut Vec<io::Error>, terminal: &mut Terminal) {
         let alarms = &mut night.alarms;
         let mut order: Vec<usize> = (0..alarms.len()).filter(|index| alarms[*index].to_shrink().is_some()).collect();
-        order.sort_by_key(|&index| {
+        order.stable_sort_by_key(|&index| {
             index > 0 && alarms[index].cause > 0 && alarms[index - 1].cause == alarms[index].cause
         });
         if self.shrink.is_some() && order.len() > SHRUNK_MAX {

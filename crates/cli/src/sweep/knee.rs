@@ -1,5 +1,6 @@
 //! The order of a sweep's values from easy to hard, and the value at which latency bends.
 
+use collections::StableSort;
 use scenario::units;
 use search::figures::Figures;
 
@@ -44,13 +45,13 @@ fn is_harder(least: &Figures, largest: &Figures, seeds: usize) -> bool {
 /// the medians of so many `seeds`.
 pub fn order(values: &[&str], points: &[Figures], seeds: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..values.len()).collect();
-    order.sort_by_key(|index| values[*index]);
+    order.stable_sort_by_key(|index| values[*index]);
     let Some(magnitudes) = values.iter().map(|value| magnitude(value)).collect::<Option<Vec<f64>>>() else {
-        order.sort_by(|one, other| p99(&points[*one]).total_cmp(&p99(&points[*other])));
-        order.sort_by_key(|index| is_overloaded(&points[*index]));
+        order.stable_sort_by(|one, other| p99(&points[*one]).total_cmp(&p99(&points[*other])));
+        order.stable_sort_by_key(|index| is_overloaded(&points[*index]));
         return order;
     };
-    order.sort_by(|one, other| magnitudes[*one].total_cmp(&magnitudes[*other]));
+    order.stable_sort_by(|one, other| magnitudes[*one].total_cmp(&magnitudes[*other]));
     let [least, largest] = [order[0], order[order.len() - 1]].map(|index| &points[index]);
     if is_harder(least, largest, seeds) {
         order.reverse();

@@ -1,11 +1,11 @@
 //! One run with programs, in this process.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use collections::SortedMap;
 use computer::exit::{BUG, INTERRUPTED};
 use computer::machine::Meter;
 use computer::program::build;
@@ -174,7 +174,7 @@ impl Test<'_> {
         {
             terminal.error(&format!("the settings of clients are in {}", secure.folder().display()));
         }
-        let mut launches = BTreeMap::new();
+        let mut launches = SortedMap::new();
         for program @ Program { name, env, says, has_own_folder, life, .. } in &self.scenario.programs {
             let Some(command) = self.commands.get(&name.value) else { continue };
             let mut env = env.clone();

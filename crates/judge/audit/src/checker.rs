@@ -1,9 +1,9 @@
 //! The trait of a check that follows a simulated run.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use check::{Check, Excused, Judgement, Violation};
+use collections::SortedMap;
 use history::{LogFacts, Run};
 use protocol::Str;
 use protocol::run_time::nanos;
@@ -121,8 +121,8 @@ pub trait Checker: Send {
     fn finish(&mut self, run: &RunEnd) -> Judgement;
 
     /// What logins, ACLs and quotas have done to each user.
-    fn users(&self) -> BTreeMap<Str, Hindered> {
-        BTreeMap::new()
+    fn users(&self) -> SortedMap<Str, Hindered> {
+        SortedMap::new()
     }
 
     /// The borders so far. One checker knows them.

@@ -1,8 +1,8 @@
 //! How wrong the wall clock of each host has been.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use history::WrongClock;
 use history::hosts::node_id;
 use protocol::run_time::Time;
@@ -10,7 +10,7 @@ use protocol::run_time::Time;
 #[derive(Default, Debug)]
 pub(crate) struct Clocks {
     /// By host: when its clock was last set, and its error then.
-    set: BTreeMap<Arc<str>, (Time, i64)>,
+    set: SortedMap<Arc<str>, (Time, i64)>,
     past: Vec<WrongClock>,
 }
 

@@ -1,7 +1,6 @@
 //! Which nodes crashed, and when.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use history::LogFacts;
 use protocol::NodeId;
 use runtime::observation::ProcessEnd;
@@ -17,7 +16,7 @@ pub struct Crashes {
     pub(crate) last: Vec<(NodeId, u64)>,
     pub(crate) log_facts: LogFacts,
     /// The nodes whose process has a log directory that is offline. As in Kafka, they cannot prove a clean shutdown.
-    with_offline_directory: BTreeSet<NodeId>,
+    with_offline_directory: SortedSet<NodeId>,
 }
 
 impl Crashes {

@@ -1,12 +1,11 @@
 //! Small helpers for what checkers remember: maps with default values, and an offset that is 0 by default.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::Offset;
 
 /// The value of `key`, which begins with its default. Copying the key costs less than a second search, since its text
 /// is shared.
-pub fn of<'m, K: Clone + Ord, V: Default>(map: &'m mut BTreeMap<K, V>, key: &K) -> &'m mut V {
+pub fn of<'m, K: Clone + Ord, V: Default>(map: &'m mut SortedMap<K, V>, key: &K) -> &'m mut V {
     map.entry(key.clone()).or_default()
 }
 

@@ -41,9 +41,8 @@ pub mod topics;
 mod transactions;
 mod words;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use check::{Finding, Judgement};
+use collections::{SortedMap, SortedSet};
 use history::{LogFacts, Run, Setup};
 use protocol::NodeId;
 
@@ -64,15 +63,15 @@ mod tests;
 
 /// Every checker, in the order of the report.
 pub fn all(setup: &Setup) -> Vec<Box<dyn Checker>> {
-    all_with(setup, BTreeSet::new(), BTreeMap::new(), Policy::default())
+    all_with(setup, SortedSet::new(), SortedMap::new(), Policy::default())
 }
 
 /// The same for a cluster in which these topics allow unclean elections. Rules that need the limits of a node are
 /// judged for the nodes that have some.
 pub fn all_with(
     setup: &Setup,
-    unclean: BTreeSet<String>,
-    limits: BTreeMap<NodeId, Limits>,
+    unclean: SortedSet<String>,
+    limits: SortedMap<NodeId, Limits>,
     policy: Policy,
 ) -> Vec<Box<dyn Checker>> {
     let mut checkers: Vec<Box<dyn Checker>> = vec![Box::<Acknowledged>::default()];

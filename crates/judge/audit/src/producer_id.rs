@@ -1,9 +1,8 @@
 //! C-PID: each producer id is given to one client only. The blocks of ids that controllers hand out never overlap,
 //! whichever node leads the quorum and however often it restarts.
 
-use std::collections::BTreeMap;
-
 use check::{Judgement, StoryLine, Tally, Violation};
+use collections::SortedMap;
 use history::Seconds;
 use runtime::Observation;
 
@@ -13,7 +12,7 @@ use crate::run_end::RunEnd;
 
 #[derive(Default)]
 pub struct ProducerIdUnique {
-    given: BTreeMap<i64, Stamped>,
+    given: SortedMap<i64, Stamped>,
     tally: Tally,
 }
 

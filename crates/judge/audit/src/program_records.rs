@@ -1,8 +1,8 @@
 //! Finds the offsets that hold records of programs, so that the checks of the loads' records pass over exactly these.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use collections::{SortedMap, SortedSet, StableSort};
 use history::topics::name_of;
 use history::{Deletion, SendOutcome, SendRef, Value};
 use protocol::batch::{Batch, Batches};
@@ -39,16 +39,16 @@ fn mark(partition: i32, batch: &Batch) -> Mark {
 #[derive(Default)]
 pub struct ProgramRecords {
     /// The client hosts that are not those of programs.
-    own_hosts: BTreeSet<String>,
-    sent: BTreeSet<Mark>,
-    written: BTreeMap<TopicPartition, Vec<Range<Offset>>>,
+    own_hosts: SortedSet<String>,
+    sent: SortedSet<Mark>,
+    written: SortedMap<TopicPartition, Vec<Range<Offset>>>,
     /// The topics with transactions of programs.
-    transacted: BTreeSet<String>,
+    transacted: SortedSet<String>,
     deletions: Vec<Deletion>,
 }
 
 impl ProgramRecords {
-    pub fn new(own_hosts: BTreeSet<String>) -> Self {
+    pub fn new(own_hosts: SortedSet<String>) -> Self {
         Self { own_hosts, ..Self::default() }
     }
 
@@ -143,7 +143,7 @@ impl ProgramRecords {
 
 /// The same offsets in order, in ranges that do not touch.
 fn merged(mut ranges: Vec<Range<Offset>>) -> Vec<Range<Offset>> {
-    ranges.sort_by_key(|range| range.start);
+    ranges.stable_sort_by_key(|range| range.start);
     ranges.dedup_by(|next, last| {
         let touches = next.start <= last.end;
         if touches {

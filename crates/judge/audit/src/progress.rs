@@ -1,10 +1,10 @@
 //! What C-LIVE reads in the events: every partition has a leader and a full ISR within the bound. Nodes that refuse to
 //! start because a fault has damaged their disks need not be in an ISR.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use check::{Excused, Judgement, Tally};
+use collections::SortedMap;
 use history::Seconds;
 use protocol::run_time::Time;
 use protocol::{NodeId, TopicPartition};
@@ -37,10 +37,10 @@ fn well_since(states: &[CommittedState], unbootable: &[NodeId]) -> Option<Time> 
 #[derive(Default)]
 pub struct Progress {
     /// All committed states, in order.
-    states: BTreeMap<TopicPartition, Vec<CommittedState>>,
+    states: SortedMap<TopicPartition, Vec<CommittedState>>,
     /// The partition epoch of the last state. Every controller reports its own commits, so an older state may arrive
     /// late.
-    epochs: BTreeMap<TopicPartition, i32>,
+    epochs: SortedMap<TopicPartition, i32>,
     tally: Tally,
 }
 

@@ -1,9 +1,10 @@
 //! Everything that checkers may read once a run is over.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use history::{CoreEnd, GroupEnd, History, Loss, ReadBack, Recovery, Run, Setup, Stuck};
 use protocol::topics::METADATA_TOPIC;
 use protocol::{Chunks, NodeId, TopicPartition};
@@ -61,7 +62,7 @@ pub struct RunEnd {
 
 impl RunEnd {
     /// Names the partitions that an overload has reached. The other facts must have been gathered.
-    pub fn set_overloaded(&mut self, partitions: BTreeSet<TopicPartition>) {
+    pub fn set_overloaded(&mut self, partitions: SortedSet<TopicPartition>) {
         self.crashes.log_facts.overloaded = partitions;
     }
 

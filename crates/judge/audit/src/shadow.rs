@@ -5,9 +5,10 @@
 //! role and the high watermark. A batch may be on a disk when a process dies although its completion was never
 //! reported. It is [`Held::Unseen`] and contradicts nothing. This module never looks into a broker.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 
+use collections::SortedMap;
 use history::Forgetting;
 use history::hosts::{partition_of, partition_of_file};
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
@@ -69,11 +70,11 @@ pub struct Replica {
     unseen: Vec<(Offset, Offset)>,
     /// For each idempotent producer: those of its last five batches whose appends were reported, with their offsets.
     /// Invariant: they lie below `end`.
-    writers: BTreeMap<i64, VecDeque<(ProducerBatch, Offset)>>,
+    writers: SortedMap<i64, VecDeque<(ProducerBatch, Offset)>>,
     /// Everything below may have been compacted or deleted.
     cleaned: Offset,
     /// The producers that it has let expire, each with the end of its log at each time.
-    expired: BTreeMap<i64, Vec<Offset>>,
+    expired: SortedMap<i64, Vec<Offset>>,
     start: Offset,
     /// Its start when it last derived its producers from the log. It need not know the batches below.
     pub known_from: Offset,
@@ -108,14 +109,14 @@ impl Default for Replica {
             other_disk: Vec::new(),
             differs_from: None,
             unseen: Vec::new(),
-            writers: BTreeMap::new(),
+            writers: SortedMap::new(),
             cleaned: Offset::ZERO,
             end: Offset::ZERO,
             high_watermark: Offset::NONE,
             peak: Offset::NONE,
             role: ReplicaRole::Offline,
             leader_epoch: LeaderEpoch::NONE,
-            expired: BTreeMap::new(),
+            expired: SortedMap::new(),
             start: Offset::ZERO,
             known_from: Offset::ZERO,
             read_again: Offset::ZERO..Offset::ZERO,
@@ -281,7 +282,7 @@ impl Replica {
 
 #[derive(Default, Debug)]
 pub struct Shadow {
-    replicas: ByPartition<BTreeMap<NodeId, Replica>>,
+    replicas: ByPartition<SortedMap<NodeId, Replica>>,
     sizes: ByPartition<BatchSizes>,
 }
 
@@ -292,7 +293,7 @@ impl Shadow {
     }
 
     /// All replicas of a partition about which anything is known.
-    pub fn replicas(&self, partition: &TopicPartition) -> Option<&BTreeMap<NodeId, Replica>> {
+    pub fn replicas(&self, partition: &TopicPartition) -> Option<&SortedMap<NodeId, Replica>> {
         self.replicas.get(partition)
     }
 

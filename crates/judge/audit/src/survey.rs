@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::run_time::Time;
 use protocol::{Chunks, Timestamp, Uuid};
 
@@ -48,7 +49,7 @@ pub struct SurveyedDirectory {
     pub(crate) name: String,
     pub(crate) id: Option<Uuid>,
     /// The topic of each log, by the name of the log's directory.
-    pub(crate) logs: BTreeMap<String, Uuid>,
+    pub(crate) logs: SortedMap<String, Uuid>,
     /// Whether a fault has changed bytes of one of its files.
     pub(crate) is_damaged: bool,
 }
@@ -60,7 +61,7 @@ impl SurveyedDirectory {
     }
 
     pub fn new(name: String, files: &BTreeMap<String, Chunks>, is_damaged: bool) -> Self {
-        let mut directory = Self { name, id: None, logs: BTreeMap::new(), is_damaged };
+        let mut directory = Self { name, id: None, logs: SortedMap::new(), is_damaged };
         for (path, content) in files {
             let text = String::from_utf8(content.to_vec()).unwrap_or_default();
             let id_after = |key: &str| text.lines().find_map(|line| Uuid::parse(line.strip_prefix(key)?));

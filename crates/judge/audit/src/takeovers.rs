@@ -1,9 +1,9 @@
 //! Tells when a twin becomes the node. What it did before, and what the former process does afterwards, reaches no
 //! check.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use history::hosts::original_of;
 use protocol::NodeId;
 use runtime::Observation;
@@ -12,7 +12,7 @@ use crate::event::Stamped;
 
 /// The host of each node's last process.
 #[derive(Default, Debug)]
-pub(crate) struct Takeovers(BTreeMap<NodeId, Arc<str>>);
+pub(crate) struct Takeovers(SortedMap<NodeId, Arc<str>>);
 
 impl Takeovers {
     /// Takes an event. Returns whether a process with another disk is the node from now on. Each twin has a new copy.

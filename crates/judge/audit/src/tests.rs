@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use check::NAMES;
+use collections::SortedMap;
 use history::{Keep, Latest, Loss, SendOutcome, sample};
 use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch};
 use runtime::Observation;
@@ -43,7 +44,7 @@ impl StreamFixture {
             checkers: all_with(
                 &setup,
                 is_unclean.then(|| "orders".to_owned()).into_iter().collect(),
-                BTreeMap::new(),
+                SortedMap::new(),
                 crate::Policy::default(),
             ),
             run,

@@ -6,8 +6,7 @@
 //! Kafka breaks the last promise for a replica that fetches the offset of a tombstone only after its time. A history
 //! does not say when replicas fetched, so that promise is judged only with the events of the nodes.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::{Run, Seconds, SendRef, Value};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
@@ -39,7 +38,7 @@ pub struct View<'a> {
     pub start: Offset,
     pub end: Offset,
     /// The send of each record.
-    pub records: BTreeMap<Offset, u64>,
+    pub records: SortedMap<Offset, u64>,
 }
 
 /// Whether a replica may have got no tombstone at this offset, because its time was over.
@@ -85,7 +84,7 @@ impl<'a> Judge<'a> {
         let keyed = &self.keyed;
         let partition = view.partition;
         let key_of = |send: u64| run.history.send_of(Value::Of(send))?.key;
-        let newest: BTreeMap<u64, (Offset, u64)> =
+        let newest: SortedMap<u64, (Offset, u64)> =
             view.records.iter().filter_map(|(offset, send)| Some((key_of(*send)?, (*offset, *send)))).collect();
         for (key, (offset, send)) in keyed.last(partition) {
             if offset < view.start || offset >= view.end {

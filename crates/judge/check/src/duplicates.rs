@@ -8,8 +8,7 @@
 //! Two places are legal if an election took one of them, or a leader had [forgotten](crate::forgotten) the producer
 //! between them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use history::{Run, Seconds, SendRef, Value};
 use protocol::{Offset, TopicPartition};
 
@@ -44,9 +43,9 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     };
     // By send: where it was first seen in the partition that it was sent to. Few are seen in another one.
     let mut places = vec![Offset::NONE; run.history.sends.len()];
-    let mut elsewhere: BTreeMap<(&TopicPartition, usize), Offset> = BTreeMap::new();
+    let mut elsewhere: SortedMap<(&TopicPartition, usize), Offset> = SortedMap::new();
     // The first place of a record, with each other one.
-    let mut further: BTreeMap<_, BTreeSet<(Offset, Offset)>> = BTreeMap::new();
+    let mut further: SortedMap<_, SortedSet<(Offset, Offset)>> = SortedMap::new();
     let mut see = |partition, offset: Offset, value: Value| {
         let Some(index) = run.history.index_of(value) else { return };
         let send = run.history.sends.at(index);

@@ -5,8 +5,8 @@
 //! record may be gone if a later one may have its key; C-CMP-KEY judges whether that one is there.
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
 
+use collections::SortedSet;
 use history::topics::{name_of, named};
 use history::{PartitionRead, Premise, Run, SendOutcome, SendRef, Value};
 use protocol::run_time::Time;
@@ -41,12 +41,12 @@ pub struct RecordOutcomes<'a> {
     /// By send: whether a consumer got it at the offset of its acknowledgement.
     consumed: OnceCell<Vec<bool>>,
     /// The partitions whose topics the run has deleted.
-    deleted: BTreeSet<&'a TopicPartition>,
+    deleted: SortedSet<&'a TopicPartition>,
 }
 
 impl<'a> RecordOutcomes<'a> {
     pub fn new(run: &'a Run<'a>) -> Self {
-        let mut deleted = BTreeSet::new();
+        let mut deleted = SortedSet::new();
         for (partition, is_gone) in run.history.partitions.iter().zip(&run.history.gone) {
             if *is_gone {
                 deleted.insert(partition);

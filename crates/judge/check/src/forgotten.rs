@@ -1,8 +1,8 @@
 //! Whether a leader had forgotten an idempotent producer, so that it could store a record again or out of order.
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
 
+use collections::{SortedMap, StableSort};
 use history::topics::is_first_of_its_name;
 use history::{Forgetting, ForgottenProducer, Run, SendOutcome, SendRef};
 use protocol::run_time::Time;
@@ -45,7 +45,7 @@ pub(crate) fn given_up(run: &Run<'_>, send: SendRef<'_>) -> Option<Reason> {
 pub(crate) struct Forgotten<'a> {
     run: &'a Run<'a>,
     /// Offsets in order, each with the first time at which a client was given it or a higher one.
-    given: OnceCell<BTreeMap<&'a TopicPartition, Vec<(Offset, u64)>>>,
+    given: OnceCell<SortedMap<&'a TopicPartition, Vec<(Offset, u64)>>>,
 }
 
 impl<'a> Forgotten<'a> {
@@ -109,7 +109,7 @@ impl<'a> Forgotten<'a> {
     fn stored_by(&self, partition: &TopicPartition, offset: Offset) -> u64 {
         let history = &self.run.history;
         let given = self.given.get_or_init(|| {
-            let mut given: BTreeMap<_, Vec<_>> = BTreeMap::new();
+            let mut given: SortedMap<_, Vec<_>> = SortedMap::new();
             for send in history.sends.iter().filter(|send| send.acks == -1) {
                 if let SendOutcome::Ok(offset) = send.outcome {
                     given.entry(send.partition).or_default().push((offset, send.done_ns));
@@ -119,7 +119,7 @@ impl<'a> Forgotten<'a> {
                 given.entry(history.partition_of(read)).or_default().push((read.offset, read.at_ns));
             }
             for list in given.values_mut() {
-                list.sort_unstable();
+                list.stable_sort();
                 for index in (1..list.len()).rev() {
                     list[index - 1].1 = list[index - 1].1.min(list[index].1);
                 }

@@ -1,7 +1,8 @@
 //! Judges a history with all black-box checks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use collections::SortedSet;
 use history::{PartitionRead, Run, SendOutcome, SendRef, Value};
 use protocol::TopicPartition;
 
@@ -157,7 +158,7 @@ fn is_missing(run: &Run<'_>, send: SendRef<'_>) -> bool {
 fn unread(run: &Run<'_>) -> Vec<TopicPartition> {
     let history = &run.history;
     let acknowledged = history.sends.iter().filter(|send| matches!(send.outcome, SendOutcome::Ok(_)));
-    let mut partitions: BTreeSet<&TopicPartition> = acknowledged.map(|send| send.partition).collect();
+    let mut partitions: SortedSet<&TopicPartition> = acknowledged.map(|send| send.partition).collect();
     for (deleted, _) in history.partitions.iter().zip(&history.gone).filter(|(_, gone)| **gone) {
         partitions.remove(deleted);
     }

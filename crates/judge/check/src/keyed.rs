@@ -1,7 +1,6 @@
 //! The sends to compacted topics, by key: whether a record may be gone because a later one has its key.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use history::topics::named;
 use history::{Run, SendOutcome, SendRef, Transaction, Upset, UpsetBy, Value};
 use protocol::run_time::Time;
@@ -22,23 +21,23 @@ const COPY_WITHIN: usize = 1_000;
 pub struct Keyed<'a> {
     run: &'a Run<'a>,
     /// The indexes of sends.
-    by_key: BTreeMap<(TopicPartition, u64), Vec<usize>>,
+    by_key: SortedMap<(TopicPartition, u64), Vec<usize>>,
     /// The same of the records that were acknowledged with acks=all.
-    acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, usize>>,
+    acknowledged: SortedMap<&'a TopicPartition, SortedMap<Offset, usize>>,
     /// By send: the index of its transaction. Empty without transactions.
     transactions: Vec<Option<usize>>,
     /// By transaction. One that was upset may have either outcome in the logs.
     upsets: Vec<Option<UpsetBy>>,
     /// The sends that were [acknowledged and not stored](crate::mistaken), to any topic.
-    pub(crate) mistaken: BTreeSet<u64>,
+    pub(crate) mistaken: SortedSet<u64>,
 }
 
 impl<'a> Keyed<'a> {
     pub fn new(run: &'a Run<'a>) -> Self {
         let mut keyed = Self {
             run,
-            by_key: BTreeMap::new(),
-            acknowledged: BTreeMap::new(),
+            by_key: SortedMap::new(),
+            acknowledged: SortedMap::new(),
             transactions: if run.history.transactions.is_empty() {
                 Vec::new()
             } else {
@@ -85,8 +84,8 @@ impl<'a> Keyed<'a> {
     }
 
     /// The last acknowledged record of each key.
-    pub fn last(&self, partition: &TopicPartition) -> BTreeMap<u64, (Offset, SendRef<'a>)> {
-        let mut last = BTreeMap::new();
+    pub fn last(&self, partition: &TopicPartition) -> SortedMap<u64, (Offset, SendRef<'a>)> {
+        let mut last = SortedMap::new();
         for (offset, index) in self.acknowledged.get(partition).into_iter().flatten() {
             let send = self.run.history.sends.at(*index);
             if let Some(key) = send.key {

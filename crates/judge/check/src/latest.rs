@@ -5,9 +5,9 @@
 //! an older epoch are not compared with newer ones. The high watermark *field* of a Fetch response may go back after a
 //! failover. After an election that lost records, the end may go back as far as the first of them.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use collections::SortedMap;
 use history::{Run, Seconds};
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset, TopicPartition};
@@ -27,7 +27,7 @@ pub fn judge_with<'a>(
     tally: &mut Tally,
     also: impl Fn(&TopicPartition) -> Option<&'a Shown>,
 ) -> Judgement {
-    let mut responses: BTreeMap<u32, Shown> = BTreeMap::new();
+    let mut responses: SortedMap<u32, Shown> = SortedMap::new();
     for response in &run.history.latest {
         let partition = &run.history.partitions[response.partition as usize];
         tally.judged += 1;

@@ -3,35 +3,34 @@
 //! A coordinator that has lost a producer's epoch gives it out again, and the sequence numbers begin anew. A partition
 //! that has kept a batch with that epoch and those numbers answers with its offset, also in Kafka.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use history::{Run, SendOutcome, SendRef, Transaction, UpsetBy, Value};
 use protocol::TopicPartition;
 
 use crate::lost::taken;
 
 /// The ids of those sends.
-pub fn sends(run: &Run<'_>) -> BTreeSet<u64> {
+pub fn sends(run: &Run<'_>) -> SortedSet<u64> {
     let upsets = run.log_facts.upsets.iter().filter(|it| it.by == UpsetBy::Loss);
-    let losses = BTreeSet::from_iter(upsets.map(|it| (it.producer, it.at_ns)));
-    let mut upset: BTreeMap<_, Vec<&Transaction>> =
+    let losses = SortedSet::from_iter(upsets.map(|it| (it.producer, it.at_ns)));
+    let mut upset: SortedMap<_, Vec<&Transaction>> =
         losses.iter().map(|(producer, _)| (*producer, Vec::new())).collect();
     for transaction in &run.history.transactions {
         if let Some(all) = upset.get_mut(&transaction.producer) {
             all.push(transaction);
         }
     }
-    let mut mistaken = BTreeSet::new();
+    let mut mistaken = SortedSet::new();
     for (producer, all) in upset {
         // By partition and sequence number: the records from the times that the epoch was given out and lost.
-        let mut earlier: BTreeMap<(&TopicPartition, usize), Vec<SendRef<'_>>> = BTreeMap::new();
+        let mut earlier: SortedMap<(&TopicPartition, usize), Vec<SendRef<'_>>> = SortedMap::new();
         let mut since_ns = 0;
         for given in all.chunk_by(|_, next| next.shares_epoch) {
             // Before its first transaction, only the states that give out an epoch name it.
             let next = losses.range((producer, since_ns)..).next();
             let is_lost = next.is_some_and(|next| *next <= (producer, given[0].began_ns));
             since_ns = given[0].began_ns;
-            let mut numbers: BTreeMap<&TopicPartition, usize> = BTreeMap::new();
+            let mut numbers: SortedMap<&TopicPartition, usize> = SortedMap::new();
             for send in given.iter().flat_map(|it| &it.sends).map(|id| run.history.sends.at(*id as usize)) {
                 let number = numbers.entry(send.partition).or_default();
                 let same = earlier.entry((send.partition, *number)).or_default();

@@ -1,7 +1,6 @@
 //! C-OFF, C-CONT and C-PHANTOM: what clients read, compared with what clients sent.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::topics::{name_of, named};
 use history::{ClientId, PartitionIndex, PartitionRead, Run, Seconds, SendOutcome, Value};
 use protocol::run_time::Time;
@@ -63,7 +62,7 @@ fn sightings<'a>(run: &'a Run<'_>, mut visit: impl FnMut(&'a TopicPartition, Off
 /// acks=1 is no proof of a commit: after a change of leaders another record may have its offset (C-ACK1 judges when).
 pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     // Sightings that agree with the log agree with each other. Only the other places need their first one remembered.
-    let mut doubtful: BTreeMap<(Offset, &TopicPartition), Option<(Value, Sighting)>> = BTreeMap::new();
+    let mut doubtful: SortedMap<(Offset, &TopicPartition), Option<(Value, Sighting)>> = SortedMap::new();
     let mut log: Option<(&TopicPartition, Option<&PartitionRead>)> = None;
     sightings(run, |partition, offset, value, _| {
         tally.judged += 1;
@@ -108,10 +107,10 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 /// ones may have had their keys by then.
 pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let keyed = Keyed::new(run);
-    let mut positions: BTreeMap<(ClientId, PartitionIndex), (Offset, Value)> = BTreeMap::new();
+    let mut positions: SortedMap<(ClientId, PartitionIndex), (Offset, Value)> = SortedMap::new();
     // A consumer has one position for all topics of a name. A broker with old metadata may still serve a deleted
     // one.
-    let mut last_of_name: BTreeMap<(ClientId, &str, i32), u32> = BTreeMap::new();
+    let mut last_of_name: SortedMap<(ClientId, &str, i32), u32> = SortedMap::new();
     let reads = &run.history.reads;
     let continues = |index: usize| {
         if !(1..reads.len()).contains(&index) {

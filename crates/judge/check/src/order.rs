@@ -9,8 +9,7 @@
 //!
 //! With acks=0 no request is repeated, so records that went over one connection lie in their order.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use history::{ClientId, LoadInfo, Run, Seconds, SendOutcome, SendRef, Value};
 use protocol::{Offset, TopicPartition};
 
@@ -39,8 +38,8 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             _ => None,
         })
     };
-    let mut last: BTreeMap<Session<'_>, Offset> = BTreeMap::new();
-    let mut suspects = BTreeSet::new();
+    let mut last: SortedMap<Session<'_>, Offset> = SortedMap::new();
+    let mut suspects = SortedSet::new();
     for (send, offset) in sends() {
         tally.judged += 1;
         if last.insert(session(send), offset).is_some_and(|before| before >= offset) {
@@ -57,7 +56,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         Some(read) if offset >= read.start => read.at(offset) == Some(Value::Of(send.id)),
         _ => send.acks == -1 && taken(run, send.partition, offset..=offset, send.sent_ns).is_none(),
     };
-    let mut last: BTreeMap<Session<'_>, (SendRef<'_>, Offset)> = BTreeMap::new();
+    let mut last: SortedMap<Session<'_>, (SendRef<'_>, Offset)> = SortedMap::new();
     if !suspects.is_empty() {
         for (send, offset) in sends().filter(|(send, _)| suspects.contains(&session(*send))) {
             if !is_there(send, offset) {
@@ -74,7 +73,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
     }
     for (partition, records) in run.logs() {
-        let mut last = BTreeMap::new();
+        let mut last = SortedMap::new();
         for (offset, value) in records {
             let Some(send) = run.history.send_of(*value) else { continue };
             if !load_of(send).is_some_and(|load| load.idempotent || send.connection.is_some()) {

@@ -5,9 +5,9 @@
 //! If the budget keeps the service up ([`Keep::Service`]), the cluster must make progress during the faults, too:
 //! every send with acks=all is acknowledged within the bound.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use collections::SortedSet;
 use history::topics::name_of;
 use history::{CoreEnd, Keep, Premise, Recovery, Run, Seconds, SendOutcome, SendRef, Stuck, StuckClass};
 use protocol::TopicPartition;
@@ -32,7 +32,7 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         return Judgement::NothingToJudge { why: "no time for the recovery was stated".to_owned() };
     };
     // The time that requests wait has no bound where records have piled up.
-    let mut loaded = BTreeSet::new();
+    let mut loaded = SortedSet::new();
     if run.overloaded {
         loaded.extend(run.history.sends.iter().map(|send| send.partition));
     }
@@ -46,7 +46,7 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         judge_core(core, tally, &overload);
     }
     let due = recovery.healed_ns + recovery.bound_ns;
-    let denied: BTreeSet<_> = run.read_back.all().filter(|(_, read)| is_denied(read)).map(|(it, _)| it).collect();
+    let denied: SortedSet<_> = run.read_back.all().filter(|(_, read)| is_denied(read)).map(|(it, _)| it).collect();
     tally.excuse(denied.len(), NO_READ_RIGHT);
     if run.ended_ns < due && tally.first().is_none() {
         if !denied.is_empty() {
@@ -90,9 +90,9 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
 
 /// The sends of transactions of version 1 to topics that were deleted and not created again. Their producer repeats
 /// AddPartitionsToTxn without end, as Kafka's does.
-fn without_topic(run: &Run<'_>) -> BTreeSet<u64> {
+fn without_topic(run: &Run<'_>) -> SortedSet<u64> {
     let history = &run.history;
-    let mut deleted = BTreeSet::new();
+    let mut deleted = SortedSet::new();
     for (partition, is_gone) in history.partitions.iter().zip(&history.gone) {
         if *is_gone && !run.setup.topics.iter().any(|topic| topic.name == name_of(&partition.topic)) {
             deleted.insert(partition);

@@ -1,14 +1,14 @@
 //! Records what clients were told to be committed.
 
-use std::collections::BTreeMap;
 use std::ops::RangeBounds;
 
+use collections::SortedMap;
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset};
 
 /// By leader epoch: times and ends, both rising.
 #[derive(Default, Debug)]
-pub struct Shown(BTreeMap<LeaderEpoch, Vec<(Time, Offset)>>);
+pub struct Shown(SortedMap<LeaderEpoch, Vec<(Time, Offset)>>);
 
 /// An end that a leader has returned.
 #[derive(Clone, Copy)]

@@ -1,7 +1,6 @@
 //! How many bytes a log may hold behind a record, for `retention.bytes`.
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use history::topics::named;
 use history::{Run, SendOutcome};
 use protocol::run_time::Time;
@@ -14,13 +13,13 @@ const AROUND: u64 = 200;
 #[derive(Default)]
 pub(crate) struct Sizes<'a> {
     /// The offsets of acknowledged records in order, each with the bytes from there on.
-    placed: BTreeMap<&'a TopicPartition, Vec<(Offset, u64)>>,
+    placed: SortedMap<&'a TopicPartition, Vec<(Offset, u64)>>,
     /// The number and the bytes of records with acks=0.
-    unplaced: BTreeMap<&'a TopicPartition, (i64, u64)>,
+    unplaced: SortedMap<&'a TopicPartition, (i64, u64)>,
     /// The same for sends with an unknown outcome, by the name that clients use.
-    unknown: BTreeMap<TopicPartition, (i64, u64)>,
+    unknown: SortedMap<TopicPartition, (i64, u64)>,
     /// The times at which the acknowledged records were to be sent in order, each with the bytes from there on.
-    intended: BTreeMap<&'a TopicPartition, Vec<(Time, u64)>>,
+    intended: SortedMap<&'a TopicPartition, Vec<(Time, u64)>>,
     largest: u64,
 }
 
@@ -86,7 +85,7 @@ impl<'a> Sizes<'a> {
 
 /// Sorts the entries, and adds to each the bytes of the later ones.
 fn sum_up<K: Ord>(list: &mut [(K, u64)]) {
-    list.sort_unstable();
+    list.stable_sort();
     for index in (1..list.len()).rev() {
         list[index - 1].1 += list[index].1;
     }

@@ -1,12 +1,12 @@
 //! Counts how often a promise was judged and broken, and keeps the first breach.
 
-use std::collections::BTreeMap;
+use collections::SortedMap;
 
 use crate::judgement::{Judgement, Violation};
 use crate::reason::Reason;
 
 /// How many items were set aside for each reason, of whatever kind.
-pub type Excused = BTreeMap<Reason, u64>;
+pub type Excused = SortedMap<Reason, u64>;
 
 #[derive(Default, Debug)]
 #[non_exhaustive]

@@ -1,8 +1,7 @@
 //! Which events, messages, records and log lines concern a partition, a group or a transactional id.
 
-use std::collections::BTreeSet;
-
 use audit::event::{Stamped, is_milestone, partition_of};
+use collections::SortedSet;
 use history::hosts::partition_of_file;
 use history::topics::{name_of, named};
 use protocol::topics::METADATA_TOPIC;
@@ -22,7 +21,7 @@ pub struct Focus {
     /// The partition, or those in which a coordinator keeps the records.
     pub logs: Vec<TopicPartition>,
     /// The producer ids of a transactional id.
-    pub producers: BTreeSet<i64>,
+    pub producers: SortedSet<i64>,
 }
 
 /// The partition with this name, as clients call it.
@@ -58,19 +57,19 @@ pub fn log_of(what: &Observation) -> Option<TopicPartition> {
 }
 
 /// All names with this label that requests or records have.
-pub fn names<'a>(transcript: &'a Transcript, label: &'static str) -> BTreeSet<&'a str> {
+pub fn names<'a>(transcript: &'a Transcript, label: &'static str) -> SortedSet<&'a str> {
     let requests = transcript.exchanges.iter().filter(|it| it.api != ApiKey::Fetch).map(|it| &it.request.content);
     requests.chain(transcript.written.iter().map(|it| &it.content)).flat_map(|it| it.names(label)).collect()
 }
 
 impl Focus {
     pub fn partition(partition: TopicPartition) -> Self {
-        Self { name: None, logs: vec![partition], producers: BTreeSet::new() }
+        Self { name: None, logs: vec![partition], producers: SortedSet::new() }
     }
 
     /// `label` is [`GROUP`] or [`TRANSACTION`].
     pub fn named(label: &'static str, name: &str, transcript: &Transcript) -> Self {
-        let mut focus = Self { name: Some((label, name.to_owned())), logs: Vec::new(), producers: BTreeSet::new() };
+        let mut focus = Self { name: Some((label, name.to_owned())), logs: Vec::new(), producers: SortedSet::new() };
         for record in transcript.written.iter().filter(|it| it.content.name(label) == Some(name)) {
             focus.producers.extend(record.content.producers());
             if !focus.logs.contains(&record.partition) {

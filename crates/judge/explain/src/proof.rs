@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use collections::StableSort;
 use protocol::run_time::Time;
 use report::Verdict;
 use report::measure::Window;
@@ -66,7 +67,7 @@ impl Proof<'_> {
     pub fn shares(&self) -> Vec<Share> {
         let mut shares = self.account.shares();
         shares.retain(|share| share.is_named && self.account.is_notable(share.length));
-        shares.sort_by_key(|share| Reverse(share.length));
+        shares.stable_sort_by_key(|share| Reverse(share.length));
         shares
     }
 

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use audit::event::{Stamped, describe, nodes, partition_of};
+use collections::StableSort;
 use history::hosts::node_name;
 use history::topics::named;
 use history::{Read, SendOutcome, SendRef};
@@ -79,7 +80,7 @@ pub fn steps(played: &Played, send: SendRef<'_>, read: Option<Read>, end_ns: u64
         steps.push((open.since, text));
     }
     steps.retain(|(at, _)| (Time(send.intended_ns)..=end).contains(at));
-    steps.sort_by_key(|(at, _)| *at);
+    steps.stable_sort_by_key(|(at, _)| *at);
     steps.dedup();
     let is_stopped = played.waits.work_stopped_ns.is_some_and(|stopped_ns| stopped_ns <= end_ns);
     let last = match (reader, send.outcome) {

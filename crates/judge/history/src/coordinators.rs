@@ -1,8 +1,8 @@
 //! What happened at the coordinators of groups and transactions. Clients do not see it, and it excuses single items.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use collections::SortedMap;
 use protocol::{Offset, TopicPartition};
 
 use crate::ids::ClientId;
@@ -14,7 +14,7 @@ pub struct GroupFacts {
     /// Times, and the number of members from then on. They stand in for expiries where those cannot be observed.
     pub sizes: Vec<(u64, u32)>,
     /// By partition: when its offset expired or was deleted, and which offset that was.
-    pub expired: BTreeMap<TopicPartition, Vec<(u64, Offset)>>,
+    pub expired: SortedMap<TopicPartition, Vec<(u64, Offset)>>,
     /// When the group itself expired or was deleted, so that its generations began again.
     pub removed: Vec<u64>,
     /// When the group got a coordinator.

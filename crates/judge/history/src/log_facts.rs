@@ -1,8 +1,8 @@
 //! What was seen of logs and clocks apart from the clients: the events that excuse a record.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 
+use collections::{SortedMap, SortedSet};
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 
 use crate::coordinators::Upset;
@@ -16,12 +16,12 @@ use crate::sends::Value;
 pub struct LogFacts {
     /// Whether every such event is here. Then nothing is excused by a setting, or by the loss of one copy.
     pub are_complete: bool,
-    pub partitions: BTreeMap<TopicPartition, PartitionFacts>,
+    pub partitions: SortedMap<TopicPartition, PartitionFacts>,
     pub clocks: Vec<WrongClock>,
     /// What has upset single transactions.
     pub upsets: Vec<Upset>,
     /// The partitions that depend on a link or a machine which was full before the first fault.
-    pub overloaded: BTreeSet<TopicPartition>,
+    pub overloaded: SortedSet<TopicPartition>,
 }
 
 /// The facts of one partition.

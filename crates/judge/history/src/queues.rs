@@ -1,8 +1,7 @@
 //! What the members of share groups have done. A queue promises neither order nor single deliveries, so its records
 //! stand apart from the reads of consumers.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::{Offset, TopicPartition};
 
 use crate::reads::Reads;
@@ -12,7 +11,7 @@ use crate::reads::Reads;
 #[non_exhaustive]
 pub struct Queues {
     /// The share group of each load that has one.
-    pub groups: BTreeMap<u16, String>,
+    pub groups: SortedMap<u16, String>,
     /// Each time that a member finished its work on a record, and accepted or rejected the record.
     pub finished: Reads,
     pub counts: Vec<QueueCount>,
@@ -69,5 +68,5 @@ pub struct QueueDrain {
     /// Whether the lag was 0 in each partition in which the read-back found records.
     pub is_empty: bool,
     /// The coordinator's last report, by the names that clients use; -1 means unknown.
-    pub lags: BTreeMap<TopicPartition, i64>,
+    pub lags: SortedMap<TopicPartition, i64>,
 }

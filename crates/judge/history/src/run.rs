@@ -1,9 +1,9 @@
 //! Everything that the black-box checks read.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use collections::{SortedMap, SortedSet};
 use protocol::{NodeId, Offset, TopicPartition};
 
 use crate::clients::History;
@@ -28,7 +28,7 @@ pub struct Run<'a> {
     /// All partitions, read by a new consumer in the end.
     pub read_back: Cow<'a, ReadBack>,
     /// The indexes of the reads before which a consumer got a new position.
-    pub seeks: BTreeSet<usize>,
+    pub seeks: SortedSet<usize>,
     /// By the number in [`Value::Of`]: what a file calls the value. Empty if that is the number itself.
     pub value_names: Vec<ValueName>,
     /// The same for the numbers in `Send::key`.
@@ -36,7 +36,7 @@ pub struct Run<'a> {
     /// What the coordinators returned in the end.
     pub groups: Vec<GroupEnd>,
     /// By the name of the group.
-    pub group_facts: BTreeMap<String, GroupFacts>,
+    pub group_facts: SortedMap<String, GroupFacts>,
     /// Partitions of groups and transactions that took no records in the end, because their replicas were damaged.
     pub halted: Vec<TopicPartition>,
     /// The names of groups and transactional ids, each with the partition that has its records.
@@ -133,7 +133,7 @@ impl Run<'_> {
         let transactions = &self.history.transactions;
         let mut causes = vec![None; transactions.len()];
         let begun = transactions.iter().enumerate().map(|(index, it)| ((it.producer, it.began_ns), index));
-        let begun: BTreeMap<_, _> = if self.log_facts.upsets.is_empty() { BTreeMap::new() } else { begun.collect() };
+        let begun: SortedMap<_, _> = if self.log_facts.upsets.is_empty() { SortedMap::new() } else { begun.collect() };
         for upset in &self.log_facts.upsets {
             if let Some((_, &index)) = begun.range((upset.producer, 0)..=(upset.producer, upset.at_ns)).next_back()
                 && (upset.by == UpsetBy::Loss || !transactions[index].has_own_epoch)
@@ -179,5 +179,5 @@ impl Run<'_> {
 
 /// The number of nodes in a list like [`Run::crashes`] that have crashed since this time.
 pub fn crashed_since(crashes: &[(NodeId, u64)], at_ns: u64) -> usize {
-    crashes.iter().filter(|(_, at)| *at >= at_ns).map(|(node, _)| *node).collect::<BTreeSet<_>>().len()
+    crashes.iter().filter(|(_, at)| *at >= at_ns).map(|(node, _)| *node).collect::<SortedSet<_>>().len()
 }

@@ -3,9 +3,9 @@
 //! A [`Send`] ends in one of three ways: it succeeded, it certainly failed in all its attempts, or its outcome is
 //! unknown. Every value written is unique ([`Value`]), so a read value identifies its send.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
+use collections::SortedMap;
 use protocol::{ErrorCode, ErrorName, NodeId, Offset, Timestamp, TopicPartition};
 
 use crate::ids::ClientId;
@@ -129,7 +129,7 @@ pub struct Sends {
     rows: Table<COLUMNS>,
     /// Those that the rows name by their index.
     partitions: Vec<TopicPartition>,
-    indexes: BTreeMap<TopicPartition, usize>,
+    indexes: SortedMap<TopicPartition, usize>,
 }
 
 impl Sends {

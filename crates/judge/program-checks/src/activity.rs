@@ -1,7 +1,6 @@
 //! Sums up what a program has asked of the cluster.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::ApiKey;
 use report::{Activity, ApiUsed, Commits, GroupProtocol, GroupUsed, TopicRead, TopicUsed, TopicWritten};
 
@@ -18,7 +17,7 @@ pub(crate) fn of(view: ProgramView<'_>) -> Activity {
     activity.reads = reads(view);
     activity.groups = groups(view);
     let mut ids: Vec<_> = view.sends.transactional_ids.iter().filter(|((index, _), _)| *index == view.index).collect();
-    ids.sort_by_key(|(_, used_at)| **used_at);
+    ids.stable_sort_by_key(|(_, used_at)| **used_at);
     activity.transactional_ids = ids.into_iter().map(|((_, id), _)| id.to_string()).collect();
     activity.created = program.created.iter().cloned().collect();
     activity.missing =
@@ -42,7 +41,7 @@ pub(crate) fn of(view: ProgramView<'_>) -> Activity {
 }
 
 fn apis(view: ProgramView<'_>) -> Vec<ApiUsed> {
-    let mut rows: BTreeMap<ApiKey, ApiUsed> = BTreeMap::new();
+    let mut rows: SortedMap<ApiKey, ApiUsed> = SortedMap::new();
     for (_, requests) in view.instances.requests.iter().filter(|(process, _)| process.program == view.index) {
         for (api, used) in &requests.by_api {
             let row = rows.entry(*api).or_default();
@@ -55,7 +54,7 @@ fn apis(view: ProgramView<'_>) -> Vec<ApiUsed> {
 }
 
 fn topics(view: ProgramView<'_>, activity: &Activity) -> Vec<TopicUsed> {
-    let mut names: BTreeSet<&str> = activity.created.iter().map(String::as_str).collect();
+    let mut names: SortedSet<&str> = activity.created.iter().map(String::as_str).collect();
     // A broker creates a topic that it is asked for.
     names.extend(view.program().unknown_topics.iter().map(|it| &**it).filter(|it| view.logs.has_topic(it)));
     names.extend(activity.writes.iter().map(|it| it.topic.as_str()));
@@ -81,7 +80,7 @@ fn add(partitions: &mut Vec<i32>, partition: i32) {
 }
 
 fn writes(view: ProgramView<'_>) -> Vec<TopicWritten> {
-    let mut rows = BTreeMap::new();
+    let mut rows = SortedMap::new();
     for send in view.own_sends() {
         let log = &view.traffic.logs[send.log];
         let way = (send.acks, send.is_idempotent, send.transaction.is_some());
@@ -107,7 +106,7 @@ fn writes(view: ProgramView<'_>) -> Vec<TopicWritten> {
 }
 
 fn reads(view: ProgramView<'_>) -> Vec<TopicRead> {
-    let mut rows = BTreeMap::new();
+    let mut rows = SortedMap::new();
     for (log, fetched) in view.fetches.of(view.index) {
         let log = &view.traffic.logs[log];
         let row = rows.entry(log.topic()).or_insert_with(|| {
@@ -126,7 +125,7 @@ fn reads(view: ProgramView<'_>) -> Vec<TopicRead> {
 fn groups(view: ProgramView<'_>) -> Vec<GroupUsed> {
     let mut rows = Vec::new();
     for (name, group) in view.groups.of(view.index) {
-        let mut topics: BTreeSet<&str> = group.shares.keys().map(|log| view.traffic.logs[*log].topic()).collect();
+        let mut topics: SortedSet<&str> = group.shares.keys().map(|log| view.traffic.logs[*log].topic()).collect();
         topics.extend(group.subscription.iter().flatten().map(|topic| &**topic));
         let mut row = GroupUsed::default();
         row.name = name.to_string();

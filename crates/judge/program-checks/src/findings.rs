@@ -1,8 +1,7 @@
 //! What the checks have found of one program.
 
-use std::collections::BTreeMap;
-
 use check::Violation;
+use collections::SortedMap;
 use report::ProgramRow;
 
 /// What one check has found.
@@ -19,7 +18,7 @@ pub(crate) struct Entry {
 pub(crate) struct Findings {
     pub row: ProgramRow,
     /// By slug.
-    pub entries: BTreeMap<&'static str, Entry>,
+    pub entries: SortedMap<&'static str, Entry>,
     /// What keeps the run from passing, although nothing is proved against the program.
     pub obstacles: Vec<String>,
     /// Whether the cluster has lost its records. Then nothing else is judged.

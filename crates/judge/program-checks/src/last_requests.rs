@@ -1,6 +1,7 @@
 //! The lines of a story that tell what a process has last asked for, and which error it gets again and again.
 
 use check::StoryLine;
+use collections::StableSort;
 use protocol::{ApiKey, ErrorCode};
 
 use crate::model::instances::Process;
@@ -21,7 +22,7 @@ pub(crate) fn of_process(view: ProgramView<'_>, process: Process) -> Vec<StoryLi
     let requests = &view.instances.requests[&process];
     let mut apis: Vec<&OfApi> = requests.by_api.values().filter(|it| it.last.api != ApiKey::ApiVersions).collect();
     // Those that have failed come last, so that they are told.
-    apis.sort_by_key(|it| (it.outcome != Some(ErrorCode::None), it.last.at));
+    apis.stable_sort_by_key(|it| (it.outcome != Some(ErrorCode::None), it.last.at));
     let mut story = Vec::new();
     for OfApi { last, outcome, .. } in apis.into_iter().rev().take(APIS_MAX) {
         let end = match outcome {

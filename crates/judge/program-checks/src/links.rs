@@ -1,7 +1,6 @@
 //! Finds out what a program copies: the part of its outputs that is a part of its inputs.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use report::CopiesSeen;
 use scenario::Identity;
 
@@ -19,8 +18,8 @@ pub(crate) fn find(view: ProgramView<'_>) -> Option<CopiesSeen> {
     if view.subject().pipeline.is_some() {
         return None;
     }
-    let mut inputs: BTreeMap<&str, Sampled<'_>> = BTreeMap::new();
-    let mut outputs: BTreeMap<&str, Sampled<'_>> = BTreeMap::new();
+    let mut inputs: SortedMap<&str, Sampled<'_>> = SortedMap::new();
+    let mut outputs: SortedMap<&str, Sampled<'_>> = SortedMap::new();
     for (topic, samples) in view.traffic.records.samples.as_ref()? {
         for log in view.logs.of_topic(topic) {
             for record in view.written(log) {
@@ -47,14 +46,14 @@ pub(crate) fn find(view: ProgramView<'_>) -> Option<CopiesSeen> {
 }
 
 /// The parts that all these records have, each with its different values. What a person would name comes first.
-fn common_parts<'a>(records: &Sampled<'a>) -> Vec<(&'a Identity, BTreeSet<u64>)> {
+fn common_parts<'a>(records: &Sampled<'a>) -> Vec<(&'a Identity, SortedSet<u64>)> {
     let mut parts = Vec::new();
     for name in records.first().into_iter().flat_map(|(_, sample)| sample.keys()) {
         if let Some(values) = records.iter().map(|(_, sample)| sample.get(name).copied()).collect() {
             parts.push((name, values));
         }
     }
-    parts.sort_by_key(|(name, _)| !matches!(name, Identity::Json(_)));
+    parts.stable_sort_by_key(|(name, _)| !matches!(name, Identity::Json(_)));
     parts
 }
 

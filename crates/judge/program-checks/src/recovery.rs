@@ -1,9 +1,9 @@
 //! The objective `recover(PROGRAM) after LABEL`: how long a fault keeps a program from working as before.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use collections::{SortedMap, StableSort};
 use protocol::run_time::{Time, nanos};
 use report::objective::ProgramRecovery;
 use scenario::{Limit, Metric, Slo, When};
@@ -140,12 +140,12 @@ fn of_reader(view: ProgramView<'_>, during: &Range<Time>) -> Result<Time, Recove
 
 /// When the last pause between the acknowledgements of a partition ended that the fault has made long.
 fn of_writer(view: ProgramView<'_>, during: &Range<Time>) -> Result<Time, RecoveryError> {
-    let mut partitions: BTreeMap<LogId, Vec<Time>> = BTreeMap::new();
+    let mut partitions: SortedMap<LogId, Vec<Time>> = SortedMap::new();
     for send in view.own_sends() {
         partitions.entry(send.log).or_default().extend(send.done_at());
     }
     for times in partitions.values_mut() {
-        times.sort_unstable();
+        times.stable_sort();
     }
     let last_at = partitions.values().filter_map(|times| times.last()).max().copied().unwrap_or(Time::ZERO);
     let before = during.start - BEFORE..during.start;

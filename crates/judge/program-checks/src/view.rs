@@ -1,9 +1,9 @@
 //! What the checks of one program read: the model with the outcome of every batch, and how the run has ended.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use check::StoryLine;
+use collections::{SortedMap, StableSort};
 use history::Keep;
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
@@ -144,7 +144,7 @@ impl<'a> ProgramView<'a> {
     pub fn written(self, log: LogId) -> impl Iterator<Item = Stored<'a>> {
         assert_eq!(self.traffic.logs[log].writes.len(), self.outcomes[log].len(), "each batch has an outcome");
         let mut writes: Vec<_> = self.traffic.logs[log].writes.iter().zip(&self.outcomes[log]).collect();
-        writes.sort_by_key(|(write, _)| write.offsets.start);
+        writes.stable_sort_by_key(|(write, _)| write.offsets.start);
         writes.into_iter().flat_map(move |(write, outcome)| {
             let records = write.offsets.clone().zip(write.records.clone());
             records.map(move |(offset, id)| Stored { log, offset, id, write, outcome: *outcome })
@@ -216,7 +216,7 @@ impl<'a> ProgramView<'a> {
         let times = || story.iter().map(|line| Time(line.at_ns));
         let first_at = times().min().unwrap_or(Time::ZERO);
         let last_at = times().max().unwrap_or(Time::ZERO);
-        let mut near = BTreeMap::new();
+        let mut near = SortedMap::new();
         for incident in &self.traffic.instances.incidents {
             let at = Time(incident.at_ns);
             if at + REACH < first_at || at > last_at {
@@ -234,7 +234,7 @@ impl<'a> ProgramView<'a> {
             }
         }
         let mut near: Vec<_> = near.into_values().collect();
-        near.sort_by_key(|(rank, _)| *rank);
+        near.stable_sort_by_key(|(rank, _)| *rank);
         let mut added = Vec::new();
         for (_, incident) in near {
             if added.len() < MOST && !story.contains(incident) {
@@ -242,7 +242,7 @@ impl<'a> ProgramView<'a> {
             }
         }
         story.extend(added);
-        story.sort_by_key(|line| line.at_ns);
+        story.stable_sort_by_key(|line| line.at_ns);
         story
     }
 }

@@ -1,8 +1,8 @@
 //! Dangers that did no harm in a run, with the faults that would prove them, and troubles that are no broken promise.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::{Seconds, counted};
 use protocol::run_time::Time;
 use report::{CaseEnd, TopicWritten};
@@ -75,7 +75,7 @@ fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
 
 /// Records that were never acknowledged and are not in the log. The program may know that.
 fn never_stored(view: ProgramView<'_>, findings: &mut Findings) {
-    let mut missing = BTreeMap::new();
+    let mut missing = SortedMap::new();
     let mut stored = Vec::new();
     for send in view.own_sends() {
         if let Some((_, outcome)) = view.write_of(send)
@@ -93,7 +93,7 @@ fn never_stored(view: ProgramView<'_>, findings: &mut Findings) {
             missing.remove(&view.records[id].content);
         }
     }
-    let mut by_cause: BTreeMap<String, usize> = BTreeMap::new();
+    let mut by_cause: SortedMap<String, usize> = SortedMap::new();
     for send in missing.values() {
         let cause = match send.response {
             Some((_, code)) => error(code),

@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
+use collections::StableSort;
 use history::hosts::node_name;
 use protocol::{ErrorCode, NodeId, Str, TopicPartition};
 
@@ -205,7 +206,7 @@ fn write_field(out: &mut String, label: &str, value: &Value, only: &[TopicPartit
         }
         Value::Partitions(list) => {
             let mut list: Vec<&TopicPartition> = list.iter().collect();
-            list.sort_by_key(|it| !only.contains(it));
+            list.stable_sort_by_key(|it| !only.contains(it));
             out.push('{');
             for (index, partition) in list.iter().enumerate().take(2 * PARTITIONS_MAX) {
                 match index.checked_sub(1).map(|before| list[before].topic == partition.topic) {

@@ -1,9 +1,9 @@
 //! A subscriber of `tracing` that passes on the lines of the nodes' logs, and the spans that a panic leaves.
 
-use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::sync::Mutex;
 
+use collections::SortedMap;
 use runtime::lock;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
@@ -21,7 +21,7 @@ pub enum Logged {
 pub struct Log<F> {
     take: F,
     /// The text of each open span, and the last id.
-    spans: Mutex<(BTreeMap<u64, String>, u64)>,
+    spans: Mutex<(SortedMap<u64, String>, u64)>,
 }
 
 impl<F> Log<F> {

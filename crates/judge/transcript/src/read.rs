@@ -1,7 +1,6 @@
 //! Reads the content of any message or coordinator's record from its bytes, by its layout.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::batch::{Batch, Batches, ControlRecord, ControlType, Record};
 use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, SHARE_GROUPS_TOPIC};
 use protocol::{ApiKey, Bytes, Chunks, Decoder, ErrorCode, NodeId, Str, TopicPartition, Uuid};
@@ -11,7 +10,7 @@ use crate::content::{BatchSpan, Content, Part, Value};
 use crate::layout::{self, APIS, CONSUMERS, Field, GROUPS, Layout, Role, SHARES, TRANSACTIONS, Type};
 
 /// The names of topics by their ids.
-pub type Topics = BTreeMap<Uuid, Str>;
+pub type Topics = SortedMap<Uuid, Str>;
 
 pub fn message(frame: Frame, version: i16, body: &Chunks, topics: &Topics) -> Content {
     let mut reader = Reader::new(topics, frame.is_answer);

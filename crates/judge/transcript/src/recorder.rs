@@ -4,6 +4,7 @@ use std::backtrace::Backtrace;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
+use collections::SortedMap;
 use protocol::batch::Batch;
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, Chunks, LeaderEpoch, Offset, TopicPartition};
@@ -28,15 +29,15 @@ struct State {
     last: Moment,
     topics: Topics,
     /// By the serial number of the request.
-    exchanges: BTreeMap<u64, Exchange>,
+    exchanges: SortedMap<u64, Exchange>,
     /// The keys of the exchanges of each API, so that frequent requests do not displace rare ones.
-    by_api: BTreeMap<ApiKey, VecDeque<u64>>,
+    by_api: SortedMap<ApiKey, VecDeque<u64>>,
     /// The keys of those whose response has not been read, by connection and correlation id.
-    open: BTreeMap<(u64, i32), u64>,
+    open: SortedMap<(u64, i32), u64>,
     /// The newest epoch of each partition that a leader has begun.
-    epochs: BTreeMap<TopicPartition, LeaderEpoch>,
+    epochs: SortedMap<TopicPartition, LeaderEpoch>,
     /// The indexes of each partition's records that are not lost, in the order of their offsets.
-    logs: BTreeMap<TopicPartition, Vec<usize>>,
+    logs: SortedMap<TopicPartition, Vec<usize>>,
     /// The spans that were unwound since the last end of a process.
     unwound: Vec<String>,
     /// Without the exchanges.

@@ -17,11 +17,12 @@ mod process;
 mod secure;
 pub mod supervisor;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant, SystemTime};
 
+use collections::SortedMap;
 use computer::interrupt;
 use program_host::{Exit, Input, Output, Outside, Signal, Time};
 use protocol::run_time::nanos;
@@ -65,10 +66,10 @@ struct Interest<'a> {
 
 pub struct Gateway {
     /// By host. An instance without one only has ports.
-    launches: BTreeMap<String, Launch>,
+    launches: SortedMap<String, Launch>,
     /// By the hosts of the instance and of the broker.
-    ports: BTreeMap<(String, String), Port>,
-    connections: BTreeMap<u64, Connection>,
+    ports: SortedMap<(String, String), Port>,
+    connections: SortedMap<u64, Connection>,
     last_connection: u64,
     processes: Vec<Process>,
     control: Option<Link>,
@@ -87,11 +88,11 @@ pub struct Gateway {
 }
 
 impl Gateway {
-    pub fn new(launches: BTreeMap<String, Launch>, secure: Option<Secure>) -> Self {
+    pub fn new(launches: SortedMap<String, Launch>, secure: Option<Secure>) -> Self {
         Self {
             launches,
-            ports: BTreeMap::new(),
-            connections: BTreeMap::new(),
+            ports: SortedMap::new(),
+            connections: SortedMap::new(),
             last_connection: 0,
             processes: Vec::new(),
             control: None,
@@ -152,7 +153,7 @@ impl Gateway {
 
     /// The port of an instance for a broker, which is opened if need be.
     fn port(&mut self, host: &str, server: &str) -> io::Result<&mut Port> {
-        use std::collections::btree_map::Entry;
+        use collections::Entry;
         Ok(match self.ports.entry((host.to_owned(), server.to_owned())) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(Port::open()?),

@@ -1,10 +1,11 @@
 //! What programs need for a cluster with `[security]`: real TLS at their ports, and files with their settings.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use collections::SortedSet;
 use scenario::{Scenario, Security};
 use tempfile::TempDir;
 use tls::{Acceptor, Authority, Session};
@@ -19,7 +20,7 @@ pub struct Secure {
     with_valid_certificate: Acceptor,
     with_expired_certificate: Acceptor,
     /// The hosts whose certificate has expired.
-    pub expired: BTreeSet<String>,
+    pub expired: SortedSet<String>,
 }
 
 impl Secure {
@@ -38,7 +39,7 @@ impl Secure {
                 .tempdir()?,
             with_valid_certificate: valid?,
             with_expired_certificate: expired?,
-            expired: BTreeSet::new(),
+            expired: SortedSet::new(),
         };
         let key = authority.issue("client", Vec::new()).map_err(io::Error::other)?;
         let mut files = vec![(secure.path(AUTHORITY), trusted), (secure.path(KEY), key)];

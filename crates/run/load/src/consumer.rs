@@ -1,11 +1,11 @@
 //! Consumers of assigned partitions.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use client::{ClientConfig, Consumer, ConsumerEvent, Start};
+use collections::SortedMap;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
 use runtime::{Env, lock};
@@ -37,7 +37,7 @@ pub struct Consuming {
     pub client: u16,
     /// How many clients the load has.
     pub clients: u16,
-    pub partitions: BTreeMap<TopicPartition, Place>,
+    pub partitions: SortedMap<TopicPartition, Place>,
     /// The last number in the history under which a process of this client has read.
     pub last_number: Arc<Mutex<Option<u16>>>,
     pub config: ClientConfig,
@@ -70,7 +70,7 @@ impl Consuming {
         let mut rng = env.rng(&format!("work {}", self.config.client_id));
         let mut client = self.new_number();
         // By partition: the number under which it reads since a reset there.
-        let mut reset: BTreeMap<TopicPartition, u16> = BTreeMap::new();
+        let mut reset: SortedMap<TopicPartition, u16> = SortedMap::new();
         loop {
             if recorder.is_paused(self.load, self.client) {
                 env.sleep(PAUSED_LOOK).await;

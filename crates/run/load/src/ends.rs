@@ -4,10 +4,10 @@
 //! Each round asks every leader at once about a window of partitions. After an error or a change of leaders the next
 //! round comes soon, since the time right after an election matters most.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{ClientConfig, Cluster};
+use collections::{SortedMap, StableSort};
 use futures_util::future::join_all;
 use history::Latest;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -43,7 +43,7 @@ pub struct EndsClient {
     partitions: Vec<(TopicPartition, u32)>,
     topics: Vec<Str>,
     /// The last known leader epoch of each partition, by index.
-    epochs: BTreeMap<u32, LeaderEpoch>,
+    epochs: SortedMap<u32, LeaderEpoch>,
 }
 
 /// A partition about which its leader is asked.
@@ -70,7 +70,7 @@ impl EndsClient {
             recorder,
             partitions: partitions.iter().cloned().zip(0..).collect(),
             topics,
-            epochs: BTreeMap::new(),
+            epochs: SortedMap::new(),
         }
     }
 
@@ -97,7 +97,7 @@ impl EndsClient {
     /// Asks one round. Returns whether all leaders answered and were the same as before.
     async fn round(&mut self, window: Vec<(TopicPartition, u32)>) -> bool {
         let metadata = self.cluster.metadata();
-        let mut shares: BTreeMap<NodeId, Vec<Asked>> = BTreeMap::new();
+        let mut shares: SortedMap<NodeId, Vec<Asked>> = SortedMap::new();
         let mut calm = true;
         for (partition, index) in window {
             match metadata.leader(&partition.topic, partition.partition) {
@@ -134,7 +134,7 @@ impl EndsClient {
                 latest.push(Latest { partition: *index, offset, leader_epoch, asked_ns: asked.0, at_ns: received.0 });
             }
         }
-        latest.sort_by_key(|latest| latest.at_ns);
+        latest.stable_sort_by_key(|latest| latest.at_ns);
         self.recorder.latest(latest);
         calm
     }

@@ -1,9 +1,9 @@
 //! Asks leaders where their epochs began, which is where an election may have cut a log.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::Admin;
+use collections::SortedMap;
 use protocol::messages::OffsetForLeaderEpochRequest;
 use protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use protocol::{Monotonic, Str, TopicPartition};
@@ -16,11 +16,11 @@ pub async fn epoch_starts(
     admin: &Admin,
     partitions: &[TopicPartition],
     deadline: Monotonic,
-) -> BTreeMap<TopicPartition, Vec<u64>> {
+) -> SortedMap<TopicPartition, Vec<u64>> {
     let env = admin.cluster().env();
     let mut topics: Vec<Str> = partitions.iter().map(|partition| partition.topic.clone()).collect();
     topics.dedup();
-    let mut known = BTreeMap::new();
+    let mut known = SortedMap::new();
     let ask = async {
         while known.len() < partitions.len() {
             if admin.cluster().refresh(&topics).await.is_ok() {

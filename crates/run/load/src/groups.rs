@@ -1,9 +1,9 @@
 //! Asks the coordinators about the groups at the end of a run.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Admin, GroupProtocol};
+use collections::SortedMap;
 use history::{GroupAnswer, GroupEnd};
 use runtime::{Address, Env};
 use scenario::Scenario;
@@ -15,7 +15,7 @@ pub const WRITTEN: Duration = Duration::from_secs(1);
 
 /// The committed offsets and the description of each group. `now` is the time of the history.
 pub async fn describe(scenario: &Scenario, env: &Env, bootstrap: Vec<Address>, now: &dyn Fn() -> u64) -> Vec<GroupEnd> {
-    let groups: BTreeMap<&str, GroupProtocol> =
+    let groups: SortedMap<&str, GroupProtocol> =
         scenario.groups().map(|group| (group.name.as_str(), group.protocol)).collect();
     let admin = Admin::new(env, config(scenario, "groups", bootstrap));
     let mut ends = Vec::new();

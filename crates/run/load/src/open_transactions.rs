@@ -1,9 +1,9 @@
 //! Waits for the transactions that programs have left open. No scenario knows their timeouts.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::Admin;
+use collections::SortedMap;
 use protocol::Str;
 use protocol::messages::ListTransactionsRequest;
 use scenario::{Scenario, timers};
@@ -13,7 +13,7 @@ pub(crate) const TICK: Duration = Duration::from_millis(500);
 
 /// For each transactional id of a program, the timeout for which it has asked in InitProducerId. What a broker says of
 /// it does not count: the broker would set its own deadline.
-pub type ProgramTimeouts = BTreeMap<Str, Duration>;
+pub type ProgramTimeouts = SortedMap<Str, Duration>;
 
 /// Returns when each of these ids has no open transaction, or has had its timeout.
 pub(crate) async fn await_ends(scenario: &Scenario, admin: &Admin, timeouts: &ProgramTimeouts) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use check::premise::is_denied;
 use client::{Admin, ClientConfig, Consumer, ConsumerEvent, IsolationLevel, OffsetSpec, Start};
+use collections::SortedMap;
 use history::{Lookup, PartitionRead, ReadBack};
 use protocol::{Monotonic, Offset, Timestamp, TopicPartition};
 use runtime::{Address, Env};
@@ -24,7 +25,7 @@ pub async fn ends(
     admin: &Admin,
     partitions: &[TopicPartition],
     deadline: Monotonic,
-) -> BTreeMap<TopicPartition, (Offset, Offset)> {
+) -> SortedMap<TopicPartition, (Offset, Offset)> {
     let list = async |spec: OffsetSpec| {
         let all: Vec<_> = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
         let responses = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&all)).await;
@@ -105,7 +106,7 @@ async fn read(
     let env = admin.cluster().env();
     let mut back = ReadBack::default();
     let deadline = env.mono() + timeout;
-    let mut known = BTreeMap::new();
+    let mut known = SortedMap::new();
     if partitions.len() > REQUESTED_APART {
         known = ends(admin, partitions, deadline).await;
     }

@@ -1,9 +1,9 @@
 //! Who gives the records of a topic their timestamps (`message.timestamp.type`), and so which ones they must have.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use client::Delivered;
+use collections::SortedMap;
 use protocol::Timestamp;
 use runtime::lock;
 use scenario::{Effective, Topic};
@@ -14,7 +14,7 @@ pub enum Stamper {
     Leader,
     /// It depends on the leader or on the time, so each acknowledgement tells. The producer's timestamps wait here, by
     /// the ids of their sends.
-    Either(Arc<Mutex<BTreeMap<u64, Timestamp>>>),
+    Either(Arc<Mutex<SortedMap<u64, Timestamp>>>),
 }
 
 impl Stamper {

@@ -1,9 +1,10 @@
 //! When the records of a poll are done if a member gives them to several threads.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BinaryHeap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::{Bytes, TopicPartition};
 use scenario::ThreadOrder;
 
@@ -17,7 +18,7 @@ pub(crate) struct Task<'a> {
 /// For each task: how long after the poll it is done, and so are the earlier ones of its partition.
 pub(crate) fn done_after(tasks: &[Task<'_>], threads: u32, order: ThreadOrder) -> Vec<Duration> {
     let mut done = each_done_after(tasks, threads, order);
-    let mut latest: BTreeMap<&TopicPartition, Duration> = BTreeMap::new();
+    let mut latest: SortedMap<&TopicPartition, Duration> = SortedMap::new();
     for (task, done) in tasks.iter().zip(&mut done) {
         let latest = latest.entry(task.partition).or_default();
         *latest = (*latest).max(*done);
@@ -32,7 +33,7 @@ pub(crate) fn each_done_after(tasks: &[Task<'_>], threads: u32, order: ThreadOrd
     // By task: the one that has to wait for it.
     let mut next = vec![None; tasks.len()];
     let mut ready = BinaryHeap::new();
-    let mut last_of_sequence = BTreeMap::new();
+    let mut last_of_sequence = SortedMap::new();
     for (index, task) in tasks.iter().enumerate() {
         let earlier = match order {
             ThreadOrder::Partition => last_of_sequence.insert((task.partition, None), index),

@@ -1,8 +1,8 @@
 //! The end of a run, which is the same on every target: heal, wait, read back, drain queues, end groups.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::{GroupEnd, ReadBack};
 use load::record::Recorder;
 use protocol::TopicPartition;
@@ -143,7 +143,7 @@ async fn drain_queues<C: Ending>(cluster: &mut C, plan: &Scenario, read_back: &R
     cluster.recorder().stop_work(began.0);
     let mut moved_at = began;
     // The lowest lag so far, by group and partition.
-    let mut lowest = BTreeMap::new();
+    let mut lowest = SortedMap::new();
     loop {
         cluster.wait_until(cluster.now() + Duration::from_millis(250)).await?;
         let now = cluster.now();

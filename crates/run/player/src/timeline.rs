@@ -1,10 +1,10 @@
 //! What the player has planned, and what has happened.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::mem::take;
 use std::time::Duration;
 
+use collections::SortedMap;
 use load::curve::Curve;
 use load::generator::Generator;
 use load::record::Recorder;
@@ -61,7 +61,7 @@ pub struct Timeline<'a> {
     pub current_plan: Cow<'a, Scenario>,
     pub(crate) pacer: Pacer<'a>,
     /// By time and order of planning.
-    pub(crate) todo: BTreeMap<(Time, usize), Todo>,
+    pub(crate) todo: SortedMap<(Time, usize), Todo>,
     planned: usize,
     /// Events that faults have followed, or will.
     pub(crate) cues: Vec<Cue>,
@@ -78,7 +78,7 @@ pub struct Timeline<'a> {
     /// Faults of a random plan that were left out.
     pub skipped: Vec<SkippedRow>,
     /// By phase: the time just before the player saw that it was over.
-    pub(crate) last_looks: BTreeMap<String, u64>,
+    pub(crate) last_looks: SortedMap<String, u64>,
 }
 
 /// What a timeline leaves for the result.
@@ -94,7 +94,7 @@ pub struct Played {
     pub skipped: Vec<SkippedRow>,
     pub ramps: Vec<RampRow>,
     /// By phase: the time just before the player saw that it was over. A real clock goes on until its end.
-    pub last_looks: BTreeMap<String, u64>,
+    pub last_looks: SortedMap<String, u64>,
 }
 
 impl<'a> Timeline<'a> {
@@ -103,11 +103,11 @@ impl<'a> Timeline<'a> {
             scenario,
             current_plan: Cow::Borrowed(scenario),
             pacer: Pacer::new(scenario, recorder),
-            todo: BTreeMap::new(),
+            todo: SortedMap::new(),
             planned: 0,
             cues: Vec::new(),
             in_phase: false,
-            last_looks: BTreeMap::new(),
+            last_looks: SortedMap::new(),
             windows: Vec::new(),
             faults: Vec::new(),
             missed_faults: Vec::new(),

@@ -1,5 +1,6 @@
 //! The cases that fit a program, the likeliest first.
 
+use collections::StableSort;
 use protocol::{ApiKey, ErrorCode};
 use scenario::{Case, Incident, ProgramState, RequestFault};
 
@@ -32,7 +33,7 @@ pub fn fitting(profile: &Profile) -> Vec<Case> {
             }
         }
     }
-    cases.sort_by_key(|case| rank(*case));
+    cases.stable_sort_by_key(|case| rank(*case));
     cases
 }
 

@@ -1,9 +1,10 @@
 //! Hands the inputs from outside to the tasks of the world, and their outputs back.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use collections::{SortedMap, SortedSet};
 use protocol::Bytes;
 use runtime::lock;
 use siphasher::sip::SipHasher13;
@@ -102,9 +103,9 @@ enum Pacing {
 pub(crate) struct State {
     /// The port of brokers in the world.
     pub port: u16,
-    pub guests: BTreeMap<String, Guest>,
+    pub guests: SortedMap<String, Guest>,
     /// To the task of each open connection.
-    pub connections: BTreeMap<u64, UnboundedSender<Bytes>>,
+    pub connections: SortedMap<u64, UnboundedSender<Bytes>>,
     pub outputs: Vec<Output>,
     pub now: Time,
     pacing: Pacing,
@@ -180,7 +181,7 @@ impl Bridge {
         self.state().commands.pop_front()
     }
 
-    pub fn set_expired(&self, hosts: std::collections::BTreeSet<String>) {
+    pub fn set_expired(&self, hosts: SortedSet<String>) {
         self.state().outputs.push(Output::Expired { hosts });
     }
 

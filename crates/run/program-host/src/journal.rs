@@ -3,10 +3,10 @@
 //! An input comes before the world's next event, so its time alone places it. After [`MAGIC`] each entry has its length
 //! and its CRC-32C, both in four bytes, and then its bytes as `postcard` makes them.
 
-use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::time::Duration;
 
+use collections::SortedSet;
 use serde::{Deserialize, Serialize};
 use world::Time;
 
@@ -167,7 +167,7 @@ pub struct Replay<R> {
     entries: Entries<R>,
     next: Entry,
     /// The processes that were started and have not ended.
-    running: BTreeSet<(String, u32)>,
+    running: SortedSet<(String, u32)>,
     is_interrupted: bool,
 }
 
@@ -175,7 +175,7 @@ impl<R: Read> Replay<R> {
     /// A journal that [`check_journal`] would refuse ends its run where it is damaged.
     pub fn new(file: R) -> Result<Self, JournalError> {
         let (mut entries, _) = Entries::open(file)?;
-        Ok(Self { next: entries.entry()?, entries, running: BTreeSet::new(), is_interrupted: false })
+        Ok(Self { next: entries.entry()?, entries, running: SortedSet::new(), is_interrupted: false })
     }
 
     fn advance(&mut self) -> Entry {

@@ -5,6 +5,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use protocol::Bytes;
 use runtime::Env;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -123,7 +124,7 @@ pub enum Output {
     },
     /// From now on exactly these hosts have certificates that have expired.
     Expired {
-        hosts: std::collections::BTreeSet<String>,
+        hosts: SortedSet<String>,
     },
     /// The answer to a command, or a part of it.
     Reply {

@@ -1,10 +1,11 @@
 //! Gives a plan the nodes and settings that a cluster really has, so that bounds and checks follow from those.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::options::OpenCounts;
 use crate::probe::TopicDefaults;
 use crate::run::{Survey, TOPIC_KEYS};
+use collections::SortedSet;
 use history::counted;
 use history::hosts::is_broker;
 use scenario::node::{FAST, number, properties};
@@ -63,7 +64,7 @@ pub fn adapt(
     let known = scenario::property_names(false);
     let names = FAST.iter().map(|(name, _)| *name).chain(LIFETIMES.iter().copied());
     let names = names.chain(TOPIC_KEYS.iter().map(|(_, property)| *property));
-    let names: BTreeSet<&str> = names.chain(plan.cluster.config.keys().map(String::as_str)).collect();
+    let names: SortedSet<&str> = names.chain(plan.cluster.config.keys().map(String::as_str)).collect();
     let mut timeouts = 0;
     for (name, value) in survey.properties.iter().flatten().filter(|(name, _)| names.contains(name.as_str())) {
         let is_timeout = FAST.iter().any(|(known, _)| known == name);
@@ -144,8 +145,8 @@ pub fn adapt(
 }
 
 /// Gives the topics without numbers of their own those of the cluster. Returns how they then differ from the plan's.
-fn take_counts(plan: &mut Scenario, defaults: TopicDefaults, open: &OpenCounts) -> BTreeSet<String> {
-    let mut differences = BTreeSet::new();
+fn take_counts(plan: &mut Scenario, defaults: TopicDefaults, open: &OpenCounts) -> SortedSet<String> {
+    let mut differences = SortedSet::new();
     for topic in &mut plan.topics {
         for (count, default, open, property) in [
             (&mut topic.partitions, defaults.partitions, &open.partitions, "num.partitions"),
@@ -176,6 +177,8 @@ fn names_voters(plan: &Scenario) -> bool {
 
 #[cfg(test)]
 mod tests {
+
+    use collections::SortedMap;
     use protocol::NodeId;
     use scenario::timers;
 
@@ -196,7 +199,7 @@ expect = {}"#;
             cluster_id: String::new(),
             nodes: vec![Node::new("b1".to_owned(), NodeId(1), None)],
             voters: Vec::new(),
-            racks: BTreeMap::new(),
+            racks: SortedMap::new(),
             properties,
             topics: Vec::new(),
             versions: transport::ApiRanges::stable(),

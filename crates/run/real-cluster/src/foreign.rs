@@ -1,11 +1,12 @@
 //! The machines of a cluster that others run. Only the user's hooks act on them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::task::Poll;
 use std::time::Duration;
 
 use crate::run::{CpuTime, Machines, MachinesError, Node, Step};
+use collections::SortedMap;
 use computer::machine;
 use protocol::Uuid;
 
@@ -67,7 +68,7 @@ pub struct Foreign<'a> {
     /// They are found before the run, since that takes long.
     processes: Option<Vec<u32>>,
     warm: WarmMemory,
-    queues: BTreeMap<String, Queue>,
+    queues: SortedMap<String, Queue>,
     failures: Vec<CallError>,
 }
 
@@ -77,7 +78,7 @@ impl<'a> Foreign<'a> {
         let processes = local_processes(nodes);
         let warm = WarmMemory::new(if processes.is_some() { warm } else { 0 });
         let log = manifest.path.parent().unwrap_or(&manifest.path).with_file_name("hooks.log");
-        Self { hooks, manifest, log, processes, warm, queues: BTreeMap::new(), failures: Vec::new() }
+        Self { hooks, manifest, log, processes, warm, queues: SortedMap::new(), failures: Vec::new() }
     }
 
     /// Takes the results of the commands that have ended, and starts the next ones.

@@ -10,6 +10,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use crate::run::{Node, Step};
+use collections::SortedMap;
 use computer::machine::{self, Stopwatch};
 use scenario::{Problems, Source, closest, code};
 use toml::Spanned;
@@ -26,7 +27,7 @@ pub struct Hooks {
     /// The file, and the folder in which the commands run.
     pub place: Option<(PathBuf, PathBuf)>,
     /// By the word of a fault.
-    commands: BTreeMap<String, Commands>,
+    commands: SortedMap<String, Commands>,
     /// Prints the CPU seconds of all brokers so far.
     pub cpu: Option<String>,
     timeout: Option<Duration>,

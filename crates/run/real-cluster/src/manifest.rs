@@ -7,6 +7,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use collections::StableSort;
 use serde::{Deserialize, Serialize};
 
 /// The folder of the manifests, in that of the reports.
@@ -135,7 +136,7 @@ impl Manifest {
         let folders = list(out.join(SHARDS)).chain([out.to_owned()]);
         let files = folders.flat_map(|folder| list(folder.join(FOLDER)));
         let mut paths: Vec<PathBuf> = files.filter(|path| path.extension().is_some_and(|it| it == "json")).collect();
-        paths.sort();
+        paths.stable_sort();
         paths
     }
 

@@ -1,6 +1,5 @@
 //! What a run on real brokers is going to do. Everything that can be refused is refused here, before anything starts.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::run::{
@@ -8,6 +7,7 @@ use crate::run::{
     VISIBLE_GOALS,
 };
 use client::{Admin, AdminError};
+use collections::{SortedSet, StableSort};
 use computer::estimate;
 use history::counted;
 use report::{bytes, count};
@@ -385,7 +385,7 @@ fn fit_local(plan: &mut Scenario, broker: Option<&BrokerFile>, notes: &mut Notes
 /// The records of one producer lie at consecutive offsets, so the checks need no memory for them. Returns in words
 /// what was changed.
 fn keep_one_producer(plan: &mut Scenario) -> Result<String, OrderError> {
-    let mut topics = BTreeSet::new();
+    let mut topics = SortedSet::new();
     let mut changed = Vec::new();
     for load in &mut plan.loads {
         let Some(topic) = load.written() else { continue };
@@ -499,5 +499,5 @@ fn alternate_racks(Survey { nodes, racks, .. }: &mut Survey) {
     let place = |node: &Node| {
         racks.iter().filter(|(host, rack)| **host < node.host && racks.get(&node.host) == Some(rack)).count()
     };
-    nodes.sort_by_key(place);
+    nodes.stable_sort_by_key(place);
 }

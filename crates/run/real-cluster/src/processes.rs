@@ -7,6 +7,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use crate::run::{CpuTime, Machines, MachinesError, Node, Proxy, Step};
+use collections::SortedMap;
 use computer::machine::{self, Stopwatch};
 use history::hosts::{DEVICE, is_broker, node_id};
 use runtime::Address;
@@ -84,12 +85,12 @@ pub struct Processes<'a> {
     /// `None` for our own broker.
     broker: Option<&'a BrokerFile>,
     /// The hosts that a `roll` has given to another broker than their first one, or back.
-    replaced: BTreeMap<String, Implementation>,
+    replaced: SortedMap<String, Implementation>,
     warm: WarmMemory,
     dir: PathBuf,
     /// By their simulated addresses.
-    endpoints: BTreeMap<Address, Endpoint>,
-    running: BTreeMap<String, RunningNode>,
+    endpoints: SortedMap<Address, Endpoint>,
+    running: SortedMap<String, RunningNode>,
     /// The CPU time of the processes that have ended.
     cpu_time_of_ended: Duration,
     failure: Option<MachinesError>,
@@ -105,7 +106,7 @@ impl<'a> Processes<'a> {
         dir: &Path,
         proxy: Option<&Proxy>,
     ) -> io::Result<Self> {
-        let mut endpoints = BTreeMap::new();
+        let mut endpoints = SortedMap::new();
         let mut held = Vec::new();
         for host in plan.cluster.hosts() {
             for port in [PORT, CONTROLLER_PORT] {
@@ -123,11 +124,11 @@ impl<'a> Processes<'a> {
         Ok(Self {
             plan,
             broker,
-            replaced: BTreeMap::new(),
+            replaced: SortedMap::new(),
             warm: WarmMemory::new(warm),
             dir: dir.to_owned(),
             endpoints,
-            running: BTreeMap::new(),
+            running: SortedMap::new(),
             cpu_time_of_ended: Duration::ZERO,
             failure: None,
         })

@@ -2,9 +2,8 @@
 //!
 //! Kafka makes no promise about records with acks=0 or acks=1, so no check judges them. But their sender wants to know.
 
-use std::collections::BTreeMap;
-
 use audit::RunEnd;
+use collections::SortedMap;
 use history::{History, ReadBack, SendOutcome, SendRef, Setup, Value};
 
 use crate::AcksRow;
@@ -38,7 +37,7 @@ fn rows(history: &History, back: &ReadBack, logs: &Logs, counts: &dyn Fn(SendRef
             *place = true;
         }
     }
-    let mut rows: BTreeMap<u16, AcksRow> = BTreeMap::new();
+    let mut rows: SortedMap<u16, AcksRow> = SortedMap::new();
     for ((send, there), offset) in history.sends.iter().zip(there).zip(logs.offsets(history)) {
         if !counts(send) || !matches!(send.outcome, SendOutcome::Ok(_)) {
             continue;

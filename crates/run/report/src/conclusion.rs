@@ -1,8 +1,7 @@
 //! Turns what a run left behind into its figures and its verdict, on any target.
 
-use std::collections::BTreeMap;
-
 use audit::event::Stamped;
+use collections::SortedMap;
 use history::counts::{BIN_NS, Counts};
 use history::{History, ReadBack, Setup};
 use scenario::{FaultLine, Load, Scenario};
@@ -58,7 +57,7 @@ pub struct Records<'a> {
     pub is_sound: bool,
     pub ramps: Vec<RampRow>,
     /// By phase: the time just before the player saw that it was over. Empty if the clock stood still until its end.
-    pub last_looks: &'a BTreeMap<String, u64>,
+    pub last_looks: &'a SortedMap<String, u64>,
     /// One for each objective, or none without programs.
     pub recoveries: Vec<ProgramRecovery>,
     /// By load: the responses that its unusual clients have judged.
@@ -101,7 +100,7 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         slo: Vec::new(),
         reached: Vec::new(),
         bound: None,
-        marks: BTreeMap::new(),
+        marks: SortedMap::new(),
         crashes: Vec::new(),
         stops: Vec::new(),
         skipped: Vec::new(),
@@ -360,7 +359,7 @@ fn is_safe(result: &RunResult) -> bool {
 fn drained<'a>(
     scenario: &Scenario,
     windows: &'a [Window],
-    last_looks: &BTreeMap<String, u64>,
+    last_looks: &SortedMap<String, u64>,
 ) -> Vec<DrainedPhase<'a>> {
     let drained = windows.iter().skip(1).zip(&scenario.phases).filter(|(window, phase)| {
         phase.until_no_lag && !phase.pacing.stops_when_saturated && window.end_ns - window.start_ns < phase.length

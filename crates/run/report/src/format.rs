@@ -1,5 +1,6 @@
 //! Numbers for people: three digits and a suitable unit.
 
+use collections::StableSort;
 use history::{Seconds, grouped};
 use unicode_width::UnicodeWidthStr;
 
@@ -126,7 +127,7 @@ pub fn wrap(head: &str, words: &[String], separator: &str, width: usize) -> Vec<
 /// bursts. `None` if the axis can show every value.
 pub(super) fn beyond(most: f64, offered: impl Iterator<Item = f64>) -> Option<f64> {
     let mut offered: Vec<f64> = offered.filter(|rate| *rate > 0.0).collect();
-    offered.sort_by(f64::total_cmp);
+    offered.stable_sort_by(f64::total_cmp);
     let usual = *offered.get(offered.len() * 19 / 20)?;
     (most > 1.5 * usual).then_some(1.25 * usual)
 }

@@ -2,8 +2,7 @@
 //!
 //! The counts are updated by differences, since many partitions change one by one.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::{LeaderEpoch, NodeId};
 
 use crate::measure::Gauge;
@@ -15,7 +14,7 @@ pub struct Gauges {
     leaderless: u32,
     under_replicated: u32,
     /// How many partitions have an ISR of each size. Invariant: no count is 0.
-    isr_sizes: BTreeMap<usize, u32>,
+    isr_sizes: SortedMap<usize, u32>,
 }
 
 impl Gauges {

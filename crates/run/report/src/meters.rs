@@ -1,7 +1,6 @@
 //! Reads the accounts of the world. The difference of two readings is what was used between them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use runtime::Work;
 use scenario::Scenario;
 use world::{Account, Carried, Counters, Totals, WorkDone, World};
@@ -29,12 +28,12 @@ pub struct Meters {
 pub struct LinkMeters {
     at_ns: u64,
     /// By the names of sender and receiver.
-    carried: BTreeMap<(String, String), Carried>,
+    carried: SortedMap<(String, String), Carried>,
 }
 
 impl LinkMeters {
     pub fn read(world: &World) -> Self {
-        let mut carried = BTreeMap::new();
+        let mut carried = SortedMap::new();
         for ((from, to), bytes) in world.carried() {
             carried.insert((world.name(from).to_string(), world.name(to).to_string()), bytes);
         }
@@ -122,7 +121,7 @@ impl Meters {
         let [mut rows, tasks] = self.used(phase, before);
         rows.extend(tasks.into_iter().max_by_key(|row| row.busy_bp));
         rows.retain(|row| row.jobs + row.busy_bp > 0);
-        rows.sort_by_key(|row| std::cmp::Reverse(row.busy_bp));
+        rows.stable_sort_by_key(|row| std::cmp::Reverse(row.busy_bp));
         rows.truncate(ROWS);
         rows
     }
@@ -132,7 +131,7 @@ impl Meters {
     }
 
     /// The machines with a part, and the hosts with a task, that was busy for this share of the time since `before`.
-    pub fn as_busy_as(&self, before: &Self, share_bp: u64) -> BTreeSet<String> {
+    pub fn as_busy_as(&self, before: &Self, share_bp: u64) -> SortedSet<String> {
         self.used("", before)
             .into_iter()
             .flatten()

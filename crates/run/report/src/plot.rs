@@ -4,9 +4,9 @@
 //! They are drawn with the SVG backend of plotters, which needs neither fonts nor a network. [`Canvas`] is the layout
 //! of all plots, so that they line up when they are stacked.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use collections::SortedMap;
 use history::Seconds;
 use plotters::prelude::*;
 use plotters::style::text_anchor::HPos;
@@ -44,7 +44,7 @@ impl PlotLine {
         name: &str,
         colour: RGBColor,
         width: u32,
-        bins: &BTreeMap<u64, Bins<'_>>,
+        bins: &SortedMap<u64, Bins<'_>>,
         value: impl Fn(&Bins<'_>) -> Option<f64>,
     ) -> Self {
         let mut pieces: Vec<Vec<(f64, f64)>> = vec![Vec::new()];
@@ -75,8 +75,8 @@ impl PlotLine {
 /// The bins of all loads at one time.
 type Bins<'a> = Vec<&'a Bin>;
 
-fn by_time(result: &RunResult) -> BTreeMap<u64, Bins<'_>> {
-    let mut map: BTreeMap<u64, Bins<'_>> = BTreeMap::new();
+fn by_time(result: &RunResult) -> SortedMap<u64, Bins<'_>> {
+    let mut map: SortedMap<u64, Bins<'_>> = SortedMap::new();
     for bin in &result.measured.bins {
         map.entry(bin.at_ns).or_default().push(bin);
     }
@@ -111,7 +111,7 @@ pub(super) fn throughput(result: &RunResult) -> String {
 
 /// The mean size of the acknowledged records, if it is the same at all times to a twentieth. Only then can one curve be
 /// read both in records and in bytes.
-fn record_bytes(bins: &BTreeMap<u64, Bins<'_>>) -> Option<f64> {
+fn record_bytes(bins: &SortedMap<u64, Bins<'_>>) -> Option<f64> {
     let acked = |bins: &Bins<'_>| bins.iter().map(|bin| bin.acked as f64).sum::<f64>();
     let bytes = |bins: &Bins<'_>| bins.iter().map(|bin| bin.bytes as f64).sum::<f64>();
     let mean = bins.values().map(bytes).sum::<f64>() / bins.values().map(acked).sum::<f64>().max(1.0);

@@ -1,7 +1,6 @@
 //! The bytes between racks in the measured phases, and what they cost in a month.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use scenario::Scenario;
 use serde::{Deserialize, Serialize};
 use world::Carried;
@@ -72,14 +71,14 @@ pub struct LinkTraffic {
     pub to: String,
     /// In millionths of the currency.
     pub price_per_gb_micros: Option<u64>,
-    pub bytes: BTreeMap<TrafficKind, u64>,
+    pub bytes: SortedMap<TrafficKind, u64>,
 }
 
 impl RackTraffic {
     /// Nothing is counted yet. `None` unless hosts stand in two racks or more.
     pub(crate) fn of(scenario: &Scenario) -> Option<Self> {
         let racks = scenario.racks_of_hosts();
-        if racks.values().collect::<BTreeSet<_>>().len() < 2 {
+        if racks.values().collect::<SortedSet<_>>().len() < 2 {
             return None;
         }
         let mut without_rack = scenario.cluster.hosts();
@@ -120,14 +119,14 @@ impl RackTraffic {
                 }
             }
         }
-        self.links.sort_by(|one, other| (&one.from, &one.to).cmp(&(&other.from, &other.to)));
+        self.links.stable_sort_by(|one, other| (&one.from, &one.to).cmp(&(&other.from, &other.to)));
         self.add_up_costs();
     }
 
     fn link(&mut self, scenario: &Scenario, from: &str, to: &str) -> &mut LinkTraffic {
         let index = self.links.iter().position(|link| link.from == from && link.to == to).unwrap_or_else(|| {
             let price_per_gb_micros = scenario.hardware.costs.between_racks.between(from, to).price_per_gb;
-            let bytes = BTreeMap::new();
+            let bytes = SortedMap::new();
             self.links.push(LinkTraffic { from: from.to_owned(), to: to.to_owned(), price_per_gb_micros, bytes });
             self.links.len() - 1
         });

@@ -1,7 +1,6 @@
 //! The result of a run as it was released, and the functions that took it. Only the paths of releases lead here.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::exchanges::Exchanges;
 use scenario::released::Scenario;
 use scenario::timers::Bound;
@@ -109,7 +108,7 @@ struct Unreleased {
     is_plant_unreached: bool,
     idle: Vec<IdleRow>,
     lacks_only_work: bool,
-    marks: BTreeMap<String, Mark>,
+    marks: SortedMap<String, Mark>,
     programs: Vec<ProgramRow>,
     real: Option<RealTarget>,
     benchmark: Option<BenchmarkFigures>,

@@ -1,10 +1,9 @@
 //! Follows what brokers remove from their logs: by retention and DeleteRecords, by compaction, by truncation, in
 //! elections.
 
-use std::collections::BTreeMap;
-
 use audit::RunEnd;
 use audit::event::Stamped;
+use collections::SortedMap;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -21,7 +20,7 @@ struct Replica {
 #[derive(Default)]
 struct Acknowledged {
     /// The batches that no election has lost. By the last offset: the first one, and when it was acknowledged.
-    batches: BTreeMap<Offset, (Offset, u64)>,
+    batches: SortedMap<Offset, (Offset, u64)>,
     /// The epoch of each leader and the end of its log when it began, in order.
     leaders: Vec<(LeaderEpoch, Offset)>,
 }
@@ -29,9 +28,9 @@ struct Acknowledged {
 /// Partitions have the checkers' names.
 #[derive(Default)]
 pub struct Removals {
-    replicas: BTreeMap<(NodeId, TopicPartition), Replica>,
-    logs: BTreeMap<TopicPartition, Removed>,
-    acknowledged: BTreeMap<TopicPartition, Acknowledged>,
+    replicas: SortedMap<(NodeId, TopicPartition), Replica>,
+    logs: SortedMap<TopicPartition, Removed>,
+    acknowledged: SortedMap<TopicPartition, Acknowledged>,
 }
 
 impl Removals {

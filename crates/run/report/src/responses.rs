@@ -1,8 +1,8 @@
 //! What the clients of a run got from the brokers: errors, throttle times, and the latency of each broker.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
+use collections::{SortedMap, StableSort};
 use history::exchanges::{Exchanges, Timed, Trouble};
 use protocol::run_time::{Time, nanos};
 use protocol::{ApiKey, ErrorCode};
@@ -101,13 +101,13 @@ impl Responses {
                 });
             }
         }
-        responses.errors.sort_by_key(|row| Reverse(row.times));
+        responses.errors.stable_sort_by_key(|row| Reverse(row.times));
         responses
     }
 }
 
 fn brokers(exchanges: &Exchanges) -> Vec<BrokerRow> {
-    let mut sums: BTreeMap<(&str, &str), Timed> = BTreeMap::new();
+    let mut sums: SortedMap<(&str, &str), Timed> = SortedMap::new();
     for (broker, apis) in exchanges.values().flat_map(|load| &load.brokers) {
         for (api, timed) in apis {
             sums.entry((broker, api)).or_default().add(timed);
@@ -125,6 +125,6 @@ fn brokers(exchanges: &Exchanges) -> Vec<BrokerRow> {
         });
     }
     // b2 comes before b10.
-    rows.sort_by_key(|row| row.broker.len());
+    rows.stable_sort_by_key(|row| row.broker.len());
     rows
 }

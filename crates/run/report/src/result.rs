@@ -1,7 +1,6 @@
 //! The result of a run, and its rows.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::exchanges::Exchanges;
 use history::topics::named;
 use history::{Loss, Stuck};
@@ -357,7 +356,7 @@ pub struct RunResult {
     /// The longest unavailability that the configuration explains.
     pub bound: Option<Bound>,
     /// By the slug of a broken check: what had happened to the subject of its wrong step.
-    pub marks: BTreeMap<String, Mark>,
+    pub marks: SortedMap<String, Mark>,
     /// Processes that panicked or gave up.
     pub crashes: Vec<Crash>,
     /// Processes that stopped because a fault of their disk required it, or that had to give up their registration.

@@ -1,8 +1,8 @@
 //! Says why less was acknowledged than was offered: a quota, refusals, a queue that grew, or failures.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
+use collections::SortedMap;
 use history::counts::{BIN_NS, Counts};
 use history::exchanges::{Exchanges, Periods};
 use history::{History, Seconds, SendOutcome};
@@ -38,7 +38,7 @@ pub(crate) struct Outcomes {
     acked: u64,
     failed: u64,
     /// By error code: the records of that time that a broker refused, at once or later.
-    refused: BTreeMap<i16, u64>,
+    refused: SortedMap<i16, u64>,
     /// The records without an outcome at its end.
     waiting: u64,
 }
@@ -97,7 +97,7 @@ const fn is_refusal(code: i16) -> bool {
 pub(crate) struct Holds {
     throttled: f64,
     /// By error code: the rests before a producer tried again.
-    retrying: BTreeMap<i16, f64>,
+    retrying: SortedMap<i16, f64>,
 }
 
 /// The records of one load in the time of an [`OverloadRow`].
@@ -115,7 +115,7 @@ impl LoadRecords {
 
 impl Holds {
     pub(crate) fn of(exchanges: Option<&Exchanges>, bins: &[Bin], rates: &OverloadRow) -> Self {
-        let mut loads: BTreeMap<&str, LoadRecords> = BTreeMap::new();
+        let mut loads: SortedMap<&str, LoadRecords> = SortedMap::new();
         for bin in bins.iter().filter(|bin| (rates.from_ns..rates.to_ns).contains(&bin.at_ns)) {
             let records = loads.entry(&bin.load).or_default();
             records.offered += bin.offered;

@@ -3,6 +3,8 @@
 //! A bin of 250 ms has so few records that a steady rate looks like a thick band. So the curve is cut into blocks, and
 //! a block is drawn as its mean. A block with a point that noise does not explain is halved, down to single points.
 
+use collections::StableSort;
+
 /// A curve without steps has so many blocks, unless they would be shorter than [`LEAST_POINTS`].
 const BLOCKS: usize = 48;
 const LEAST_POINTS: usize = 4;
@@ -24,7 +26,7 @@ pub fn smooth(rates: &[f64], record: f64) -> Vec<f64> {
 /// Three quarters of the changes from one point to the next are not larger. Batches and polls make them large.
 fn usual_jump(rates: &[f64]) -> f64 {
     let mut jumps: Vec<f64> = rates.windows(2).map(|pair| (pair[1] - pair[0]).abs()).collect();
-    jumps.sort_by(f64::total_cmp);
+    jumps.stable_sort_by(f64::total_cmp);
     jumps.get(jumps.len() * 3 / 4).copied().unwrap_or(0.0)
 }
 

@@ -1,5 +1,6 @@
 //! What each load saw in the steps of a ramp, taken from the bins that lie wholly within a step.
 
+use collections::StableSort;
 use serde::Serialize;
 
 use crate::lower_bounds::may_rise;
@@ -50,7 +51,7 @@ impl<'a> StepLoad<'a> {
                 });
             }
         }
-        rows.sort_by_key(|row| row.step);
+        rows.stable_sort_by_key(|row| row.step);
         rows
     }
 }

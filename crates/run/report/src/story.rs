@@ -3,6 +3,7 @@
 use audit::event::{Stamped, is_milestone, partition_of};
 use check::premise;
 use check::{Finding, Judgement, StoryLine, Violation};
+use collections::StableSort;
 
 use crate::result::{CheckOutcome, CheckRow, StoryRow, ViolationRow};
 
@@ -71,11 +72,11 @@ fn story(violation: &Violation, milestones: &[Stamped]) -> Vec<StoryRow> {
             })
             .filter(|event| !lines.iter().any(|line| line.id == event.id))
             .collect();
-        near.sort_by_key(|event| (event.at_ns.abs_diff(around), event.id));
+        near.stable_sort_by_key(|event| (event.at_ns.abs_diff(around), event.id));
         let room = STORY_LINES.saturating_sub(lines.len());
         lines.extend(near.into_iter().take(room).map(StoryLine::of));
     }
-    lines.sort_by_key(|line| (line.at_ns, line.id));
+    lines.stable_sort_by_key(|line| (line.at_ns, line.id));
     lines.dedup();
     lines
         .into_iter()

@@ -1,6 +1,7 @@
 //! What went wrong in a run, in a form by which runs can be compared.
 
 use audit::event::Stamped;
+use collections::StableSort;
 use protocol::run_time::Time;
 use serde::{Deserialize, Serialize};
 
@@ -102,7 +103,9 @@ pub fn symptoms(result: &RunResult) -> Vec<Symptom> {
     }
     // Any breach may leave a cluster that makes no progress. A wrong truncation loses a record only in some runs,
     // so another check that names the same step says more about the cause.
-    list.sort_by_key(|symptom| (symptom.check == PROGRESS, symptom.at_ns.unwrap_or(u64::MAX), symptom.check == LOSS));
+    list.stable_sort_by_key(|symptom| {
+        (symptom.check == PROGRESS, symptom.at_ns.unwrap_or(u64::MAX), symptom.check == LOSS)
+    });
     list.extend(result.slo.iter().filter(|row| row.verdict == SloVerdict::Missed).map(|row| Symptom {
         check: OBJECTIVE.to_owned(),
         site: row.expr.clone(),

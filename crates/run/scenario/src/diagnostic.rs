@@ -6,6 +6,7 @@
 use std::fmt;
 use std::ops::Range;
 
+use collections::StableSort;
 use problem::{Place, Text, secret};
 
 pub use problem::Severity;
@@ -189,7 +190,7 @@ impl Problems {
     /// Sorts by place. Problems of the whole file come first.
     pub fn sort(&mut self) {
         let span = |problem: &Problem| problem.place.as_ref().and_then(|place| place.span.clone());
-        self.list.sort_by_key(|problem| span(problem).map_or((0, 0), |span| (1 + span.start, span.end)));
+        self.list.stable_sort_by_key(|problem| span(problem).map_or((0, 0), |span| (1 + span.start, span.end)));
     }
 
     /// All problems as text with at most 100 columns, except for the user's own lines. `styled` adds terminal

@@ -4,6 +4,7 @@
 
 use std::ops::Range;
 
+use collections::StableSort;
 use problem::{Decoded, toml_error};
 use toml::de::{DeTable, DeValue};
 
@@ -93,7 +94,7 @@ fn entries(table: DeTable<'_>, offset: usize) -> Vec<Entry> {
             node: node(value, offset),
         })
         .collect();
-    list.sort_by_key(|entry| entry.key_span.start);
+    list.stable_sort_by_key(|entry| entry.key_span.start);
     list
 }
 

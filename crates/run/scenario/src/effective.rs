@@ -2,8 +2,7 @@
 //!
 //! Brokers may differ, and a fault may change a value. So a key may have several values in one run.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use config::inheritance::TopicDefaults;
 
 use crate::fault::{Action, TopicAction, TopicOrder};
@@ -15,7 +14,7 @@ use crate::node;
 pub struct Effective<'a> {
     scenario: &'a Scenario,
     /// What the nodes give to topics. Never empty.
-    defaults: BTreeSet<TopicDefaults>,
+    defaults: SortedSet<TopicDefaults>,
 }
 
 impl<'a> Effective<'a> {
@@ -25,18 +24,18 @@ impl<'a> Effective<'a> {
     }
 
     /// For a caller that has the defaults of all [`node::distinct_hosts`] at hand.
-    pub(crate) fn with_defaults(scenario: &'a Scenario, defaults: BTreeSet<TopicDefaults>) -> Self {
+    pub(crate) fn with_defaults(scenario: &'a Scenario, defaults: SortedSet<TopicDefaults>) -> Self {
         Self { scenario, defaults }
     }
 
     /// The values of a key on all nodes when the run begins. A topic that is not given has no values of its own.
-    pub fn at_first(&self, topic: Option<&Topic>, key: &str) -> BTreeSet<String> {
+    pub fn at_first(&self, topic: Option<&Topic>, key: &str) -> SortedSet<String> {
         let own = topic.and_then(|topic| topic.config.get(key));
         self.defaults.iter().filter_map(|defaults| defaults.value(key, own.map(String::as_str))).collect()
     }
 
     /// All values that a key has on any node at any time.
-    pub fn values(&self, topic: &Topic, key: &str) -> BTreeSet<String> {
+    pub fn values(&self, topic: &Topic, key: &str) -> SortedSet<String> {
         let altered = self.scenario.faults.iter().filter_map(|fault| match &fault.action {
             Action::Topic(TopicAction { topic: of, order: TopicOrder::AlterConfig(config) })
                 if of.value == topic.name.value =>
@@ -52,7 +51,7 @@ impl<'a> Effective<'a> {
     }
 
     /// The same for a topic that has no values of its own.
-    pub(crate) fn inherited(&self, key: &str) -> BTreeSet<String> {
+    pub(crate) fn inherited(&self, key: &str) -> SortedSet<String> {
         let mut values = self.at_first(None, key);
         for fault in &self.scenario.faults {
             if let Action::BrokerConfig(change) = &fault.action

@@ -52,6 +52,8 @@ mod tree;
 pub mod units;
 mod workload;
 
+use collections::StableSort;
+
 pub use chaos::Plan;
 pub use config::Conduct;
 pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code};
@@ -253,6 +255,6 @@ pub fn good(text: &str) -> Scenario {
 /// The names of Kafka's properties that `config` may set, for topics or for nodes.
 pub fn property_names(of_topics: bool) -> Vec<&'static str> {
     let mut names = property::names(if of_topics { property::PropertyOf::Topic } else { property::PropertyOf::Node });
-    names.sort_unstable();
+    names.stable_sort();
     names
 }

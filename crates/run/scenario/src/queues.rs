@@ -1,7 +1,8 @@
 //! The properties that a scenario gives to its share groups, and the times that follow from them.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
+
+use collections::SortedMap;
 
 use crate::model::{Load, Scenario};
 use crate::timers;
@@ -52,8 +53,8 @@ pub fn property_names() -> impl Iterator<Item = &'static str> {
 }
 
 /// The properties of a load's share group.
-pub fn properties(load: &Load) -> BTreeMap<&'static str, String> {
-    let mut properties = BTreeMap::from([(RESET, "earliest".to_owned())]);
+pub fn properties(load: &Load) -> SortedMap<&'static str, String> {
+    let mut properties = SortedMap::from([(RESET, "earliest".to_owned())]);
     if load.options.reads_committed {
         properties.insert(ISOLATION, "read_committed".to_owned());
     }

@@ -1,6 +1,8 @@
 //! In which racks the hosts of a scenario stand.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+
+use collections::SortedSet;
 
 use crate::fault::{Action, ProcessAction};
 use crate::model::{Load, Scenario, client_host};
@@ -52,7 +54,7 @@ impl Scenario {
         match action {
             Action::Network(_) | Action::Process(ProcessAction::Pause(_)) => {}
             Action::Process(ProcessAction::Kill(_) | ProcessAction::PowerOff { .. }) => {
-                let mortal = BTreeSet::from_iter(self.mortal_hosts());
+                let mortal = SortedSet::from_iter(self.mortal_hosts());
                 racks.retain(|host, _| mortal.contains(host));
             }
             _ => racks.clear(),

@@ -1,7 +1,6 @@
 //! What follows from `[security]`: the users, their rights, and the properties of nodes.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use config::secure::AUTHORIZER;
 use security::acl::Operation::{All, Alter, AlterConfigs, Read, Write};
 use security::acl::Resource::{Cluster, Group, Topic, TransactionalId};
@@ -13,12 +12,12 @@ use crate::model::{Load, Scenario, client_host};
 
 impl Security {
     /// Those of loads and programs.
-    pub fn users<'a>(&'a self, scenario: &'a Scenario) -> BTreeSet<&'a str> {
+    pub fn users<'a>(&'a self, scenario: &'a Scenario) -> SortedSet<&'a str> {
         scenario.client_names().map(|name| self.user_of(&name.value)).collect()
     }
 
     /// They have all rights and no quotas. The models of most unusual clients know neither.
-    pub fn super_users<'a>(&'a self, scenario: &'a Scenario) -> BTreeSet<&'a str> {
+    pub fn super_users<'a>(&'a self, scenario: &'a Scenario) -> SortedSet<&'a str> {
         let is_free = |load: &&Load| load.unusual().is_some_and(|kind| kind != Unusual::Access);
         let loads = scenario.loads.iter().filter(is_free).map(|load| self.user_of(&load.name.value));
         loads.chain([Self::NODE, Self::ADMIN]).collect()
@@ -72,7 +71,7 @@ impl Security {
         let protocol = self.protocol.name();
         let plain = Mechanism::Plain;
         let password = Self::PASSWORD;
-        let users = if self.mechanism == plain { self.users(scenario) } else { BTreeSet::new() };
+        let users = if self.mechanism == plain { self.users(scenario) } else { SortedSet::new() };
         let users =
             users.into_iter().chain([Self::NODE, Self::ADMIN]).map(|user| format!(" 'user_{user}'='{password}'"));
         let users = String::from_iter(users);

@@ -1,7 +1,8 @@
 //! Derives what checkers know about a cluster from the scenario.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use collections::SortedSet;
 use history::hosts::{is_broker, node_id};
 use history::{NodeInfo, Retention, Setup, TopicInfo};
 use probe::Scale;
@@ -47,15 +48,15 @@ pub fn setup(scenario: &Scenario) -> Setup {
 }
 
 /// The topics that allow unclean elections at some time.
-pub fn unclean_topics(scenario: &Scenario) -> BTreeSet<String> {
+pub fn unclean_topics(scenario: &Scenario) -> SortedSet<String> {
     const KEY: &str = "unclean.leader.election.enable";
     if !scenario.needs_cluster() {
-        return BTreeSet::new();
+        return SortedSet::new();
     }
     let effective = Effective::of(scenario);
     let own = scenario.topics.iter().map(|topic| (topic.name.value.as_str(), effective.values(topic, KEY)));
     let all = own.chain([(OFFSETS_TOPIC, effective.inherited(KEY))]);
-    let allows = |values: &BTreeSet<String>| values.iter().any(|value| value.eq_ignore_ascii_case("true"));
+    let allows = |values: &SortedSet<String>| values.iter().any(|value| value.eq_ignore_ascii_case("true"));
     all.filter(|(_, values)| allows(values)).map(|(name, _)| name.to_owned()).collect()
 }
 

@@ -1,5 +1,7 @@
 //! A figure that knows whether it is only a lower bound, and the statistics that keep this knowledge.
 
+use collections::StableSort;
+
 /// A value, or the least that it can be, because the run ended before what it measures did.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Amount {
@@ -56,8 +58,8 @@ impl Ranking {
                 exact.push(amount.value);
             }
         }
-        least.sort_by(f64::total_cmp);
-        exact.sort_by(f64::total_cmp);
+        least.stable_sort_by(f64::total_cmp);
+        exact.stable_sort_by(f64::total_cmp);
         Self { least, exact }
     }
 
@@ -114,7 +116,7 @@ mod tests {
                     let is_hiding = amount.is_lower_bound && subset & (1 << index) != 0;
                     truth.push(if is_hiding { 99.0 } else { amount.value });
                 }
-                truth.sort_by(f64::total_cmp);
+                truth.stable_sort_by(f64::total_cmp);
                 for (index, value) in truth.into_iter().enumerate() {
                     let said = ranking.at(index).unwrap().value;
                     prop_assert!(value == said || subset > 0 && value > said);

@@ -12,6 +12,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
+use collections::StableSort;
 use computer::interrupt;
 use computer::machine::{self, Stopwatch};
 use report::{Verdict, command_options, shell_word};
@@ -259,7 +260,7 @@ pub fn fragment_heap() {
         if draw >> 63 == 0 { kept.push(block) } else { freed.push((draw, block)) }
     }
     // Free lists return their blocks in the order in which they were freed, or in the opposite one.
-    freed.sort_by_key(|(draw, _)| *draw);
+    freed.stable_sort_by_key(|(draw, _)| *draw);
     drop(std::hint::black_box(freed));
     std::mem::forget(std::hint::black_box(kept));
 }

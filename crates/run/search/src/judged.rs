@@ -1,7 +1,6 @@
 //! How many items each check has judged, and how many it has set aside for each reason: in one run, or in many.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use report::{CheckOutcome, RunResult, count, words_of, wrap};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -9,7 +8,7 @@ use serde_json::{Value, json};
 /// What the checks of a run have not judged, each as `check: reason`.
 pub(crate) fn not_judged(result: &RunResult) -> Vec<String> {
     let mut lines: Vec<String> = result.not_judged.iter().map(ToString::to_string).collect();
-    let mut left_out: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    let mut left_out: SortedMap<&str, Vec<&str>> = SortedMap::new();
     for check in &result.checks {
         if let CheckOutcome::NotJudged { why } = &check.outcome
             && result.not_judged.iter().all(|row| row.slug != check.slug)
@@ -31,16 +30,16 @@ pub(crate) fn not_judged(result: &RunResult) -> Vec<String> {
 struct Items {
     /// In runs in which the check held.
     judged: u64,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     excused: ByReason,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     by_design: ByReason,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     unjudged: ByReason,
 }
 
 /// Numbers of items.
-type ByReason = BTreeMap<String, u64>;
+type ByReason = SortedMap<String, u64>;
 
 impl Items {
     fn all(&self) -> u64 {
@@ -64,7 +63,7 @@ fn rows(items: &ByReason) -> Value {
 
 /// By the slug of the check.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct JudgedItems(BTreeMap<String, Items>);
+pub struct JudgedItems(SortedMap<String, Items>);
 
 impl JudgedItems {
     pub fn of(result: &RunResult) -> Self {

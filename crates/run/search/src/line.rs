@@ -2,10 +2,10 @@
 //!
 //! [`Line::of`] makes it from the result, so that a run that passes needs no folder and no plots.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use explain::diagnosis::Diagnosis;
 use protocol::run_time::Time;
 use report::measure::{FaultSpan, Totals};
@@ -131,7 +131,7 @@ pub struct Line {
     /// the figure `recovered` tells the two apart.
     pub recover_ns: Option<u64>,
     /// The number of effects of each fault that began, by its word.
-    pub faults: BTreeMap<String, u64>,
+    pub faults: SortedMap<String, u64>,
     /// The branches that were reached, as indexes into `probe::PROBES`.
     pub reached: Vec<usize>,
     /// Why the run was stuck at its end, if it was.
@@ -139,8 +139,8 @@ pub struct Line {
     #[serde(default)]
     pub figures: Figures,
     /// The keys of the `figures` that are only lower bounds. Earlier releases did not record them.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub lower_bounds: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub lower_bounds: SortedSet<String>,
     #[serde(default)]
     pub checks: JudgedItems,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -213,7 +213,7 @@ impl Line {
             p99_us: totals.latency.p99_us,
             p999_us: totals.latency.p999_us,
         };
-        let mut faults = BTreeMap::new();
+        let mut faults = SortedMap::new();
         for row in &measured.faults {
             *faults.entry(row.span.kind.clone()).or_insert(0) += row.span.hits;
         }
@@ -243,7 +243,7 @@ impl Line {
             reached: (0..result.sometimes.len()).filter(|index| result.sometimes[*index].1 > 0).collect(),
             stuck: result.stuck.first().map(|row| row.class.clone()),
             figures: Figures::new(),
-            lower_bounds: BTreeSet::new(),
+            lower_bounds: SortedSet::new(),
             checks: JudgedItems::of(result),
             objectives: result.slo.iter().map(Objective::of).collect(),
             unserved: measured.unserved.clone(),

@@ -3,9 +3,9 @@
 //! Any change of a plan changes the order of all later events, so a plan that can fail often does not with the same
 //! seed. Each plan is therefore tried with several seeds, and with more of them as the runs get cheaper.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use scenario::Scenario;
 
 use crate::budget::{Budget, Spent};
@@ -53,7 +53,7 @@ pub fn search<R: Runner>(
         limit: budget,
         runner,
         seeds: 1,
-        tried: BTreeMap::new(),
+        tried: SortedMap::new(),
         on_smaller,
     };
     search.run(budget)?;
@@ -72,7 +72,7 @@ struct Search<'a, R> {
     /// The number of seeds with which a plan is tried.
     seeds: u64,
     /// The seeds that were tried, by the text of their plan.
-    tried: BTreeMap<String, BTreeSet<u64>>,
+    tried: SortedMap<String, SortedSet<u64>>,
     on_smaller: &'a mut dyn FnMut(&Case),
 }
 

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use collections::StableSort;
 use protocol::run_time::SECOND;
 use scenario::timers::FAST;
 use scenario::{At, Scenario, Timers, Work};
@@ -106,7 +107,7 @@ pub(crate) fn closer(case: &Case) -> Vec<Scenario> {
             }
         }
     }
-    gaps.sort_by_key(|gap| std::cmp::Reverse(gap.end - gap.start));
+    gaps.stable_sort_by_key(|gap| std::cmp::Reverse(gap.end - gap.start));
     gaps.into_iter().map(|gap| without(case, gap)).collect()
 }
 

@@ -1,6 +1,5 @@
 //! Runs brokers and controllers on the hosts of a cluster, with the code that serves real clients.
 
-use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -9,6 +8,7 @@ use std::time::Duration;
 
 use audit::Limits;
 use broker::{Broker, Config, Release};
+use collections::SortedMap;
 use config::secure::NodeSecurity;
 use futures_util::future::{Either, select};
 use history::Setup;
@@ -36,8 +36,8 @@ struct Process {
 }
 
 pub struct Brokers {
-    configs: BTreeMap<String, (Config, Properties)>,
-    processes: BTreeMap<String, Arc<Process>>,
+    configs: SortedMap<String, (Config, Properties)>,
+    processes: SortedMap<String, Arc<Process>>,
     /// Requests that were answered by processes that have ended.
     before: u64,
     /// Notified when a process cannot go on.
@@ -47,13 +47,13 @@ pub struct Brokers {
 impl Brokers {
     /// The brokers of a scenario.
     pub fn new(scenario: &Scenario) -> Result<Self, node::BadConfiguration> {
-        let mut configs = BTreeMap::new();
+        let mut configs = SortedMap::new();
         for host in scenario.cluster.hosts() {
             let config = node::config(scenario, &host)?;
             let properties = node::node_properties(scenario, &host, &|host, port| Address::new(host, port));
             configs.insert(host, (config, Properties::from_iter(properties)));
         }
-        Ok(Self { configs, processes: BTreeMap::new(), before: 0, failures: Arc::default() })
+        Ok(Self { configs, processes: SortedMap::new(), before: 0, failures: Arc::default() })
     }
 
     /// The configuration of a host. A twin has that of its original, except for the address.
@@ -73,7 +73,7 @@ pub fn bootstrap(scenario: &Scenario) -> Vec<Address> {
 }
 
 /// The limits that the checks hold each node to.
-pub fn limits(scenario: &Scenario, setup: &Setup) -> BTreeMap<NodeId, Limits> {
+pub fn limits(scenario: &Scenario, setup: &Setup) -> SortedMap<NodeId, Limits> {
     let of = |host: &str| {
         let properties = node::properties(scenario, host);
         let is = |name: &str, word: &str| properties.get(name).is_some_and(|it| it.trim().eq_ignore_ascii_case(word));

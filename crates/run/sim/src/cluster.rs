@@ -2,11 +2,11 @@
 //!
 //! [`SimulatedCluster`] starts and stops processes. A scenario of echo loads runs echo servers instead of brokers.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use audit::HostDisk;
+use collections::SortedMap;
 use history::hosts::{node_id, twin_of};
 use load::echo;
 use load::start::ClientHosts;
@@ -32,17 +32,17 @@ const WITHIN_MACHINE: LinkProfile =
 pub struct SimulatedCluster {
     world: World,
     /// Hosts of the cluster by name.
-    nodes: BTreeMap<String, HostId>,
+    nodes: SortedMap<String, HostId>,
     /// Hosts of twins by name.
-    twins: BTreeMap<String, HostId>,
+    twins: SortedMap<String, HostId>,
     /// Hosts of clients by name.
-    clients: BTreeMap<String, HostId>,
-    envs: BTreeMap<String, Env>,
+    clients: SortedMap<String, HostId>,
+    envs: SortedMap<String, Env>,
     program: Box<dyn Program>,
     /// What clients do when they are started again, by host.
-    clients_do: BTreeMap<String, ClientProgram>,
+    clients_do: SortedMap<String, ClientProgram>,
     /// The instances of programs, by host.
-    instances: BTreeMap<String, Instance>,
+    instances: SortedMap<String, Instance>,
     before_start: Box<dyn FnMut(&HostDisk)>,
     /// Whether those who get its disks can read [packed](runtime::Packed) files.
     pub(crate) keeps_packed: bool,
@@ -105,7 +105,7 @@ impl SimulatedCluster {
         clients: &[String],
         mut named: impl FnMut(HostId, &str, NodeId),
     ) -> Self {
-        let mut nodes = BTreeMap::new();
+        let mut nodes = SortedMap::new();
         let node_disks = NodeDisks::default();
         for host in scenario.cluster.hosts() {
             let id = world.add_host(&host);
@@ -124,12 +124,12 @@ impl SimulatedCluster {
         let cluster = Self {
             world: world.clone(),
             nodes,
-            twins: BTreeMap::new(),
+            twins: SortedMap::new(),
             clients,
-            envs: BTreeMap::new(),
+            envs: SortedMap::new(),
             program,
-            clients_do: BTreeMap::new(),
-            instances: BTreeMap::new(),
+            clients_do: SortedMap::new(),
+            instances: SortedMap::new(),
             before_start: Box::new(|_| {}),
             keeps_packed: false,
             node_disks,

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::SortedSet;
 use history::hosts::{host_of, is_broker};
 use history::{CoreEnd, Setup};
 use load::record::Recorder;
@@ -45,7 +46,7 @@ pub(super) async fn phase(
     driver.quiet().await;
     let mut rng = world.rng("core");
     let mut core = watched().budget.draw_core(world.now().0, &mut rng);
-    let hosts = |core: &BTreeSet<NodeId>| core.iter().map(|id| host_of(*id)).collect::<BTreeSet<String>>();
+    let hosts = |core: &BTreeSet<NodeId>| core.iter().map(|id| host_of(*id)).collect::<SortedSet<String>>();
     let mut rest = driver.heal_core(&hosts(&core), &mut rng);
     let bound = timers::progress_bound(scenario, recorder.written(world.now().0));
     let allowed = Duration::from_nanos(bound.total_ns);

@@ -1,9 +1,10 @@
 //! Follows which hosts and topics an event has met, for a planted bug that acts only on those.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use history::hosts::original_of;
 use probe::Occasion;
 use protocol::NodeId;
@@ -23,15 +24,15 @@ thread_local! {
 /// What the events of one kind have met.
 struct Met {
     occasion: Occasion,
-    hosts: BTreeSet<HostId>,
-    topics: BTreeSet<String>,
+    hosts: SortedSet<HostId>,
+    topics: SortedSet<String>,
     /// The host that has last become the quorum's leader.
     leader: Option<HostId>,
 }
 
 impl Met {
     fn new(occasion: Occasion) -> Self {
-        Self { occasion, hosts: BTreeSet::new(), topics: BTreeSet::new(), leader: None }
+        Self { occasion, hosts: SortedSet::new(), topics: SortedSet::new(), leader: None }
     }
 
     fn observe(&mut self, host: Option<HostId>, what: &Observation, hosts: &Hosts) {

@@ -1,11 +1,11 @@
 //! Sends a new record with acks=all to every partition until each is acknowledged: the proof that a cluster serves
 //! its clients again.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::{Acks, Outcome, Producer, ProducerRecord};
+use collections::SortedMap;
 use history::{Send, SendOutcome, Setup};
 use load::record::Recorder;
 use load::value;
@@ -30,7 +30,7 @@ enum SendState {
     Failed(String),
 }
 
-type SendStates = Arc<Mutex<BTreeMap<u64, SendState>>>;
+type SendStates = Arc<Mutex<SortedMap<u64, SendState>>>;
 
 pub struct FreshSends {
     env: Env,
@@ -40,7 +40,7 @@ pub struct FreshSends {
     key: Option<u64>,
     states: SendStates,
     /// The last send to each partition.
-    sends: BTreeMap<TopicPartition, u64>,
+    sends: SortedMap<TopicPartition, u64>,
 }
 
 impl FreshSends {
@@ -87,7 +87,7 @@ impl FreshSends {
         if key.is_some() && !scenario.topics.iter().any(scenario::Topic::is_compacted) {
             instrument::sometimes!("recovery_record_keyed_for_fault");
         }
-        Self { env: env.clone(), producer, recorder: recorder.clone(), load, key, states, sends: BTreeMap::new() }
+        Self { env: env.clone(), producer, recorder: recorder.clone(), load, key, states, sends: SortedMap::new() }
     }
 
     fn state(&self, partition: &TopicPartition) -> Option<SendState> {

@@ -1,10 +1,10 @@
 //! Messages that faults hold until a state, and those whose state has come.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use audit::event::Stamped;
+use collections::SortedMap;
 use history::hosts::node_id;
 use protocol::run_time::Time;
 use protocol::{NodeId, Str, TopicPartition};
@@ -68,11 +68,11 @@ impl Held {
 #[derive(Default)]
 pub struct Holds {
     /// By the label of a fault: until when it holds messages, and for how long at most.
-    faults: BTreeMap<String, (Until, Duration)>,
+    faults: SortedMap<String, (Until, Duration)>,
     /// The present term of each subject but producers.
-    terms: BTreeMap<Subject, Term>,
+    terms: SortedMap<Subject, Term>,
     /// The partition of each group.
-    groups: BTreeMap<Str, TopicPartition>,
+    groups: SortedMap<Str, TopicPartition>,
     waiting: Vec<Held>,
     due: Vec<Held>,
 }

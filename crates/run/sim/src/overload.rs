@@ -4,8 +4,9 @@
 //! There may be many reasons why fewer operations were acknowledged than intended. A resource that was busy nearly all
 //! the time is a certain one, and then the time that requests wait has no bound.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use collections::{SortedMap, SortedSet};
 use history::hosts::host_of;
 use history::{ClientId, History, SendOutcome};
 use protocol::TopicPartition;
@@ -76,8 +77,8 @@ pub(super) fn find(
 #[derive(Default)]
 struct Users {
     /// Those of its replicas, its producers and its consumers; for a partition of groups, those of their members.
-    hosts: BTreeSet<String>,
-    producers: BTreeSet<ClientId>,
+    hosts: SortedSet<String>,
+    producers: SortedSet<ClientId>,
 }
 
 /// The partitions that depend on a link or a machine which was full between `from` and `to`.
@@ -86,7 +87,7 @@ pub(super) fn partitions(
     scenario: &Scenario,
     (history, watch): (&History, &Watch),
     (from, to): (&Busy, &Busy),
-) -> BTreeSet<TopicPartition> {
+) -> SortedSet<TopicPartition> {
     let links = to.links_since(from).filter(|(busy_bp, _)| *busy_bp >= OverloadRow::FULL_BP);
     let links = Vec::from_iter(links.map(|(_, (from, to))| [from, to].map(|host| world.name(host).to_string())));
     let full = to.meters.as_busy_as(&from.meters, OverloadRow::FULL_BP);
@@ -94,8 +95,8 @@ pub(super) fn partitions(
     reached(&users(history, watch), &links, is_full)
 }
 
-fn users(history: &History, watch: &Watch) -> BTreeMap<TopicPartition, Users> {
-    let mut users: BTreeMap<TopicPartition, Users> = BTreeMap::new();
+fn users(history: &History, watch: &Watch) -> SortedMap<TopicPartition, Users> {
+    let mut users: SortedMap<TopicPartition, Users> = SortedMap::new();
     for event in &watch.milestones {
         if let Observation::PartitionCommitted { partition, replicas, .. } = &event.what {
             users.entry(partition.clone()).or_default().hosts.extend(replicas.iter().map(|id| host_of(*id)));
@@ -106,7 +107,7 @@ fn users(history: &History, watch: &Watch) -> BTreeMap<TopicPartition, Users> {
     let members = history.groups.iter().filter_map(|step| {
         Some((watch.cluster.groups.get(history.group_of(step.load)?.name.as_str())?, step.client_id(), false))
     });
-    let mut known = BTreeSet::new();
+    let mut known = SortedSet::new();
     for (partition, client, produces) in producers.chain(consumers).chain(members).filter(|it| known.insert(*it)) {
         let users = users.entry(partition.clone()).or_default();
         users.hosts.insert(history.host(client));
@@ -118,15 +119,15 @@ fn users(history: &History, watch: &Watch) -> BTreeMap<TopicPartition, Users> {
 /// The partitions with a host on a full machine, or with both ends of a full link. Their producers hold up all that
 /// they write, because the partitions of a producer share its buffer.
 fn reached(
-    users: &BTreeMap<TopicPartition, Users>,
+    users: &SortedMap<TopicPartition, Users>,
     full_links: &[[String; 2]],
     is_full: impl Fn(&str) -> bool,
-) -> BTreeSet<TopicPartition> {
+) -> SortedSet<TopicPartition> {
     let is_hit = |users: &Users| {
         users.hosts.iter().any(|host| is_full(host))
             || full_links.iter().any(|ends| ends.iter().all(|end| users.hosts.contains(end)))
     };
-    let held: BTreeSet<ClientId> =
+    let held: SortedSet<ClientId> =
         users.values().filter(|it| is_hit(it)).flat_map(|it| &it.producers).copied().collect();
     let reached = users.iter().filter(|(_, users)| is_hit(users) || !users.producers.is_disjoint(&held));
     reached.map(|(partition, _)| partition.clone()).collect()
@@ -139,7 +140,7 @@ mod tests {
     #[test]
     fn an_overload_reaches_the_partitions_of_its_hosts_and_of_their_producers() {
         let users = [(["b1", "b2"], 0), (["b3", "b4"], 0), (["b1", "b3"], 1)];
-        let users = BTreeMap::from_iter((0..).zip(users).map(|(number, (hosts, client))| {
+        let users = SortedMap::from_iter((0..).zip(users).map(|(number, (hosts, client))| {
             let users = Users { hosts: hosts.map(str::to_owned).into(), producers: [ClientId::new(0, client)].into() };
             (TopicPartition::new("orders", number), users)
         }));

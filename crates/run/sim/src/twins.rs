@@ -5,10 +5,10 @@
 //! same. A process does not take over from one that has registered after it. Observations of the other process go into
 //! the trace, and only its end is judged.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use audit::HostDisk;
+use collections::SortedMap;
 use protocol::messages::BrokerRegistrationResponse;
 use protocol::{ApiKey, NodeId};
 use runtime::{Fact, Observation};
@@ -18,9 +18,9 @@ pub struct Twins {
     pairs: Vec<Pair>,
     /// The disks of processes without a twin, as they found them, until they have registered. A process may get a
     /// twin before that.
-    starting: BTreeMap<String, HostDisk>,
+    starting: SortedMap<String, HostDisk>,
     /// By host: the broker epoch that a controller has given to its present process.
-    epochs: BTreeMap<String, i64>,
+    epochs: SortedMap<String, i64>,
 }
 
 struct Pair {
@@ -156,6 +156,8 @@ impl Twins {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use protocol::BrokerEpoch;
 
     use super::*;
@@ -163,7 +165,7 @@ mod tests {
     const SERVES: Observation = Observation::BrokerRunning { epoch: BrokerEpoch(7) };
 
     fn disk(host: &str) -> HostDisk {
-        HostDisk { host: host.into(), node: NodeId(3), files: std::collections::BTreeMap::new(), damage: Vec::new() }
+        HostDisk { host: host.into(), node: NodeId(3), files: BTreeMap::new(), damage: Vec::new() }
     }
 
     fn says(twins: &mut Twins, host: &str, what: &Observation) -> &'static str {

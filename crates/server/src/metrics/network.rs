@@ -1,9 +1,9 @@
 //! The metrics of connections and requests.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker::vitals::Vitals;
+use collections::SortedMap;
 use protocol::Monotonic;
 use transport::server::{Counters, Latencies, RequestCounters, latency_bound};
 
@@ -18,7 +18,7 @@ const QUANTILES: [(&str, u64); 6] =
 
 /// What earlier scrapes have seen, by listener and kind of request.
 #[derive(Default)]
-pub struct Windows(BTreeMap<(String, String), Window>);
+pub struct Windows(SortedMap<(String, String), Window>);
 
 #[derive(Default)]
 struct Window {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use broker::controller_link::BrokerState;
 use broker::vitals::{Census, GroupState, PartitionVitals, Traffic, TransactionPhase, Vitals};
+use collections::SortedMap;
 
 use super::lines::Lines;
 use super::network::{Windows, connections, requests};
@@ -196,7 +197,7 @@ fn replicas(out: &mut Lines, vitals: &Vitals) {
 }
 
 fn topics(out: &mut Lines, vitals: &Vitals) {
-    let mut topics: BTreeMap<&str, Traffic> = BTreeMap::new();
+    let mut topics: SortedMap<&str, Traffic> = SortedMap::new();
     let mut all = Traffic::default();
     for partition in partitions(vitals) {
         *topics.entry(&partition.name.topic).or_default() += partition.traffic;

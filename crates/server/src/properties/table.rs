@@ -1,5 +1,6 @@
 //! The same names in TOML. `log.dirs = "data"`, `[log]` with `dirs = "data"`, and `"log.dirs" = "data"` are equivalent.
 
+use collections::StableSort;
 use problem::{Place, toml_error};
 use toml::de::{DeTable, DeValue};
 
@@ -16,7 +17,7 @@ pub fn read(text: &str, source: usize, problems: &mut Problems) -> Vec<Property>
     }
     let mut list = Vec::new();
     flatten("", table.into_inner(), source, &mut list, problems);
-    list.sort_by_key(|property: &Property| property.name_at.start());
+    list.stable_sort_by_key(|property: &Property| property.name_at.start());
     list
 }
 

@@ -10,6 +10,7 @@ mod topics;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use collections::{SortedMap, StableSort};
 use protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
 use protocol::messages::create_topics_response::CreatableTopicResult;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -249,7 +250,7 @@ impl Admin {
         answers: impl Fn(&Q::Response) -> Vec<PartitionAnswer<R>>,
     ) -> Result<BTreeMap<TopicPartition, R>, AdminError> {
         let mut topics: Vec<Str> = partitions.iter().map(|(partition, _)| partition.topic.clone()).collect();
-        topics.sort();
+        topics.stable_sort();
         topics.dedup();
         let mut found = BTreeMap::new();
         let is_missing = |found: &BTreeMap<TopicPartition, R>| partitions.iter().any(|(it, _)| !found.contains_key(it));
@@ -258,7 +259,7 @@ impl Admin {
             let mut why = String::from("a partition has no leader");
             match attempts.within(self.cluster.refresh(&topics)).await? {
                 Ok(metadata) => {
-                    let mut by_leader: BTreeMap<NodeId, Vec<(TopicPartition, A)>> = BTreeMap::new();
+                    let mut by_leader: SortedMap<NodeId, Vec<(TopicPartition, A)>> = SortedMap::new();
                     for requested in partitions.iter().filter(|(partition, _)| !found.contains_key(partition)) {
                         if let Some((leader, _)) = metadata.leader(&requested.0.topic, requested.0.partition) {
                             by_leader.entry(leader).or_default().push(requested.clone());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use collections::StableSort;
 use protocol::batch::{AnyBatch, AnyBatches, BatchError, Record};
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::fetch_response::PartitionData;
@@ -53,7 +54,7 @@ impl<'a> Responses<'a> {
             let key = |partition| Key { topic: topic.topic.as_str(), id, partition };
             list.extend(topic.partitions.iter().map(|part| (key(part.partition_index), part)));
         }
-        list.sort_by_key(|(key, _): &(Key<'a>, _)| *key);
+        list.stable_sort_by_key(|(key, _): &(Key<'a>, _)| *key);
         Self(list)
     }
 

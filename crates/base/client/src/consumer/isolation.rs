@@ -1,8 +1,7 @@
 //! Which records a consumer with `read_committed` skips (KIP-98). The leader sends the records of aborted transactions
 //! too, with a list of these transactions.
 
-use std::collections::BTreeSet;
-
+use collections::{SortedSet, StableSort};
 use protocol::batch::{Batch, ControlRecord, ControlType};
 use protocol::messages::fetch_response::AbortedTransaction;
 
@@ -12,15 +11,15 @@ pub(super) struct Aborted {
     /// Producers and first offsets of the transactions that begin further on, with the nearest last.
     ahead: Vec<(i64, i64)>,
     /// The producers with an aborted transaction that has begun and has not ended.
-    within: BTreeSet<i64>,
+    within: SortedSet<i64>,
 }
 
 impl Aborted {
     /// The state at the beginning of a response with this list.
     pub(super) fn new(listed: &[AbortedTransaction]) -> Self {
         let mut ahead: Vec<_> = listed.iter().map(|aborted| (aborted.producer_id, aborted.first_offset)).collect();
-        ahead.sort_by_key(|(_, first)| std::cmp::Reverse(*first));
-        Self { ahead, within: BTreeSet::new() }
+        ahead.stable_sort_by_key(|(_, first)| std::cmp::Reverse(*first));
+        Self { ahead, within: SortedSet::new() }
     }
 
     /// Whether the next batch holds aborted records.

@@ -14,9 +14,10 @@ mod offsets;
 mod position;
 mod session;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet};
 use protocol::batch::Record;
 use protocol::messages::{FetchResponse, ListOffsetsResponse};
 use protocol::{ApiKey, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, Str, TopicPartition, Uuid};
@@ -149,14 +150,14 @@ pub struct Consumer {
     events: Post<Event>,
     inbox: Inbox<Event>,
     alarm: Alarm,
-    partitions: BTreeMap<TopicPartition, Assigned>,
+    partitions: SortedMap<TopicPartition, Assigned>,
     /// Nodes with a request in flight.
-    busy: BTreeSet<NodeId>,
+    busy: SortedSet<NodeId>,
     /// See [`Consumer::like_java`].
     is_like_java: bool,
     /// See [`Consumer::with_fetch_version`].
     fetch_version: i16,
-    sessions: BTreeMap<NodeId, Session>,
+    sessions: SortedMap<NodeId, Session>,
     next_request: u64,
     /// A buffer for the partitions of the next requests, in order: whether they have a position, and their node.
     wanted: Vec<((bool, NodeId), Vec<TopicPartition>)>,
@@ -189,10 +190,10 @@ impl Consumer {
             inbox,
             alarm: Alarm::new(env),
             partitions,
-            busy: BTreeSet::new(),
+            busy: SortedSet::new(),
             is_like_java: false,
             fetch_version: ApiKey::Fetch.max_version(),
-            sessions: BTreeMap::new(),
+            sessions: SortedMap::new(),
             next_request: 0,
             wanted: Vec::new(),
             ready: VecDeque::new(),
@@ -351,7 +352,7 @@ impl Consumer {
         let mut wake_at = Wake::NEVER;
         let mut wanted = std::mem::take(&mut self.wanted);
         // The nodes whose records have not all been taken.
-        let mut unread = BTreeSet::new();
+        let mut unread = SortedSet::new();
         for (partition, assigned) in &mut self.partitions {
             if self.is_like_java && assigned.buffered > 0 {
                 let leader = || metadata.leader(&partition.topic, partition.partition).map(|(leader, _)| leader);

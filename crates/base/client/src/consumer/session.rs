@@ -1,7 +1,6 @@
 //! A consumer's fetch session with one broker (KIP-227): requests and responses have only the partitions that changed.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::fetch_request::{FetchPartition, ForgottenTopic};
 use protocol::messages::{FetchRequest, FetchResponse};
 use protocol::{ErrorCode, Str, Uuid};
@@ -13,7 +12,7 @@ pub(super) struct Session {
     /// The epoch of the next request; 0 for a full one, which also closes the session `id`.
     epoch: i32,
     /// What the broker knows of each partition.
-    known: BTreeMap<Key, FetchPartition>,
+    known: SortedMap<Key, FetchPartition>,
 }
 
 /// A partition as a request names it.

@@ -3,8 +3,7 @@
 //! All assignors depend only on what the members say and on the numbers of partitions, so every leader that knows
 //! these assigns the same.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::{Str, TopicPartition};
 
 use crate::config::Assignor;
@@ -58,13 +57,13 @@ pub(super) struct Subscriber {
 }
 
 /// The partitions of each member.
-pub(super) type Assignment = BTreeMap<Str, BTreeSet<TopicPartition>>;
+pub(super) type Assignment = SortedMap<Str, SortedSet<TopicPartition>>;
 
 /// Assigns all partitions of the topics that exist. `counts` has the number of partitions of each.
-pub(super) fn assign(assignor: ClassicAssignor, members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Assignment {
+pub(super) fn assign(assignor: ClassicAssignor, members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Assignment {
     let mut assignment = Assignment::new();
     for member in members {
-        assignment.insert(member.id.clone(), BTreeSet::new());
+        assignment.insert(member.id.clone(), SortedSet::new());
     }
     let owners = match assignor {
         ClassicAssignor::Range => range(members, counts),
@@ -79,13 +78,13 @@ pub(super) fn assign(assignor: ClassicAssignor, members: &[Subscriber], counts: 
 }
 
 /// The index of each partition's owner.
-type Owners = BTreeMap<TopicPartition, usize>;
+type Owners = SortedMap<TopicPartition, usize>;
 
 /// The indexes of the members. Static members come first, by their names, so that they get the same partitions again
 /// under another id.
 fn in_order(members: &[Subscriber]) -> Vec<usize> {
     let mut order: Vec<usize> = (0..members.len()).collect();
-    order.sort_by_key(|index| {
+    order.stable_sort_by_key(|index| {
         let member = &members[*index];
         (member.instance.is_none(), member.instance.clone().unwrap_or_else(|| member.id.clone()))
     });
@@ -93,7 +92,7 @@ fn in_order(members: &[Subscriber]) -> Vec<usize> {
 }
 
 /// Gives each partition to the next member that subscribes to its topic.
-fn round_robin(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
+fn round_robin(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
     let mut turns = in_order(members).into_iter().cycle();
     let mut owners = Owners::new();
     for (topic, count) in counts {
@@ -107,7 +106,7 @@ fn round_robin(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
 }
 
 /// Gives the subscribers of a topic ranges of its partitions.
-fn range(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
+fn range(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
     let order = in_order(members);
     let mut owners = Owners::new();
     for (topic, count) in counts {
@@ -128,12 +127,12 @@ fn range(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
 struct Loads<'a> {
     members: &'a [Subscriber],
     of: Vec<usize>,
-    readers: BTreeMap<&'a Str, BTreeSet<(usize, usize)>>,
+    readers: SortedMap<&'a Str, SortedSet<(usize, usize)>>,
 }
 
 impl<'a> Loads<'a> {
     fn new(members: &'a [Subscriber]) -> Self {
-        let mut readers: BTreeMap<&Str, BTreeSet<(usize, usize)>> = BTreeMap::new();
+        let mut readers: SortedMap<&Str, SortedSet<(usize, usize)>> = SortedMap::new();
         for (index, member) in members.iter().enumerate() {
             for topic in &member.topics {
                 readers.entry(topic).or_default().insert((0, index));
@@ -160,13 +159,13 @@ impl<'a> Loads<'a> {
 }
 
 /// Members keep what they have unless another subscriber has at least two partitions fewer.
-fn sticky(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
+fn sticky(members: &[Subscriber], counts: &SortedMap<Str, i32>) -> Owners {
     let mut loads = Loads::new(members);
     let mut owners = Owners::new();
     let exists = |partition: &TopicPartition| counts.get(&partition.topic).is_some_and(|it| partition.partition < *it);
     // What a member had in an older generation may have another owner since.
     let mut newest_first: Vec<usize> = (0..members.len()).collect();
-    newest_first.sort_by_key(|index| std::cmp::Reverse(members[*index].generation));
+    newest_first.stable_sort_by_key(|index| std::cmp::Reverse(members[*index].generation));
     for index in newest_first {
         let member = &members[index];
         for partition in member.owned.iter().filter(|it| exists(it) && member.topics.contains(&it.topic)) {
@@ -203,7 +202,7 @@ fn sticky(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Owners {
 
 /// Withholds a partition that moves until its old owner has given it up and joins again.
 fn without_moving(members: &[Subscriber], mut owners: Owners) -> Owners {
-    let claims: BTreeSet<(&TopicPartition, usize)> =
+    let claims: SortedSet<(&TopicPartition, usize)> =
         members.iter().enumerate().flat_map(|(index, member)| member.owned.iter().map(move |it| (it, index))).collect();
     owners.retain(|partition, owner| {
         let mut claims = claims.range((partition, 0)..=(partition, usize::MAX));
@@ -226,12 +225,12 @@ mod tests {
         }
     }
 
-    fn counts(list: &[(&str, i32)]) -> BTreeMap<Str, i32> {
+    fn counts(list: &[(&str, i32)]) -> SortedMap<Str, i32> {
         list.iter().map(|(topic, count)| (Str::from(*topic), *count)).collect()
     }
 
     fn shown(assignment: &Assignment) -> Vec<String> {
-        let line = |(id, partitions): (&Str, &BTreeSet<TopicPartition>)| {
+        let line = |(id, partitions): (&Str, &SortedSet<TopicPartition>)| {
             let partitions: Vec<String> = partitions.iter().map(ToString::to_string).collect();
             format!("{id}: {}", partitions.join(" "))
         };
@@ -290,7 +289,7 @@ mod tests {
             had in prop::collection::vec((0..3usize, 0..12, 0..6usize), 0..30),
         ) {
             let topics = ["t", "u", "v"];
-            let counts: BTreeMap<Str, i32> = topics.iter().zip(&sizes).map(|(topic, size)| (Str::from(*topic), *size)).collect();
+            let counts: SortedMap<Str, i32> = topics.iter().zip(&sizes).map(|(topic, size)| (Str::from(*topic), *size)).collect();
             let mut members: Vec<Subscriber> = subscribed.iter().enumerate().map(|(index, bits)| {
                 let own: Vec<&str> = topics.iter().enumerate().filter(|(at, _)| bits & (1 << at) != 0).map(|(_, it)| *it).collect();
                 member(&format!("m{index}"), &own, &[])

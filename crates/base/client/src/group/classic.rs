@@ -1,8 +1,7 @@
 //! The classic protocol: members join a generation, its leader assigns the partitions, and all get theirs when they
 //! sync.
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use instrument::{Timer, TimerKind};
 use protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use protocol::messages::leave_group_request::MemberIdentity;
@@ -135,7 +134,7 @@ impl GroupConsumer {
     fn subscribed(&self) -> Vec<Str> {
         let mut topics: Vec<Str> =
             self.led.iter().flat_map(|member| &member.topics).chain(&self.topics).cloned().collect();
-        topics.sort();
+        topics.stable_sort();
         topics.dedup();
         topics
     }
@@ -151,7 +150,7 @@ impl GroupConsumer {
             let known = metadata.topics.get(&topic).filter(|known| known.error.is_ok())?;
             Some((topic, i32::try_from(known.partitions.len()).unwrap_or(i32::MAX)))
         };
-        let counts: BTreeMap<Str, i32> = self.subscribed().into_iter().filter_map(count).collect();
+        let counts: SortedMap<Str, i32> = self.subscribed().into_iter().filter_map(count).collect();
         match self.phase {
             Phase::Syncing if !self.in_flight && !self.led.is_empty() => {
                 let assignment = assign(self.assignor, &self.led, &counts);

@@ -4,9 +4,9 @@
 //! A member acknowledges what it gave up and took by naming all its partitions in the next heartbeat. After an error
 //! the next heartbeat repeats everything.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use collections::SortedSet;
 use instrument::{Timer, TimerKind};
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
@@ -91,7 +91,7 @@ impl GroupConsumer {
     }
 
     /// A heartbeat with everything that the coordinator does not know yet.
-    fn heartbeat(&mut self, held: &BTreeSet<TopicPartition>, has_news: bool) -> ConsumerGroupHeartbeatRequest {
+    fn heartbeat(&mut self, held: &SortedSet<TopicPartition>, has_news: bool) -> ConsumerGroupHeartbeatRequest {
         let joins = self.phase == Phase::Away;
         let is_full = joins || self.heartbeats.owned.is_none() || self.heartbeats.in_doubt >= Some(FULL_EVERY);
         if is_full && !joins && self.heartbeats.owned.is_some() {
@@ -160,7 +160,7 @@ impl GroupConsumer {
     pub(super) fn resolve(&mut self) {
         let Some(assigned) = &self.heartbeats.assigned else { return };
         let metadata = self.cluster().metadata();
-        let mut target = BTreeSet::new();
+        let mut target = SortedSet::new();
         let mut is_known = true;
         for (id, partitions) in assigned {
             match metadata.topic_of(*id) {

@@ -3,8 +3,7 @@
 //! First it stops reading what it gives up, commits, and tells the user, who may commit as well. Only then the
 //! partitions are given up. New ones are taken after that.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use instrument::{Timer, TimerKind};
 use protocol::{Monotonic, TopicPartition};
 
@@ -40,7 +39,7 @@ impl GroupConsumer {
         // The group counts a partition as owned while its offset is still asked for.
         self.gave |= !self.starting.is_subset(&target);
         self.starting.retain(|partition| target.contains(partition));
-        let partitions: BTreeSet<_> = self.owned.keys().filter(|owned| !target.contains(owned)).cloned().collect();
+        let partitions: SortedSet<_> = self.owned.keys().filter(|owned| !target.contains(owned)).cloned().collect();
         if !partitions.is_empty() {
             for partition in &partitions {
                 self.consumer.unassign(partition);
@@ -58,7 +57,7 @@ impl GroupConsumer {
         Wake::NEVER
     }
 
-    fn take_over(&mut self, target: BTreeSet<TopicPartition>) {
+    fn take_over(&mut self, target: SortedSet<TopicPartition>) {
         let new = target.into_iter().filter(|partition| !self.owned.contains_key(partition));
         self.starting = new.collect();
         if self.starting.is_empty() {
@@ -84,7 +83,7 @@ impl GroupConsumer {
         self.rejoins = true;
         if self.is_eager() {
             self.starting.clear();
-            self.target = Some(BTreeSet::new());
+            self.target = Some(SortedSet::new());
         }
     }
 

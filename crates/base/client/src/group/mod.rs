@@ -20,13 +20,14 @@ mod offsets;
 mod poll;
 mod subscription;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use protocol::messages::find_coordinator_response::Coordinator;
 use protocol::messages::{
     ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupResponse, OffsetCommitResponse, OffsetFetchResponse,
@@ -96,7 +97,7 @@ struct Owned {
 
 /// Partitions that the member gives up.
 struct Giving {
-    partitions: BTreeSet<TopicPartition>,
+    partitions: SortedSet<TopicPartition>,
     /// Whether the user has taken the event that says so.
     reported: Option<bool>,
     /// The longest wait for commits.
@@ -107,7 +108,7 @@ struct Giving {
 #[derive(Default)]
 struct HeartbeatState {
     /// The partitions that the member has named last. `None` after an error: then the next heartbeat has every field.
-    owned: Option<BTreeSet<TopicPartition>>,
+    owned: Option<SortedSet<TopicPartition>>,
     /// What the coordinator wants the member to have, until all its topics are known by name.
     assigned: Option<Vec<(Uuid, Vec<i32>)>>,
     /// Once a heartbeat was given up: the heartbeats since the last one with every field, that one included.
@@ -152,25 +153,25 @@ pub struct GroupConsumer {
     polled_at: Option<Monotonic>,
     assignor: ClassicAssignor,
     /// Classic: what the last generation gave this member.
-    last_assignment: BTreeSet<TopicPartition>,
+    last_assignment: SortedSet<TopicPartition>,
     /// Classic: the members of the present generation, if this one leads.
     led: Vec<Subscriber>,
     /// Classic: the numbers of partitions by which this member assigned as the leader.
-    assigned_by: BTreeMap<Str, i32>,
+    assigned_by: SortedMap<Str, i32>,
     /// Classic: when this member looks again whether these numbers have changed.
     watch_at: Wake,
     /// Consumer: see [`HeartbeatState`].
     heartbeats: HeartbeatState,
 
     /// Invariant: the partitions in `starting` are not here.
-    owned: BTreeMap<TopicPartition, Owned>,
+    owned: SortedMap<TopicPartition, Owned>,
     /// What the group wants this member to have, until that is so.
-    target: Option<BTreeSet<TopicPartition>>,
+    target: Option<SortedSet<TopicPartition>>,
     giving: Option<Giving>,
     /// Whether a partition was given up on the way to the target.
     gave: bool,
     /// New partitions whose committed offsets are not known yet.
-    starting: BTreeSet<TopicPartition>,
+    starting: SortedSet<TopicPartition>,
     /// Whether an OffsetFetch is in flight.
     fetching: bool,
     fetches: Attempts,
@@ -206,7 +207,7 @@ impl GroupConsumer {
         };
         Self {
             assignor: config.partition_assignment_strategy.into(),
-            last_assignment: BTreeSet::new(),
+            last_assignment: SortedSet::new(),
             consumer: Consumer::new(env, config, []),
             topics: topics.into_iter().collect(),
             events,
@@ -229,14 +230,14 @@ impl GroupConsumer {
             leaving: false,
             polled_at: None,
             led: Vec::new(),
-            assigned_by: BTreeMap::new(),
+            assigned_by: SortedMap::new(),
             watch_at: Wake::NEVER,
             heartbeats: HeartbeatState::default(),
-            owned: BTreeMap::new(),
+            owned: SortedMap::new(),
             target: None,
             giving: None,
             gave: false,
-            starting: BTreeSet::new(),
+            starting: SortedSet::new(),
             fetching: false,
             fetches: Attempts::default(),
             commit_wanted: false,
@@ -324,7 +325,7 @@ impl GroupConsumer {
     pub fn leave(&mut self) {
         self.leaving = true;
         self.starting.clear();
-        self.target = Some(BTreeSet::new());
+        self.target = Some(SortedSet::new());
     }
 
     /// When the last request was sent to which the coordinator gave a response for a member in good standing. The
@@ -368,7 +369,7 @@ impl GroupConsumer {
     }
 
     /// What the member has or is about to have.
-    fn held(&self) -> BTreeSet<TopicPartition> {
+    fn held(&self) -> SortedSet<TopicPartition> {
         self.owned.keys().chain(&self.starting).cloned().collect()
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use collections::SortedMap;
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse};
@@ -101,12 +102,12 @@ impl GroupConsumer {
     pub(super) fn committed(&mut self, commit: Commit, id: &Str, result: RpcResult<OffsetCommitResponse>) {
         self.committing = None;
         let is_present = commit.epoch == self.epoch && *id == self.id && self.phase == Phase::Member;
-        let mut by_code: BTreeMap<i16, Vec<(TopicPartition, Offset)>> = BTreeMap::new();
+        let mut by_code: SortedMap<i16, Vec<(TopicPartition, Offset)>> = SortedMap::new();
         let mut repeat = false;
         match result {
             Ok(response) => {
                 let metadata = self.cluster().metadata();
-                let offsets: BTreeMap<&TopicPartition, Offset> =
+                let offsets: SortedMap<&TopicPartition, Offset> =
                     commit.offsets.iter().map(|(it, at)| (it, *at)).collect();
                 for topic in &response.topics {
                     // Since version 10, responses have the ids of topics instead of their names.

@@ -1,7 +1,6 @@
 //! The bytes that the members of a classic group exchange through their coordinator: a version, and then the message.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::consumer_protocol_assignment::TopicPartition as Assigned;
 use protocol::messages::consumer_protocol_subscription::TopicPartition as Owned;
 use protocol::messages::join_group_response::JoinGroupResponseMember;
@@ -11,7 +10,7 @@ use protocol::{Bytes, Str, TopicPartition, versioned};
 use super::assignor::Subscriber;
 
 /// What a member tells the leader: its topics, and what it has.
-pub(super) fn subscription(topics: &[Str], owned: &BTreeSet<TopicPartition>, generation: i32) -> Bytes {
+pub(super) fn subscription(topics: &[Str], owned: &SortedSet<TopicPartition>, generation: i32) -> Bytes {
     let owned = by_topic(owned).into_iter();
     write(&ConsumerProtocolSubscription {
         topics: topics.to_vec(),
@@ -23,7 +22,7 @@ pub(super) fn subscription(topics: &[Str], owned: &BTreeSet<TopicPartition>, gen
 
 /// The same with the assignor `sticky`. The member has nothing when it joins, and names its last assignment in the
 /// user data, as Java's does: a list of topics with their partitions, and the generation.
-pub(super) fn sticky_subscription(topics: &[Str], last: &BTreeSet<TopicPartition>, generation: i32) -> Bytes {
+pub(super) fn sticky_subscription(topics: &[Str], last: &SortedSet<TopicPartition>, generation: i32) -> Bytes {
     let last = by_topic(last);
     let mut data = Vec::from((last.len() as i32).to_be_bytes());
     for (topic, partitions) in last {
@@ -58,7 +57,7 @@ fn last_assignment(mut data: &[u8]) -> Option<Vec<TopicPartition>> {
 }
 
 /// What the leader tells a member.
-pub(super) fn assignment(partitions: &BTreeSet<TopicPartition>) -> Bytes {
+pub(super) fn assignment(partitions: &SortedSet<TopicPartition>) -> Bytes {
     let partitions = by_topic(partitions).into_iter();
     write(&ConsumerProtocolAssignment {
         assigned_partitions: partitions
@@ -83,9 +82,9 @@ pub(super) fn subscriber(member: &JoinGroupResponseMember) -> Subscriber {
 }
 
 /// Reads what the leader tells a member. No bytes mean no partitions. `None` if these are no assignment.
-pub(super) fn assigned(bytes: &Bytes) -> Option<BTreeSet<TopicPartition>> {
+pub(super) fn assigned(bytes: &Bytes) -> Option<SortedSet<TopicPartition>> {
     if bytes.is_empty() {
-        return Some(BTreeSet::new());
+        return Some(SortedSet::new());
     }
     let read: ConsumerProtocolAssignment = versioned::read_known(bytes).ok()?;
     Some(read.assigned_partitions.iter().flat_map(|it| listed(&it.topic, &it.partitions)).collect())
@@ -118,7 +117,7 @@ mod tests {
 
     #[test]
     fn what_is_written_reads_back() {
-        let owned: BTreeSet<TopicPartition> =
+        let owned: SortedSet<TopicPartition> =
             [("t", 0), ("t", 2), ("u", 1)].map(|(it, at)| TopicPartition::new(it, at)).into();
         let metadata = subscription(&["t".into(), "u".into()], &owned, 7);
         let member = JoinGroupResponseMember { member_id: "m".into(), metadata, ..Default::default() };
@@ -129,7 +128,7 @@ mod tests {
         assert_eq!(subscriber(&sticky).owned, read.owned);
         assert_eq!(last_assignment(&[0x7f, 0, 0, 0, 0, 1]), None);
         assert_eq!(assigned(&assignment(&owned)), Some(owned));
-        assert_eq!(assigned(&Bytes::new()), Some(BTreeSet::new()));
+        assert_eq!(assigned(&Bytes::new()), Some(SortedSet::new()));
         assert_eq!(assigned(&Bytes::from_static(&[0, 1, 0])), None);
     }
 }

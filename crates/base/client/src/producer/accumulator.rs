@@ -1,9 +1,10 @@
 //! Collects records into batches. Callers put records in, and the sender takes batches out. Nothing here waits.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use instrument::{Timer, TimerKind};
 use protocol::batch::BatchBuilder;
 use protocol::{Monotonic, Now, Str};
@@ -69,7 +70,7 @@ struct Waiting {
 #[derive(Default)]
 struct TopicQueue {
     /// The index of each partition in `Accumulator::partitions`.
-    slots: BTreeMap<i32, usize>,
+    slots: SortedMap<i32, usize>,
     /// The number of partitions; 0 while it is unknown.
     count: i32,
     /// The partitions that have a leader.
@@ -82,10 +83,10 @@ struct TopicQueue {
 pub(super) struct Accumulator {
     config: ClientConfig,
     random: ChaCha8Rng,
-    topics: BTreeMap<Str, TopicQueue>,
+    topics: SortedMap<Str, TopicQueue>,
     pub(super) partitions: Vec<PartitionQueue>,
     /// Invariant: contains the index of every partition that is not idle.
-    pub(super) active: BTreeSet<usize>,
+    pub(super) active: SortedSet<usize>,
     next_number: u64,
     /// Bytes of records without an outcome.
     buffered: usize,
@@ -117,9 +118,9 @@ impl Accumulator {
         Self {
             config,
             random,
-            topics: BTreeMap::new(),
+            topics: SortedMap::new(),
             partitions: Vec::new(),
-            active: BTreeSet::new(),
+            active: SortedSet::new(),
             next_number: 0,
             buffered: 0,
             blocked: VecDeque::new(),
@@ -394,7 +395,7 @@ impl Accumulator {
 }
 
 impl TopicQueue {
-    fn of<'a>(topics: &'a mut BTreeMap<Str, Self>, name: &Str) -> &'a mut Self {
+    fn of<'a>(topics: &'a mut SortedMap<Str, Self>, name: &Str) -> &'a mut Self {
         if !topics.contains_key(name.as_str()) {
             topics.insert(Str::interned(name), Self::default());
         }

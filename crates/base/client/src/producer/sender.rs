@@ -1,10 +1,10 @@
 //! The producer's task. It sends batches to leaders and watches the time; `responses` handles the responses.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::{SortedMap, StableSort};
 use instrument::{Timer, TimerKind};
 use protocol::batch::Codec;
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -101,13 +101,13 @@ pub(super) struct Sender {
     inbox: Inbox<Event>,
     pub(super) sink: Box<dyn FnMut(Delivered) + Send>,
     pub(super) random: ChaCha8Rng,
-    pub(super) in_flight: BTreeMap<u64, InFlight>,
+    pub(super) in_flight: SortedMap<u64, InFlight>,
     next_request: u64,
     /// The number of requests in flight to each node.
-    pub(super) busy: BTreeMap<NodeId, usize>,
+    pub(super) busy: SortedMap<NodeId, usize>,
     /// Until when each node has last told this producer to wait. A request that was made before then would lack the
     /// partitions that become due meanwhile, and those would always come last.
-    pub(super) throttled_until: BTreeMap<NodeId, Wake>,
+    pub(super) throttled_until: SortedMap<NodeId, Wake>,
     flushes: Vec<oneshot::Sender<()>>,
     pub(super) refresh: Refresh,
     pub(super) identity: Identity,
@@ -143,10 +143,10 @@ impl Sender {
             inbox,
             sink,
             random,
-            in_flight: BTreeMap::new(),
+            in_flight: SortedMap::new(),
             next_request: 0,
-            busy: BTreeMap::new(),
-            throttled_until: BTreeMap::new(),
+            busy: SortedMap::new(),
+            throttled_until: SortedMap::new(),
             flushes: Vec::new(),
             refresh: Refresh::default(),
             identity: Identity::default(),
@@ -257,7 +257,7 @@ impl Sender {
             // The cursor also moves while nothing can be sent, so it alone may pass over the same partitions each time.
             let precedence = |slot: &usize| Reverse(accumulator.partitions[*slot].left_out);
             if !slots.is_sorted_by_key(precedence) {
-                slots.sort_by_key(precedence);
+                slots.stable_sort_by_key(precedence);
             }
             for slot in slots.iter().copied() {
                 let queue = &mut accumulator.partitions[slot];
@@ -390,7 +390,7 @@ impl Sender {
         let mut failed = Vec::new();
         let mut bytes = 0;
         let mut again = 0;
-        batches.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+        batches.stable_sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
         let mut index = 0;
         while let Some(sent) = batches.get_mut(index) {
             if let Some(builder) = sent.batch.builder.take() {

@@ -1,5 +1,6 @@
 //! What a member has to tell a leader about the records of one partition.
 
+use collections::StableSort;
 use protocol::Offset;
 
 /// What is to become of a record that a member holds.
@@ -51,7 +52,7 @@ impl Acknowledgements {
     /// In the order of their offsets.
     pub fn batches(&mut self) -> Vec<Batch> {
         self.0.reverse();
-        self.0.sort_by_key(|(offset, _)| *offset);
+        self.0.stable_sort_by_key(|(offset, _)| *offset);
         self.0.dedup_by_key(|(offset, _)| *offset);
         let mut batches = Vec::new();
         for run in self.0.chunk_by(|(one, _), (next, _)| one.plus(1) == *next) {

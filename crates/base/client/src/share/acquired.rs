@@ -1,5 +1,6 @@
 //! Finds the records that belong to a member among the whole batches of a response.
 
+use collections::StableSort;
 use protocol::batch::{AnyBatch, AnyBatches, BatchError, Record};
 use protocol::messages::share_fetch_response::AcquiredRecords;
 use protocol::{Chunks, Monotonic, NodeId, Offset, TopicPartition, Uuid};
@@ -40,7 +41,7 @@ pub(super) struct Found {
 }
 
 pub(super) fn find(bytes: Chunks, ranges: &mut [AcquiredRecords], check_crcs: bool) -> Result<Found, BatchError> {
-    ranges.sort_by_key(|range| range.first_offset);
+    ranges.stable_sort_by_key(|range| range.first_offset);
     let mut found = Found::default();
     for batch in AnyBatches::new(bytes) {
         let mut own = Vec::new();

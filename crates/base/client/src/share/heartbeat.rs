@@ -1,8 +1,8 @@
 //! Membership in a share group: heartbeats bring the assignment, and nothing is ever revoked.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use instrument::{Timer, TimerKind};
 use protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use protocol::{ErrorCode, Monotonic};
@@ -119,7 +119,7 @@ impl ShareConsumer {
         let interval = Duration::from_millis(u64::try_from(response.heartbeat_interval_ms).unwrap_or(0));
         self.membership.next = Wake::after(sent, interval, &HEARTBEAT);
         let Some(assignment) = response.assignment else { return };
-        let mut assigned = BTreeMap::new();
+        let mut assigned = SortedMap::new();
         for topic in assignment.topic_partitions {
             for index in topic.partitions {
                 let partition = PartitionId { topic_id: topic.topic_id, index };

@@ -11,9 +11,10 @@ mod requests;
 mod responses;
 mod session;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::messages::{ShareAcknowledgeResponse, ShareFetchResponse, ShareGroupHeartbeatResponse};
 use protocol::{ErrorCode, Monotonic, NodeId, Offset, Str, TopicPartition};
 use rand_chacha::ChaCha8Rng;
@@ -92,8 +93,8 @@ pub struct ShareConsumer {
     poll_records: usize,
     has_record_limit: bool,
     membership: Membership,
-    assigned: BTreeMap<PartitionId, Attempts>,
-    sessions: BTreeMap<NodeId, Session>,
+    assigned: SortedMap<PartitionId, Attempts>,
+    sessions: SortedMap<NodeId, Session>,
     /// The leader that was last asked for records, and whether it has yet to respond.
     last_fetched: NodeId,
     is_fetching: bool,
@@ -131,8 +132,8 @@ impl ShareConsumer {
             poll_records: 500,
             has_record_limit: false,
             membership: Membership::default(),
-            assigned: BTreeMap::new(),
-            sessions: BTreeMap::new(),
+            assigned: SortedMap::new(),
+            sessions: SortedMap::new(),
             last_fetched: NodeId::NONE,
             is_fetching: false,
             buffered: VecDeque::new(),

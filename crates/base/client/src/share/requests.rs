@@ -1,7 +1,6 @@
 //! Decides which leader gets a ShareFetch or a ShareAcknowledge, and when to ask for metadata.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::{ErrorCode, Monotonic, NodeId};
 
 use super::session::PartitionId;
@@ -20,7 +19,7 @@ impl ShareConsumer {
     pub(super) fn ask_leaders(&mut self, now: Monotonic, wants_records: bool) -> Wake {
         let metadata = self.cluster.metadata();
         let mut wake_at = Wake::NEVER;
-        let mut wanted: BTreeMap<NodeId, BTreeSet<PartitionId>> = BTreeMap::new();
+        let mut wanted: SortedMap<NodeId, SortedSet<PartitionId>> = SortedMap::new();
         if wants_records {
             for (partition, attempts) in &self.assigned {
                 let Some(leader) = leader_of(&metadata, *partition) else {
@@ -43,7 +42,7 @@ impl ShareConsumer {
             }
         }
         // Leaders take turns at being the first.
-        ready.sort_by_key(|node| *node <= self.last_fetched);
+        ready.stable_sort_by_key(|node| *node <= self.last_fetched);
         for node in ready {
             self.give_up_unsendable(node, &metadata);
             self.ask_leader(node, wanted.remove(&node).unwrap_or_default());
@@ -66,7 +65,7 @@ impl ShareConsumer {
         }
     }
 
-    fn ask_leader(&mut self, node: NodeId, wanted: BTreeSet<PartitionId>) {
+    fn ask_leader(&mut self, node: NodeId, wanted: SortedSet<PartitionId>) {
         let session = self.sessions.entry(node).or_default();
         let Some(channel) = self.cluster.channel(node) else { return session.reset() };
         let config = self.cluster.config();

@@ -1,8 +1,8 @@
 //! A member's share session with one broker, and the requests in it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
+use collections::{SortedMap, SortedSet};
 use protocol::Uuid;
 use protocol::messages::share_acknowledge_request::{self, AcknowledgePartition, AcknowledgeTopic};
 use protocol::messages::share_fetch_request::{self, FetchPartition, FetchTopic, ForgottenTopic};
@@ -22,14 +22,14 @@ pub(super) struct PartitionId {
     pub index: i32,
 }
 
-pub(super) type ByPartition = BTreeMap<PartitionId, Acknowledgements>;
+pub(super) type ByPartition = SortedMap<PartitionId, Acknowledgements>;
 
 #[derive(Default)]
 pub(super) struct Session {
     /// That of the next request.
     epoch: i32,
     /// Those that the broker fetches from.
-    pub partitions: BTreeSet<PartitionId>,
+    pub partitions: SortedSet<PartitionId>,
     /// They wait for the user's next poll or commit.
     pub noted: ByPartition,
     /// They go with the next request.
@@ -75,9 +75,9 @@ impl Session {
     }
 
     /// A request after which the session has these partitions. It names only the changes.
-    pub fn fetch(&mut self, wanted: BTreeSet<PartitionId>) -> ShareFetchRequest {
+    pub fn fetch(&mut self, wanted: SortedSet<PartitionId>) -> ShareFetchRequest {
         let mut request = ShareFetchRequest::default();
-        let named = BTreeSet::from_iter(wanted.difference(&self.partitions).chain(self.due.keys()).copied());
+        let named = SortedSet::from_iter(wanted.difference(&self.partitions).chain(self.due.keys()).copied());
         for (topic_id, indexes) in by_topic(&named) {
             let mut partitions = Vec::new();
             for index in indexes {
@@ -136,8 +136,8 @@ impl Session {
     }
 }
 
-fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a PartitionId>) -> BTreeMap<Uuid, Vec<i32>> {
-    let mut topics: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
+fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a PartitionId>) -> SortedMap<Uuid, Vec<i32>> {
+    let mut topics: SortedMap<Uuid, Vec<i32>> = SortedMap::new();
     for partition in partitions {
         topics.entry(partition.topic_id).or_default().push(partition.index);
     }

@@ -6,8 +6,7 @@
 
 mod coordinator;
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use protocol::messages::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
 use protocol::messages::{
@@ -49,7 +48,7 @@ pub struct TransactionalProducer {
     /// Whether the coordinator may know of the present transaction.
     has_begun: bool,
     /// Version 1: the partitions of the present transaction.
-    added: BTreeSet<TopicPartition>,
+    added: SortedSet<TopicPartition>,
     error: Option<TransactionError>,
     /// The number of transactions that have ended.
     ended: u32,
@@ -85,7 +84,7 @@ impl TransactionalProducer {
             group: None,
             identity: (-1, -1),
             has_begun: false,
-            added: BTreeSet::new(),
+            added: SortedSet::new(),
             error: None,
             ended: 0,
         };

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::Chunks;
 use protocol::run_time::nanos;
 use rand_chacha::ChaCha8Rng;
@@ -22,7 +23,7 @@ pub(crate) struct Device {
     pub profile: DiskProfile,
     pub slowed: Vec<(FaultId, SlowDisk)>,
     pub names: Names,
-    pub files: BTreeMap<u64, File>,
+    pub files: SortedMap<u64, File>,
     pub next_file: u64,
     pub next_ticket: u64,
     /// Handles with an older number belong to a process that has ended.
@@ -54,7 +55,7 @@ impl Device {
             profile,
             slowed: Vec::new(),
             names: Names::default(),
-            files: BTreeMap::new(),
+            files: SortedMap::new(),
             next_file: 1,
             next_ticket: 1,
             handles: 0,

@@ -4,9 +4,9 @@
 //! directory makes the changes to that directory durable, and the changes on which these depend. All other changes
 //! become durable by themselves after [`WRITE_BACK`].
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
+use collections::{SortedMap, SortedSet, StableSort};
 use runtime::DirEntry;
 
 /// The age at which changes become durable without an fsync, in ns.
@@ -21,14 +21,14 @@ pub(crate) enum Node {
 #[derive(Clone, Default)]
 pub(crate) struct Names {
     /// The files and directories by path, without the root.
-    now: BTreeMap<String, Node>,
+    now: SortedMap<String, Node>,
     /// The changes that are not durable, by number, with the oldest first.
-    pending: BTreeMap<u64, Change>,
+    pending: SortedMap<u64, Change>,
     next_change: u64,
     /// The pending changes that no fsync covers, by directory.
-    unsealed: BTreeMap<String, BTreeSet<u64>>,
+    unsealed: SortedMap<String, SortedSet<u64>>,
     /// The pending changes that an fsync covers, by the number of that fsync.
-    sealed: BTreeMap<u64, Vec<u64>>,
+    sealed: SortedMap<u64, Vec<u64>>,
 }
 
 #[derive(Clone)]
@@ -111,7 +111,7 @@ impl Names {
         for dir in change.dirs() {
             match self.unsealed.get_mut(dir) {
                 Some(known) => known.insert(self.next_change),
-                None => self.unsealed.insert(dir.to_owned(), BTreeSet::from([self.next_change])).is_none(),
+                None => self.unsealed.insert(dir.to_owned(), SortedSet::from([self.next_change])).is_none(),
             };
         }
         self.pending.insert(self.next_change, change);
@@ -190,7 +190,7 @@ impl Names {
                 Node::File(id) => DirEntry { name: below[prefix..].to_owned(), is_dir: false, len: len(id) },
             })
             .collect();
-        entries.sort();
+        entries.stable_sort();
         Ok(entries)
     }
 
@@ -220,7 +220,7 @@ impl Names {
         // earlier fsync covers a change, it also covers everything on which that change depends.
         let mut reached = self.unsealed.get(path).cloned().unwrap_or_default();
         // Each directory is searched once, at the newest change that leads to it.
-        let mut met = BTreeSet::from([path.to_owned()]);
+        let mut met = SortedSet::from([path.to_owned()]);
         while let Some(number) = reached.pop_last() {
             let dirs: Vec<String> = self.pending[&number].dirs().map(str::to_owned).collect();
             for dir in dirs {
@@ -240,7 +240,7 @@ impl Names {
     pub fn complete_sync(&mut self, ticket: u64) -> Vec<u64> {
         let later = self.sealed.split_off(&(ticket + 1));
         let mut numbers: Vec<u64> = std::mem::replace(&mut self.sealed, later).into_values().flatten().collect();
-        numbers.sort_unstable();
+        numbers.stable_sort();
         let mut files = Vec::new();
         for change in numbers.into_iter().filter_map(|number| self.pending.remove(&number)) {
             files.extend(change.files());
@@ -288,7 +288,7 @@ impl Names {
         }
     }
 
-    fn forget_pending(&mut self) -> BTreeMap<u64, Change> {
+    fn forget_pending(&mut self) -> SortedMap<u64, Change> {
         self.unsealed.clear();
         self.sealed.clear();
         std::mem::take(&mut self.pending)

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use collections::SortedMap;
 use rand_chacha::ChaCha8Rng;
 use runtime::cause::Cause;
 
@@ -44,8 +45,7 @@ impl Device {
         self.boot += 1;
         let old = self.names.take_old(now);
         self.forget(old);
-        let paths: std::collections::BTreeMap<u64, String> =
-            self.names.files().map(|(path, id)| (id, path.to_owned())).collect();
+        let paths: SortedMap<u64, String> = self.names.files().map(|(path, id)| (id, path.to_owned())).collect();
         let zero_tail = self.troubles.zero_tail();
         let files = &mut self.files;
         let rng = &mut self.rng;

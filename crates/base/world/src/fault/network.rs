@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use collections::SortedSet;
 use protocol::ApiKey;
 use runtime::Frame;
 
@@ -32,7 +33,7 @@ impl Link {
 
     /// All pairs of sender and receiver that are different hosts.
     pub(crate) fn pairs(&self) -> Vec<(HostId, HostId)> {
-        let mut pairs = std::collections::BTreeSet::new();
+        let mut pairs = SortedSet::new();
         for &from in &self.from {
             for &to in self.to.iter().filter(|to| **to != from) {
                 pairs.insert((from, to));

@@ -3,8 +3,9 @@
 //! This decides times only. Pages that were written back are not durable before an fsync: a drive may still have them
 //! in its own cache.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
+use collections::SortedMap;
 use rand_chacha::ChaCha8Rng;
 
 use crate::hardware::hiccups::Hiccups;
@@ -30,7 +31,7 @@ pub(crate) struct Drive {
     profile: DriveProfile,
     pub transfers: Station,
     pub syncs: Station,
-    files: BTreeMap<FileKey, Pages>,
+    files: SortedMap<FileKey, Pages>,
     /// Files with the time at which they became dirty, the oldest first. Invariant: has every dirty file.
     aging: VecDeque<(u64, FileKey)>,
     /// The bytes that processes have written. Invariant: `taken == written + dirty`.
@@ -50,7 +51,7 @@ impl Drive {
     pub fn new(profile: DriveProfile, rng: ChaCha8Rng) -> Self {
         let transfers = Station::new(1);
         let syncs = Station::new(profile.queue);
-        let files = BTreeMap::new();
+        let files = SortedMap::new();
         let aging = VecDeque::new();
         Self {
             profile,

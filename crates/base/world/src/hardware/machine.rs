@@ -1,7 +1,8 @@
 //! The machines of a world, and the hosts on them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
+use collections::SortedMap;
 use runtime::Work;
 
 use crate::hardware::cores::{Cores, Lane, Threads};
@@ -77,7 +78,7 @@ pub(crate) struct Hardware {
     pub machines: Vec<Machine>,
     /// By host: the index of its machine, and its threads.
     pub places: Vec<Option<(usize, Threads)>>,
-    pub lanes: BTreeMap<u64, Lane>,
+    pub lanes: SortedMap<u64, Lane>,
     pub next_lane: u64,
     pub polling: Option<Polling>,
     pub totals: Totals,

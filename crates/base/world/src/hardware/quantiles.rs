@@ -76,6 +76,8 @@ impl Quantiles {
 
 #[cfg(test)]
 mod tests {
+    use collections::StableSort;
+
     use super::*;
 
     #[test]
@@ -83,7 +85,7 @@ mod tests {
         let table = Quantiles::lognormal(1_600, 9_000).unwrap();
         let mut rng = crate::streams::stream(1, "table");
         let mut drawn: Vec<u64> = (0..200_000).map(|_| table.draw(&mut rng)).collect();
-        drawn.sort_unstable();
+        drawn.stable_sort();
         assert!(drawn[100_000].abs_diff(1_600) < 16 && drawn[198_000].abs_diff(9_000) < 200);
 
         let table = Quantiles::new(vec![(200_000, 10), (600_000, 1_000)]).unwrap();

@@ -1,8 +1,10 @@
 //! The ports of a host, its listeners, and its attempts to connect.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::task::Waker;
+
+use collections::{SortedMap, SortedSet};
 
 use crate::ids::{FaultId, HostId};
 use crate::net::ids::ConnId;
@@ -37,9 +39,9 @@ pub(crate) struct Listening {
 /// The ports of a host.
 #[derive(Default)]
 pub(crate) struct HostNet {
-    pub listeners: BTreeMap<u16, Listening>,
+    pub listeners: SortedMap<u16, Listening>,
     /// The local ports of connections that this host has opened.
-    pub ephemeral: BTreeSet<u16>,
+    pub ephemeral: SortedSet<u16>,
     pub next_ephemeral: u16,
     pub next_listener: u64,
     /// Faults that refuse every new connection from other hosts.

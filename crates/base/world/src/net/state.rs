@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
+
 use crate::ids::HostId;
 use crate::net::aim::Aim;
 use crate::net::buffers::HostBuffers;
@@ -56,11 +58,11 @@ pub(crate) struct Net {
     pub links: Links,
     /// Faults that wait for frames.
     pub aims: Vec<Aim>,
-    pub attempts: BTreeMap<u64, Attempt>,
+    pub attempts: SortedMap<u64, Attempt>,
     pub next_attempt: u64,
     pub tcp: TcpProfile,
     /// Of the hosts that do not leave them to the kernel.
-    pub buffers: BTreeMap<HostId, HostBuffers>,
+    pub buffers: SortedMap<HostId, HostBuffers>,
     /// By sender and receiver, once somebody has asked for it.
     pub carried: Option<BTreeMap<(HostId, HostId), Carried>>,
 }
@@ -84,10 +86,10 @@ impl Net {
             free: Vec::new(),
             links: Links::new(link),
             aims: Vec::new(),
-            attempts: BTreeMap::new(),
+            attempts: SortedMap::new(),
             next_attempt: 0,
             tcp,
-            buffers: BTreeMap::new(),
+            buffers: SortedMap::new(),
             carried: None,
         }
     }

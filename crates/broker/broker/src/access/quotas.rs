@@ -1,10 +1,10 @@
 //! What each client has used of its quotas at this node.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::SortedMap;
 use config::Config;
 use protocol::{Monotonic, Str};
 use runtime::{Env, lock};
@@ -41,7 +41,7 @@ pub struct ClientQuotas {
 
 #[derive(Default)]
 struct Used {
-    accounts: BTreeMap<(Key, Account), (Rate, Option<Bucket>)>,
+    accounts: SortedMap<(Key, Account), (Rate, Option<Bucket>)>,
     next_sweep: Monotonic,
 }
 

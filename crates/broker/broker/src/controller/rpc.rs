@@ -5,6 +5,7 @@
 
 use std::pin::Pin;
 
+use collections::StableSort;
 use config::Voter;
 use metadata::controller::{AccessChange, Request, Response};
 use protocol::messages::describe_cluster_response::DescribeClusterBroker;
@@ -169,7 +170,7 @@ impl Rpc {
                 ..Default::default()
             })
             .collect();
-        controllers.sort_by_key(|controller| controller.broker_id);
+        controllers.stable_sort_by_key(|controller| controller.broker_id);
         DescribeClusterResponse {
             endpoint_type: CONTROLLERS,
             cluster_id: self.cluster_id.clone(),

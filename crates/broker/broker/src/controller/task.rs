@@ -1,9 +1,9 @@
 //! The task that hosts the machine of the controller.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use collections::SortedMap;
 use config::Config;
 use metadata::controller::{
     self as machine, AccessChange, Draft, Effect, Effects, Event, Replies, Request, RequestId, Response, bootstrap,
@@ -144,7 +144,7 @@ pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> 
         env: env.clone(),
         machine: if config.conduct().is_kafka() { machine.like_kafka() } else { machine },
         quorum: None,
-        requesters: BTreeMap::new(),
+        requesters: SortedMap::new(),
         next_id: 0,
         replies: Replies::default(),
         access_changes: Replies::default(),
@@ -164,7 +164,7 @@ struct Driver {
     machine: Controller,
     quorum: Option<quorum::Handle>,
     /// The receiver of each response that is not sent yet.
-    requesters: BTreeMap<RequestId, oneshot::Sender<Response>>,
+    requesters: SortedMap<RequestId, oneshot::Sender<Response>>,
     next_id: u64,
     replies: Replies<(RequestId, Response)>,
     access_changes: Replies<oneshot::Sender<()>>,

@@ -1,7 +1,6 @@
 //! AlterPartition: one request carries all waiting changes, and only one request is in flight.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use metadata::LeaderRecovery;
 use protocol::messages::alter_partition_request::{AlterPartitionRequest, BrokerState, PartitionData, TopicData};
 use protocol::messages::alter_partition_response::{self, AlterPartitionResponse};
@@ -31,7 +30,7 @@ impl std::fmt::Debug for IsrChange {
 
 /// Sends the changes that arrive, until no shard can send any more.
 pub async fn run(node: NodeId, shared: Shared, mut channel: ControllerChannel, mut inbox: Inbox<IsrChange>) {
-    let mut waiting: BTreeMap<TopicIdPartition, IsrChange> = BTreeMap::new();
+    let mut waiting: SortedMap<TopicIdPartition, IsrChange> = SortedMap::new();
     loop {
         if waiting.is_empty() {
             match inbox.recv().await {
@@ -66,14 +65,18 @@ pub async fn run(node: NodeId, shared: Shared, mut channel: ControllerChannel, m
     }
 }
 
-fn add(waiting: &mut BTreeMap<TopicIdPartition, IsrChange>, alter: IsrChange) {
+fn add(waiting: &mut SortedMap<TopicIdPartition, IsrChange>, alter: IsrChange) {
     if let Some(older) = waiting.insert(alter.partition, alter) {
         (older.done)(AlterResponse::Unknown);
     }
 }
 
-fn request(node: NodeId, epoch: BrokerEpoch, waiting: &BTreeMap<TopicIdPartition, IsrChange>) -> AlterPartitionRequest {
-    let mut topics: BTreeMap<Uuid, TopicData> = BTreeMap::new();
+fn request(
+    node: NodeId,
+    epoch: BrokerEpoch,
+    waiting: &SortedMap<TopicIdPartition, IsrChange>,
+) -> AlterPartitionRequest {
+    let mut topics: SortedMap<Uuid, TopicData> = SortedMap::new();
     for (id, alter) in waiting {
         let member = |(member, fetched): &(NodeId, BrokerEpoch)| BrokerState {
             broker_id: member.0,
@@ -99,8 +102,8 @@ fn request(node: NodeId, epoch: BrokerEpoch, waiting: &BTreeMap<TopicIdPartition
     }
 }
 
-fn respond(waiting: BTreeMap<TopicIdPartition, IsrChange>, response: &AlterPartitionResponse) {
-    let mut responses: BTreeMap<TopicIdPartition, AlterResponse> = BTreeMap::new();
+fn respond(waiting: SortedMap<TopicIdPartition, IsrChange>, response: &AlterPartitionResponse) {
+    let mut responses: SortedMap<TopicIdPartition, AlterResponse> = SortedMap::new();
     if response.error_code == 0 {
         for topic in &response.topics {
             for partition in &topic.partitions {
@@ -159,7 +162,7 @@ mod tests {
     #[test]
     fn a_newer_change_replaces_the_older_one() {
         let outcomes = Outcomes::default();
-        let mut waiting = BTreeMap::new();
+        let mut waiting = SortedMap::new();
         add(&mut waiting, wish(0, 7, &outcomes));
         add(&mut waiting, wish(0, 8, &outcomes));
         assert_eq!(*outcomes.lock().expect("one thread"), [(0, AlterResponse::Unknown)]);
@@ -173,7 +176,7 @@ mod tests {
     #[test]
     fn each_change_gets_exactly_one_outcome() {
         let outcomes = Outcomes::default();
-        let mut waiting = BTreeMap::new();
+        let mut waiting = SortedMap::new();
         for partition in 0..5 {
             add(&mut waiting, wish(partition, 7, &outcomes));
         }

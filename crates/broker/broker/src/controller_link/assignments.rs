@@ -2,10 +2,10 @@
 //!
 //! Nobody waits for a response: a shard sees the outcome in the metadata, and asks again whenever those are wrong.
 
-use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::messages::AssignReplicasToDirsRequest;
 use protocol::messages::assign_replicas_to_dirs_request::{DirectoryData, PartitionData, TopicData};
 use protocol::{ErrorCode, Monotonic, NodeId, TopicIdPartition, Uuid};
@@ -52,7 +52,7 @@ impl Assignments {
 
 impl Sender {
     async fn run(mut self, env: Env) {
-        let mut waiting = BTreeMap::new();
+        let mut waiting = SortedMap::new();
         let mut warning = Throttle::default();
         loop {
             if waiting.is_empty() {
@@ -83,8 +83,8 @@ impl Sender {
         }
     }
 
-    fn request(&self, waiting: &BTreeMap<TopicIdPartition, Uuid>) -> AssignReplicasToDirsRequest {
-        let mut by_directory: BTreeMap<Uuid, BTreeMap<Uuid, Vec<PartitionData>>> = BTreeMap::new();
+    fn request(&self, waiting: &SortedMap<TopicIdPartition, Uuid>) -> AssignReplicasToDirsRequest {
+        let mut by_directory: SortedMap<Uuid, SortedMap<Uuid, Vec<PartitionData>>> = SortedMap::new();
         for (id, directory) in waiting.iter().take(REPLICAS_MAX) {
             let partitions = by_directory.entry(*directory).or_default().entry(id.topic_id).or_default();
             partitions.push(PartitionData { partition_index: id.partition, ..Default::default() });

@@ -4,9 +4,9 @@
 //! to the leader that is then known. A timeout also closes the connection: otherwise the next request would have to
 //! wait for TCP's retransmissions.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use config::{Config, Voter};
 use instrument::{Timer, TimerKind};
 use protocol::{ApiKey, Monotonic, NodeId, Request, Str};
@@ -76,7 +76,7 @@ pub enum Attempt<M> {
 pub struct ControllerChannel {
     env: Env,
     quorum: quorum::Handle,
-    addresses: BTreeMap<NodeId, Address>,
+    addresses: SortedMap<NodeId, Address>,
     options: ControllerOptions,
     current: Option<(NodeId, Channel)>,
 }

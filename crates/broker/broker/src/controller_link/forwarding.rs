@@ -1,11 +1,11 @@
 //! Forwards requests that only the controller may respond. They travel in an Envelope, one at a time, and so do the
 //! topics that this broker creates because clients asked for them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use instrument::Scale;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::{EnvelopeRequest, ResponseHeader};
@@ -92,7 +92,7 @@ pub enum Message {
 
 /// The names of topics that are being created, so that no second request is sent for them.
 #[derive(Clone, Debug, Default)]
-pub struct Creating(Arc<Mutex<BTreeSet<Str>>>);
+pub struct Creating(Arc<Mutex<SortedSet<Str>>>);
 
 impl Creating {
     /// Marks `names` as being created, and returns those that were not marked before.
@@ -134,7 +134,7 @@ pub async fn run(
     auto: AutoTopics,
     mut inbox: Inbox<Message>,
 ) {
-    let mut warnings = BTreeMap::<_, Throttle>::new();
+    let mut warnings = SortedMap::<_, Throttle>::new();
     while let Some(message) = inbox.recv().await {
         let forward = match message {
             Message::Forward(forward) => forward,

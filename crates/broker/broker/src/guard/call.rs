@@ -1,7 +1,6 @@
 //! A request on its way to its handler.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::{Decoder, ErrorCode, Message, Request};
 use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
@@ -44,7 +43,7 @@ impl Call<'_> {
         if decisions.iter().all(Result::is_ok) {
             return self.pass();
         }
-        let mut by_code = BTreeMap::<i16, Vec<usize>>::new();
+        let mut by_code = SortedMap::<i16, Vec<usize>>::new();
         for (index, decision) in decisions.iter().enumerate() {
             by_code.entry(decision.err().map_or(0, ErrorCode::code)).or_default().push(index);
         }

@@ -1,7 +1,6 @@
 //! The rights on groups and their offsets.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::consumer_group_describe_response::DescribedGroup;
 use protocol::messages::offset_fetch_response::{OffsetFetchResponsePartition, OffsetFetchResponsePartitions};
 use protocol::messages::{
@@ -72,7 +71,7 @@ pub fn fetch_offsets(call: &Call<'_>) -> Guarded {
         call.rights.need(Describe, Group, &request.group_id)?;
     }
     let is_one_whole = request.topics.is_none();
-    let whole: BTreeSet<Str> =
+    let whole: SortedSet<Str> =
         request.groups.iter().filter(|it| it.topics.is_none()).map(|it| it.group_id.clone()).collect();
     let response = call.each(
         request,

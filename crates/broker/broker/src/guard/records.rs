@@ -1,7 +1,6 @@
 //! The rights on topics and their records.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::batch::single;
 use protocol::messages::metadata_response::MetadataResponseTopic;
 use protocol::messages::{
@@ -69,7 +68,7 @@ pub fn producers(call: &Call<'_>) -> Guarded {
 pub fn hide_topics(rights: &Rights, request: &MetadataRequest, Outcome { response, to_create }: &mut Outcome) {
     let named = request.topics.as_deref().unwrap_or_default();
     let by_id = named.iter().any(|it| !it.topic_id.is_zero());
-    let missing: BTreeSet<_> = to_create.drain(..).collect();
+    let missing: SortedSet<_> = to_create.drain(..).collect();
     let keeps_all = !named.is_empty() || instrument::planted!(metadata_lists_hidden);
     response.topics.retain(|topic| keeps_all || topic.name.as_ref().is_some_and(|name| rights.sees_topic(name)));
     for topic in &mut response.topics {

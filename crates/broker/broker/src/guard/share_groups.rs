@@ -1,7 +1,6 @@
 //! The rights on share groups and their offsets.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponsePartition;
 use protocol::messages::share_group_describe_response::DescribedGroup;
 use protocol::messages::{
@@ -47,7 +46,7 @@ pub fn describe(call: &Call<'_>) -> Guarded {
 /// A topic that the client may not describe is refused if the request names it, and left out otherwise.
 pub fn describe_offsets(call: &Call<'_>) -> Guarded {
     let request: DescribeShareGroupOffsetsRequest = call.read()?;
-    let whole: BTreeSet<Str> =
+    let whole: SortedSet<Str> =
         request.groups.iter().filter(|it| it.topics.is_none()).map(|it| it.group_id.clone()).collect();
     let response = call.each(
         request,

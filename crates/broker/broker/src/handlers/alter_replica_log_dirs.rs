@@ -1,7 +1,6 @@
 //! AlterReplicaLogDirs: a client wants replicas of this broker in other log directories (KIP-113).
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
@@ -22,7 +21,7 @@ const NAME_MAX: usize = 215;
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: AlterReplicaLogDirsRequest) -> ServiceResponse {
     let entries = entries(broker);
     // If the request names a partition twice, the last directory counts.
-    let mut wanted: BTreeMap<&Str, BTreeMap<i32, Option<&Entry>>> = BTreeMap::new();
+    let mut wanted: SortedMap<&Str, SortedMap<i32, Option<&Entry>>> = SortedMap::new();
     for dir in &request.dirs {
         let entry = entries.iter().find(|entry| *entry.path == *dir.path);
         for topic in &dir.topics {

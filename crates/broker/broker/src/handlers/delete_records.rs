@@ -1,9 +1,9 @@
 //! DeleteRecords: deletes all records below an offset. The response is sent when no live replica has them any more, or
 //! when the time to wait for followers is over; records that were deleted until then stay deleted.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use protocol::{ErrorCode, Offset, Str, Uuid};
@@ -26,7 +26,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: DeleteRe
     let requested = request.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|requested| ((&topic.name, requested.partition_index), requested.offset))
     });
-    let mut offsets: BTreeMap<(&Str, i32), i64> = requested.collect();
+    let mut offsets: SortedMap<(&Str, i32), i64> = requested.collect();
     let mut partitions: Vec<Deleted> = Vec::new();
     let mut requests = ShardRequests::new(&broker.shards);
     for topic in &request.topics {

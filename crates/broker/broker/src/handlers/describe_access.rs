@@ -1,8 +1,7 @@
 //! DescribeAcls, DescribeClientQuotas and DescribeUserScramCredentials, from this node's image.
 
-use std::collections::BTreeMap;
-
 use ::metadata::Access;
+use collections::SortedMap;
 use protocol::messages::delete_acls_request::DeleteAclsFilter;
 use protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use protocol::messages::describe_client_quotas_request::ComponentData;
@@ -109,7 +108,7 @@ fn problem_of(wanted: &[ComponentData]) -> Option<(ErrorCode, &'static str)> {
 }
 
 pub fn users(access: &Access, request: &DescribeUserScramCredentialsRequest) -> DescribeUserScramCredentialsResponse {
-    let mut times = BTreeMap::<&Str, usize>::new();
+    let mut times = SortedMap::<&Str, usize>::new();
     for user in request.users.iter().flatten() {
         *times.entry(&user.name).or_default() += 1;
     }

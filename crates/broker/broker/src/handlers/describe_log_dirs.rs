@@ -1,8 +1,8 @@
 //! DescribeLogDirs: the log directories of this broker, the sizes of their logs, and the sizes of the volumes.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use collections::{SortedMap, SortedSet};
 use protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
@@ -75,13 +75,13 @@ fn describe(
     logs: Vec<PlacedLog>,
 ) {
     let bytes = |bytes: Option<u64>| bytes.map_or(-1, |bytes| i64::try_from(bytes).unwrap_or(i64::MAX));
-    let requested: Option<BTreeSet<(&Str, i32)>> = request.topics.as_ref().map(|topics| {
+    let requested: Option<SortedSet<(&Str, i32)>> = request.topics.as_ref().map(|topics| {
         topics.iter().flat_map(|topic| topic.partitions.iter().map(move |index| (&topic.topic, *index))).collect()
     });
     let wanted = |PlacedLog { size, .. }: &PlacedLog| {
         requested.as_ref().is_none_or(|requested| requested.contains(&(&size.name.topic, size.name.partition)))
     };
-    let mut topics: BTreeMap<Str, BTreeMap<i32, DescribeLogDirsPartition>> = BTreeMap::new();
+    let mut topics: SortedMap<Str, SortedMap<i32, DescribeLogDirsPartition>> = SortedMap::new();
     for PlacedLog { size, is_future, .. } in logs.into_iter().filter(wanted) {
         let partition = DescribeLogDirsPartition {
             partition_index: size.name.partition,
@@ -92,7 +92,7 @@ fn describe(
         };
         topics.entry(size.name.topic).or_default().insert(size.name.partition, partition);
     }
-    let topic = |(name, partitions): (Str, BTreeMap<i32, DescribeLogDirsPartition>)| DescribeLogDirsTopic {
+    let topic = |(name, partitions): (Str, SortedMap<i32, DescribeLogDirsPartition>)| DescribeLogDirsTopic {
         name,
         partitions: partitions.into_values().collect(),
         ..Default::default()

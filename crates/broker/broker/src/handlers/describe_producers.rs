@@ -1,8 +1,7 @@
 //! DescribeProducers: the producers that have written to a partition, as one replica knows them (KIP-664). Any replica
 //! responds.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::describe_producers_response::{PartitionResponse, TopicResponse};
 use protocol::messages::{DescribeProducersRequest, DescribeProducersResponse};
 use protocol::{ErrorCode, Uuid};
@@ -24,7 +23,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &Describ
     // For each request, the indexes of its topic and its partition in the response.
     let mut indexes = Vec::new();
     let mut requests = ShardRequests::new(&broker.shards);
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for topic in &request.topics {
         let mut partitions = Vec::new();
         for index in &topic.partition_indexes {

@@ -1,7 +1,6 @@
 //! DescribeTopicPartitions (KIP-966): topics and partitions in the order of their names, one page at a time.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use metadata::{Image, TopicImage};
 use protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
@@ -34,7 +33,7 @@ pub(crate) fn handle_as(
     let all = request.topics.is_empty();
     let from = request.cursor.as_ref();
     let at_or_behind = |name: &&Str| from.is_none_or(|cursor| **name >= cursor.topic_name);
-    let names: BTreeSet<Str> = if all {
+    let names: SortedSet<Str> = if all {
         image
             .topics()
             .map(|topic| &topic.name)

@@ -1,7 +1,6 @@
 //! ListOffsets: the start and the end of a log, and offsets by time.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use protocol::{ErrorCode, LeaderEpoch, Timestamp, Uuid};
@@ -35,7 +34,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
     };
     let leader_only = request.replica_id != DEBUGGING;
     let mut partitions: Vec<PartitionOutcome<ListedOffset>> = Vec::new();
-    let mut indexes = BTreeMap::new();
+    let mut indexes = SortedMap::new();
     let mut requests = ShardRequests::new(&broker.shards);
     let mut by_time = Vec::new();
     for topic in &request.topics {

@@ -1,9 +1,8 @@
 //! Metadata: brokers, topics, partitions and leaders, from this broker's own image, which may lag behind the
 //! controller's.
 
-use std::collections::BTreeSet;
-
 use ::metadata::{Image, PartitionRegistration, TopicImage};
+use collections::SortedSet;
 use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
 use protocol::messages::{MetadataRequest, MetadataResponse};
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
@@ -67,7 +66,7 @@ pub fn handle(image: &Image, requester: Requester<'_>, request: &MetadataRequest
                 }
             } else {
                 // If the request names any topic by its id, only ids count, and the response contains no names.
-                let ids: BTreeSet<Uuid> =
+                let ids: SortedSet<Uuid> =
                     topics.iter().map(|topic| topic.topic_id).filter(|id| !id.is_zero()).collect();
                 for id in ids {
                     lookup.by_id(id);
@@ -82,7 +81,7 @@ pub fn handle(image: &Image, requester: Requester<'_>, request: &MetadataRequest
         }
         Some(topics) => {
             let may_create = requester.auto_create && (requester.version < 4 || request.allow_auto_topic_creation);
-            let mut seen = BTreeSet::new();
+            let mut seen = SortedSet::new();
             for name in topics.iter().filter_map(|topic| topic.name.as_ref()) {
                 if seen.insert(name) {
                     lookup.by_name(name, may_create);

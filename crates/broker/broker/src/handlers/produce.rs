@@ -7,10 +7,10 @@
 //! The shards check the sequence numbers of idempotent producers, which their logs know. A release without transactions
 //! refuses their batches.
 
-use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
+use collections::SortedMap;
 use futures_util::future::{Either, select};
 use instrument::Scale;
 use protocol::batch::{Batch, Codec, Invalid, QuickCheck, Rules, TimestampType, single, validate, validate_if_quick};
@@ -161,7 +161,7 @@ impl Producing {
     fn take(&mut self, request: ProduceRequest, requests: &mut ShardRequests<ProducePart>) {
         let image = self.broker.image.load();
         let by_id = self.context.api_version >= 13;
-        let mut indexes = BTreeMap::new();
+        let mut indexes = SortedMap::new();
         let mut transactional = false;
         let has_id = request.transactional_id.is_some();
         let joins = self.context.api_version >= 12;
@@ -361,7 +361,7 @@ impl Producing {
         self.observe(&image);
         let version = self.context.api_version;
         let mut response = ProduceResponse { responses: Vec::with_capacity(1), ..ProduceResponse::default() };
-        let mut endpoints = BTreeMap::new();
+        let mut endpoints = SortedMap::new();
         for part in &self.partitions {
             let mut result = part.response();
             if version < 11 && result.error_code == ErrorCode::TransactionAbortable.code() {

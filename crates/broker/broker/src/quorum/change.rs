@@ -1,5 +1,6 @@
 //! A change of the voters with their endpoints, and why one fails.
 
+use collections::StableSort;
 use protocol::ErrorCode;
 use protocol::messages::VotersRecord;
 use raft::{ChangeRefusal, VoterChange, VoterKey};
@@ -29,7 +30,7 @@ impl Change {
             Self::Add(entry) | Self::Update(entry) => {
                 record.voters.retain(|voter| voter.voter_id != entry.voter_id);
                 record.voters.push(entry);
-                record.voters.sort_by_key(|voter| voter.voter_id);
+                record.voters.stable_sort_by_key(|voter| voter.voter_id);
             }
         }
     }

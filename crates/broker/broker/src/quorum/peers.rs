@@ -1,9 +1,9 @@
 //! The connections to other controllers: one for each, made with the first request. Responses go to the inbox of the
 //! quorum.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use instrument::{Timer, TimerKind};
 use protocol::NodeId;
 use raft::{Correlation, Failure, Request, Response};
@@ -27,7 +27,7 @@ pub struct Peers {
     post: Post<Message>,
     options: ChannelOptions,
     /// The connections, each with its address.
-    channels: BTreeMap<NodeId, (Address, Channel)>,
+    channels: SortedMap<NodeId, (Address, Channel)>,
 }
 
 impl Peers {
@@ -45,7 +45,7 @@ impl Peers {
             ..ClientOptions::new(format!("raft-client-{}", identity.node))
         };
         let options = ChannelOptions { connection, backoff, backoff_max: backoff * 10 };
-        Self { env: env.clone(), identity, post, options, channels: BTreeMap::new() }
+        Self { env: env.clone(), identity, post, options, channels: SortedMap::new() }
     }
 
     /// The connection to a node, if its address is known.

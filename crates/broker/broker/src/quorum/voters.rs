@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use collections::{SortedMap, StableSort};
 use config::{Config, InitialControllers, Voter};
 use protocol::batch::{Batch, BatchError, Batches, ControlRecord};
 use protocol::messages::voters_record::{self, Endpoint, KRaftVersionFeature};
@@ -40,7 +41,7 @@ impl Voters {
             Self::InFiles(voters) => voters.iter().map(|voter| VoterKey::of(voter.id)).collect(),
             Self::InLog(record) => record.voters.iter().map(key_of).collect(),
         };
-        keys.sort();
+        keys.stable_sort();
         keys.dedup_by_key(|key| key.id);
         keys
     }
@@ -242,7 +243,7 @@ struct Known {
     /// `controller.quorum.bootstrap.servers`.
     bootstrap: Vec<Address>,
     /// The addresses of leaders that other nodes have reported. Such a leader may be no voter yet, or may have moved.
-    heard: BTreeMap<NodeId, Address>,
+    heard: SortedMap<NodeId, Address>,
     /// This node by its configuration.
     own: Entry,
     /// Whether this process was among earlier voters.
@@ -256,7 +257,14 @@ impl Electorate {
         let bootstrap = config.bootstrap_servers.iter().filter(|server| Some(*server) != own).cloned().collect();
         let listener = config.controller_listener_name.clone();
         let own = configured_entry(config, directory);
-        Self(Arc::new(Mutex::new(Known { voters, listener, bootstrap, heard: BTreeMap::new(), own, was_voter: false })))
+        Self(Arc::new(Mutex::new(Known {
+            voters,
+            listener,
+            bootstrap,
+            heard: SortedMap::new(),
+            own,
+            was_voter: false,
+        })))
     }
 
     fn with<R>(&self, f: impl FnOnce(&mut Known) -> R) -> R {
@@ -393,7 +401,7 @@ mod tests {
     #[test]
     fn the_log_cannot_name_a_voter_without_directory() {
         let voters = [1, 2].map(|id| Voter { id: NodeId(id), address: Address::new("c", 9093) }).to_vec();
-        let directories = BTreeMap::from([(NodeId(1), Uuid::from_halves(7, 1)), (NodeId(2), Uuid::ZERO)]);
+        let directories = SortedMap::from([(NodeId(1), Uuid::from_halves(7, 1)), (NodeId(2), Uuid::ZERO)]);
         assert_eq!(Voters::InFiles(voters).named(&directories, "CONTROLLER"), Err(NodeId(2)));
     }
 }

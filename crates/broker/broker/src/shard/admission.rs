@@ -3,10 +3,11 @@
 //! A log for which there is no descriptor, or no room on the disk, is postponed. Its partition is offline on this
 //! broker until another attempt succeeds.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt::Display;
 use std::sync::atomic::Ordering;
 
+use collections::SortedMap;
 use protocol::{Monotonic, TopicIdPartition, TopicPartition, Uuid};
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -21,9 +22,9 @@ use crate::throttle::Throttle;
 pub struct Admission {
     allowance: Allowance,
     /// For each log directory, the logs of the last process that were neither opened nor removed since.
-    stored: Vec<BTreeMap<TopicPartition, Stored>>,
+    stored: Vec<SortedMap<TopicPartition, Stored>>,
     /// The descriptor of each log, by the number of its opening.
-    descriptors: BTreeMap<u64, OwnedSemaphorePermit>,
+    descriptors: SortedMap<u64, OwnedSemaphorePermit>,
     queue: VecDeque<Opening>,
     running: usize,
     postponed: VecDeque<(TopicIdPartition, TopicPartition)>,
@@ -49,7 +50,7 @@ impl Admission {
         for directory in &directories.all {
             let startup = &directory.storage.startup;
             let is_clean = startup.clean.is_some();
-            let mut logs = BTreeMap::new();
+            let mut logs = SortedMap::new();
             for found in startup.partitions.iter().filter(|found| is_own(&found.partition)) {
                 let log = Stored { topic_id: found.topic_id, is_clean, descriptor: allowance.descriptor() };
                 logs.insert(found.partition.clone(), log);
@@ -62,7 +63,7 @@ impl Admission {
         Self {
             allowance,
             stored,
-            descriptors: BTreeMap::new(),
+            descriptors: SortedMap::new(),
             queue: VecDeque::new(),
             running: 0,
             postponed: VecDeque::new(),

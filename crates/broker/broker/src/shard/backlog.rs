@@ -3,9 +3,10 @@
 //! A request gets as much of the shard's present [`Slice`] as is left, and a little in any case. Its other partitions
 //! wait in the [`Backlog`], which gets a slice after each batch of messages.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::vec;
 
+use collections::SortedMap;
 use instrument::Scale;
 use protocol::TopicIdPartition;
 use runtime::{Env, Post, Turn};
@@ -65,7 +66,7 @@ pub struct Reading {
 #[derive(Default)]
 pub struct Backlog {
     /// Invariant: no queue is empty.
-    appends: BTreeMap<TopicIdPartition, VecDeque<Append>>,
+    appends: SortedMap<TopicIdPartition, VecDeque<Append>>,
     /// Invariant: the keys of `appends`.
     order: VecDeque<TopicIdPartition>,
     pub readings: VecDeque<Reading>,

@@ -1,8 +1,9 @@
 //! One task writes the checkpoints of a log directory for all shards.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use log::OffsetCheckpoint;
 use protocol::{Offset, TopicIdPartition, TopicPartition};
 use runtime::{Env, Fact, Inbox, Post, inbox};
@@ -108,9 +109,9 @@ struct Writer {
 
 impl Writer {
     /// The previous process may have removed a log although it could not write the checkpoints.
-    fn names_without_log(&self, startup: &Startup) -> BTreeSet<TopicPartition> {
+    fn names_without_log(&self, startup: &Startup) -> SortedSet<TopicPartition> {
         let all = [&self.high_watermarks, &self.recovery_points, &self.log_starts, &self.cleaned];
-        let mut names: BTreeSet<TopicPartition> = all.into_iter().flat_map(BTreeMap::keys).cloned().collect();
+        let mut names: SortedSet<TopicPartition> = all.into_iter().flat_map(BTreeMap::keys).cloned().collect();
         for found in &startup.partitions {
             names.remove(&found.partition);
         }

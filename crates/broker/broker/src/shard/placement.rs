@@ -1,8 +1,8 @@
 //! In which log directory each replica of a shard is, what the controller believes of that, and which are offline.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet};
 use log::copies::{CopyKind, ReplicaCopy, Unseen, choose};
 use metadata::Image;
 use metadata::directory::{LOST, MIGRATING, UNASSIGNED};
@@ -51,10 +51,10 @@ impl Shard {
         }
     }
 
-    fn found_copies(&self) -> BTreeMap<TopicPartition, Vec<Found>> {
+    fn found_copies(&self) -> SortedMap<TopicPartition, Vec<Found>> {
         let directories = &self.ctx.directories.all;
-        let retired: BTreeSet<&String> = directories.iter().flat_map(|it| &it.storage.startup.to_delete).collect();
-        let mut all: BTreeMap<TopicPartition, Vec<Found>> = BTreeMap::new();
+        let retired: SortedSet<&String> = directories.iter().flat_map(|it| &it.storage.startup.to_delete).collect();
+        let mut all: SortedMap<TopicPartition, Vec<Found>> = SortedMap::new();
         for (directory, opened) in directories.iter().enumerate() {
             for log in &opened.storage.startup.partitions {
                 let found = Found { directory, dir: log.dir.clone(), topic_id: log.topic_id, kind: CopyKind::Current };

@@ -1,9 +1,9 @@
 //! Keeps the produce requests of a connection in their order while some of them are checked on other threads.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
+use collections::SortedMap;
 use protocol::Str;
 use runtime::lock;
 use tokio::sync::oneshot;
@@ -26,7 +26,7 @@ pub struct ProduceOrder {
 #[derive(Default)]
 struct Waiting {
     /// For each connection with places: how many it has, and what tells that the last one is over.
-    lines: BTreeMap<Connection, (usize, Option<oneshot::Receiver<()>>)>,
+    lines: SortedMap<Connection, (usize, Option<oneshot::Receiver<()>>)>,
     detached_bytes: usize,
 }
 

@@ -4,9 +4,9 @@
 //! report wakes the waiting fetch; no task polls idle partitions. [`replication::SessionCache`] decides what a session
 //! contains and which one is evicted.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
+use collections::{SortedMap, SortedSet};
 use protocol::{BrokerEpoch, Monotonic, Offset, Str, Uuid};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
@@ -32,7 +32,7 @@ struct Inner {
     cache: SessionCache<SessionKey>,
     random: ChaCha8Rng,
     /// The fetch of each session that no change has woken.
-    parked: BTreeMap<SessionId, Parked>,
+    parked: SortedMap<SessionId, Parked>,
     shards: Arc<[ShardPost]>,
 }
 
@@ -41,7 +41,7 @@ struct Parked {
     /// A fetch has no address while it is on the way to its shard.
     to: Option<ReplyTo>,
     /// What the fetch still waits for if its session is evicted.
-    ranks: Option<Arc<BTreeSet<u64>>>,
+    ranks: Option<Arc<SortedSet<u64>>>,
 }
 
 impl Inner {
@@ -73,7 +73,7 @@ impl Sessions {
     }
 
     pub(super) fn of_shards(slots: usize, random: ChaCha8Rng, shards: Arc<[ShardPost]>) -> Self {
-        Self(Arc::new(Mutex::new(Inner { cache: SessionCache::new(slots), random, parked: BTreeMap::new(), shards })))
+        Self(Arc::new(Mutex::new(Inner { cache: SessionCache::new(slots), random, parked: SortedMap::new(), shards })))
     }
 
     fn with<R>(&self, f: impl FnOnce(&mut Inner) -> R) -> R {

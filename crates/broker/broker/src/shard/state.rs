@@ -1,9 +1,10 @@
 //! The state of a shard: its partitions, and what it needs to look after them.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
+use collections::{SortedMap, SortedSet};
 use config::{Config, MemoryLimits};
 use metadata::Image;
 use protocol::{Monotonic, NodeId, TopicIdPartition, TopicPartition, Uuid};
@@ -70,22 +71,22 @@ pub struct Shard {
     /// `None` before the first image.
     pub image: Option<Arc<Image>>,
     pub brokers: Arc<Brokers>,
-    pub slots: BTreeMap<TopicIdPartition, Slot>,
+    pub slots: SortedMap<TopicIdPartition, Slot>,
     /// Names whose directories are being taken out of service.
-    pub leaving: BTreeMap<TopicPartition, Leaving>,
+    pub leaving: SortedMap<TopicPartition, Leaving>,
     /// Logs that are being opened although their partition was removed.
-    pub doomed: BTreeMap<TopicIdPartition, TopicPartition>,
+    pub doomed: SortedMap<TopicIdPartition, TopicPartition>,
     /// Names of partitions that were taken out of service. The checkpoints of the previous process do not apply to
     /// later logs of these names.
-    pub spent: BTreeSet<TopicPartition>,
+    pub spent: SortedSet<TopicPartition>,
     /// Logs whose topic is known from the metadata, because their own file does not name it.
-    pub named: BTreeSet<TopicPartition>,
+    pub named: SortedSet<TopicPartition>,
     pub openings: u64,
     pub admission: Admission,
-    pub timers: BTreeSet<(Monotonic, TopicIdPartition)>,
+    pub timers: SortedSet<(Monotonic, TopicIdPartition)>,
     /// The watches of each waiting fetch.
-    pub watching: BTreeMap<RequestId, SmallVec<[(TopicIdPartition, Token); 2]>>,
-    pub kept: BTreeMap<FetchTicket, Box<dyn KeptFetch>>,
+    pub watching: SortedMap<RequestId, SmallVec<[(TopicIdPartition, Token); 2]>>,
+    pub kept: SortedMap<FetchTicket, Box<dyn KeptFetch>>,
     /// Invariant: not after a deadline that a kept fetch waits for.
     pub next_fetch_deadline: Monotonic,
     /// A buffer for the reads of one step of a kept fetch; empty between steps.
@@ -93,14 +94,14 @@ pub struct Shard {
     pub slice: Slice,
     pub backlog: Backlog,
     pub tails: Tails,
-    pub sources: BTreeMap<NodeId, Source>,
+    pub sources: SortedMap<NodeId, Source>,
     /// A buffer for the responses in one response of a source; empty between messages.
     pub fetched: Vec<(TopicIdPartition, SourceResponse)>,
     pub generations: u64,
     /// The connections over which coordinators of transactions send markers.
-    pub marker_channels: BTreeMap<NodeId, Channel>,
+    pub marker_channels: SortedMap<NodeId, Channel>,
     /// The connections to the coordinators of transactions.
-    pub coordinator_channels: BTreeMap<NodeId, Channel>,
+    pub coordinator_channels: SortedMap<NodeId, Channel>,
     pub next_high_watermarks: Monotonic,
     pub next_recovery_points: Monotonic,
     pub next_expiry: Monotonic,
@@ -126,15 +127,15 @@ pub struct Leaving {
 /// The log directories of a shard's replicas, as indexes of [`Directories::all`].
 #[derive(Default)]
 pub struct Placement {
-    pub places: BTreeMap<TopicPartition, usize>,
+    pub places: SortedMap<TopicPartition, usize>,
     /// The future logs that become the logs of their partitions when those are opened.
-    pub promotions: BTreeMap<TopicPartition, String>,
+    pub promotions: SortedMap<TopicPartition, String>,
     /// Where clients want replicas that cannot begin to move yet.
-    pub wishes: BTreeMap<TopicIdPartition, usize>,
+    pub wishes: SortedMap<TopicIdPartition, usize>,
     /// The moves whose tasks run.
-    pub moves: BTreeMap<TopicIdPartition, ReplicaMove>,
+    pub moves: SortedMap<TopicIdPartition, ReplicaMove>,
     /// The replicas that are offline because of a directory.
-    pub offline: BTreeSet<TopicIdPartition>,
+    pub offline: SortedSet<TopicIdPartition>,
 }
 
 pub struct ReplicaMove {
@@ -226,23 +227,23 @@ impl Shard {
             checkpoints: start.checkpoints,
             image: None,
             brokers: Arc::default(),
-            slots: BTreeMap::new(),
-            leaving: BTreeMap::new(),
-            doomed: BTreeMap::new(),
-            spent: BTreeSet::new(),
-            named: BTreeSet::new(),
+            slots: SortedMap::new(),
+            leaving: SortedMap::new(),
+            doomed: SortedMap::new(),
+            spent: SortedSet::new(),
+            named: SortedSet::new(),
             openings: 0,
             admission: Admission::new(start.allowance, &start.directories, start.index, start.count),
-            timers: BTreeSet::new(),
-            kept: BTreeMap::new(),
+            timers: SortedSet::new(),
+            kept: SortedMap::new(),
             next_fetch_deadline: Monotonic::NEVER,
             reads: Reads::new(),
-            watching: BTreeMap::new(),
-            sources: BTreeMap::new(),
+            watching: SortedMap::new(),
+            sources: SortedMap::new(),
             fetched: Vec::new(),
             generations: 0,
-            marker_channels: BTreeMap::new(),
-            coordinator_channels: BTreeMap::new(),
+            marker_channels: SortedMap::new(),
+            coordinator_channels: SortedMap::new(),
             next_high_watermarks: Monotonic::NEVER,
             next_recovery_points: Monotonic::NEVER,
             next_expiry: Monotonic::NEVER,

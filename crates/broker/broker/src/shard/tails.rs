@@ -1,14 +1,15 @@
 //! Bounds the memory that the newest batches of all logs of a shard take together.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
+use collections::SortedMap;
 use protocol::TopicIdPartition;
 
 /// The tails of a shard's logs. Those that have been in memory for the longest time are dropped first, so logs that no
 /// longer grow make room for those that do.
 pub struct Tails {
     limit: usize,
-    memory: BTreeMap<TopicIdPartition, usize>,
+    memory: SortedMap<TopicIdPartition, usize>,
     /// Invariant: the keys of `memory`, the oldest first.
     order: VecDeque<TopicIdPartition>,
     /// Invariant: the sum of `memory`.
@@ -17,7 +18,7 @@ pub struct Tails {
 
 impl Tails {
     pub const fn new(limit: usize) -> Self {
-        Self { limit, memory: BTreeMap::new(), order: VecDeque::new(), total: 0 }
+        Self { limit, memory: SortedMap::new(), order: VecDeque::new(), total: 0 }
     }
 
     /// Notes how much memory the tail of a log takes now.

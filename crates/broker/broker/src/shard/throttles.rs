@@ -1,8 +1,8 @@
 //! Throttles of replication (KIP-73). All bytes of the listed replicas count, but only those outside the ISR wait.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
+use collections::SortedSet;
 use config::Config;
 use config::values::BrokerValues;
 use metadata::{Image, ResourceKind};
@@ -21,7 +21,7 @@ pub struct ReplicationThrottle {
     used: Arc<Mutex<Rate>>,
     rate: f64,
     /// Empty without a rate.
-    pub listed: BTreeSet<TopicIdPartition>,
+    pub listed: SortedSet<TopicIdPartition>,
 }
 
 impl ReplicationThrottle {
@@ -31,7 +31,7 @@ impl ReplicationThrottle {
             window: window(config, "replication.quota"),
             used: Arc::default(),
             rate: 0.0,
-            listed: BTreeSet::new(),
+            listed: SortedSet::new(),
         }
     }
 

@@ -1,7 +1,6 @@
 //! Finds the batches in what a shard has read. Only their headers are looked at.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use coordinator::share_partition::LogRead;
 use log::AbortedTransaction;
 use protocol::Chunks;
@@ -9,7 +8,7 @@ use protocol::batch::{AnyBatch, AnyBatches, BatchError};
 
 /// The offsets of the batches that were read from the offset `from`, and the bytes of each.
 pub fn split(from: i64, records: Chunks, aborted: &[AbortedTransaction]) -> Result<(LogRead, Vec<Chunks>), BatchError> {
-    let markers: BTreeMap<_, _> = aborted.iter().map(|it| ((it.producer, it.first), it.last)).collect();
+    let markers: SortedMap<_, _> = aborted.iter().map(|it| ((it.producer, it.first), it.last)).collect();
     let mut read = LogRead::new(from);
     let mut bytes = Vec::new();
     for batch in AnyBatches::new(records) {

@@ -1,7 +1,6 @@
 //! What the task of the share-partitions receives, and what it answers.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use coordinator::share_partition::{Acknowledgements, Acquired, Demand, Member, StoredRange};
 use protocol::{Chunks, ErrorCode, Monotonic, Offset, Str, TopicIdPartition};
 use tokio::sync::oneshot;
@@ -24,7 +23,7 @@ impl Connection {
 }
 
 /// The partitions that a request names, with their acknowledgements.
-pub type Listed = BTreeMap<TopicIdPartition, Result<Acknowledgements, ErrorCode>>;
+pub type Listed = SortedMap<TopicIdPartition, Result<Acknowledgements, ErrorCode>>;
 
 /// A ShareFetch or a ShareAcknowledge.
 pub struct Request {
@@ -58,7 +57,7 @@ pub struct PartitionAnswer {
 
 #[derive(Default)]
 pub struct Answer {
-    pub partitions: BTreeMap<TopicIdPartition, PartitionAnswer>,
+    pub partitions: SortedMap<TopicIdPartition, PartitionAnswer>,
     /// Counts the records until the connection does.
     pub memory: Option<Reservation>,
 }

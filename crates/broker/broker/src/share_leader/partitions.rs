@@ -1,9 +1,9 @@
 //! Loads share-partitions, carries out their effects, and drops them.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use config::share::GroupSettings;
 use coordinator::share_partition::{Acquired, Effect, Event, Limits, SharePartition, Token, Write};
 use protocol::{Chunks, ErrorCode, LeaderEpoch, Offset, Str, TopicIdPartition};
@@ -41,8 +41,8 @@ impl Leader {
             watch: None,
             readable_end: None,
             bytes_per_offset: None,
-            waiting: BTreeSet::new(),
-            waiting_for_more: BTreeSet::new(),
+            waiting: SortedSet::new(),
+            waiting_for_more: SortedSet::new(),
         };
         self.partitions.insert(id, hosted);
         self.groups.entry(group.clone()).or_default().insert(partition, id);

@@ -1,8 +1,9 @@
 //! The fields of the task that owns the share-partitions.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet};
 use config::Config;
 use config::share::GroupSettings;
 use coordinator::share_partition::{Member, Sessions, SharePartition, Token};
@@ -33,14 +34,14 @@ pub struct Leader {
     /// Invariant: by this image the broker leads each of `partitions`, in the epoch of its load.
     pub image: Arc<Image>,
     pub sessions: Sessions<Connection>,
-    pub partitions: BTreeMap<LoadId, Hosted>,
-    pub groups: BTreeMap<Str, BTreeMap<TopicIdPartition, LoadId>>,
+    pub partitions: SortedMap<LoadId, Hosted>,
+    pub groups: SortedMap<Str, SortedMap<TopicIdPartition, LoadId>>,
     /// The requests without a response.
-    pub requests: BTreeMap<Token, Pending>,
+    pub requests: SortedMap<Token, Pending>,
     /// Those of them that still look for records.
-    pub fetches: BTreeMap<Token, Fetch>,
-    pub fetch_of: BTreeMap<Member, Token>,
-    pub deadlines: BTreeSet<(Monotonic, Subject)>,
+    pub fetches: SortedMap<Token, Fetch>,
+    pub fetch_of: SortedMap<Member, Token>,
+    pub deadlines: SortedSet<(Monotonic, Subject)>,
     /// What has changed, and is looked at before the next message.
     pub changed: VecDeque<Subject>,
     /// The last number of a request or a load.
@@ -61,12 +62,12 @@ impl Leader {
             image: node.image.load(),
             sessions: Sessions::new(config::share::sessions_max(&node.config)),
             node,
-            partitions: BTreeMap::new(),
-            groups: BTreeMap::new(),
-            requests: BTreeMap::new(),
-            fetches: BTreeMap::new(),
-            fetch_of: BTreeMap::new(),
-            deadlines: BTreeSet::new(),
+            partitions: SortedMap::new(),
+            groups: SortedMap::new(),
+            requests: SortedMap::new(),
+            fetches: SortedMap::new(),
+            fetch_of: SortedMap::new(),
+            deadlines: SortedSet::new(),
             changed: VecDeque::new(),
             serial: 0,
         }
@@ -119,9 +120,9 @@ pub struct Hosted {
     /// The average of the latest read.
     pub bytes_per_offset: Option<usize>,
     /// The fetches that wait for something to read, the oldest first.
-    pub waiting: BTreeSet<Token>,
+    pub waiting: SortedSet<Token>,
     /// The fetches that found less than their `MinBytes`.
-    pub waiting_for_more: BTreeSet<Token>,
+    pub waiting_for_more: SortedSet<Token>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -167,12 +168,12 @@ pub struct Pending {
 pub struct Fetch {
     pub terms: FetchTerms,
     /// Its share-partitions, without those that have failed.
-    pub partitions: BTreeSet<LoadId>,
+    pub partitions: SortedSet<LoadId>,
     /// Those at which it looks next.
     pub due: VecDeque<LoadId>,
     pub reading: Option<LoadId>,
     /// The bytes that it has found and left, because they were less than `MinBytes` together.
-    pub left: BTreeMap<LoadId, usize>,
+    pub left: SortedMap<LoadId, usize>,
     /// The size of the records that it has got.
     pub bytes: usize,
 }

@@ -1,7 +1,7 @@
 //! The loop of the task that owns the share-partitions, and the beginning and end of requests.
 
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, VecDeque};
+use collections::{Entry, SortedMap};
+use std::collections::VecDeque;
 
 use coordinator::share_partition::{Acknowledgements, CLOSING_EPOCH, Event, Member, OPENING_EPOCH, Token};
 use instrument::{Timer, TimerKind};
@@ -202,7 +202,7 @@ impl Leader {
         }
         self.deadlines.insert((terms.deadline, Subject::Request(token)));
         let partitions = due.iter().copied().collect();
-        self.fetches.insert(token, Fetch { terms, partitions, due, reading: None, left: BTreeMap::new(), bytes: 0 });
+        self.fetches.insert(token, Fetch { terms, partitions, due, reading: None, left: SortedMap::new(), bytes: 0 });
         self.fetch_of.insert(member, token);
     }
 

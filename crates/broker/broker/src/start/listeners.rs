@@ -2,10 +2,10 @@
 //! in Kafka. If clients could connect earlier, the metadata of a cluster with one node would contain no brokers, and
 //! librdkafka would not ask again for half a minute.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use config::release::ServedApi;
 use config::values::BrokerValues;
 use config::{Config, ListenerConfig, MemoryLimits};
@@ -165,7 +165,7 @@ impl Quotas {
 }
 
 /// Reads `address:number,…`. Of names only `localhost` is known.
-fn overrides(text: &str) -> BTreeMap<String, usize> {
+fn overrides(text: &str) -> SortedMap<String, usize> {
     let read = |entry: &str| {
         let (host, most) = entry.rsplit_once(':')?;
         let host = host.trim_matches([' ', '[', ']']).replace("localhost", "127.0.0.1");

@@ -1,8 +1,8 @@
 //! What a client shows to brokers, and a node to other nodes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use runtime::credentials::{Credentials, LoginSource};
 use runtime::tls::Encryption;
 use security::sasl::{Login, Mechanism};
@@ -61,7 +61,7 @@ fn logins(
     let options = match entry(scope, listener, mechanism, &**platform)? {
         Entry::Options(options) => options,
         // The properties have all that a token needs.
-        Entry::Missing(_) if mechanism == Mechanism::Bearer => BTreeMap::new(),
+        Entry::Missing(_) if mechanism == Mechanism::Bearer => SortedMap::new(),
         Entry::Lacking(mistake) | Entry::Missing(mistake) => return Err(mistake),
     };
     if mechanism == Mechanism::Bearer {

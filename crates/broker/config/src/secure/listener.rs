@@ -1,8 +1,8 @@
 //! The settings of a listener with TLS or SASL.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use runtime::tls::Encryption;
 use security::sasl::{Mechanism, Offer};
 use security::{Mistake, PrincipalRules, Scope, Secret};
@@ -24,7 +24,7 @@ pub struct ListenerSecurity {
     pub(super) side: Side,
     pub offers: Vec<Offer>,
     /// Those of PLAIN.
-    pub passwords: BTreeMap<String, Secret>,
+    pub passwords: SortedMap<String, Secret>,
     pub bearer: Option<Arc<Bearer>>,
     pub(super) warnings: Vec<Mistake>,
 }
@@ -62,7 +62,7 @@ impl ListenerSecurity {
             authentication,
             side,
             offers: Vec::new(),
-            passwords: BTreeMap::new(),
+            passwords: SortedMap::new(),
             bearer: None,
             warnings: Vec::new(),
         };
@@ -90,10 +90,10 @@ impl ListenerSecurity {
             Entry::Lacking(mut mistake) if mechanism == Mechanism::Plain => {
                 mistake.cause += &format!(", so nobody can log in to {name} with it");
                 self.warnings.push(mistake);
-                BTreeMap::new()
+                SortedMap::new()
             }
             // The other mechanisms need nothing of JAAS.
-            Entry::Lacking(_) | Entry::Missing(_) => BTreeMap::new(),
+            Entry::Lacking(_) | Entry::Missing(_) => SortedMap::new(),
         };
         if mechanism == Mechanism::Bearer {
             let options = options.iter().map(|(name, value)| (name, value.expose())).collect();

@@ -1,7 +1,6 @@
 //! Mechanisms, and their entries of JAAS.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use security::jaas::{self, ErrorKind, Module, ParseError};
 use security::sasl::Mechanism;
 use security::{Mistake, Scope, Secret};
@@ -21,7 +20,7 @@ pub fn mechanism(scope: &Scope<'_>, property: &str, name: Option<&str>) -> Resul
 
 /// What JAAS has for a mechanism. Each mistake is for a caller that needs the options.
 pub enum Entry {
-    Options(BTreeMap<String, Secret>),
+    Options(SortedMap<String, Secret>),
     /// The file has a section, but only for other mechanisms.
     Lacking(Mistake),
     /// There is neither the property nor a section.
@@ -92,7 +91,7 @@ enum FileError {
 }
 
 /// `file` is a path or a URL. A `=` before it tells Java to read no other file.
-fn read_file(file: &str, platform: &dyn Platform) -> Result<BTreeMap<String, Vec<Module>>, FileError> {
+fn read_file(file: &str, platform: &dyn Platform) -> Result<SortedMap<String, Vec<Module>>, FileError> {
     let system = |name: &str| platform.java_property(name);
     let file = jaas::expanded(file.strip_prefix('=').unwrap_or(file), &system);
     let text = platform.read_text(&file.ok_or(FileError::UnfilledName)?)?;

@@ -1,9 +1,9 @@
 //! Everything that makes a node secure.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet, StableSort};
 use metadata::Configs;
 use rand::RngExt as _;
 use runtime::Env;
@@ -27,14 +27,14 @@ type Reloaded<'a> = (&'a Encryption, Arc<dyn Tls>);
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Authorizer {
-    pub super_users: BTreeSet<String>,
+    pub super_users: SortedSet<String>,
     /// `allow.everyone.if.no.acl.found`.
     pub allows_unlisted: bool,
 }
 
 pub struct NodeSecurity {
     /// Those that are not plain.
-    pub listeners: BTreeMap<String, Arc<ListenerSecurity>>,
+    pub listeners: SortedMap<String, Arc<ListenerSecurity>>,
     pub authorizer: Option<Authorizer>,
     credentials: Vec<PeerCredentials>,
     properties: Properties,
@@ -60,7 +60,7 @@ impl NodeSecurity {
     /// Reads the stores too. `properties` are all of the node's, with their secrets.
     pub fn read(config: &Config, properties: Properties, platform: Arc<dyn Platform>) -> Result<Self, Vec<Mistake>> {
         let mut node =
-            Self { listeners: BTreeMap::new(), authorizer: None, credentials: Vec::new(), properties, platform };
+            Self { listeners: SortedMap::new(), authorizer: None, credentials: Vec::new(), properties, platform };
         let mut outcomes: Vec<_> = config.listeners.iter().map(|it| node.add_listener(config, &it.name)).collect();
         outcomes.push(node.add_credentials(config, Peer::Controller, &config.controller_listener_name));
         outcomes.push(node.add_credentials(config, Peer::Broker, &config.broker_listener_name));
@@ -75,7 +75,7 @@ impl NodeSecurity {
             }
         }
         let mut mistakes: Vec<_> = outcomes.into_iter().filter_map(Result::err).collect();
-        mistakes.sort_by(|a, b| a.property.cmp(&b.property));
+        mistakes.stable_sort_by(|a, b| a.property.cmp(&b.property));
         mistakes.dedup();
         if mistakes.is_empty() { Ok(node) } else { Err(mistakes) }
     }
@@ -160,7 +160,7 @@ impl NodeSecurity {
     }
 
     /// The listeners that it serves or connects to by TLS.
-    pub fn encrypted(&self) -> BTreeSet<&str> {
+    pub fn encrypted(&self) -> SortedSet<&str> {
         self.ends().map(|end| end.listener).collect()
     }
 

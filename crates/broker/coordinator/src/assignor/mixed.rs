@@ -5,7 +5,9 @@
 //! subscribers with the most to those with the fewest, until nothing is left to improve or the rounds are over.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::BinaryHeap;
+
+use collections::{SortedMap, SortedSet, StableSort};
 
 use super::input::{Input, Output, Subscribers};
 
@@ -18,7 +20,7 @@ const NO_OWNER: usize = usize::MAX;
 pub(super) fn mixed(input: &Input) -> Output {
     let subscribers = input.subscribers((0..input.members.len()).collect());
     let mut topics = input.subscribed();
-    topics.sort_by(|a, b| {
+    topics.stable_sort_by(|a, b| {
         let size = |topic: &usize| (input.topics[*topic], subscribers.of(*topic).len());
         let (partitions_a, members_a) = size(a);
         let (partitions_b, members_b) = size(b);
@@ -96,9 +98,9 @@ impl Plan {
         if most <= least + 1 {
             return false;
         }
-        let mut all: BTreeSet<(usize, usize)> = members.iter().map(|member| (self.loads[*member], *member)).collect();
+        let mut all: SortedSet<(usize, usize)> = members.iter().map(|member| (self.loads[*member], *member)).collect();
         // What each member has of this topic. The last ones move first: those that it did not have before.
-        let mut held: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+        let mut held: SortedMap<usize, Vec<usize>> = SortedMap::new();
         for is_new in [false, true] {
             for (partition, owner) in self.owners[topic].iter().enumerate() {
                 if (self.before[topic][partition] != *owner) == is_new {
@@ -106,7 +108,7 @@ impl Plan {
                 }
             }
         }
-        let mut givers: BTreeSet<(usize, usize)> = held.keys().map(|member| (self.loads[*member], *member)).collect();
+        let mut givers: SortedSet<(usize, usize)> = held.keys().map(|member| (self.loads[*member], *member)).collect();
         let mut moved = false;
         while let (Some((high, from)), Some((low, to))) = (givers.last().copied(), all.first().copied())
             && high > low + 1

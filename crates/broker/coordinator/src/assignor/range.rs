@@ -3,12 +3,14 @@
 //! Members with equal subscriptions get the same range of all topics with equally many partitions, so they can join
 //! these topics. An assignment does not depend on the one before, but static members come first and keep their order.
 
+use collections::StableSort;
+
 use super::input::{Input, Output};
 
 /// See the module's documentation.
 pub fn range(input: &Input) -> Output {
     let mut order: Vec<usize> = (0..input.members.len()).collect();
-    order.sort_by_key(|member| {
+    order.stable_sort_by_key(|member| {
         let member = &input.members[*member];
         (member.instance.is_none(), member.instance.as_ref().unwrap_or(&member.id))
     });

@@ -1,8 +1,9 @@
 //! The fields of a classic group, and the record that it writes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use protocol::messages::GroupMetadataValue;
 use protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use protocol::messages::join_group_response::JoinGroupResponseMember;
@@ -52,17 +53,17 @@ pub struct Group {
     pub protocol: Option<Str>,
     pub leader: Option<Str>,
     /// Invariant: each static member is in `statics`.
-    pub members: BTreeMap<Str, Member>,
+    pub members: SortedMap<Str, Member>,
     /// The static members by instance.
     pub statics: BTreeMap<Str, Str>,
     /// Ids that were given to clients which have not joined with them yet, each with the end of its session.
-    pub pending: BTreeMap<Str, Monotonic>,
+    pub pending: SortedMap<Str, Monotonic>,
     /// The number of members that support each protocol.
-    pub supported: BTreeMap<Str, usize>,
+    pub supported: SortedMap<Str, usize>,
     /// The number of members whose JoinGroup request waits.
     pub joined: usize,
     /// The members of this generation that have not sent SyncGroup.
-    pub unsynced: BTreeSet<Str>,
+    pub unsynced: SortedSet<Str>,
     /// When these are removed.
     pub sync_until: Monotonic,
     /// When the last wait for joins or syncs began.
@@ -80,12 +81,12 @@ impl Group {
             protocol_type: None,
             protocol: None,
             leader: None,
-            members: BTreeMap::new(),
+            members: SortedMap::new(),
             statics: BTreeMap::new(),
-            pending: BTreeMap::new(),
-            supported: BTreeMap::new(),
+            pending: SortedMap::new(),
+            supported: SortedMap::new(),
             joined: 0,
-            unsynced: BTreeSet::new(),
+            unsynced: SortedSet::new(),
             sync_until: Monotonic::NEVER,
             reminder_set_at: Monotonic::default(),
             since,
@@ -194,7 +195,7 @@ impl Group {
 
     /// The protocol that most members prefer among those that all support.
     pub fn choose_protocol(&self) -> Option<Str> {
-        let mut votes: BTreeMap<&Str, usize> = BTreeMap::new();
+        let mut votes: SortedMap<&Str, usize> = SortedMap::new();
         for member in self.members.values() {
             let all = |protocol: &&(Str, Bytes)| self.supported.get(&protocol.0) == Some(&self.members.len());
             if let Some((protocol, _)) = member.protocols.iter().find(all) {

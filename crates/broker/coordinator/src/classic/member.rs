@@ -1,8 +1,8 @@
 //! One member of a classic group.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use collections::SortedSet;
 use protocol::messages::JoinGroupRequest;
 use protocol::messages::group_metadata_value::MemberMetadata;
 use protocol::{Bytes, Monotonic, Str};
@@ -102,7 +102,7 @@ impl Member {
         }
         let Some(owned) = read_subscription(&self.metadata(protocol)) else { return false };
         let Some(assigned) = read_assignment(&self.assignment) else { return false };
-        let assigned: BTreeSet<_> = assigned
+        let assigned: SortedSet<_> = assigned
             .assigned_partitions
             .iter()
             .flat_map(|it| it.partitions.iter().map(|partition| (&it.topic, partition)))

@@ -1,22 +1,21 @@
 //! The topics that a classic group reads.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::Str;
 
 use super::embedded::read_subscription;
 use super::group::{CONSUMER, Group};
 
 /// The topics to which the members of a classic group of consumers are subscribed; `None` if that is unknown.
-pub(crate) fn subscribed_topics(group: &Group) -> Option<BTreeSet<Str>> {
+pub(crate) fn subscribed_topics(group: &Group) -> Option<SortedSet<Str>> {
     if group.protocol_type.as_deref() != Some(CONSUMER) {
         return None;
     }
     if group.members.is_empty() {
-        return Some(BTreeSet::new());
+        return Some(SortedSet::new());
     }
     let protocol = group.protocol.as_ref()?;
-    let mut topics = BTreeSet::new();
+    let mut topics = SortedSet::new();
     for member in group.members.values() {
         topics.extend(read_subscription(&member.metadata(protocol))?.topics);
     }

@@ -1,7 +1,6 @@
 //! SyncGroup: the leader hands in the assignment of its generation, the members ask for their part.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 use protocol::{Bytes, ErrorCode, Str};
 
@@ -54,7 +53,7 @@ impl Group {
     /// Writes the assignment of the leader. The members get it when it is committed, so a generation has one assignment
     /// for ever.
     fn assign(&mut self, core: &mut Core, request: &SyncGroupRequest) {
-        let mut parts: BTreeMap<&Str, &Bytes> =
+        let mut parts: SortedMap<&Str, &Bytes> =
             request.assignments.iter().map(|part| (&part.member_id, &part.assignment)).collect();
         for (id, member) in &mut self.members {
             // A member that the leader leaves out gets nothing.

@@ -1,13 +1,12 @@
 //! What a member owns now, as its record of type 8 has it.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::TopicIdPartition;
 use protocol::messages::ConsumerGroupCurrentMemberAssignmentValue as Value;
 use protocol::messages::consumer_group_current_member_assignment_value::TopicPartitions;
 
 /// Partitions, each with the epoch in which its owner got it (KIP-1251).
-pub type Owned = BTreeMap<TopicIdPartition, i32>;
+pub type Owned = SortedMap<TopicIdPartition, i32>;
 
 /// The states of a member on its way to the target assignment, with the numbers in its record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,8 +1,8 @@
 //! What administrators learn of consumer groups: the state as of what is committed.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::{SortedMap, StableSort};
 use protocol::messages::ConsumerGroupMemberMetadataValue as Subscription;
 use protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use protocol::{ErrorCode, Str, TopicIdPartition};
@@ -52,7 +52,7 @@ impl Groups {
             };
         }
         let (group_epoch, assignment_epoch) = committed_epochs(core, name);
-        let mut votes: BTreeMap<Str, usize> = BTreeMap::new();
+        let mut votes: SortedMap<Str, usize> = SortedMap::new();
         let assignors = committed_members(core, name).filter_map(|(_, member)| member.server_assignor.as_ref());
         for assignor in assignors {
             *votes.entry(assignor.clone()).or_default() += 1;
@@ -107,7 +107,7 @@ fn described(core: &Core, key: &MemberKey, member: &Subscription) -> Member {
 /// Partitions by topic, without those of deleted topics.
 fn assignment(core: &Core, partitions: impl Iterator<Item = TopicIdPartition>) -> Assignment {
     let mut partitions: Vec<TopicIdPartition> = partitions.collect();
-    partitions.sort_unstable();
+    partitions.stable_sort();
     let mut topics: Vec<TopicPartitions> = Vec::new();
     for TopicIdPartition { topic_id, partition } in partitions {
         match topics.last_mut().filter(|last| last.topic_id == topic_id) {

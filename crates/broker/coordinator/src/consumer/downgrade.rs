@@ -1,7 +1,6 @@
 //! A consumer group becomes a classic group when only classic members are left.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::ConsumerProtocolAssignment;
 use protocol::messages::consumer_protocol_assignment::TopicPartition;
 use protocol::{Bytes, Monotonic, Str};
@@ -60,7 +59,7 @@ impl Groups {
     pub fn downgrade<'a>(
         &mut self,
         core: &mut Core,
-        classic: &'a mut BTreeMap<Str, classic::Group>,
+        classic: &'a mut SortedMap<Str, classic::Group>,
         name: &Str,
     ) -> &'a mut classic::Group {
         instrument::sometimes!("group_downgraded");

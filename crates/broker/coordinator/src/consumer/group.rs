@@ -1,8 +1,8 @@
 //! A consumer group: the index of its records, the deadlines of its members, and the way in which its records change.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use instrument::{Timer, TimerKind};
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue as Assignment, ConsumerGroupMemberMetadataValue as Subscription,
@@ -38,7 +38,7 @@ pub struct Group {
     /// Invariant: the index of the records as they are now.
     pub index: Index,
     /// Invariant: each member has one.
-    pub clocks: BTreeMap<Str, Clock>,
+    pub clocks: SortedMap<Str, Clock>,
     /// The count of topic changes for which the hash of its topics was computed.
     pub topics_seen: Option<u64>,
     /// The epoch that it gets because its log lacks records, until [`Self::renew`] has written that.
@@ -60,7 +60,7 @@ impl Group {
     pub fn load(core: &mut Core, name: Str) -> Self {
         let index = Index::of(&core.state, &name);
         let mut group =
-            Self { name, index, clocks: BTreeMap::new(), topics_seen: None, repaired_epoch: None, reported: None };
+            Self { name, index, clocks: SortedMap::new(), topics_seen: None, repaired_epoch: None, reported: None };
         let first = MemberKey::first(group.name.clone());
         let members = core.state.members.range(first..).take_while(|(key, _)| key.group == group.name);
         let members: Vec<Str> = members.map(|(key, _)| key.member.clone()).collect();

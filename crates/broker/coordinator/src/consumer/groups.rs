@@ -1,7 +1,6 @@
 //! All consumer groups of a coordinator, as the rest of it sees them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use metadata::Image;
 use protocol::{Offset, Str};
 
@@ -17,10 +16,10 @@ use crate::viewer::Viewer;
 /// See the module's documentation.
 #[derive(Clone, Debug, Default)]
 pub struct Groups {
-    pub all: BTreeMap<Str, Group>,
+    pub all: SortedMap<Str, Group>,
     pub topics: Topics,
     /// Classic groups as they were at their upgrade, with the offset of its first record.
-    pub upgraded: BTreeMap<Str, (Offset, classic::Group)>,
+    pub upgraded: SortedMap<Str, (Offset, classic::Group)>,
     resolver: Resolver,
 }
 
@@ -28,7 +27,7 @@ impl Groups {
     /// Builds the groups from their records after an election.
     pub fn load(core: &mut Core) -> Self {
         let epochs = core.state.epochs.iter().map(|(name, _)| name);
-        let names: BTreeSet<Str> =
+        let names: SortedSet<Str> =
             epochs.chain(core.state.members.iter().map(|(key, _)| &key.group)).cloned().collect();
         let all = names.into_iter().map(|name| (name.clone(), Group::load(core, name))).collect();
         Self { all, topics: Topics::new(&core.image), ..Self::default() }
@@ -73,7 +72,7 @@ impl Groups {
     pub fn begin_resolution(
         &mut self,
         core: &mut Core,
-        classic: &mut BTreeMap<Str, classic::Group>,
+        classic: &mut SortedMap<Str, classic::Group>,
         name: &Str,
         compiled: Option<(Str, Pattern)>,
         viewer: Option<Viewer>,
@@ -89,13 +88,13 @@ impl Groups {
     }
 
     /// The pause of the resolutions is over.
-    pub fn resume_resolution(&mut self, core: &mut Core, classic: &mut BTreeMap<Str, classic::Group>) {
+    pub fn resume_resolution(&mut self, core: &mut Core, classic: &mut SortedMap<Str, classic::Group>) {
         if let Some(complete) = self.resolver.resume(core) {
             self.end_resolution(core, classic, complete);
         }
     }
 
-    fn end_resolution(&mut self, core: &mut Core, classic: &mut BTreeMap<Str, classic::Group>, complete: Resolution) {
+    fn end_resolution(&mut self, core: &mut Core, classic: &mut SortedMap<Str, classic::Group>, complete: Resolution) {
         let name = complete.group.clone();
         let Some(group) = self.all.get_mut(&name) else { return };
         group.resolve(core, &mut self.topics, complete);
@@ -104,7 +103,7 @@ impl Groups {
     }
 
     /// Ends an operation on a group. If its records were too large, the group is again what its records say.
-    pub fn end(&mut self, core: &mut Core, classic: &mut BTreeMap<Str, classic::Group>, name: &Str) {
+    pub fn end(&mut self, core: &mut Core, classic: &mut SortedMap<Str, classic::Group>, name: &Str) {
         if core.end_operation().is_ok() {
             return;
         }

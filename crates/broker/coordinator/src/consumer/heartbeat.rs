@@ -1,8 +1,8 @@
 //! ConsumerGroupHeartbeat: a member joins, says what it wants and owns, and learns what it should own.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::messages::consumer_group_heartbeat_response::{Assignment as Assigned, TopicPartitions};
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue as Assignment, ConsumerGroupHeartbeatRequest as Request,
@@ -33,7 +33,7 @@ impl Groups {
     pub fn heartbeat(
         &mut self,
         core: &mut Core,
-        classic: &mut BTreeMap<Str, classic::Group>,
+        classic: &mut SortedMap<Str, classic::Group>,
         token: Token,
         caller: &Caller,
         principal: Option<Principal>,
@@ -82,7 +82,7 @@ impl Groups {
     fn beat(
         &mut self,
         core: &mut Core,
-        classic: &mut BTreeMap<Str, classic::Group>,
+        classic: &mut SortedMap<Str, classic::Group>,
         caller: &Caller,
         request: &Request,
         compiled: &mut Option<(Str, Pattern)>,

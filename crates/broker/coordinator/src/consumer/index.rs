@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use collections::{SortedMap, StableSort};
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue as Assignment, ConsumerGroupMemberMetadataValue as Subscription,
     ConsumerGroupRegularExpressionValue as Resolved,
@@ -19,20 +20,20 @@ pub struct Index {
     /// The members with the classic protocol.
     pub classic: usize,
     /// The protocols of classic members, each with the number of members that support it.
-    pub protocols: BTreeMap<Str, usize>,
+    pub protocols: SortedMap<Str, usize>,
     /// The static members by instance.
     pub statics: BTreeMap<Str, Str>,
     /// The subscribed topics. Each counts the members that name it and the regular expressions that match it.
-    pub topics: BTreeMap<Str, usize>,
+    pub topics: SortedMap<Str, usize>,
     /// The regular expressions, each with the number of its members.
-    pub regexes: BTreeMap<Str, usize>,
+    pub regexes: SortedMap<Str, usize>,
     /// The assignors that members ask for.
-    pub assignors: BTreeMap<Str, usize>,
+    pub assignors: SortedMap<Str, usize>,
     /// The number of stable members at each epoch.
-    pub stable: BTreeMap<i32, usize>,
+    pub stable: SortedMap<i32, usize>,
     /// The partitions that a member owns, also those that it must give up.
     /// Invariant: each has one owner.
-    owners: BTreeMap<TopicIdPartition, usize>,
+    owners: SortedMap<TopicIdPartition, usize>,
 }
 
 impl Index {
@@ -157,12 +158,12 @@ pub fn regex(member: &Subscription) -> Option<&Str> {
 /// Names in order, each once and with a buffer of its own.
 pub fn sorted(names: &[Str]) -> Vec<Str> {
     let mut names: Vec<&Str> = names.iter().collect();
-    names.sort_unstable();
+    names.stable_sort();
     names.dedup();
     names.into_iter().map(Str::detached).collect()
 }
 
-fn add<K: Ord + Clone>(counts: &mut BTreeMap<K, usize>, key: &K) {
+fn add<K: Ord + Clone>(counts: &mut SortedMap<K, usize>, key: &K) {
     match counts.get_mut(key) {
         Some(count) => *count += 1,
         None => drop(counts.insert(key.clone(), 1)),
@@ -170,7 +171,7 @@ fn add<K: Ord + Clone>(counts: &mut BTreeMap<K, usize>, key: &K) {
 }
 
 /// Counts one less. A planted bug may have removed the count.
-fn remove<K: Ord>(counts: &mut BTreeMap<K, usize>, key: &K) {
+fn remove<K: Ord>(counts: &mut SortedMap<K, usize>, key: &K) {
     let Some(count) = counts.get_mut(key) else { return };
     *count -= 1;
     if *count == 0 {

@@ -3,8 +3,7 @@
 //! The partitions of a member that has left are free at once. The others learn of a new target assignment at their next
 //! heartbeats.
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use protocol::messages::{ConsumerGroupHeartbeatRequest as Request, ConsumerGroupHeartbeatResponse as Response};
 use protocol::{ErrorCode, Monotonic, Str};
 
@@ -20,7 +19,7 @@ impl Groups {
     pub fn leave(
         &mut self,
         core: &mut Core,
-        classic: &mut BTreeMap<Str, classic::Group>,
+        classic: &mut SortedMap<Str, classic::Group>,
         request: &Request,
     ) -> Result<Response, ApiError> {
         let name = &request.group_id;
@@ -48,7 +47,7 @@ impl Groups {
     pub fn remove_members(
         &mut self,
         core: &mut Core,
-        classic: &mut BTreeMap<Str, classic::Group>,
+        classic: &mut SortedMap<Str, classic::Group>,
         name: &Str,
         ids: &[Str],
     ) {
@@ -61,7 +60,7 @@ impl Groups {
             regexes.extend(group.member(core, id).and_then(|member| regex(member)).cloned());
             group.remove_member(core, id);
         }
-        regexes.sort_unstable();
+        regexes.stable_sort();
         regexes.dedup();
         for regex in regexes.iter().filter(|regex| !group.index.regexes.contains_key(*regex)).collect::<Vec<_>>() {
             group.write_regex(core, regex, None);
@@ -74,7 +73,7 @@ impl Groups {
     }
 
     /// The alarm of a member rang: one of its deadlines may be over.
-    pub fn member_due(&mut self, core: &mut Core, classic: &mut BTreeMap<Str, classic::Group>, name: &Str, id: &Str) {
+    pub fn member_due(&mut self, core: &mut Core, classic: &mut SortedMap<Str, classic::Group>, name: &Str, id: &Str) {
         let now = core.now.mono;
         let Some(group) = self.all.get_mut(name) else { return };
         let Some(clock) = group.clocks.get_mut(id).filter(|clock| clock.alarm <= now) else { return };

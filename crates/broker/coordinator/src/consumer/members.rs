@@ -3,8 +3,7 @@
 //! The coordinator assigns for them, too. A classic member that must move gets REBALANCE_IN_PROGRESS, joins again, says
 //! in its subscription what it still owns, and gets its assignment with SyncGroup. Its generation is its member epoch.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::messages::consumer_group_member_metadata_value::{ClassicMemberMetadata, ClassicProtocol};
 use protocol::messages::consumer_protocol_assignment::TopicPartition;
@@ -33,7 +32,7 @@ impl Groups {
     pub fn join(
         &mut self,
         core: &mut Core,
-        classic: &mut BTreeMap<Str, classic::Group>,
+        classic: &mut SortedMap<Str, classic::Group>,
         token: Token,
         caller: &Caller,
         request: &JoinGroupRequest,
@@ -131,7 +130,7 @@ impl Groups {
     pub fn leave_many(
         &mut self,
         core: &mut Core,
-        classic: &mut BTreeMap<Str, classic::Group>,
+        classic: &mut SortedMap<Str, classic::Group>,
         name: &Str,
         members: &[MemberIdentity],
     ) -> Vec<MemberResponse> {
@@ -143,7 +142,7 @@ impl Groups {
             responses.push(leave_response(member, found.as_ref().map(|_| ()).map_err(|error| *error)));
             leaving.extend(found);
         }
-        leaving.sort_unstable();
+        leaving.stable_sort();
         leaving.dedup();
         self.remove_members(core, classic, name, &leaving);
         responses
@@ -190,7 +189,7 @@ impl Group {
         let Some(assignment) = self.assignment(core, id) else { return true };
         let waits = || {
             let mut target = targeted(core.state.targets.get(&self.key(id)));
-            let own: BTreeSet<TopicIdPartition> = partitions(&assignment.assigned_partitions).collect();
+            let own: SortedSet<TopicIdPartition> = partitions(&assignment.assigned_partitions).collect();
             target.any(|partition| !self.index.is_free(&partition) && !own.contains(&partition))
         };
         match MemberState::of(assignment) {

@@ -10,9 +10,9 @@
 //! | Unrevoked | the member lists what it owns, without the partitions that it must give up |
 //! | Unreleased | all partitions of its target are its own |
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::{Str, TopicIdPartition, Uuid};
 
@@ -27,7 +27,7 @@ struct Situation<'a> {
     /// The epoch of the target assignment.
     epoch: i32,
     /// What the target assignment gives the member.
-    target: BTreeSet<TopicIdPartition>,
+    target: SortedSet<TopicIdPartition>,
     /// Whether the member's subscription has just changed.
     has_resubscribed: bool,
     is_subscribed: &'a dyn Fn(Uuid) -> bool,

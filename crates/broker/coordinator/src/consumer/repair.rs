@@ -5,8 +5,8 @@
 //! load writes nothing, since it also follows an append that has failed.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
+use collections::{SortedSet, StableSort};
 use protocol::Str;
 use protocol::messages::ConsumerGroupCurrentMemberAssignmentValue as Assignment;
 
@@ -51,9 +51,9 @@ impl Group {
         if epoch < self.epoch(core) {
             return false;
         }
-        let mut given = BTreeSet::new();
+        let mut given = SortedSet::new();
         for id in self.clocks.keys() {
-            let target: BTreeSet<_> = targeted(core.state.targets.get(&self.key(id))).collect();
+            let target: SortedSet<_> = targeted(core.state.targets.get(&self.key(id))).collect();
             let current = self.current(core, id);
             let has_reached = current.epoch == epoch && current.state == MemberState::Stable;
             if !given.is_disjoint(&target) || has_reached && current.assigned.keys().ne(&target) {
@@ -70,8 +70,8 @@ impl Group {
     fn outdated(&self, core: &Core) -> Vec<Str> {
         let mut all: Vec<_> = self.assignments(core).collect();
         // A static member that is away has a negative epoch.
-        all.sort_by_key(|(_, it)| Reverse(it.member_epoch.max(it.previous_member_epoch)));
-        let mut owned = BTreeSet::new();
+        all.stable_sort_by_key(|(_, it)| Reverse(it.member_epoch.max(it.previous_member_epoch)));
+        let mut owned = SortedSet::new();
         let mut outdated = Vec::new();
         for (id, assignment) in all {
             let overlaps = owned_partitions(assignment).any(|it| owned.contains(&it));

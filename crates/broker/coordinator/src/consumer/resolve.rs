@@ -4,9 +4,10 @@
 //! one rebalance. The result is an operation of its own, behind the heartbeat that asked for it. What is too much work
 //! for one turn goes on after a pause, in turns with the other groups.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use instrument::Scale;
 use protocol::messages::ConsumerGroupRegularExpressionValue as Resolved;
 use protocol::{Str, Timestamp};
@@ -33,9 +34,9 @@ pub struct Resolution {
     left: VecDeque<Str>,
     /// The number of names on which the one at hand was tried.
     tried: usize,
-    matched: BTreeMap<Str, Vec<Str>>,
+    matched: SortedMap<Str, Vec<Str>>,
     /// Expressions that are compiled already.
-    compiled: BTreeMap<Str, Pattern>,
+    compiled: SortedMap<Str, Pattern>,
     /// The member whose heartbeat began it, if ACLs apply to that.
     viewer: Option<Viewer>,
 }
@@ -55,7 +56,7 @@ impl Resolution {
             version: core.image.offset().0,
             left: group.index.regexes.keys().cloned().collect(),
             tried: 0,
-            matched: BTreeMap::new(),
+            matched: SortedMap::new(),
             compiled: compiled.into_iter().collect(),
             viewer,
         }

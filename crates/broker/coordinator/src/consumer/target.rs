@@ -1,9 +1,9 @@
 //! The target assignment: what each member should own.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::{SortedMap, StableSort};
 use metadata::TopicImage;
 use protocol::messages::consumer_group_target_assignment_member_value::TopicPartition;
 use protocol::messages::{
@@ -76,9 +76,10 @@ impl Group {
     fn input(&self, core: &Core) -> Problem {
         let existing = self.index.topics.keys().filter_map(|name| core.image.topic_named(name));
         let topics: Vec<Arc<TopicImage>> = existing.cloned().collect();
-        let by_id: BTreeMap<Uuid, usize> =
+        let by_id: SortedMap<Uuid, usize> =
             topics.iter().enumerate().map(|(number, topic)| (topic.id, number)).collect();
-        let mut subscriptions = Subscriptions { topics: &topics, by_text: BTreeMap::new(), by_topics: BTreeMap::new() };
+        let mut subscriptions =
+            Subscriptions { topics: &topics, by_text: SortedMap::new(), by_topics: SortedMap::new() };
         let mut input =
             Input { topics: topics.iter().map(|topic| topic.partitions.len()).collect(), ..Input::default() };
         let mut targets = Vec::with_capacity(self.index.members);
@@ -126,8 +127,8 @@ pub fn targeted(target: Option<&Arc<Target>>) -> impl Iterator<Item = TopicIdPar
 /// The subscriptions that differ. Most members of a group have the same one, which is resolved once.
 struct Subscriptions<'a> {
     topics: &'a [Arc<TopicImage>],
-    by_text: BTreeMap<(&'a [Str], Option<&'a Str>), usize>,
-    by_topics: BTreeMap<Vec<usize>, usize>,
+    by_text: SortedMap<(&'a [Str], Option<&'a Str>), usize>,
+    by_topics: SortedMap<Vec<usize>, usize>,
 }
 
 impl<'a> Subscriptions<'a> {
@@ -142,7 +143,7 @@ impl<'a> Subscriptions<'a> {
         let names = text.0.iter().chain(resolved.iter().flat_map(|resolved| &resolved.topics));
         let find = |name: &Str| self.topics.binary_search_by(|topic| topic.name.cmp(name)).ok();
         let mut list: Vec<usize> = names.filter_map(find).collect();
-        list.sort_unstable();
+        list.stable_sort();
         list.dedup();
         let next = self.by_topics.len();
         let number = *self.by_topics.entry(list).or_insert(next);
@@ -152,7 +153,7 @@ impl<'a> Subscriptions<'a> {
 }
 
 /// The assignor with the most votes. The order of the configuration decides among equals.
-pub fn preferred(configured: &[Assignor], votes: &BTreeMap<Str, usize>) -> Assignor {
+pub fn preferred(configured: &[Assignor], votes: &SortedMap<Str, usize>) -> Assignor {
     let count = |assignor: &Assignor| votes.get(assignor.name()).copied().unwrap_or(0);
     // Of several with the most votes, `max_by_key` returns the last.
     configured.iter().rev().max_by_key(|assignor| count(assignor)).copied().unwrap_or(Assignor::Uniform)

@@ -1,8 +1,8 @@
 //! Hashes of topics, by which a group notices that its topics have changed.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
+use collections::{SortedMap, StableSort};
 use metadata::{Image, TopicImage};
 use protocol::Str;
 use twox_hash::XxHash32;
@@ -14,7 +14,7 @@ pub struct Topics {
     pub changes: u64,
     /// The offset of the first image that has the newest topic.
     pub created_at: i64,
-    hashes: BTreeMap<Str, (Arc<TopicImage>, u64)>,
+    hashes: SortedMap<Str, (Arc<TopicImage>, u64)>,
     /// The names of all topics, while resolutions share them.
     names: Weak<Vec<Str>>,
 }
@@ -73,7 +73,7 @@ fn described(image: &Image, topic: &TopicImage) -> Vec<u8> {
     for (number, partition) in &topic.partitions {
         let racks = partition.replicas.iter().filter_map(|node| image.broker(*node)?.rack.as_ref());
         let mut racks: Vec<&Str> = racks.collect();
-        racks.sort_unstable();
+        racks.stable_sort();
         add(&number.to_be_bytes());
         add(&(racks.len() as u32).to_be_bytes());
         for rack in racks.iter() {

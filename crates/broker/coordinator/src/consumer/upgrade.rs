@@ -2,8 +2,7 @@
 //!
 //! The members stay, with the partitions that their leader gave them. They go on with the classic protocol.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::consumer_group_member_metadata_value::{ClassicMemberMetadata, ClassicProtocol};
 use protocol::messages::consumer_group_target_assignment_member_value::TopicPartition;
 use protocol::messages::{
@@ -49,7 +48,7 @@ pub fn converted(core: &Core, group: &classic::Group) -> Result<Vec<Converted>, 
     if group.members.len() > config.size_max {
         return refuse("it has more members than group.consumer.max.size");
     }
-    let mut taken = BTreeSet::new();
+    let mut taken = SortedSet::new();
     let mut members = Vec::with_capacity(group.members.len());
     for (id, member) in &group.members {
         let Some(converted) = convert(core, group, id, member) else {

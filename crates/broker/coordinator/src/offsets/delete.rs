@@ -1,7 +1,6 @@
 //! Removes offsets: OffsetDelete, and what is left of deleted topics.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 use protocol::{ErrorCode, Str, Uuid};
@@ -43,7 +42,7 @@ pub fn remove(core: &mut Core, key: OffsetKey) {
 }
 
 /// The partitions for which a group has offsets, also in open transactions.
-pub fn keys_of(core: &Core, group: &Str) -> BTreeSet<OffsetKey> {
+pub fn keys_of(core: &Core, group: &Str) -> SortedSet<OffsetKey> {
     let first = OffsetKey::first(group.clone());
     let undecided = core.state.undecided_partitions.range((first.clone(), i64::MIN)..);
     let undecided = undecided.map(|((key, _), ())| key).take_while(|key| key.group == *group);
@@ -58,12 +57,12 @@ pub fn topics_removed(core: &mut Core, removed: &[(Uuid, Str)]) {
     }
     core.saw_deletion = true;
     // An offset without the id of its topic belongs to any topic of that name.
-    let gone: BTreeSet<(Uuid, &str)> =
+    let gone: SortedSet<(Uuid, &str)> =
         removed.iter().flat_map(|(id, name)| [(*id, &**name), (Uuid::ZERO, name)]).collect();
     let is_gone = |topic: &Str, id: Uuid| gone.contains(&(id, &**topic));
     let decided = core.state.offsets.iter().filter(|(key, found)| is_gone(&key.topic, found.value.topic_id));
     let undecided = core.state.undecided.iter().filter(|((_, key), found)| is_gone(&key.topic, found.value.topic_id));
-    let keys: BTreeSet<OffsetKey> =
+    let keys: SortedSet<OffsetKey> =
         decided.map(|(key, _)| key).chain(undecided.map(|((_, key), _)| key)).cloned().collect();
     for key in keys {
         remove(core, key);

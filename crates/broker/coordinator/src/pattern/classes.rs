@@ -1,7 +1,6 @@
 //! The named classes of RE2/J, and the alphabet to which all classes are reduced, so that they are small.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, HirKind};
 
 /// The characters that names may have.
@@ -23,7 +22,7 @@ impl Alphabet {
     /// For these names.
     pub fn of<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
         let mut longest = 0;
-        let mut others = BTreeSet::new();
+        let mut others = SortedSet::new();
         for name in names {
             longest = longest.max(name.len());
             if !name.is_ascii() {

@@ -1,8 +1,7 @@
 //! Reads the syntax of RE2/J 1.8. The parser of the library differs from it in both directions, and builds classes
 //! for all of Unicode.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use regex_syntax::hir::{Class, ClassUnicode, Hir, Look, Repetition};
 
 use super::classes::{self, Alphabet, between, class};
@@ -23,8 +22,8 @@ pub fn parse(expression: &str, alphabet: &Alphabet) -> Parsed<(Hir, usize)> {
         rest: expression,
         alphabet,
         flags: Flags::default(),
-        groups: BTreeSet::new(),
-        unicode: BTreeMap::new(),
+        groups: SortedSet::new(),
+        unicode: SortedMap::new(),
         work: 0,
     };
     let whole = parser.alternatives(0)?;
@@ -49,9 +48,9 @@ struct Parser<'a> {
     alphabet: &'a Alphabet,
     flags: Flags,
     /// The names of groups.
-    groups: BTreeSet<&'a str>,
+    groups: SortedSet<&'a str>,
     /// The classes of Unicode that were looked up, reduced to the alphabet.
-    unicode: BTreeMap<&'a str, ClassUnicode>,
+    unicode: SortedMap<&'a str, ClassUnicode>,
     work: usize,
 }
 

@@ -1,7 +1,6 @@
 //! The assignor of share groups, which clients know as `simple`.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::TopicIdPartition;
 
 use super::record::Partitions;
@@ -19,7 +18,7 @@ pub fn assign(partitions: &Partitions, previous: &[&Partitions]) -> Vec<Partitio
     }
     let sharing = members.div_ceil(partitions.len());
     let places = sharing * partitions.len();
-    let mut room: BTreeMap<TopicIdPartition, usize> = partitions.iter().map(|id| (*id, sharing)).collect();
+    let mut room: SortedMap<TopicIdPartition, usize> = partitions.iter().map(|id| (*id, sharing)).collect();
 
     let least = places / members;
     for (own, previous) in assigned.iter_mut().zip(previous) {
@@ -33,7 +32,7 @@ pub fn assign(partitions: &Partitions, previous: &[&Partitions]) -> Vec<Partitio
         }
     }
 
-    let mut by_load: BTreeSet<(usize, usize)> = assigned.iter().map(Partitions::len).zip(0..).collect();
+    let mut by_load: SortedSet<(usize, usize)> = assigned.iter().map(Partitions::len).zip(0..).collect();
     for (id, free) in room {
         for _ in 0..free {
             let lightest = by_load.iter().find(|(_, member)| !assigned[*member].contains(&id));
@@ -47,7 +46,7 @@ pub fn assign(partitions: &Partitions, previous: &[&Partitions]) -> Vec<Partitio
 }
 
 /// Gives a member its previous partitions that have room, until it has `limit`.
-fn keep(own: &mut Partitions, previous: &Partitions, limit: usize, room: &mut BTreeMap<TopicIdPartition, usize>) {
+fn keep(own: &mut Partitions, previous: &Partitions, limit: usize, room: &mut SortedMap<TopicIdPartition, usize>) {
     for id in previous {
         if own.len() == limit {
             return;

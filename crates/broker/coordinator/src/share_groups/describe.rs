@@ -1,7 +1,6 @@
 //! What administrators see of share groups.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::Str;
 use protocol::messages::list_groups_response::ListedGroup;
 use protocol::messages::share_group_describe_response::{DescribedGroup, Member, TopicPartitions};
@@ -17,7 +16,7 @@ const SHARE: &str = "share";
 /// All share groups as of what is committed.
 pub fn list(core: &Core) -> Vec<ListedGroup> {
     let tables = &core.share;
-    let mut names: BTreeSet<&Str> = tables.epochs.iter_committed().map(|(name, _)| name).collect();
+    let mut names: SortedSet<&Str> = tables.epochs.iter_committed().map(|(name, _)| name).collect();
     names.extend(tables.states.iter_committed().map(|(name, _)| name));
     let mut listed = Vec::new();
     for name in names {

@@ -1,7 +1,6 @@
 //! What a coordinator knows of its share groups beside the log.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::messages::ShareGroupMetadataValue;
 use protocol::{Monotonic, Str};
 
@@ -15,12 +14,12 @@ use crate::record::MemberKey;
 pub struct ShareGroups {
     pub config: Config,
     /// When the session of each member ends. An entry has an alarm, and stays until that finds the member gone.
-    pub(super) sessions: BTreeMap<MemberKey, Monotonic>,
+    pub(super) sessions: SortedMap<MemberKey, Monotonic>,
     /// The groups whose subscriptions, topics and states have not changed since a heartbeat compared them.
-    pub(super) reviewed: BTreeSet<Str>,
+    pub(super) reviewed: SortedSet<Str>,
     /// When the target assignment of a group was last computed.
-    pub(super) assigned_at: BTreeMap<Str, Monotonic>,
-    pub(super) jobs: BTreeMap<Str, OpenJob>,
+    pub(super) assigned_at: SortedMap<Str, Monotonic>,
+    pub(super) jobs: SortedMap<Str, OpenJob>,
     pub(super) topics: Topics,
 }
 

@@ -1,8 +1,8 @@
 //! ShareGroupHeartbeat, and the sessions of members.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use instrument::{Timer, TimerKind};
 use protocol::messages::share_group_heartbeat_response::{self, TopicPartitions};
 use protocol::messages::{
@@ -107,7 +107,7 @@ impl ShareGroups {
     fn review(&mut self, core: &mut Core, group: &Str, has_new_topics: bool) {
         let tables = &core.share;
         let mut ready = Partitions::new();
-        let mut missing = BTreeMap::new();
+        let mut missing = SortedMap::new();
         for topic in tables.subscribed(group).iter().filter_map(|name| core.image.topic_named(name)) {
             for id in of_topic(topic.id, topic.partitions.keys()) {
                 if tables.is_initialized(group, id) {
@@ -177,7 +177,7 @@ fn update_member(core: &mut Core, key: &MemberKey, caller: &Caller, request: &Re
         member.rack_id = Some(rack.detached());
     }
     if let Some(names) = &request.subscribed_topic_names {
-        member.subscribed_topic_names = BTreeSet::from_iter(names).into_iter().map(Str::detached).collect();
+        member.subscribed_topic_names = SortedSet::from_iter(names).into_iter().map(Str::detached).collect();
     }
     let has_new_topics = before.is_none_or(|before| before.subscribed_topic_names != member.subscribed_topic_names);
     if before != Some(&member) {
@@ -194,7 +194,7 @@ fn reconcile(core: &mut Core, key: &MemberKey, has_new_topics: bool) -> bool {
         return false;
     }
     let names = &core.share.members.get(key).expect("the member has joined").subscribed_topic_names;
-    let topics: BTreeSet<Uuid> = names.iter().filter_map(|name| Some(core.image.topic_named(name)?.id)).collect();
+    let topics: SortedSet<Uuid> = names.iter().filter_map(|name| Some(core.image.topic_named(name)?.id)).collect();
     let mut partitions = core.share.targets.get(key).cloned().unwrap_or_default();
     partitions.retain(|id| topics.contains(&id.topic_id));
     let has_changed = before.is_none_or(|before| before.partitions != partitions);

@@ -1,7 +1,6 @@
 //! The initialization, change and deletion of a share group's offsets, which share coordinators keep.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::{ErrorCode, Str, TopicIdPartition, Uuid};
 
 use super::groups::{OpenJob, ShareGroups};
@@ -12,10 +11,10 @@ use crate::core::Core;
 
 impl ShareGroups {
     /// Begins a job that gives existing partitions these start offsets, with the group's epoch as their state epoch.
-    pub(super) fn initialize(&mut self, core: &mut Core, group: &Str, offsets: BTreeMap<TopicIdPartition, i64>) {
+    pub(super) fn initialize(&mut self, core: &mut Core, group: &Str, offsets: SortedMap<TopicIdPartition, i64>) {
         let state_epoch = core.share.epoch(group);
         let mut states = states_of(core, group);
-        let mut parts = BTreeMap::new();
+        let mut parts = SortedMap::new();
         for (id, start_offset) in offsets {
             let topic = core.image.topic(id.topic_id).expect("the caller has found the partition");
             states.names.insert(topic.id, topic.name.clone());
@@ -34,7 +33,7 @@ impl ShareGroups {
         &mut self,
         core: &mut Core,
         group: &Str,
-        mut offsets: BTreeMap<TopicIdPartition, i64>,
+        mut offsets: SortedMap<TopicIdPartition, i64>,
     ) -> Result<Answer, ApiError> {
         self.check_idle(core, group)?;
         offsets.retain(|id, _| core.image.partition(*id).is_some());
@@ -54,7 +53,7 @@ impl ShareGroups {
         &mut self,
         core: &mut Core,
         group: &Str,
-        topics: Option<&BTreeSet<Uuid>>,
+        topics: Option<&SortedSet<Uuid>>,
     ) -> Result<Answer, ApiError> {
         self.check_idle(core, group)?;
         let goes = |topic: Uuid| topics.is_none_or(|topics| topics.contains(&topic));
@@ -91,7 +90,7 @@ impl ShareGroups {
         }
         let OpenJob { job, deletes_group } = self.jobs.remove(group).expect("found just now");
         self.reviewed.remove(group);
-        let failed: BTreeSet<Uuid> = failures.keys().map(|id| id.topic_id).collect();
+        let failed: SortedSet<Uuid> = failures.keys().map(|id| id.topic_id).collect();
         let mut states = states_of(core, group);
         for (id, work) in job.parts {
             if work == Work::Delete {

@@ -1,7 +1,6 @@
 //! The records of share groups in `__consumer_offsets`, and their bytes.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::messages::share_group_current_member_assignment_value::TopicPartitions;
 use protocol::messages::share_group_state_partition_metadata_value::{TopicInfo, TopicPartitionsInfo};
 use protocol::messages::share_group_target_assignment_member_value::TopicPartition;
@@ -14,11 +13,11 @@ use protocol::{Bytes, DecodeError, Decoder, EncodeError, Str, TopicIdPartition, 
 
 use crate::record::{MemberKey, key, read, written};
 
-pub type Partitions = BTreeSet<TopicIdPartition>;
+pub type Partitions = SortedSet<TopicIdPartition>;
 
 /// The numbers of the partitions of each topic.
-pub fn by_topic(partitions: &Partitions) -> BTreeMap<Uuid, Vec<i32>> {
-    let mut topics = BTreeMap::<Uuid, Vec<i32>>::new();
+pub fn by_topic(partitions: &Partitions) -> SortedMap<Uuid, Vec<i32>> {
+    let mut topics = SortedMap::<Uuid, Vec<i32>>::new();
     for id in partitions {
         topics.entry(id.topic_id).or_default().push(id.partition);
     }
@@ -46,9 +45,9 @@ pub struct Assignment {
 pub struct StatePartitions {
     pub initializing: Partitions,
     pub initialized: Partitions,
-    pub deleting: BTreeSet<Uuid>,
+    pub deleting: SortedSet<Uuid>,
     /// The names of all these topics.
-    pub names: BTreeMap<Uuid, Str>,
+    pub names: SortedMap<Uuid, Str>,
 }
 
 /// A key, and its new value or `None` for its removal. The types have the numbers 10 to 15.

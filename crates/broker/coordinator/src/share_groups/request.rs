@@ -1,7 +1,6 @@
 //! The requests about a share group, their responses, and the configuration.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::messages::share_group_describe_response::DescribedGroup;
 use protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use protocol::{ErrorCode, Str, TopicIdPartition, Uuid};
@@ -47,9 +46,9 @@ pub enum Operation {
     /// Names the partitions that have offsets.
     ListPartitions,
     /// Sets start offsets. The answer names the partitions that exist.
-    AlterOffsets(BTreeMap<TopicIdPartition, i64>),
+    AlterOffsets(SortedMap<TopicIdPartition, i64>),
     /// Deletes the offsets of topics. The answer names the partitions of those that have some.
-    DeleteOffsets(BTreeSet<Uuid>),
+    DeleteOffsets(SortedSet<Uuid>),
     Delete,
     /// The host has ended the job with this id.
     EndJob {
@@ -59,7 +58,7 @@ pub enum Operation {
 }
 
 /// The partitions for which a job was not confirmed.
-pub type Failures = BTreeMap<TopicIdPartition, ErrorCode>;
+pub type Failures = SortedMap<TopicIdPartition, ErrorCode>;
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -89,7 +88,7 @@ pub enum Answer {
 #[non_exhaustive]
 pub struct Job {
     pub id: Uuid,
-    pub parts: BTreeMap<TopicIdPartition, Work>,
+    pub parts: SortedMap<TopicIdPartition, Work>,
 }
 
 /// What a job does to the state of one share-partition.

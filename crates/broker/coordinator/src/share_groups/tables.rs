@@ -1,7 +1,6 @@
 //! The replicated state of share groups: one table for each type of record.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::{
     ShareGroupMemberMetadataValue as Member, ShareGroupMetadataValue, ShareGroupTargetAssignmentMetadataValue,
 };
@@ -65,7 +64,7 @@ impl Tables {
     }
 
     /// The topics to which any member is subscribed.
-    pub fn subscribed(&self, group: &Str) -> BTreeSet<Str> {
+    pub fn subscribed(&self, group: &Str) -> SortedSet<Str> {
         self.members_of(group).flat_map(|(_, member)| &member.subscribed_topic_names).cloned().collect()
     }
 

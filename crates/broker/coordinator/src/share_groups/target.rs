@@ -1,7 +1,6 @@
 //! The target assignment of a share group.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::Str;
 use protocol::messages::ShareGroupTargetAssignmentMetadataValue;
 
@@ -41,7 +40,7 @@ fn targets(core: &Core, group: &Str) -> Vec<(MemberKey, Partitions)> {
     let nothing = Partitions::new();
     let mut keys = Vec::new();
     let mut previous = Vec::new();
-    let mut subscribers = BTreeMap::<&Str, Vec<usize>>::new();
+    let mut subscribers = SortedMap::<&Str, Vec<usize>>::new();
     for (index, (key, member)) in core.share.members_of(group).enumerate() {
         keys.push(key.clone());
         previous.push(core.share.targets.get(key).unwrap_or(&nothing));
@@ -49,7 +48,7 @@ fn targets(core: &Core, group: &Str) -> Vec<(MemberKey, Partitions)> {
             subscribers.entry(topic).or_default().push(index);
         }
     }
-    let mut pools = BTreeMap::<Vec<usize>, Partitions>::new();
+    let mut pools = SortedMap::<Vec<usize>, Partitions>::new();
     for (name, members) in subscribers {
         let Some(topic) = core.image.topic_named(name) else { continue };
         let partitions = of_topic(topic.id, topic.partitions.keys());

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use collections::StableSort;
 use instrument::{Timer, TimerKind, planted};
 use protocol::{ErrorCode, Monotonic, Now, Str};
 
@@ -263,7 +264,7 @@ impl SharePartition {
         for range in &mut ranges {
             range.offsets.start = range.offsets.start.max(start);
         }
-        ranges.sort_by_key(|range| range.offsets.start);
+        ranges.stable_sort_by_key(|range| range.offsets.start);
         let mut complete = 0;
         for run in self.runs.all() {
             if matches!(run.status.state, State::Done | State::Changing { is_done: true, .. }) {

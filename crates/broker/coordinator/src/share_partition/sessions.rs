@@ -1,7 +1,6 @@
 //! The share sessions of a broker: which partitions each member fetches, and the order of its requests.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::{ErrorCode, Str, TopicIdPartition};
 
 pub const OPENING_EPOCH: i32 = 0;
@@ -29,19 +28,19 @@ struct Session<C> {
     connection: C,
     next_epoch: i32,
     fetches: usize,
-    partitions: BTreeSet<TopicIdPartition>,
+    partitions: SortedSet<TopicIdPartition>,
 }
 
 /// `C` names a connection.
 #[derive(Debug)]
 pub struct Sessions<C> {
     capacity: usize,
-    sessions: BTreeMap<Member, Session<C>>,
+    sessions: SortedMap<Member, Session<C>>,
 }
 
 impl<C: PartialEq> Sessions<C> {
     pub const fn new(capacity: usize) -> Self {
-        Self { capacity, sessions: BTreeMap::new() }
+        Self { capacity, sessions: SortedMap::new() }
     }
 
     /// Opens a session. It replaces an earlier one of the member, whose records stay acquired.
@@ -49,7 +48,7 @@ impl<C: PartialEq> Sessions<C> {
         if self.sessions.len() >= self.capacity && !self.sessions.contains_key(member) {
             return Err(ErrorCode::ShareSessionLimitReached);
         }
-        let session = Session { connection, next_epoch: 1, fetches: 0, partitions: BTreeSet::new() };
+        let session = Session { connection, next_epoch: 1, fetches: 0, partitions: SortedSet::new() };
         self.sessions.insert(member.clone(), session);
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! [`Coordinator`]: the share-partitions of one partition of `__share_group_state`.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use instrument::{Timer, TimerKind};
 use metadata::Image;
 use protocol::batch::AnyBatch;
@@ -40,7 +40,7 @@ pub struct Coordinator {
 #[derive(Debug)]
 enum Phase {
     /// The log is being read. Only the newest state of each key is kept, however many updates it has.
-    Loading(BTreeMap<Key, Stored>),
+    Loading(SortedMap<Key, Stored>),
     Serving(LeaderEpoch),
     /// The log cannot be read, or the replica does not lead any more.
     Ended,
@@ -51,7 +51,7 @@ impl Coordinator {
     pub fn new(config: Config, image: Arc<Image>, now: Now) -> Self {
         Self {
             image,
-            phase: Phase::Loading(BTreeMap::new()),
+            phase: Phase::Loading(SortedMap::new()),
             table: TimelineMap::new(),
             journal: Journal::new(Limits { batch: config.batch_max, wait: config.write_timeout, sequence: 0 }),
             loaded_end: Offset::ZERO,

@@ -1,23 +1,22 @@
 //! Combines ranges of offsets that may overlap.
 
-use std::collections::BTreeSet;
-
+use collections::{SortedSet, StableSort};
 use protocol::messages::share_snapshot_value::StateBatch;
 
 /// The fewest ascending ranges that say the same about the offsets from `start` on. Where ranges overlap, the higher
 /// delivery count wins, and then the higher state. So the order of two writes does not matter.
 pub fn combine(mut ranges: Vec<StateBatch>, start: i64) -> Vec<StateBatch> {
     ranges.retain(|range| range.last_offset >= range.first_offset.max(start));
-    ranges.sort_by_key(|range| (range.delivery_count, range.delivery_state));
+    ranges.stable_sort_by_key(|range| (range.delivery_count, range.delivery_state));
     // Each range has two borders, which name it by its rank.
     let mut borders = Vec::with_capacity(2 * ranges.len());
     for (rank, range) in ranges.iter().enumerate() {
         borders.push((range.first_offset.max(start), rank));
         borders.push((range.last_offset.saturating_add(1), rank));
     }
-    borders.sort_unstable();
+    borders.stable_sort();
     let mut combined = Vec::new();
-    let mut open = BTreeSet::<usize>::new();
+    let mut open = SortedSet::<usize>::new();
     let mut from = start;
     for (border, rank) in borders {
         if let Some(winner) = open.last()

@@ -4,8 +4,7 @@
 //! CONCURRENT_TRANSACTIONS would cost the producer a back-off of 20 to 100 ms. So the request waits, as if the network
 //! had delayed it, and is served when the change is committed or its time is over.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::{Monotonic, Str};
 
 use super::request::Request;
@@ -17,9 +16,9 @@ pub type Waiting = (Monotonic, Vec<(Token, Request)>);
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub struct Held {
-    by_id: BTreeMap<Str, Waiting>,
+    by_id: SortedMap<Str, Waiting>,
     /// Invariant: the ids of `by_id` with their times.
-    ends: BTreeSet<(Monotonic, Str)>,
+    ends: SortedSet<(Monotonic, Str)>,
 }
 
 impl Held {

@@ -3,9 +3,10 @@
 //! They need only what is listed. So a broker reads them once for all its coordinators, and applies them outside of its
 //! shards.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
+use collections::SortedSet;
 use protocol::messages::list_transactions_response::TransactionState as Listed;
 use protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use protocol::{ErrorCode, Str};
@@ -30,8 +31,8 @@ impl Listing {
     pub fn new(request: &ListTransactionsRequest, mut listed: Vec<Listed>) -> Self {
         let is_known = |name: &str| Phase::ALL.iter().map(|phase| phase.name()).chain(PASSING).any(|it| it == name);
         let (known, unknown): (Vec<Str>, _) = request.state_filters.iter().cloned().partition(|name| is_known(name));
-        let states: BTreeSet<Str> = known.into_iter().collect();
-        let producers: BTreeSet<i64> = request.producer_id_filters.iter().copied().collect();
+        let states: SortedSet<Str> = known.into_iter().collect();
+        let producers: SortedSet<i64> = request.producer_id_filters.iter().copied().collect();
         listed.retain(|it| {
             (request.state_filters.is_empty() || states.contains(&it.transaction_state))
                 && (producers.is_empty() || producers.contains(&it.producer_id))

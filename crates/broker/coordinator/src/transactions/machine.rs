@@ -1,8 +1,8 @@
 //! [`Coordinator`]: passes events to what handles them.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use instrument::{Timer, TimerKind};
 use metadata::Image;
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str};
@@ -42,7 +42,7 @@ pub struct Coordinator {
     /// When expired ids are next removed.
     expiry_at: Monotonic,
     /// The ids whose change the log has refused. Only a planted bug uses it.
-    still_pending: BTreeSet<Str>,
+    still_pending: SortedSet<Str>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,7 +66,7 @@ impl Coordinator {
             timeouts_at: now.mono,
             abort_lacks_id: false,
             expiry_at: now.mono,
-            still_pending: BTreeSet::new(),
+            still_pending: SortedSet::new(),
         }
     }
 

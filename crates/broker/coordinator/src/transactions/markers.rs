@@ -4,8 +4,9 @@
 //! each broker, with all markers that were due for it. A partition that no longer exists counts as done. When every
 //! partition is done, the transaction is complete, and its record says so.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use collections::SortedMap;
 use instrument::{Timer, TimerKind};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
@@ -18,7 +19,7 @@ use super::record::{NO_ID, Phase, Transaction};
 const RETRY: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to write a transaction's markers");
 
 /// The partitions of some transactions, by transactional id.
-type Targets = BTreeMap<Str, BTreeSet<TopicPartition>>;
+type Targets = SortedMap<Str, BTreeSet<TopicPartition>>;
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -29,9 +30,9 @@ pub struct Markers {
     /// transaction here is prepared and committed.
     open: Targets,
     /// Partitions whose markers will be in the next request to a broker.
-    due: BTreeMap<NodeId, Targets>,
+    due: SortedMap<NodeId, Targets>,
     /// The requests that are not answered yet.
-    sent: BTreeMap<NodeId, (Flight, Targets)>,
+    sent: SortedMap<NodeId, (Flight, Targets)>,
     /// Partitions that wait for a change of the metadata: they have no leader.
     without_leader: Targets,
     /// Partitions whose leader has refused, and transactions without open partitions whose record was refused.
@@ -46,8 +47,8 @@ impl Markers {
             epoch: LeaderEpoch::NONE,
             flights: 0,
             open: Targets::new(),
-            due: BTreeMap::new(),
-            sent: BTreeMap::new(),
+            due: SortedMap::new(),
+            sent: SortedMap::new(),
             without_leader: Targets::new(),
             failed: Targets::new(),
             retry_at: None,
@@ -268,8 +269,8 @@ fn marker(
 }
 
 /// The error code of each producer's partition.
-fn results(response: &WriteTxnMarkersResponse) -> BTreeMap<(i64, TopicPartition), i16> {
-    let mut results = BTreeMap::new();
+fn results(response: &WriteTxnMarkersResponse) -> SortedMap<(i64, TopicPartition), i16> {
+    let mut results = SortedMap::new();
     for marker in &response.markers {
         for topic in &marker.topics {
             for partition in &topic.partitions {

@@ -3,8 +3,7 @@
 //! The handlers of a broker check rights first, divide requests about several ids, and assign ids to producers without
 //! a transactional one.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTransaction;
 use protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
@@ -102,7 +101,7 @@ pub(super) fn add_response(
     error: impl Fn(&Str, i32) -> ErrorCode,
 ) -> AddPartitionsToTxnResult {
     let mut topic_results: Vec<AddPartitionsToTxnTopicResult> = Vec::with_capacity(request.topics.len());
-    let mut places: BTreeMap<&Str, usize> = BTreeMap::new();
+    let mut places: SortedMap<&Str, usize> = SortedMap::new();
     for topic in &request.topics {
         let results = topic.partitions.iter().map(|partition| AddPartitionsToTxnPartitionResult {
             partition_index: *partition,

@@ -3,8 +3,7 @@
 //! [`Table::replay`] is the only way in which it changes, so it is at every offset the fold of the log, also of a
 //! compacted one.
 
-use std::collections::BTreeSet;
-
+use collections::{SortedSet, StableSort};
 use protocol::{Offset, Str};
 use timeline::TimelineMap;
 
@@ -74,7 +73,7 @@ impl Table {
     /// The newest record of each id, in the order of the log.
     pub fn records(&self) -> Vec<(Offset, Str)> {
         let mut records: Vec<_> = self.0.iter().map(|(id, entry)| (entry.at, id.clone())).collect();
-        records.sort_unstable();
+        records.stable_sort();
         records
     }
 
@@ -95,7 +94,7 @@ impl Table {
 
     pub fn check_invariants(&self) {
         self.0.check_invariants();
-        let mut producers = BTreeSet::new();
+        let mut producers = SortedSet::new();
         for (id, entry) in self.0.iter() {
             let transaction = &entry.transaction;
             assert!(producers.insert(transaction.producer_id), "{id} has the producer of another id: {transaction:?}");

@@ -1,8 +1,8 @@
 //! What happens without a request: transactions that take too long are aborted, and unused ids are removed.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use instrument::{Timer, TimerKind};
 use protocol::{ErrorCode, Monotonic, Str};
 
@@ -32,7 +32,7 @@ pub fn fence(core: &mut Core, id: &str, before: Transaction) -> Result<(), Error
 }
 
 /// The transactions that were open at the last check: the epoch and start of each, and the first check that found it.
-pub type Open = BTreeMap<Str, ((i16, i64), Monotonic)>;
+pub type Open = SortedMap<Str, ((i16, i64), Monotonic)>;
 
 /// Aborts the transactions that have been open for longer than their timeout, by the wall clock or by the monotonic
 /// one. So a transaction also ends if the clock that stamped its start was ahead. Returns whether one of them stays

@@ -103,8 +103,8 @@ pub(super) fn hashed(mut hasher: SipHasher13, key: &[u8]) -> SipHasher13 {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
+    use collections::SortedMap;
     use proptest::prelude::*;
 
     use super::*;
@@ -133,7 +133,7 @@ mod tests {
         #[test]
         fn the_last_offset_of_each_key_is_found(puts in prop::collection::vec(0..40u8, 0..200), secret in any::<[u8; 16]>()) {
             let mut keys = KeyOffsets::new(secret, 40, 1 << 20, 0.9);
-            let mut plain = BTreeMap::new();
+            let mut plain = SortedMap::new();
             for (offset, key) in puts.iter().enumerate() {
                 prop_assert!(keys.put(&[*key], Offset(offset as i64)));
                 plain.insert(*key, Offset(offset as i64));

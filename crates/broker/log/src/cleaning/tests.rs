@@ -1,7 +1,6 @@
 //! Each rule of compaction, and cleanings of random logs compared with a list of records.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use proptest::prelude::*;
 use protocol::batch::{AnyBatch, AnyBatches, Batch, BatchBuilder, Codec, ControlRecord, HEADER_SIZE};
 use protocol::messages::EndTxnMarker;
@@ -71,7 +70,7 @@ impl Log {
 
     /// Cleans everything below `to`, which was clean below `from`. `ends` are the numbers of the batches that end a
     /// segment. There is room for `keys` keys. Returns the offset up to which the log is clean.
-    fn clean_with(&mut self, from: i64, to: i64, now: i64, ends: &BTreeSet<usize>, keys: u64) -> i64 {
+    fn clean_with(&mut self, from: i64, to: i64, now: i64, ends: &SortedSet<usize>, keys: u64) -> i64 {
         let part = Offset(0)..Offset(to);
         let aborted: Vec<_> = self.aborted.overlapping(part.clone()).copied().collect();
         let offsets = KeyOffsets::new([1; 16], keys, 1 << 20, 0.9);
@@ -106,7 +105,7 @@ impl Log {
     }
 
     fn clean(&mut self, now: i64) -> &mut Self {
-        self.clean_with(0, self.end, now, &BTreeSet::new(), 100);
+        self.clean_with(0, self.end, now, &SortedSet::new(), 100);
         self
     }
 
@@ -197,9 +196,9 @@ fn records_that_a_producer_commits_after_an_abort_replace_older_ones() {
     log.put(&[("a", Some("1"))]).in_transaction(7, 0, &[("b", Some("1"))]).end_transaction(7, false).clean(0);
     log.in_transaction(7, 1, &[("a", None)]).end_transaction(7, true);
     // The keys are read from behind the marker of the abort.
-    assert_eq!(log.clean_with(3, 5, 0, &BTreeSet::new(), 100), 5);
+    assert_eq!(log.clean_with(3, 5, 0, &SortedSet::new(), 100), 5);
     assert_eq!(log.offsets(), [2, 3, 4]);
-    log.put(&[("c", Some("1"))]).clean_with(5, 6, HOUR, &BTreeSet::new(), 100);
+    log.put(&[("c", Some("1"))]).clean_with(5, 6, HOUR, &SortedSet::new(), 100);
     assert!(log.records().iter().all(|(_, key, _)| key != "a"), "{:?}", log.records());
 }
 
@@ -209,8 +208,8 @@ fn an_offset_beyond_its_batch_makes_nothing_clean_there() {
     builder.append_at(5, Timestamp(5), bytes("a"), bytes("1"), &[]);
     let mut log = Log::default();
     log.append(&builder.build().unwrap()).put(&[("a", None)]);
-    assert_eq!(log.clean_with(0, 1, 0, &BTreeSet::new(), 100), 1);
-    log.clean_with(1, 2, 0, &BTreeSet::new(), 100);
+    assert_eq!(log.clean_with(0, 1, 0, &SortedSet::new(), 100), 1);
+    log.clean_with(1, 2, 0, &SortedSet::new(), 100);
     assert_eq!(log.records(), [(1, "a".to_owned(), None)]);
 }
 
@@ -289,7 +288,7 @@ fn an_unreadable_batch_stays_with_the_tombstones_behind_it() {
     log.put(&[("b", Some("1"))]).put(&[("b", None)]);
     let unreadable = log.batches[1].clone();
     for now in [0, HOUR] {
-        assert_eq!(log.clean_with(0, 4, now, &BTreeSet::new(), 100), 4);
+        assert_eq!(log.clean_with(0, 4, now, &SortedSet::new(), 100), 4);
     }
     assert_eq!(log.batches.remove(0), unreadable);
     assert_eq!(log.records(), [(3, "b".to_owned(), None)], "the batch may have an old value of this key");
@@ -312,11 +311,11 @@ fn without_room_for_all_keys_the_rest_stays_dirty() {
         log.put(&[("a", Some("1")), (key, None)]);
     }
     // Room for one key: the second one ends the pass.
-    assert_eq!(log.clean_with(0, 6, 0, &BTreeSet::new(), 0), 3);
+    assert_eq!(log.clean_with(0, 6, 0, &SortedSet::new(), 0), 3);
     assert_eq!(log.offsets(), [2, 3, 4, 5]);
     let AnyBatch::Now(batch) = &log.batches[0] else { panic!("an old batch") };
     assert_eq!(batch.header.delete_horizon(), None, "its tombstone is still dirty");
-    assert_eq!(log.clean_with(3, 6, 0, &BTreeSet::new(), 100), 6);
+    assert_eq!(log.clean_with(3, 6, 0, &SortedSet::new(), 100), 6);
     assert_eq!(log.offsets(), [3, 4, 5]);
 }
 
@@ -376,11 +375,11 @@ struct Known {
 #[derive(Default)]
 struct Model {
     log: Log,
-    sequences: BTreeMap<i64, i32>,
+    sequences: SortedMap<i64, i32>,
     /// All records that readers with `read_committed` may still see, or may see once their transaction ends.
-    records: BTreeMap<i64, Known>,
+    records: SortedMap<i64, Known>,
     /// The last offset and the delete horizon of each batch, by its first offset.
-    batches: BTreeMap<i64, (i64, Option<i64>)>,
+    batches: SortedMap<i64, (i64, Option<i64>)>,
     clean: i64,
     now: i64,
 }
@@ -443,7 +442,7 @@ impl Model {
     }
 
     fn cleaned(&mut self) {
-        let mut last: BTreeMap<u8, i64> = BTreeMap::new();
+        let mut last: SortedMap<u8, i64> = SortedMap::new();
         for (at, record) in self.records.range(..self.clean) {
             last.insert(record.key, *at);
         }
@@ -465,9 +464,9 @@ impl Model {
     /// What a consumer gets that skips the records of aborted transactions.
     fn committed(&self) -> Vec<i64> {
         let mut seen = Vec::new();
-        let mut skipped = BTreeSet::new();
+        let mut skipped = SortedSet::new();
         let mut aborted: Vec<_> = self.log.aborted.iter().copied().collect();
-        aborted.sort_by_key(|aborted| std::cmp::Reverse(aborted.first));
+        aborted.stable_sort_by_key(|aborted| std::cmp::Reverse(aborted.first));
         for batch in &self.log.batches {
             let AnyBatch::Now(batch) = batch else { continue };
             while aborted.last().is_some_and(|next| next.first <= batch.header.last_offset()) {
@@ -493,7 +492,7 @@ impl Model {
         }
         let described = |states: &ProducerStates| {
             let last = states.iter().map(|(id, state)| (id, (state.epoch, state.last_sequence())));
-            (last.collect::<BTreeMap<_, _>>(), states.open_transactions())
+            (last.collect::<SortedMap<_, _>>(), states.open_transactions())
         };
         assert_eq!(described(&rebuild.finish()), described(&self.log.producers));
     }

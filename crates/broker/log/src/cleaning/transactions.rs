@@ -1,7 +1,8 @@
 //! Which transactions lie in the part of a log that is cleaned, and which of their markers are still needed.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::batch::{Batch, BatchHeader};
 
 use crate::marker::{Marker, Outcome};
@@ -23,15 +24,15 @@ pub(super) struct Transactions {
     /// Aborted transactions whose first offset was not reached, in the order of these offsets.
     ahead: VecDeque<AbortedTransaction>,
     /// The aborted transaction that each producer is in, and whether a batch of it was met.
-    aborted: BTreeMap<i64, (AbortedTransaction, bool)>,
+    aborted: SortedMap<i64, (AbortedTransaction, bool)>,
     /// Producers that are in a committed transaction of which a batch was met.
-    committed: BTreeSet<i64>,
+    committed: SortedSet<i64>,
 }
 
 impl Transactions {
     pub(super) fn new(aborted: &[AbortedTransaction]) -> Self {
         let mut ahead: Vec<_> = aborted.to_vec();
-        ahead.sort_by_key(|aborted| aborted.first);
+        ahead.stable_sort_by_key(|aborted| aborted.first);
         Self { ahead: ahead.into(), ..Self::default() }
     }
 

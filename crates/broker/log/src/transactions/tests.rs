@@ -1,5 +1,6 @@
 //! Transactions: the results are those of a reader that scans the whole log.
 
+use collections::StableSort;
 use proptest::prelude::*;
 use protocol::batch::{Batch, BatchBuilder, Codec, ControlRecord};
 use protocol::messages::EndTxnMarker;
@@ -186,7 +187,7 @@ fn naive(batches: &[BatchSpan], end: i64) -> (i64, Vec<(i64, i64)>) {
             Some(_) => {}
         }
     }
-    aborted.sort_unstable();
+    aborted.stable_sort();
     (stable, aborted)
 }
 
@@ -214,7 +215,7 @@ proptest! {
         let check = |log: &mut Story, high_watermark: i64| -> Result<(), TestCaseError> {
             let stable = log.stable(high_watermark);
             let mut reported = log.aborted(0, high_watermark);
-            reported.sort_unstable();
+            reported.stable_sort();
             let (expected, aborted) = naive(&log.batches, high_watermark);
             prop_assert_eq!(stable, expected);
             // Transactions whose marker lies above the reader's end are not decided for it, but they are listed all the

@@ -1,7 +1,8 @@
 //! The first offset of a log whose transaction is not decided.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
+use collections::SortedSet;
 use protocol::Offset;
 
 use crate::walk::BatchSpan;
@@ -20,7 +21,7 @@ pub struct Undecided {
     /// first offset. Invariant: the markers rise.
     ended: VecDeque<(Offset, Offset)>,
     /// Invariant: the first offsets of the transactions in `open` and `ended`.
-    starts: BTreeSet<Offset>,
+    starts: SortedSet<Offset>,
 }
 
 impl Undecided {
@@ -63,7 +64,7 @@ impl Undecided {
     /// If an invariant does not hold.
     pub fn check_invariants(&self) {
         let starts = self.open.values().chain(self.ended.iter().map(|(_, start)| start)).copied();
-        assert_eq!(starts.collect::<BTreeSet<_>>(), self.starts, "undecided transactions begin elsewhere: {self:?}");
+        assert_eq!(starts.collect::<SortedSet<_>>(), self.starts, "undecided transactions begin elsewhere: {self:?}");
         assert!(self.ended.iter().is_sorted(), "markers out of order: {self:?}");
     }
 }

@@ -382,10 +382,12 @@ pub fn effective<'a>(key: &str, own: &'a Configs, inherited: Inherited<'a>) -> O
 
 #[cfg(test)]
 mod tests {
+    use collections::SortedMap;
+
     use super::*;
 
     fn judge(name: &str, value: &str) -> Result<Configs, ConfigProblem> {
-        let inherited = Inherited { broker: None, cluster: None, file: &BTreeMap::new() };
+        let inherited = Inherited { broker: None, cluster: None, file: &SortedMap::new() };
         check(&[(Str::from(name), Some(Str::from(value)))], inherited)
     }
 
@@ -434,7 +436,7 @@ mod tests {
 
     #[test]
     fn the_smallest_unit_of_a_time_takes_precedence() {
-        let file = BTreeMap::from([
+        let file = SortedMap::from([
             ("log.retention.hours", "2"),
             ("log.roll.ms", "5"),
             ("log.roll.hours", "9"),
@@ -455,9 +457,9 @@ mod tests {
 
     #[test]
     fn effective_values_are_checked_together() {
-        let lag = BTreeMap::from([(Str::from("log.cleaner.min.compaction.lag.ms"), Str::from("500"))]);
+        let lag = SortedMap::from([(Str::from("log.cleaner.min.compaction.lag.ms"), Str::from("500"))]);
         let set = [(Str::from("max.compaction.lag.ms"), Some(Str::from("100")))];
-        let nothing = BTreeMap::new();
+        let nothing = SortedMap::new();
         let none = Inherited { broker: None, cluster: None, file: &nothing };
         for inherited in [Inherited { file: &lag, ..none }, Inherited { cluster: Some(&lag), ..none }] {
             assert!(matches!(check(&set, inherited), Err(ConfigProblem::Conflict { .. })));

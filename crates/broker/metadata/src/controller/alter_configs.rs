@@ -5,8 +5,7 @@
 //! brokers, and the bounds that it has for groups (`broker::handlers::configs`). Deliberately absent: configurations of
 //! client metrics.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::messages::clear_elr_record::ClearElrRecord;
 use protocol::messages::partition_change_record::PartitionChangeRecord;
 use protocol::messages::{
@@ -26,7 +25,7 @@ use crate::resource::{ConfigResource, Configs, ResourceKind};
 const VALUE_BYTES_MAX: usize = i16::MAX as usize;
 
 /// The new value of each key; `None` removes the value.
-type Changes = BTreeMap<Str, Option<Str>>;
+type Changes = SortedMap<Str, Option<Str>>;
 
 impl Work<'_> {
     pub(super) fn incremental_alter_configs(
@@ -86,7 +85,7 @@ impl Work<'_> {
         response
     }
 
-    fn resource(&self, kind: i8, name: &Str, twice: &BTreeSet<(i8, Str)>) -> Result<ConfigResource, ApiError> {
+    fn resource(&self, kind: i8, name: &Str, twice: &SortedSet<(i8, Str)>) -> Result<ConfigResource, ApiError> {
         if twice.contains(&(kind, name.clone())) {
             return Err((ErrorCode::InvalidRequest, "the resource is named twice".to_owned()));
         }
@@ -241,8 +240,8 @@ impl Work<'_> {
 }
 
 /// The resources that are named more than once.
-fn twice<'a>(resources: impl Iterator<Item = (i8, &'a Str)>) -> BTreeSet<(i8, Str)> {
-    let mut seen = BTreeSet::new();
+fn twice<'a>(resources: impl Iterator<Item = (i8, &'a Str)>) -> SortedSet<(i8, Str)> {
+    let mut seen = SortedSet::new();
     resources.map(|(kind, name)| (kind, name.clone())).filter(|it| !seen.insert(it.clone())).collect()
 }
 

@@ -2,8 +2,7 @@
 //!
 //! The checks have Kafka's order, because the first error decides what the leader does next.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::PartitionChangeRecord;
 use protocol::messages::alter_partition_request::{self, AlterPartitionRequest};
 use protocol::messages::alter_partition_response::{self, AlterPartitionResponse};
@@ -23,7 +22,7 @@ impl Work<'_> {
             return alter_partition_refused(ErrorCode::StaleBrokerEpoch);
         }
         let mut response = AlterPartitionResponse::default();
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         for topic in &request.topics {
             let known = self.state.topics.contains_key(&topic.topic_id);
             let mut outcome = alter_partition_response::TopicData { topic_id: topic.topic_id, ..Default::default() };
@@ -127,7 +126,7 @@ impl Work<'_> {
             instrument::sometimes!("alter_old_partition_epoch");
             return Err(ErrorCode::InvalidUpdateVersion);
         }
-        let mut distinct = BTreeSet::new();
+        let mut distinct = SortedSet::new();
         let assigned = members.iter().all(|(id, _)| partition.replicas.contains(id) && distinct.insert(*id));
         if !assigned || !distinct.contains(&partition.leader) {
             return Err(ErrorCode::InvalidRequest);

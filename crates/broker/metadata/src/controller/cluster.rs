@@ -13,8 +13,7 @@
 //! heartbeat. In Kafka the session of a cleanly stopped broker must expire before another incarnation can register;
 //! here SHUTDOWN_NOW ends it, unless the controller is [like Kafka's](super::Controller::like_kafka).
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use instrument::{Timer, TimerKind};
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
@@ -174,7 +173,7 @@ impl Work<'_> {
     /// registered by another broker.
     fn check_log_dirs(&self, id: NodeId, log_dirs: &[Uuid]) -> Result<(), ErrorCode> {
         let reserved = |dir: &Uuid| u128::from_be_bytes(dir.0) < 100;
-        let mut distinct = BTreeSet::new();
+        let mut distinct = SortedSet::new();
         if log_dirs.is_empty() || log_dirs.iter().any(|dir| reserved(dir) || !distinct.insert(*dir)) {
             return Err(ErrorCode::InvalidRegistration);
         }

@@ -1,8 +1,7 @@
 //! DeleteTopics: by name, and since version 6 by id (KIP-516). The topics are removed from the metadata at once;
 //! brokers remove the logs when they learn of it.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::delete_topics_request::DeleteTopicsRequest;
 use protocol::messages::delete_topics_response::{DeletableTopicResult, DeleteTopicsResponse};
 use protocol::messages::remove_topic_record::RemoveTopicRecord;
@@ -31,7 +30,7 @@ impl Work<'_> {
             }
         }
         let NamedTopics { names, mut ids, mut refused } = requested;
-        let mut doomed = BTreeMap::new();
+        let mut doomed = SortedMap::new();
         for (name, times) in names {
             match self.state.ids.get(&name).copied() {
                 _ if times > 1 => refused.push(invalid(Some(name), Uuid::ZERO, "duplicate topic name")),
@@ -70,8 +69,8 @@ impl Work<'_> {
 /// What a request names, and how often.
 #[derive(Default)]
 struct NamedTopics {
-    names: BTreeMap<Str, usize>,
-    ids: BTreeMap<Uuid, usize>,
+    names: SortedMap<Str, usize>,
+    ids: SortedMap<Uuid, usize>,
     refused: Vec<DeletableTopicResult>,
 }
 

@@ -49,9 +49,10 @@ mod state;
 mod tests;
 mod topics;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
+use collections::SortedMap;
 use instrument::{Scale, Timer, TimerKind};
 use protocol::messages::abort_transaction_record::AbortTransactionRecord;
 use protocol::messages::no_op_record::NoOpRecord;
@@ -115,7 +116,7 @@ struct Active {
     /// Appends without an [`Event::Appended`], each with the offset that its last record must get.
     appends: VecDeque<(AppendId, Offset)>,
     /// The sessions by broker.
-    sessions: BTreeMap<NodeId, Session>,
+    sessions: SortedMap<NodeId, Session>,
     /// When sessions are checked next. `None` if each ends at its exact deadline.
     next_check: Option<Monotonic>,
     next_idle: Monotonic,

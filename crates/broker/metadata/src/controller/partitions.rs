@@ -1,8 +1,7 @@
 //! CreatePartitions adds partitions to existing topics. The new partitions have as many replicas as the first one, and
 //! the old ones stay where they are.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::create_partitions_request::{CreatePartitionsRequest, CreatePartitionsTopic};
 use protocol::messages::create_partitions_response::{CreatePartitionsResponse, CreatePartitionsTopicResult};
 use protocol::{ErrorCode, MetadataRecord as Record, NodeId, Str};
@@ -13,7 +12,7 @@ use super::{BATCH_RECORDS_MAX, Work, placement};
 
 impl Work<'_> {
     pub(super) fn create_partitions(&mut self, request: &CreatePartitionsRequest) -> CreatePartitionsResponse {
-        let mut named: BTreeMap<&Str, usize> = BTreeMap::new();
+        let mut named: SortedMap<&Str, usize> = SortedMap::new();
         for topic in &request.topics {
             *named.entry(&topic.name).or_insert(0) += 1;
         }

@@ -4,8 +4,7 @@
 //! leaders are spread. The other replicas go through the racks and skip that of the first replica once, so that no rack
 //! has two replicas while another has none. Without racks this is a shifted round robin.
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use protocol::{NodeId, Str};
 use rand::RngExt;
 use rand::seq::SliceRandom;
@@ -77,7 +76,7 @@ impl Turn {
     }
 
     fn start(&mut self, rng: &mut ChaCha8Rng) {
-        self.brokers.sort_unstable();
+        self.brokers.stable_sort();
         if !self.brokers.is_empty() {
             self.offset = rng.random_range(0..self.brokers.len());
         }
@@ -100,7 +99,7 @@ struct Racks {
 
 impl Racks {
     fn new(brokers: impl IntoIterator<Item = Usable>, rng: &mut ChaCha8Rng) -> Self {
-        let mut by_name: BTreeMap<Option<Str>, Rack> = BTreeMap::new();
+        let mut by_name: SortedMap<Option<Str>, Rack> = SortedMap::new();
         let mut count = 0;
         let mut unfenced = 0;
         for broker in brokers {
@@ -174,7 +173,7 @@ mod tests {
         let mut rng = ChaCha8Rng::seed_from_u64(7);
         let placed = place((1..=3).map(|id| broker(id, None, false)), 3, 2, &mut rng).expect("three brokers");
         let mut leaders: Vec<i32> = placed.iter().map(|replicas| replicas[0].0).collect();
-        leaders.sort_unstable();
+        leaders.stable_sort();
         assert_eq!(leaders, [1, 2, 3]);
         for replicas in &placed {
             assert_eq!(replicas[1].0, replicas[0].0 % 3 + 1, "a shifted round robin: {placed:?}");
@@ -189,7 +188,7 @@ mod tests {
         let placed = place(brokers.iter().map(|(rack, id)| broker(*id, Some(rack), false)), 40, 3, &mut rng);
         for replicas in placed.expect("five brokers") {
             let mut racks: Vec<_> = replicas.iter().map(|id| rack_of(*id)).collect();
-            racks.sort_unstable();
+            racks.stable_sort();
             racks.dedup();
             assert_eq!(racks.len(), 3, "{replicas:?}");
         }
@@ -225,7 +224,7 @@ mod tests {
                     prop_assert_eq!(placed.len(), partitions);
                     for replicas in placed {
                         let mut distinct = replicas.clone();
-                        distinct.sort_unstable();
+                        distinct.stable_sort();
                         distinct.dedup();
                         prop_assert_eq!(distinct.len(), factor);
                         prop_assert!(!brokers[replicas[0].0 as usize].fenced);

@@ -2,20 +2,19 @@
 //!
 //! The limits are soft state: for a broker without a session the controller knows none.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::{ErrorCode, NodeId};
 
 use super::Work;
 use super::replica_limit::ReplicaLimit;
 
 /// The brokers with a limit, and their replicas including those of the request so far.
-pub(super) struct Room(BTreeMap<NodeId, (ReplicaLimit, usize)>);
+pub(super) struct Room(SortedMap<NodeId, (ReplicaLimit, usize)>);
 
 impl Work<'_> {
     pub(super) fn room(&self) -> Room {
         let sessions = self.active.sessions.iter();
-        let mut room: BTreeMap<_, _> = sessions.filter_map(|(id, session)| Some((*id, (session.limit?, 0)))).collect();
+        let mut room: SortedMap<_, _> = sessions.filter_map(|(id, session)| Some((*id, (session.limit?, 0)))).collect();
         if !room.is_empty() {
             for id in self.state.partitions.iter().flat_map(|(_, partition)| partition.replicas.iter()) {
                 room.entry(*id).and_modify(|(_, replicas)| *replicas += 1);
@@ -31,7 +30,7 @@ impl Room {
         &mut self,
         brokers: impl IntoIterator<Item = &'a NodeId>,
     ) -> Result<(), (ErrorCode, String)> {
-        let mut more = BTreeMap::<NodeId, usize>::new();
+        let mut more = SortedMap::<NodeId, usize>::new();
         for id in brokers.into_iter().filter(|id| self.0.contains_key(id)) {
             *more.entry(*id).or_default() += 1;
         }

@@ -1,8 +1,8 @@
 //! The sessions of brokers, which their heartbeats keep alive.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::{BrokerEpoch, Monotonic, NodeId, Offset};
 
 use super::replica_limit::ReplicaLimit;
@@ -38,7 +38,11 @@ pub(super) fn check_interval(timeout: Duration) -> Duration {
 }
 
 /// When the first session of an unfenced broker ends.
-pub(super) fn next_expiry(state: &State, sessions: &BTreeMap<NodeId, Session>, timeout: Duration) -> Option<Monotonic> {
+pub(super) fn next_expiry(
+    state: &State,
+    sessions: &SortedMap<NodeId, Session>,
+    timeout: Duration,
+) -> Option<Monotonic> {
     let unfenced = state.brokers.iter().filter(|(_, broker)| !broker.fenced);
     unfenced.map(|(id, _)| sessions.get(id).map_or(Monotonic::default(), |session| session.contact + timeout)).min()
 }

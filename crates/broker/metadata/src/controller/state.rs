@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::StableSort;
 use protocol::{MetadataRecord as Record, NodeId, Offset, Str, TopicIdPartition, Uuid};
 use timeline::{TimelineMap, TimelineValue};
 
@@ -330,7 +331,7 @@ impl State {
             assert!(self.topics.contains_key(&id.topic_id), "a partition without a topic: {}", context());
             let mut complete: Vec<_> = partition.isr.iter().chain(&partition.elr).collect();
             assert!(complete.iter().all(|member| partition.replicas.contains(member)), "no replica: {}", context());
-            complete.sort_unstable();
+            complete.stable_sort();
             complete.dedup();
             let members = partition.isr.len() + partition.elr.len();
             assert_eq!(complete.len(), members, "a replica is listed twice in the ISR or beside it: {}", context());

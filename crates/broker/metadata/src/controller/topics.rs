@@ -1,7 +1,6 @@
 //! CreateTopics: the checks in Kafka's order, then one atomic batch for the whole request.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
 use protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse};
 use protocol::messages::partition_record::PartitionRecord;
@@ -27,7 +26,7 @@ const PARTITIONS_MAX: i64 = 10_000;
 
 impl Work<'_> {
     pub(super) fn create_topics(&mut self, request: &CreateTopicsRequest) -> CreateTopicsResponse {
-        let mut named: BTreeMap<&Str, usize> = BTreeMap::new();
+        let mut named: SortedMap<&Str, usize> = SortedMap::new();
         for topic in &request.topics {
             *named.entry(&topic.name).or_insert(0) += 1;
         }
@@ -191,7 +190,7 @@ impl Work<'_> {
             return Err((ErrorCode::InvalidRequest, why));
         }
         let refused = |why: String| (ErrorCode::InvalidReplicaAssignment, why);
-        let mut by_partition: BTreeMap<i32, &CreatableReplicaAssignment> = BTreeMap::new();
+        let mut by_partition: SortedMap<i32, &CreatableReplicaAssignment> = SortedMap::new();
         for assignment in &topic.assignments {
             if by_partition.insert(assignment.partition_index, assignment).is_some() {
                 return Err(refused(format!("partition {} is assigned twice", assignment.partition_index)));
@@ -220,7 +219,7 @@ impl Work<'_> {
         if let Some(unknown) = brokers.iter().find(|id| !self.state.brokers.contains_key(*id)) {
             return refused(format!("the assignment includes broker {unknown}, but no such broker is registered"));
         }
-        if brokers.iter().collect::<BTreeSet<_>>().len() != brokers.len() {
+        if brokers.iter().collect::<SortedSet<_>>().len() != brokers.len() {
             return refused(format!("the assignment of partition {partition} names a broker twice"));
         }
         if brokers.len() != factor {

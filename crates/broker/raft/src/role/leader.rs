@@ -1,8 +1,7 @@
 //! The state of a leader: the progress of every replica, the fetches that wait, and the batches that are not appended
 //! yet.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::{LeaderEpoch, Monotonic, NodeId, Now, Offset, Timestamp, Uuid};
 
 use crate::event::{Batch, RequestId};
@@ -18,15 +17,15 @@ pub(crate) struct Leader {
     /// The offset from which the present voters count: `epoch_start`, or that of this leader's last change.
     pub(crate) voters_since: Offset,
     /// The other voters.
-    pub(crate) voters: BTreeMap<NodeId, Replica>,
+    pub(crate) voters: SortedMap<NodeId, Replica>,
     /// The other nodes that fetch.
-    pub(crate) observers: BTreeMap<VoterKey, Replica>,
+    pub(crate) observers: SortedMap<VoterKey, Replica>,
     /// The voters that have fetched since the check-quorum timer was started.
-    pub(crate) fetched: BTreeSet<NodeId>,
+    pub(crate) fetched: SortedSet<NodeId>,
     /// When the leader resigns for lack of fetches; `None` for a lone voter.
     pub(crate) check_quorum_at: Option<Monotonic>,
     /// The fetches that wait for records.
-    pub(crate) parked: BTreeMap<RequestId, Parked>,
+    pub(crate) parked: SortedMap<RequestId, Parked>,
     /// Batches that have offsets but are not in the log yet.
     pub(crate) pending: Vec<Batch>,
     pub(crate) pending_bytes: usize,
@@ -114,7 +113,7 @@ impl Leader {
 
     pub(crate) fn successors(&self) -> Vec<NodeId> {
         let mut voters: Vec<_> = self.voters.iter().map(|(node, replica)| (replica.end, *node)).collect();
-        voters.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
+        voters.stable_sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
         voters.into_iter().map(|(_, node)| node).collect()
     }
 

@@ -10,9 +10,9 @@ pub mod prospective {}
 pub mod resigned {}
 pub mod unattached {}
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use collections::SortedSet;
 use log::SnapshotId;
 use protocol::{Monotonic, NodeId, Offset};
 
@@ -118,9 +118,9 @@ pub(crate) struct Resigned {
     /// When the node begins the next epoch itself; `None` while it shuts down.
     pub(crate) deadline: Option<Monotonic>,
     /// The voters that have responded.
-    pub(crate) acknowledged: BTreeSet<NodeId>,
+    pub(crate) acknowledged: SortedSet<NodeId>,
     /// The voters that could not be reached at the last attempt.
-    pub(crate) gone: BTreeSet<NodeId>,
+    pub(crate) gone: SortedSet<NodeId>,
     /// The other voters, the one with the longest log first; empty after a restart.
     pub(crate) successors: Vec<NodeId>,
 }
@@ -129,14 +129,14 @@ pub(crate) struct Resigned {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
     /// Invariant: no node is in both.
-    pub(crate) granted: BTreeSet<NodeId>,
-    pub(crate) refused: BTreeSet<NodeId>,
+    pub(crate) granted: SortedSet<NodeId>,
+    pub(crate) refused: SortedSet<NodeId>,
 }
 
 impl Tally {
     /// A new round, in which the node has granted its own vote.
     pub(crate) fn begin(node: NodeId) -> Self {
-        Self { granted: BTreeSet::from([node]), refused: BTreeSet::new() }
+        Self { granted: SortedSet::from([node]), refused: SortedSet::new() }
     }
 
     /// Counts the first response of a node.

@@ -4,10 +4,10 @@
 //! Nothing is committed before this record is (KAFKA-12619). A leader resigns if a majority has not fetched for 1.5
 //! fetch timeouts (check-quorum).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::{LeaderEpoch, Monotonic, NodeId, Now, Offset, Timestamp};
 
 use crate::event::{Batch, Content, Effect, Effects, Election, ProposalId, RequestId};
@@ -22,16 +22,16 @@ impl Quorum {
         instrument::sometimes!("quorum_leader");
         let epoch = self.election.epoch;
         let epoch_start = self.log.end();
-        let voters: BTreeMap<_, _> = self.config.others().map(|voter| (voter.id, Replica::new(now.mono))).collect();
+        let voters: SortedMap<_, _> = self.config.others().map(|voter| (voter.id, Replica::new(now.mono))).collect();
         let leader = Leader {
             epoch_start,
             high_watermark: None,
             voters_since: epoch_start,
             check_quorum_at: self.next_check_quorum(now),
             voters,
-            observers: BTreeMap::new(),
-            fetched: BTreeSet::new(),
-            parked: BTreeMap::new(),
+            observers: SortedMap::new(),
+            fetched: SortedSet::new(),
+            parked: SortedMap::new(),
             pending: Vec::new(),
             pending_bytes: 0,
             drain_at: None,
@@ -262,7 +262,7 @@ impl Quorum {
                 self.log.flushed()
             });
         }
-        ends.sort_by(|a, b| b.cmp(a));
+        ends.stable_sort_by(|a, b| b.cmp(a));
         let majority_has = ends[self.config.majority() - 1];
         // KAFKA-12619: a majority that reaches the epoch's start may still lose records of older epochs. It cannot once
         // it has the first record of this epoch.

@@ -4,8 +4,7 @@
 //! A leader that restarts begins in this state. It must not write in an epoch whose last records it may have lost
 //! (KAFKA-10527).
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::{NodeId, Now};
 
 use crate::event::Effects;
@@ -21,7 +20,7 @@ impl Quorum {
             _ => Vec::new(),
         };
         let deadline = if self.shutdown.is_some() { None } else { Some(self.draw_election_deadline(now)) };
-        let role = Resigned { deadline, acknowledged: BTreeSet::new(), gone: BTreeSet::new(), successors };
+        let role = Resigned { deadline, acknowledged: SortedSet::new(), gone: SortedSet::new(), successors };
         self.enter(Role::Resigned(role), self.election, out);
     }
 

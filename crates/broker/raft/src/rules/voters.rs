@@ -4,6 +4,7 @@
 //! voter at a time, and only when the last change and a record of its own epoch are committed. So any two majorities
 //! that can decide have a voter in common.
 
+use collections::StableSort;
 use protocol::{LeaderEpoch, Now, Offset};
 
 use crate::change::{ChangeRefusal, VoterChange, VotersBatch};
@@ -92,7 +93,7 @@ impl Quorum {
     fn add_voter(&mut self, key: VoterKey) {
         instrument::sometimes!("quorum_voter_added");
         self.config.voters.push(key);
-        self.config.voters.sort();
+        self.config.voters.stable_sort();
         let leader = self.leader();
         let replica = leader.observers.remove(&key).expect("a new voter has caught up");
         leader.voters.insert(key.id, replica);

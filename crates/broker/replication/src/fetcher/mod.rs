@@ -20,10 +20,10 @@ mod session;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet, StableSort};
 use instrument::{Timer, TimerKind};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now};
 
@@ -109,20 +109,20 @@ pub enum FetcherEffect<K> {
 #[derive(Clone, Debug)]
 pub struct Fetcher<K> {
     config: FetcherConfig,
-    partitions: BTreeMap<K, Followed>,
+    partitions: SortedMap<K, Followed>,
     next_rank: u64,
     /// The leader's session after the Fetch in flight.
     session: Session<K>,
     in_flight: bool,
     /// The partitions that the next Fetch lists, by rank. Invariant: those whose position differs from that in
     /// `session`.
-    listed: BTreeMap<u64, K>,
+    listed: SortedMap<u64, K>,
     /// The partitions that the next Fetch forgets. Invariant: those in `session` that are not to be fetched.
-    forgotten: BTreeSet<K>,
+    forgotten: SortedSet<K>,
     /// Invariant: the number of partitions in [`State::Fetching`] without a position.
     busy: usize,
     /// Invariant: the partitions in [`State::RestingUntil`].
-    resting: BTreeSet<(Monotonic, K)>,
+    resting: SortedSet<(Monotonic, K)>,
     /// The last rest that a throttle has demanded.
     throttled: Option<Range<Monotonic>>,
 }
@@ -160,14 +160,14 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     pub const fn new(config: FetcherConfig) -> Self {
         Self {
             config,
-            partitions: BTreeMap::new(),
+            partitions: SortedMap::new(),
             next_rank: 0,
             session: Session::new(),
             in_flight: false,
-            listed: BTreeMap::new(),
-            forgotten: BTreeSet::new(),
+            listed: SortedMap::new(),
+            forgotten: SortedSet::new(),
             busy: 0,
-            resting: BTreeSet::new(),
+            resting: SortedSet::new(),
             throttled: None,
         }
     }
@@ -255,7 +255,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     /// If an invariant does not hold.
     pub fn check_invariants(&self) {
         let mut ranks: Vec<u64> = self.partitions.values().map(|followed| followed.rank).collect();
-        ranks.sort_unstable();
+        ranks.stable_sort();
         ranks.dedup();
         assert_eq!(ranks.len(), self.partitions.len(), "two partitions have the same place: {self:?}");
         let busy = self.partitions.values().filter(|followed| followed.is_busy()).count();
@@ -271,7 +271,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
         };
         assert_eq!(self.listed, self.partitions.iter().filter_map(differs).collect(), "what is listed is wrong");
         let unwanted = |partition: &K| self.partitions.get(partition).and_then(Followed::wanted).is_none();
-        let forgotten: BTreeSet<K> = self.session.partitions().filter(unwanted).collect();
+        let forgotten: SortedSet<K> = self.session.partitions().filter(unwanted).collect();
         assert_eq!(self.forgotten, forgotten, "what is to be forgotten is wrong");
     }
 
@@ -372,7 +372,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     }
 
     /// All fetched partitions pause, because the broker has a problem.
-    fn all_rest(&mut self, now: Now, requested: BTreeMap<K, FetchPosition>) {
+    fn all_rest(&mut self, now: Now, requested: SortedMap<K, FetchPosition>) {
         let until = now.mono + self.config.backoff;
         self.list_all();
         for (partition, position) in requested {

@@ -1,7 +1,7 @@
 //! The client's side of a fetch session (KIP-227): the partitions in the leader's session, and the number of the next
 //! Fetch.
 
-use std::collections::{BTreeMap, BTreeSet};
+use collections::{SortedMap, SortedSet};
 
 use super::order::{FetchOrder, FetchPart};
 use crate::partition::FetchPosition;
@@ -15,14 +15,14 @@ pub(super) struct Session<K> {
     /// The epoch of the next Fetch.
     epoch: i32,
     /// The leader's partitions after the last Fetch.
-    has: BTreeMap<K, FetchPosition>,
+    has: SortedMap<K, FetchPosition>,
     /// Whether the last Fetch was a full one.
     full: bool,
 }
 
 impl<K: Copy + Ord> Session<K> {
     pub(super) const fn new() -> Self {
-        Self { id: 0, epoch: INITIAL_EPOCH, has: BTreeMap::new(), full: true }
+        Self { id: 0, epoch: INITIAL_EPOCH, has: SortedMap::new(), full: true }
     }
 
     pub(super) fn position(&self, partition: K) -> Option<FetchPosition> {
@@ -42,7 +42,7 @@ impl<K: Copy + Ord> Session<K> {
         self.full
     }
 
-    pub(super) fn order(&mut self, parts: Vec<FetchPart<K>>, forgotten: &mut BTreeSet<K>) -> FetchOrder<K> {
+    pub(super) fn order(&mut self, parts: Vec<FetchPart<K>>, forgotten: &mut SortedSet<K>) -> FetchOrder<K> {
         // The set keeps its memory for the next Fetch.
         let forgotten: Vec<K> = std::iter::from_fn(|| forgotten.pop_first()).collect();
         for partition in &forgotten {
@@ -68,14 +68,14 @@ impl<K: Copy + Ord> Session<K> {
     }
 
     /// Ends a session that the leader does not know. Returns the partitions that it was expected to have.
-    pub(super) fn lost(&mut self) -> BTreeMap<K, FetchPosition> {
+    pub(super) fn lost(&mut self) -> SortedMap<K, FetchPosition> {
         self.id = 0;
         self.reopen()
     }
 
     /// Makes the next Fetch a full one, which ends any session. Returns the partitions that the leader was expected to
     /// have.
-    pub(super) fn reopen(&mut self) -> BTreeMap<K, FetchPosition> {
+    pub(super) fn reopen(&mut self) -> SortedMap<K, FetchPosition> {
         self.epoch = INITIAL_EPOCH;
         std::mem::take(&mut self.has)
     }

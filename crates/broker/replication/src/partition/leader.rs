@@ -1,10 +1,10 @@
 //! The role that serves clients. It assigns offsets, tracks the progress of every follower, and maintains the ISR
 //! together with the controller (KIP-497).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::SortedMap;
 use instrument::{Timer, TimerKind};
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offset, PartitionEpoch};
 
@@ -24,7 +24,7 @@ const ALTER_RETRY: Duration = Duration::from_millis(50);
 pub(super) struct Leader {
     start: EpochStart,
     /// All replicas except this one.
-    pub(super) followers: BTreeMap<NodeId, FollowerState>,
+    pub(super) followers: SortedMap<NodeId, FollowerState>,
     /// The change of the ISR that was requested. Invariant: the leader never assumes its result.
     pending: Option<PendingIsr>,
     /// The committed ISR and the replica that is being added. Invariant: a superset of the committed ISR.
@@ -445,7 +445,7 @@ impl Leader {
 }
 
 /// Keeps one state for each assigned replica except this one.
-fn follow_assignment(replica: &Replica, followers: &mut BTreeMap<NodeId, FollowerState>) {
+fn follow_assignment(replica: &Replica, followers: &mut SortedMap<NodeId, FollowerState>) {
     followers.retain(|id, _| replica.replicas.contains(id));
     for id in &replica.replicas {
         if *id != replica.id {

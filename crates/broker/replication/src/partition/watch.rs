@@ -1,7 +1,6 @@
 //! [`Watches`]: requests that wait for an offset. A watch fires once and is then removed, so that nothing has to poll.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::Offset;
 use smallvec::SmallVec;
 
@@ -22,8 +21,8 @@ struct Watch {
 #[derive(Clone, Default, Debug)]
 pub(super) struct Watches {
     /// Invariant: contains a watch if and only if `by_token` maps its token to its kind and offset.
-    ordered: BTreeSet<Watch>,
-    by_token: BTreeMap<Token, (WatchKind, Offset)>,
+    ordered: SortedSet<Watch>,
+    by_token: SortedMap<Token, (WatchKind, Offset)>,
 }
 
 impl Watches {

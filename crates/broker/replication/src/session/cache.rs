@@ -1,8 +1,8 @@
 //! [`SessionCache`]: all fetch sessions of a broker.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use instrument::Scale;
 use protocol::{BrokerEpoch, ErrorCode, Monotonic, Offset};
 
@@ -169,7 +169,7 @@ impl<K: Clone + Ord> SessionCache<K> {
     }
 
     /// The present ranks of a session, if it exists. Drop them before its next Fetch, which would have to copy them.
-    pub fn ranks(&self, id: SessionId) -> Option<Arc<BTreeSet<u64>>> {
+    pub fn ranks(&self, id: SessionId) -> Option<Arc<SortedSet<u64>>> {
         self.find(id).map(|session| Arc::clone(&session.present))
     }
 

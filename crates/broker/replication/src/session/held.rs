@@ -1,8 +1,8 @@
 //! [`Session`]: the partitions of one fetch session, which of them are due, and the values that the client knows.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet};
 use protocol::{BrokerEpoch, Monotonic, Offset};
 
 use super::request::{Due, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionRequest, next_epoch};
@@ -19,13 +19,13 @@ pub(super) struct Session<K> {
     pub size: usize,
     pub broker_epoch: BrokerEpoch,
     /// By rank, which is the order in the responses and the key for the work of every Fetch.
-    entries: BTreeMap<u64, Entry<K>>,
+    entries: SortedMap<u64, Entry<K>>,
     /// By partition, for a Fetch that lists or forgets it. Invariant: the rank of every entry, and no other.
-    ranks: BTreeMap<K, u64>,
+    ranks: SortedMap<K, u64>,
     /// Invariant: the keys of `entries`. A Fetch that waits shares them.
-    pub present: Arc<BTreeSet<u64>>,
+    pub present: Arc<SortedSet<u64>>,
     /// Invariant: the ranks of the entries that are not quiet.
-    due: BTreeSet<u64>,
+    due: SortedSet<u64>,
     next_rank: u64,
 }
 
@@ -70,10 +70,10 @@ impl<K: Clone + Ord> Session<K> {
             last_used: now,
             size: 0,
             broker_epoch: request.broker_epoch,
-            entries: BTreeMap::new(),
-            ranks: BTreeMap::new(),
+            entries: SortedMap::new(),
+            ranks: SortedMap::new(),
             present: Arc::default(),
-            due: BTreeSet::new(),
+            due: SortedSet::new(),
             next_rank: 0,
         };
         session.update(request.listed, Vec::new());

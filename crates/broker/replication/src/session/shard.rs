@@ -1,8 +1,8 @@
 //! [`Shard`]: an eighth of the cache's slots, and the order in which their sessions are evicted.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use instrument::Scale;
 use protocol::Monotonic;
 
@@ -24,26 +24,26 @@ struct Rank {
 #[derive(Clone, Debug)]
 pub(super) struct Shard<K> {
     slots: usize,
-    pub sessions: BTreeMap<SessionId, Session<K>>,
+    pub sessions: SortedMap<SessionId, Session<K>>,
     /// Invariant: the sum of the sessions' sizes.
     pub partitions: usize,
     /// Invariant: contains every session.
-    last_used: BTreeSet<(Monotonic, SessionId)>,
+    last_used: SortedSet<(Monotonic, SessionId)>,
     /// Sessions that any session of a higher rank may evict: those that were old enough at their last use.
-    evictable_by_all: BTreeSet<Rank>,
+    evictable_by_all: SortedSet<Rank>,
     /// Sessions that a follower may evict: the same, and those of all consumers.
-    evictable_by_follower: BTreeSet<Rank>,
+    evictable_by_follower: SortedSet<Rank>,
 }
 
 impl<K: Clone + Ord> Shard<K> {
     pub(super) const fn new(slots: usize) -> Self {
         Self {
             slots,
-            sessions: BTreeMap::new(),
+            sessions: SortedMap::new(),
             partitions: 0,
-            last_used: BTreeSet::new(),
-            evictable_by_all: BTreeSet::new(),
-            evictable_by_follower: BTreeSet::new(),
+            last_used: SortedSet::new(),
+            evictable_by_all: SortedSet::new(),
+            evictable_by_follower: SortedSet::new(),
         }
     }
 

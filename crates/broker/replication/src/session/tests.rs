@@ -1,8 +1,8 @@
 //! The cache alone, and both sides of a session together.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use proptest::prelude::*;
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offset, Timestamp};
 
@@ -439,7 +439,7 @@ impl Both {
         };
         if let Some(held) = held {
             // Both sides have the same partitions in the session.
-            let has: BTreeMap<_, _> =
+            let has: SortedMap<_, _> =
                 self.leader.cache.all(held.id).into_iter().map(|due| (due.key, due.asked)).collect();
             for (key, asked) in &has {
                 let position = self.fetcher.asked(*key).expect("the follower knows of it");

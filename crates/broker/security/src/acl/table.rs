@@ -1,8 +1,8 @@
 //! All ACLs by their resources, and the decision.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use collections::{SortedMap, SortedSet};
 use protocol::Str;
 
 use super::entry::{ALLOW, Acl, DENY, Operation, PREFIXED, Resource};
@@ -29,13 +29,13 @@ impl<'a> Identity<'a> {
 
 /// By the type of the resource.
 #[derive(Clone, Debug, Default)]
-pub struct Acls(BTreeMap<i8, Patterns>);
+pub struct Acls(SortedMap<i8, Patterns>);
 
 #[derive(Clone, Debug, Default)]
 struct Patterns {
-    literal: BTreeMap<Str, Vec<Acl>>,
-    prefixed: BTreeMap<Str, Vec<Acl>>,
-    prefix_lengths: BTreeSet<usize>,
+    literal: SortedMap<Str, Vec<Acl>>,
+    prefixed: SortedMap<Str, Vec<Acl>>,
+    prefix_lengths: SortedSet<usize>,
 }
 
 impl Patterns {

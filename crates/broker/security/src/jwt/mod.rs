@@ -5,8 +5,7 @@ mod issued;
 mod keys;
 mod token;
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::Timestamp;
 
 pub use invalid::InvalidToken;
@@ -107,7 +106,7 @@ impl Rules {
             None if token.claims[&self.scope_claim].is_array() => return Err(InvalidToken::MalformedScope),
             None => Vec::new(),
         };
-        let mut scopes = BTreeSet::new();
+        let mut scopes = SortedSet::new();
         for scope in listed.into_iter().map(trimmed) {
             if scope.is_empty() || !scopes.insert(scope) {
                 return Err(InvalidToken::MalformedScope);

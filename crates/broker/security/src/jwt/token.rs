@@ -1,10 +1,10 @@
 //! The parts of a token.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use collections::SortedSet;
 use protocol::Timestamp;
 use serde::de::{self, Deserialize, Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::Value;
@@ -75,7 +75,7 @@ impl<'de> Visitor<'de> for UniqueNames {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Self, A::Error> {
-        let mut names = BTreeSet::new();
+        let mut names = SortedSet::new();
         while let Some((name, IgnoredAny)) = object.next_entry::<String, _>()? {
             if !names.insert(name) {
                 return Err(de::Error::custom("a name is repeated"));

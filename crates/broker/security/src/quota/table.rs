@@ -1,8 +1,8 @@
 //! The quotas that were set, and the one that applies to a client.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use collections::SortedMap;
 use protocol::Str;
 
 pub const USER: &str = "user";
@@ -46,9 +46,9 @@ pub fn address_of(name: &str) -> Option<IpAddr> {
 
 #[derive(Clone, Debug, Default)]
 pub struct Quotas {
-    all: BTreeMap<Entity, BTreeMap<Str, f64>>,
+    all: SortedMap<Entity, SortedMap<Str, f64>>,
     /// `connection_creation_rate`, in whichever way the address was written.
-    by_address: BTreeMap<IpAddr, f64>,
+    by_address: SortedMap<IpAddr, f64>,
 }
 
 impl Quotas {
@@ -61,7 +61,7 @@ impl Quotas {
         self.all.entry(entity).or_default().insert(key, value);
     }
 
-    pub const fn all(&self) -> &BTreeMap<Entity, BTreeMap<Str, f64>> {
+    pub const fn all(&self) -> &SortedMap<Entity, SortedMap<Str, f64>> {
         &self.all
     }
 

@@ -1,8 +1,8 @@
 //! The files in a partition's directory. Operations that the end of the process interrupted are finished or undone.
 
-use std::collections::BTreeSet;
 use std::io;
 
+use collections::{SortedSet, StableSort};
 use protocol::Offset;
 use runtime::{DirEntry, OpenMode};
 
@@ -19,7 +19,7 @@ impl Loader<'_> {
     /// unfinished cleaning. Other files are left alone.
     pub(super) async fn files(&mut self) -> Result<Vec<Files>, OpenError> {
         let mut names = self.names().await?;
-        let logs = |names: &BTreeSet<FileName>, mark| -> Vec<Offset> {
+        let logs = |names: &SortedSet<FileName>, mark| -> Vec<Offset> {
             names.iter().filter(|name| name.kind == Kind::Log && name.mark == mark).map(|name| name.base).collect()
         };
         let cleaned = logs(&names, Mark::Cleaned).into_iter().min();
@@ -45,7 +45,7 @@ impl Loader<'_> {
         }
         // The log is renamed last, so that the next start finds the swap again if this one is interrupted.
         let mut swaps = take(&mut names, |name| name.mark == Mark::Swap);
-        swaps.sort_by_key(|name| (name.base, std::cmp::Reverse(name.kind)));
+        swaps.stable_sort_by_key(|name| (name.base, std::cmp::Reverse(name.kind)));
         let swapped = !swaps.is_empty();
         for swap in swaps {
             let from = swap.path(self.dir);
@@ -53,7 +53,7 @@ impl Loader<'_> {
             self.disk.rename(&from, &plain.path(self.dir)).await.map_err(failed("rename", &from))?;
             names.insert(plain);
         }
-        let bases: BTreeSet<Offset> = logs(&names, Mark::None).into_iter().collect();
+        let bases: SortedSet<Offset> = logs(&names, Mark::None).into_iter().collect();
         let orphan = |name: &FileName| name.kind != Kind::Snapshot && !bases.contains(&name.base);
         for name in take(&mut names, orphan) {
             self.remove(&name.path(self.dir)).await?;
@@ -73,7 +73,7 @@ impl Loader<'_> {
         Ok(bases.into_iter().map(files).collect())
     }
 
-    async fn names(&mut self) -> Result<BTreeSet<FileName>, OpenError> {
+    async fn names(&mut self) -> Result<SortedSet<FileName>, OpenError> {
         let entries = match self.disk.list(self.dir).await {
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -91,7 +91,7 @@ impl Loader<'_> {
 
     /// Removes the segments whose offsets the swap of `base` contains. A damaged swap is set aside instead if these
     /// segments still exist: Kafka's cleaner and its splitting of segments remove them last.
-    async fn make_room(&mut self, base: Offset, names: &mut BTreeSet<FileName>) -> Result<(), OpenError> {
+    async fn make_room(&mut self, base: Offset, names: &mut SortedSet<FileName>) -> Result<(), OpenError> {
         let path = FileName::new(base, Kind::Log).marked(Mark::Swap).path(self.dir);
         let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(failed("open", &path))?;
         let len = self.disk.len(&file).await.map_err(failed("measure", &path))?;
@@ -118,8 +118,8 @@ impl Loader<'_> {
     }
 }
 
-fn take(names: &mut BTreeSet<FileName>, which: impl Fn(&FileName) -> bool) -> Vec<FileName> {
-    let (taken, left): (BTreeSet<_>, BTreeSet<_>) = std::mem::take(names).into_iter().partition(which);
+fn take(names: &mut SortedSet<FileName>, which: impl Fn(&FileName) -> bool) -> Vec<FileName> {
+    let (taken, left): (SortedSet<_>, SortedSet<_>) = std::mem::take(names).into_iter().partition(which);
     *names = left;
     taken.into_iter().collect()
 }

@@ -10,11 +10,11 @@
 //! compaction for every gap. Here a gap ends the log if it may come from a segment that lost its end: if it is not
 //! known to be durable, and Kafka's cleaner has not run.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
 use ::log::{BadBatch, BatchSpan, IndexTail, LeaderEpochCache, OffsetIndex, TimeIndex, Walk};
+use collections::SortedSet;
 use instrument::Scale;
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, LeaderEpoch, Offset};
@@ -75,10 +75,10 @@ impl Log {
             epochs: Vec::new(),
             stored_epochs: None,
             epochs_contradicted: false,
-            snapshots: BTreeSet::new(),
-            cuts: BTreeSet::new(),
-            doubted: BTreeSet::new(),
-            aborting: BTreeSet::new(),
+            snapshots: SortedSet::new(),
+            cuts: SortedSet::new(),
+            doubted: SortedSet::new(),
+            aborting: SortedSet::new(),
         };
         let loaded = loader.load().await?;
         let recovery = loader.recovery;
@@ -103,14 +103,14 @@ struct Loader<'a> {
     /// ends of segments do not tell where the later epochs begin.
     epochs_contradicted: bool,
     /// The existing snapshots of the producers.
-    snapshots: BTreeSet<Offset>,
+    snapshots: SortedSet<Offset>,
     /// Files with parts that were cut from the log.
-    cuts: BTreeSet<CutName>,
+    cuts: SortedSet<CutName>,
     /// The base offsets of segments whose index files are not trusted and are written again.
-    doubted: BTreeSet<Offset>,
+    doubted: SortedSet<Offset>,
     /// The base offsets of segments with the marker of an aborted transaction. For segments in `doubted` the set is
     /// complete.
-    aborting: BTreeSet<Offset>,
+    aborting: SortedSet<Offset>,
 }
 
 /// The files of a segment.

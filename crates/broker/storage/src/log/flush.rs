@@ -3,9 +3,9 @@
 //! A flush covers all offsets that were assigned when it began. It fsyncs the segments with these offsets, writes and
 //! fsyncs the indexes of the finished ones, waits until the leader epochs are on disk, and then fsyncs the directory.
 
-use std::collections::BTreeMap;
 use std::io;
 
+use collections::SortedMap;
 use protocol::{Chunks, Offset};
 use runtime::{DiskOp, DiskOutput, DiskResult, OpenFile, OpenMode};
 
@@ -137,8 +137,8 @@ impl Log {
             seal,
             queued: std::mem::take(&mut self.flushes.queued),
             segments: Vec::new(),
-            indexes: BTreeMap::new(),
-            snapshots: BTreeMap::new(),
+            indexes: SortedMap::new(),
+            snapshots: SortedMap::new(),
             under_way: 0,
             epochs: self.epoch_file.version(),
             naming: false,

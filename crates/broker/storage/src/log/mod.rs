@@ -1,10 +1,11 @@
 //! [`Log`]: the log of one partition. The submodules have its operations; `state` has what it remembers of those under
 //! way.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 
 use ::log::{AbortedTransactions, LeaderEpochCache, ProducerStates};
+use collections::SortedSet;
 use protocol::{LeaderEpoch, Offset};
 use runtime::{DiskOutput, DiskResult};
 
@@ -116,9 +117,9 @@ pub(crate) struct Loaded {
     pub producers: ProducerStates,
     pub aborted: AbortedTransactions,
     /// The offsets of the existing snapshots.
-    pub snapshots: BTreeSet<Offset>,
+    pub snapshots: SortedSet<Offset>,
     /// The files with what was cut from the log.
-    pub cuts: BTreeSet<CutName>,
+    pub cuts: SortedSet<CutName>,
     pub log_start: Offset,
     pub end: Offset,
     pub recovery_point: Offset,

@@ -1,8 +1,9 @@
 //! [`LogCopy`]: copies the files of an open log, in passes.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 
+use collections::{SortedMap, SortedSet};
 use protocol::Chunks;
 use runtime::{DirEntry, Disk, OpenMode};
 
@@ -32,7 +33,7 @@ pub struct LogCopy {
     target: Disk,
     target_dir: String,
     /// The files of the copy, with their lengths.
-    lengths: BTreeMap<String, u64>,
+    lengths: SortedMap<String, u64>,
     /// The files that this pass has yet to copy.
     queue: VecDeque<DirEntry>,
     /// Whether the copy has gained or lost a file since its directory was last made durable.
@@ -50,7 +51,7 @@ impl LogCopy {
             source_dir,
             target,
             target_dir,
-            lengths: BTreeMap::new(),
+            lengths: SortedMap::new(),
             queue: VecDeque::new(),
             has_new_names: false,
         }
@@ -66,7 +67,7 @@ impl LogCopy {
         let listed = self.source.list(&self.source_dir).await;
         let mut entries = listed.map_err(|error| of_source(&self.source_dir, error))?;
         entries.retain(|entry| !entry.is_dir && is_moved(&entry.name) && entry.name != PARTITION_METADATA);
-        let names: BTreeSet<&String> = entries.iter().map(|entry| &entry.name).collect();
+        let names: SortedSet<&String> = entries.iter().map(|entry| &entry.name).collect();
         let gone: Vec<String> = self.lengths.keys().filter(|name| !names.contains(name)).cloned().collect();
         for name in gone {
             let path = join(&self.target_dir, &name);

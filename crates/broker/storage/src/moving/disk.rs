@@ -1,9 +1,10 @@
 //! [`MovableDisk`]: the disk of one log, which passes its operations on and notes what they change.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, Weak};
 use std::task::{Poll, Waker};
 
+use collections::SortedMap;
 use protocol::FilePart;
 use runtime::{Completion, Disk, DiskOp, DiskOutput, DiskResult, OpenFile, OpenMode, RawDisk, lock};
 
@@ -24,7 +25,7 @@ struct State {
     /// The number of the present move. It rises when one ends.
     number: u64,
     /// By path: how many bytes at the beginning of a file have not changed since they were read for the copy.
-    copied: BTreeMap<String, u64>,
+    copied: SortedMap<String, u64>,
 }
 
 /// The handle in [`OpenFile::raw`].
@@ -55,7 +56,7 @@ pub(super) fn is_moved(path: &str) -> bool {
 
 impl MovableDisk {
     pub fn new(disk: Disk) -> Self {
-        let copied = BTreeMap::new();
+        let copied = SortedMap::new();
         Self(Arc::new(Mutex::new(State {
             disk,
             files: Vec::new(),

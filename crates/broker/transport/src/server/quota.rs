@@ -1,9 +1,9 @@
 //! Limits the number of open connections. Each costs a descriptor, and the node's files need descriptors too.
 //! The connections of a quota also share a [`Budget`] of memory.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use collections::SortedMap;
 use runtime::lock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -23,11 +23,11 @@ struct Open {
     max: usize,
     max_per_host: usize,
     /// `max.connections.per.ip.overrides`.
-    overrides: BTreeMap<String, usize>,
+    overrides: SortedMap<String, usize>,
     all: usize,
     /// The connections that have a shared descriptor.
     borrowing: usize,
-    by_host: BTreeMap<Arc<str>, usize>,
+    by_host: SortedMap<Arc<str>, usize>,
 }
 
 /// Why a connection is closed as soon as it is accepted.
@@ -68,7 +68,7 @@ impl Quota {
     }
 
     /// Gives these hosts limits of their own.
-    pub fn set_overrides(&self, overrides: BTreeMap<String, usize>) {
+    pub fn set_overrides(&self, overrides: SortedMap<String, usize>) {
         self.with(|open| open.overrides = overrides);
     }
 

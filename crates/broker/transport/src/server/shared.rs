@@ -1,11 +1,11 @@
 //! The state that the tasks of a server share.
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::{Arc, Mutex};
 use std::task::Waker;
 
 use bytes::BufMut as _;
+use collections::SortedMap;
 use protocol::{ApiKey, Chunks, ErrorCode, Monotonic, Str};
 use runtime::{Address, Env, TaskHandle, lock};
 use tokio::sync::{Semaphore, oneshot};
@@ -32,9 +32,9 @@ pub(super) struct Shared {
 
 #[derive(Default)]
 pub(super) struct Connections {
-    pub(super) open: BTreeMap<ConnectionId, Entry>,
+    pub(super) open: SortedMap<ConnectionId, Entry>,
     /// Those that have not authenticated yet, and since when.
-    pub(super) unknown: BTreeMap<ConnectionId, Monotonic>,
+    pub(super) unknown: SortedMap<ConnectionId, Monotonic>,
     pub(super) stopping: bool,
     /// Woken when the last connection has ended.
     pub(super) drained: Option<Waker>,

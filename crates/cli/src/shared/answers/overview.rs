@@ -1,5 +1,6 @@
 //! What `whatif` and `compare` show of their cases or scenarios: one table, and the sentences above it.
 
+use collections::StableSort;
 use pages::sheet::{Cell, Sheet, Table};
 use search::amount::Amount;
 use search::figures::{NotRecovered, Unit};
@@ -119,12 +120,12 @@ fn table(sheet: &mut Sheet, all: &[Compared], words: &Words) -> Table {
     let title = format!("Each {} by figure", words.subject);
     let mut table = Table { hidden: 4, is_grouped: true, ..Table::new("all.figures", &title, 2, &columns) };
     let mut all: Vec<&Compared> = all.iter().collect();
-    all.sort_by_key(|it| it.lost().is_none());
+    all.stable_sort_by_key(|it| it.lost().is_none());
     for compared in all {
         let mut shown: Vec<_> = compared.differences.iter().zip(&compared.worst).collect();
         shown
             .retain(|(it, _)| it.call != Call::Same || it.is_loss_of_records() || compared.main.contains(&it.kind.key));
-        shown.sort_by_key(|(it, _)| !it.is_loss_of_records());
+        shown.stable_sort_by_key(|(it, _)| !it.is_loss_of_records());
         let worst = shown.iter().find(|(it, _)| it.call == Call::Worse).and_then(|(_, command)| command.as_ref());
         table.below.extend(worst.map(|command| format!("worse in {}:  {command}", compared.name)));
         for (difference, command) in shown {

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use collections::StableSort;
 use report::shell_word;
 use rustix::fs::{Access, access};
 
@@ -87,7 +88,7 @@ fn is_executable(file: &Path) -> bool {
 fn meant(file: &Path, folders: &[PathBuf]) -> Option<String> {
     let entries = folders.iter().flat_map(std::fs::read_dir).flatten().flatten();
     let mut names: Vec<String> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
-    names.sort();
+    names.stable_sort();
     let best = scenario::closest(file.file_name()?.to_str()?, &names.iter().map(String::as_str).collect::<Vec<_>>())?;
     Some(file.with_file_name(best).display().to_string())
 }

@@ -2,9 +2,9 @@
 
 mod executable;
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 
+use collections::SortedMap;
 use scenario::{Life, Program, Scenario};
 
 use crate::arguments::commands::CommandArguments;
@@ -29,10 +29,10 @@ fn steps(arguments: &CommandArguments) -> impl Iterator<Item = Step<'_>> {
 }
 
 /// The commands by the names of their programs.
-pub type Commands = BTreeMap<String, Vec<OsString>>;
+pub type Commands = SortedMap<String, Vec<OsString>>;
 
 /// Lines for `sh` by the names of their programs.
-type Lines<'a> = BTreeMap<&'a str, &'a str>;
+type Lines<'a> = SortedMap<&'a str, &'a str>;
 
 /// Why the commands do not fit the programs.
 #[derive(Debug, thiserror::Error)]
@@ -59,7 +59,7 @@ pub enum AssignError {
 fn named(arguments: &CommandArguments) -> Result<Lines<'_>, AssignError> {
     let is_name =
         |name: &str| !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || "-_".contains(it));
-    let mut lines = BTreeMap::new();
+    let mut lines = SortedMap::new();
     for text in &arguments.programs {
         let pair = text.split_once('=').filter(|(name, _)| is_name(name));
         let (name, line) = pair.ok_or(AssignError::BadForm)?;

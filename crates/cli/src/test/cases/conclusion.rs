@@ -1,8 +1,8 @@
 //! Tells which cases were tried and what they found: on the terminal, in `cases.json` and in `junit.xml`.
 
-use std::collections::BTreeSet;
 use std::io;
 
+use collections::SortedSet;
 use computer::exit::INTERRUPTED;
 use computer::{folder, interrupt};
 use history::counted;
@@ -136,7 +136,7 @@ pub fn conclude(arguments: &TestArguments, calm: &Calm, queue: &Queue, terminal:
 /// One for each rule that was broken, told by a run of one case if there is such a run.
 fn finds(queue: &Queue) -> Vec<Find<'_>> {
     let confirmed = queue.entries.iter().filter(|it| it.outcome == Outcome::Failed).filter_map(|it| queue.run_of(it));
-    let mut rules = BTreeSet::new();
+    let mut rules = SortedSet::new();
     let mut finds = Vec::new();
     for run in confirmed.chain(&queue.runs) {
         if let Some(rule) = run.broken_rule()
@@ -215,7 +215,7 @@ fn table(queue: &Queue) -> Vec<String> {
             ));
         }
     }
-    let requests: BTreeSet<String> = tried().filter_map(|entry| request(entry.case)).collect();
+    let requests: SortedSet<String> = tried().filter_map(|entry| request(entry.case)).collect();
     let width = requests.iter().map(String::len).max().unwrap_or(0);
     let row = |request: &str, cells: [&str; 5], errors: &str| {
         format!("  {request:<width$}  {}{errors}", cells.map(|cell| format!("{cell:<12}")).concat())

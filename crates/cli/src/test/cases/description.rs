@@ -1,7 +1,6 @@
 //! What calm runs have shown of a program, as the file that describes it and in sentences.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::{MILLISECOND, SECOND};
 use report::measure::Window;
 use report::{Activity, Commits, CopiesSeen, TopicUsed, duration};
@@ -15,7 +14,7 @@ const RATE: f64 = 25.0;
 #[derive(Default)]
 pub struct Description {
     /// The topics that exist from the beginning, each as the program has created it if it has.
-    topics: BTreeMap<String, Option<TopicUsed>>,
+    topics: SortedMap<String, Option<TopicUsed>>,
     needs: Needs,
     /// Records a second, for a program that has fallen behind.
     rate: Option<f64>,
@@ -29,9 +28,9 @@ pub struct Description {
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Needs {
     /// The topics that a load writes to.
-    inputs: BTreeSet<String>,
+    inputs: SortedSet<String>,
     /// The topics that it has asked for, and that did not exist.
-    missed: BTreeSet<String>,
+    missed: SortedSet<String>,
     is_job: bool,
     /// Whether it reads without a group. Nothing is judged of that unless the file says so.
     has_no_group: bool,
@@ -161,8 +160,8 @@ fn is_declarable(topic: &str) -> bool {
 }
 
 /// The topics that it reads or waits for, and does not write.
-fn inputs(activity: &Activity) -> BTreeSet<String> {
-    let mut read: BTreeSet<&String> = activity.reads.iter().map(|it| &it.topic).collect();
+fn inputs(activity: &Activity) -> SortedSet<String> {
+    let mut read: SortedSet<&String> = activity.reads.iter().map(|it| &it.topic).collect();
     read.extend(activity.groups.iter().flat_map(|group| &group.topics));
     // One that has its records waits for the topic of its outputs.
     if activity.reads.iter().all(|it| it.records == 0) {

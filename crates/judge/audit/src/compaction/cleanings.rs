@@ -2,9 +2,9 @@
 //!
 //! Nobody copies from a process whose id another one has taken, unless it leads or becomes the node again.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::{Offset, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -23,8 +23,8 @@ struct HostLog {
 #[derive(Default)]
 pub struct Cleanings {
     /// By host.
-    logs: BTreeMap<Arc<str>, BTreeMap<TopicPartition, HostLog>>,
-    passed: BTreeMap<TopicPartition, Offset0>,
+    logs: SortedMap<Arc<str>, SortedMap<TopicPartition, HostLog>>,
+    passed: SortedMap<TopicPartition, Offset0>,
 }
 
 impl Cleanings {

@@ -4,9 +4,9 @@
 //! removed may therefore stay for good, and is the value of its key again when a tombstone expires. That is wrong from
 //! the moment of the cleaning, long before a client can see it.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use collections::SortedMap;
 use protocol::Bytes;
 
 use crate::groups::log::LogRecord;
@@ -25,8 +25,8 @@ pub struct Leftover {
 pub fn leftovers(records: &[LogRecord], clean: Range<i64>) -> Vec<Leftover> {
     let mut found = Vec::new();
     // Going backwards: whether the next marker of each producer commits, and the last committed record of each key.
-    let mut commits: BTreeMap<i64, bool> = BTreeMap::new();
-    let mut last: BTreeMap<&Bytes, &LogRecord> = BTreeMap::new();
+    let mut commits: SortedMap<i64, bool> = SortedMap::new();
+    let mut last: SortedMap<&Bytes, &LogRecord> = SortedMap::new();
     for record in records.iter().rev() {
         if record.is_control {
             commits.insert(record.producer, record.key.get(3) == Some(&1));

@@ -3,8 +3,7 @@
 //! A cleaning gives a marker a delete horizon, and a later one removes it. If records are left by then, their
 //! transaction ends with the producer's next marker, or never.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, Offset};
 
@@ -16,7 +15,7 @@ const DELETE_HORIZON: u8 = 0x40;
 #[derive(Default)]
 pub struct Markers {
     /// The producers that have records since their last marker.
-    open: BTreeSet<i64>,
+    open: SortedSet<i64>,
     /// The markers that have a delete horizon although records of their transactions are left.
     pub expiring: Vec<Offset>,
 }

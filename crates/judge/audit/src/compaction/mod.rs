@@ -18,12 +18,12 @@ mod cleanings;
 mod leftovers;
 mod markers;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use check::age::is_due;
 use check::compaction::{Judge, NO_KEY, NO_TOMBSTONE, View};
 use check::{Excused, Judgement, Reason, Tally, Violation};
+use collections::{SortedMap, SortedSet};
 use history::topics::named;
 use history::{Run, SendRef, Setup};
 use protocol::run_time::Time;
@@ -63,7 +63,7 @@ struct KeepsLast(Arc<SpinLock<Memory>>);
 struct Tombstones(Arc<SpinLock<Memory>>);
 
 /// When replicas got offsets.
-type Appends = BTreeMap<TopicPartition, Vec<Append>>;
+type Appends = SortedMap<TopicPartition, Vec<Append>>;
 
 /// Offsets that a replica appended.
 struct Append {
@@ -87,15 +87,15 @@ struct Memory {
     setup: Setup,
     disks: ParsedDisks,
     /// The highest high watermark of any replica.
-    committed: BTreeMap<TopicPartition, Offset0>,
+    committed: SortedMap<TopicPartition, Offset0>,
     /// The highest log start of any replica. No cleaning need read the keys below it.
-    starts: BTreeMap<TopicPartition, Offset0>,
+    starts: SortedMap<TopicPartition, Offset0>,
     cleanings: Cleanings,
     takeovers: Takeovers,
-    ends: BTreeMap<(NodeId, TopicPartition), Offset>,
+    ends: SortedMap<(NodeId, TopicPartition), Offset>,
     got: Appends,
     /// Nodes whose process does not run. Their disks may hold anything that a start would repair.
-    down: BTreeSet<NodeId>,
+    down: SortedSet<NodeId>,
     keeps_last: Tally,
     tombstones: Tally,
 }

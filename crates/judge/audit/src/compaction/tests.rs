@@ -1,5 +1,6 @@
 //! Both checkers find each breach, and accept what Kafka allows.
 
+use collections::SortedMap;
 use history::{PartitionRead, SendOutcome, Value};
 use protocol::batch::ControlRecord;
 use protocol::messages::EndTxnMarker;
@@ -138,7 +139,7 @@ fn copy(memory: &mut Memory) {
 }
 
 fn empty_disk(node: i32) -> HostDisk {
-    HostDisk { host: format!("b{node}").into(), node: NodeId(node), files: BTreeMap::new(), damage: Vec::new() }
+    HostDisk { host: format!("b{node}").into(), node: NodeId(node), files: SortedMap::new(), damage: Vec::new() }
 }
 
 #[test]

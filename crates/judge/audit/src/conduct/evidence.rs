@@ -1,11 +1,11 @@
 //! The events that may explain a response which a client did not expect.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::Reason;
 use check::lost::ID_CROSSED;
+use collections::{SortedMap, SortedSet};
 use history::hosts::host_of;
 use history::topics::named;
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
@@ -42,16 +42,16 @@ struct Requests {
 pub struct Evidence {
     /// It knows what has expired, and what has crossed a border.
     witness: Shared,
-    leaders: BTreeMap<TopicPartition, Leaders>,
-    requests: BTreeMap<Arc<str>, Requests>,
+    leaders: SortedMap<TopicPartition, Leaders>,
+    requests: SortedMap<Arc<str>, Requests>,
     /// When an operation last failed on the disk of each node.
-    disk_errors: BTreeMap<NodeId, Time>,
+    disk_errors: SortedMap<NodeId, Time>,
     /// By node: the logs in which a fault has damaged a segment or an index, by the names that clients use.
-    damaged: BTreeMap<NodeId, BTreeSet<TopicPartition>>,
+    damaged: SortedMap<NodeId, SortedSet<TopicPartition>>,
     clocks: WallClocks,
     stopwatches: Stopwatches,
     /// The checksums of the forwarded requests that have arrived, and when one last arrived again.
-    forwarded: BTreeSet<u32>,
+    forwarded: SortedSet<u32>,
     repeated_at: Option<Time>,
 }
 
@@ -59,13 +59,13 @@ impl Evidence {
     pub fn new(witness: &Shared) -> Self {
         Self {
             witness: witness.clone(),
-            leaders: BTreeMap::new(),
-            requests: BTreeMap::new(),
-            disk_errors: BTreeMap::new(),
-            damaged: BTreeMap::new(),
+            leaders: SortedMap::new(),
+            requests: SortedMap::new(),
+            disk_errors: SortedMap::new(),
+            damaged: SortedMap::new(),
             clocks: WallClocks::default(),
             stopwatches: Stopwatches::default(),
-            forwarded: BTreeSet::new(),
+            forwarded: SortedSet::new(),
             repeated_at: None,
         }
     }

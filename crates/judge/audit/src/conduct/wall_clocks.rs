@@ -1,7 +1,6 @@
 //! How far the wall clocks of some hosts have moved against true time.
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use history::hosts::node_id;
 use protocol::NodeId;
 use protocol::run_time::{Time, nanos};
@@ -15,7 +14,7 @@ pub struct Setting {
 }
 
 #[derive(Default)]
-pub struct WallClocks(BTreeMap<NodeId, Vec<Setting>>);
+pub struct WallClocks(SortedMap<NodeId, Vec<Setting>>);
 
 impl WallClocks {
     pub fn set(&mut self, host: &str, setting: Setting) {
@@ -26,7 +25,7 @@ impl WallClocks {
     /// further behind if that is negative. Each node comes with the time in which its clock may have been read.
     pub fn have_moved(&self, nodes: impl Iterator<Item = (NodeId, (Time, Time))>, by_ns: i64) -> bool {
         let mut errors: Vec<_> = nodes.flat_map(|(node, during)| self.errors(node, during)).collect();
-        errors.sort_by_key(|(at, _)| *at);
+        errors.stable_sort_by_key(|(at, _)| *at);
         let mut least = i128::MAX;
         errors.into_iter().map(|(_, error)| error * i128::from(by_ns.signum())).any(|error| {
             least = least.min(error);

@@ -22,12 +22,12 @@ pub mod producers;
 pub mod reader;
 pub(crate) mod records;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use check::Reason;
 use check::forgotten::reason;
 use check::{Excused, Judgement, Tally, Violation};
+use collections::{SortedMap, SortedSet};
 use history::topics::named;
 use history::{Forgetting, Setup, hosts};
 use parsed::{ParsedDisks, damaged_partitions, unreported};
@@ -69,7 +69,7 @@ struct KnownLog {
     /// Whether a fault has damaged the log. `found` ends before the damage.
     damaged: bool,
     /// In a compacted log: where the last batch of each producer ends.
-    written: BTreeMap<i64, Offset>,
+    written: SortedMap<i64, Offset>,
 }
 
 impl KnownLog {
@@ -82,12 +82,12 @@ impl KnownLog {
 
 #[derive(Debug, Default)]
 pub struct RecoverySound {
-    known: BTreeMap<(NodeId, TopicPartition), KnownLog>,
+    known: SortedMap<(NodeId, TopicPartition), KnownLog>,
     /// Nodes whose process ended and has not started again. Their disks may hold torn writes.
-    down: BTreeSet<NodeId>,
+    down: SortedSet<NodeId>,
     /// Everything below may have been compacted by a replica.
-    cleaned: BTreeMap<TopicPartition, Offset>,
-    expiries: BTreeMap<TopicPartition, Arc<Expiries>>,
+    cleaned: SortedMap<TopicPartition, Offset>,
+    expiries: SortedMap<TopicPartition, Arc<Expiries>>,
     setup: Setup,
     tally: Tally,
     /// Gets what the disks hold, so that they are read only once.
@@ -315,7 +315,7 @@ impl RecoverySound {
 
 /// Whether two logs hold a batch with the same offset and epoch, at `from` or behind it.
 fn share_batch(a: &ReplicaLog, b: &ReplicaLog, from: Offset) -> bool {
-    let held: BTreeSet<_> = b.batches.iter().map(|batch| (batch.base, batch.epoch)).collect();
+    let held: SortedSet<_> = b.batches.iter().map(|batch| (batch.base, batch.epoch)).collect();
     a.batches.iter().any(|batch| batch.base >= from && held.contains(&(batch.base, batch.epoch)))
 }
 
@@ -463,7 +463,7 @@ impl Checker for RecoverySound {
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let up = run.disks.iter().filter(|disk| !self.down.contains(&disk.node));
         let logs: Vec<_> = up.map(|disk| (disk, self.parsed.put(disk, self.logs(disk)))).collect();
-        let mut replicas: BTreeMap<&TopicPartition, Vec<(&str, &ReplicaLog)>> = BTreeMap::new();
+        let mut replicas: SortedMap<&TopicPartition, Vec<(&str, &ReplicaLog)>> = SortedMap::new();
         for (disk, logs) in &logs {
             self.tally.excuse(damaged_partitions(disk).len(), DAMAGED);
             for log in &logs.sound {

@@ -1,8 +1,8 @@
 //! The logs that C-DISK has read, for the checks that come after it. So each disk is parsed once.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet};
 use history::{Setup, hosts};
 use protocol::TopicPartition;
 use runtime::{Damage, SpinLock};
@@ -28,7 +28,7 @@ impl Logs {
 
 /// By host: the logs of a disk that is being judged, before a start or at the end.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ParsedDisks(Arc<SpinLock<BTreeMap<Arc<str>, Arc<Logs>>>>);
+pub(crate) struct ParsedDisks(Arc<SpinLock<SortedMap<Arc<str>, Arc<Logs>>>>);
 
 impl ParsedDisks {
     pub(super) fn put(&self, disk: &HostDisk, logs: Vec<ReplicaLog>) -> Arc<Logs> {
@@ -51,7 +51,7 @@ impl ParsedDisks {
 
 /// The partitions with a damaged file. What a failed fsync dropped does not count: the broker knew of the error and
 /// must not have reported the data as durable.
-pub(super) fn damaged_partitions(disk: &HostDisk) -> BTreeSet<TopicPartition> {
+pub(super) fn damaged_partitions(disk: &HostDisk) -> SortedSet<TopicPartition> {
     unreported(disk).filter_map(|damage| hosts::partition_of_file(&damage.path)).collect()
 }
 

@@ -3,10 +3,10 @@
 //! They say what a broker must know after it has opened the log, what its snapshots must contain, and which batches
 //! no leader can have appended.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::{Chunks, Offset};
 use runtime::observation::ProducerEnd;
 
@@ -49,12 +49,12 @@ const fn is_ahead(from: i32, to: i32) -> bool {
 
 /// For each producer that a replica of a partition has let expire: the last offset of its last batch then, and the end
 /// of that replica's log.
-pub(crate) type Expiries = BTreeMap<i64, Vec<(Offset, Offset)>>;
+pub(crate) type Expiries = SortedMap<i64, Vec<(Offset, Offset)>>;
 
 /// How far each producer has written.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Producers {
-    last: BTreeMap<i64, Last>,
+    last: SortedMap<i64, Last>,
     /// Whether batches may be missing. The last one of each producer is there, unless it was cut.
     compacted: bool,
     /// The offset from which none is missing, if that is known.
@@ -66,7 +66,7 @@ pub struct Producers {
     /// The expiries that were seen.
     expiries: Arc<Expiries>,
     /// The offset of each producer's last marker.
-    markers: BTreeMap<i64, Offset>,
+    markers: SortedMap<i64, Offset>,
     /// The end of the last batch.
     end: Offset0,
     /// How many batches an expiry has excused.
@@ -200,7 +200,7 @@ impl Producers {
         if crc != crc32c::crc32c(&bytes[6..]).to_be_bytes() {
             return None;
         }
-        let entries: BTreeMap<i64, Last> = bytes
+        let entries: SortedMap<i64, Last> = bytes
             .get(10..)?
             .chunks_exact(46)
             .map(|entry| {

@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
 
+use collections::SortedMap;
 use history::Setup;
 use history::hosts::partition_of;
 use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC};
@@ -116,9 +117,9 @@ impl ReplicaLog {
 /// The segments in a directory, by base offset.
 #[derive(Default)]
 struct Segments<'a> {
-    plain: BTreeMap<i64, &'a Chunks>,
+    plain: SortedMap<i64, &'a Chunks>,
     /// Complete results of compaction. A start puts them in the place of those that they cover.
-    swaps: BTreeMap<i64, &'a Chunks>,
+    swaps: SortedMap<i64, &'a Chunks>,
     /// The lowest unfinished result of compaction. Swaps from there on do not count.
     cleaned: Option<i64>,
 }
@@ -156,7 +157,7 @@ pub(crate) fn logs_with(
     setup: &Setup,
     expiry: impl Fn(&TopicPartition, Producers) -> Producers,
 ) -> Vec<ReplicaLog> {
-    let mut dirs: BTreeMap<&str, Segments<'_>> = BTreeMap::new();
+    let mut dirs: SortedMap<&str, Segments<'_>> = SortedMap::new();
     for (path, content) in files {
         if let Some((dir, name)) = path.rsplit_once('/')
             && let Some((digits, mark)) = name.split_once(".log")
@@ -383,7 +384,7 @@ pub fn checkpointed(files: &BTreeMap<String, Chunks>, file: &str) -> BTreeMap<To
 
 /// Checks that every entry names the last offset and the position of a batch. Zeros may follow the entries.
 fn index_entries(base: i64, bytes: &[u8], batches: &[DiskBatch], wrong: &mut Vec<String>) {
-    let mut positions = BTreeMap::new();
+    let mut positions = SortedMap::new();
     let mut at = 0;
     for batch in batches {
         positions.insert(batch.last.0, at);
@@ -410,7 +411,7 @@ fn index_entries(base: i64, bytes: &[u8], batches: &[DiskBatch], wrong: &mut Vec
 /// that the bytes there and before are equal. Offsets that only one of the logs holds are not compared, nor those below
 /// `from`.
 pub fn difference(a: &ReplicaLog, b: &ReplicaLog, from: Offset) -> Option<String> {
-    let held: BTreeMap<(Offset, LeaderEpoch), &DiskBatch> =
+    let held: SortedMap<(Offset, LeaderEpoch), &DiskBatch> =
         b.batches.iter().map(|batch| ((batch.base, batch.epoch), batch)).collect();
     let shared = a.batches.iter().rposition(|batch| held.contains_key(&(batch.base, batch.epoch)))?;
     let first = a.first.max(b.first).max(from);

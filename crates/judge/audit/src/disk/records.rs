@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use collections::SortedMap;
 use history::SEND_HEADER;
 use protocol::batch::{Attributes, Codec, EXPANDED_MAX, HEADER_SIZE, decompress};
 use protocol::{Bytes, Chunks, Offset};
@@ -17,7 +18,7 @@ use crate::disk::reader::ReplicaLog;
 use crate::fields::Fields;
 
 /// The number of the send that wrote each record, by offset.
-pub fn sends(log: &ReplicaLog, files: &BTreeMap<String, Chunks>) -> BTreeMap<Offset, u64> {
+pub fn sends(log: &ReplicaLog, files: &BTreeMap<String, Chunks>) -> SortedMap<Offset, u64> {
     log.contents(files).flat_map(|(batch, bytes)| of_batch(batch.base, &bytes)).collect()
 }
 

@@ -3,11 +3,12 @@
 //! The check folds what the coordinator has read and written. Each tombstone for an offset, a group or a transactional
 //! id needs a reason: it was due, its topic was deleted, or a request asked for it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::{Reason, StoryLine, Tally, Violation};
+use collections::{SortedMap, SortedSet};
 use history::Seconds;
 use protocol::batch::Batch;
 use protocol::messages::{GroupMetadataValue, OffsetCommitValue, TransactionLogValue};
@@ -57,19 +58,19 @@ pub struct Coordinator {
     table: Table,
     pub serves: bool,
     /// The classic groups in a rebalance, and since when.
-    rebalancing: BTreeMap<Str, Time>,
+    rebalancing: SortedMap<Str, Time>,
     revocations: Revocations,
     /// The offsets of topics that it knows to be deleted.
-    deleted: BTreeSet<Key>,
+    deleted: SortedSet<Key>,
     /// By group: the deletions that have timed out here before their tombstones were written, the oldest first.
-    timed_out: BTreeMap<Str, VecDeque<RequestId>>,
+    timed_out: SortedMap<Str, VecDeque<RequestId>>,
     /// Its wall clock when it last woke. It decides then what to remove.
     pub woke_ms: i64,
     /// The earliest time that its wall clock has shown in the present interval.
     earliest_ms: i64,
     interval_ends: Monotonic,
     /// At the ends of how many intervals in a row a key was due.
-    overdue: BTreeMap<Key, u8>,
+    overdue: SortedMap<Key, u8>,
 }
 
 pub(super) fn records(batch: &Batch) -> Vec<LogRecord> {
@@ -86,14 +87,14 @@ impl Coordinator {
             interval,
             table: Table::default(),
             serves: false,
-            rebalancing: BTreeMap::new(),
+            rebalancing: SortedMap::new(),
             revocations: Revocations::new(now),
-            deleted: BTreeSet::new(),
-            timed_out: BTreeMap::new(),
+            deleted: SortedSet::new(),
+            timed_out: SortedMap::new(),
             woke_ms: i64::MIN,
             earliest_ms: i64::MAX,
             interval_ends: Monotonic::default(),
-            overdue: BTreeMap::new(),
+            overdue: SortedMap::new(),
         }
     }
 
@@ -151,7 +152,7 @@ impl Coordinator {
     pub fn wrote(&mut self, (base, batch): (Offset, &Batch), step: &Step<'_>, tally: &mut Tally) -> Vec<Change> {
         let mut changes = Vec::new();
         let mut removed_groups = Vec::new();
-        let mut deleted_late = BTreeSet::new();
+        let mut deleted_late = SortedSet::new();
         for mut record in records(batch) {
             record.offset += base.0 - batch.header.base_offset.0;
             if !record.is_control

@@ -4,8 +4,7 @@
 //! producers. The history of a group counts again when the border has closed. That of a transactional id never does,
 //! since partitions and the coordinator may disagree about its epochs for good.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use history::{LogFacts, Rollback, Run, Transaction, Upset, UpsetBy};
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -19,28 +18,28 @@ use crate::ledger::{BatchId, Election, Ledger};
 #[derive(Default)]
 pub struct Written {
     pub at: Time,
-    pub groups: BTreeSet<Str>,
-    pub ids: BTreeSet<Str>,
+    pub groups: SortedSet<Str>,
+    pub ids: SortedSet<Str>,
 }
 
 /// What has crossed one border, each with the time at which its first lost batch was written.
 #[derive(Default)]
 struct Crossed {
-    groups: BTreeMap<Str, Time>,
-    ids: BTreeMap<Str, Time>,
+    groups: SortedMap<Str, Time>,
+    ids: SortedMap<Str, Time>,
 }
 
 #[derive(Default)]
 pub struct Crossings {
-    pub written: BTreeMap<(TopicPartition, BatchId), Written>,
+    pub written: SortedMap<(TopicPartition, BatchId), Written>,
     /// The transactional id of each producer id.
-    pub owners: BTreeMap<i64, Str>,
+    pub owners: SortedMap<i64, Str>,
     /// The transactional ids that have crossed any border, as of this count of [`Ledger::losses`].
-    ids: BTreeMap<Str, Time>,
+    ids: SortedMap<Str, Time>,
     losses: u64,
 }
 
-fn note(first: &mut BTreeMap<Str, Time>, name: &Str, at: Time) {
+fn note(first: &mut SortedMap<Str, Time>, name: &Str, at: Time) {
     let known = first.entry(name.clone()).or_insert(at);
     *known = at.min(*known);
 }
@@ -111,7 +110,7 @@ impl Crossings {
                 transactional_ids: crossed.ids.into_keys().collect(),
             });
         }
-        borders.sort_by_key(|border| border.opened_at);
+        borders.stable_sort_by_key(|border| border.opened_at);
         borders
     }
 
@@ -145,7 +144,7 @@ impl Crossings {
         }
         self.update(ledger);
         // By id: when its coordinator had last begun a transaction by then. A client begins it earlier.
-        let mut begun_at: BTreeMap<&Str, Time> = self.ids.keys().map(|id| (id, Time::ZERO)).collect();
+        let mut begun_at: SortedMap<&Str, Time> = self.ids.keys().map(|id| (id, Time::ZERO)).collect();
         for (producer, id) in &self.owners {
             if let Some(latest) = begun_at.get_mut(id)
                 && let Some(last) = begun.upset(*producer, self.ids[id], UpsetBy::Loss)

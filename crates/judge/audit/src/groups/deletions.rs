@@ -1,9 +1,9 @@
 //! The requests that delete a group or its offsets, and so explain tombstones that are not due.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use check::{Reason, Tally};
+use collections::SortedMap;
 use protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDeleteRequest, OffsetDeleteResponse};
 use protocol::{ApiKey, ErrorCode, Str};
 use runtime::WireMessage;
@@ -40,7 +40,7 @@ pub enum Ending {
 
 /// By broker and group.
 #[derive(Default)]
-pub struct Deletions(BTreeMap<(Arc<str>, Str), Open>);
+pub struct Deletions(SortedMap<(Arc<str>, Str), Open>);
 
 impl Deletions {
     pub fn read(&mut self, request: &WireMessage) {

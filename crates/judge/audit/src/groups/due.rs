@@ -1,7 +1,6 @@
 //! Kafka's rules for when an offset, a group and a transactional id expire.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::{
     ConsumerGroupMemberMetadataValue, ConsumerGroupRegularExpressionValue, GroupMetadataValue, OffsetCommitValue,
     TransactionLogValue,
@@ -25,7 +24,7 @@ pub struct Group {
     pub exists: bool,
     has_members: bool,
     has_offsets: bool,
-    subscribed: BTreeSet<Str>,
+    subscribed: SortedSet<Str>,
     /// Whether it has members whose topics are unknown.
     may_read_all: bool,
     /// When a classic group lost its last member.

@@ -1,9 +1,9 @@
 //! The members of a classic group at one coordinator, as far as their timeouts limit a rebalance.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::SortedSet;
 use protocol::messages::{GroupMetadataValue, JoinGroupRequest};
 use protocol::run_time::Time;
 use protocol::{ErrorCode, Str};
@@ -106,7 +106,7 @@ impl Members {
     pub fn longest_wait(&self, since: Time, is_join_phase: bool) -> Option<Duration> {
         let rebalance = self.0.iter().map(|member| member.rebalance).max()?;
         let session = self.0.iter().map(|member| member.session).max()?;
-        let mut returned = BTreeSet::new();
+        let mut returned = SortedSet::new();
         for member in &self.0 {
             if member.join.as_ref().is_some_and(|join| join.generations == 0 && join.read_at < since + rebalance) {
                 returned.extend(&member.instance);

@@ -32,9 +32,9 @@ pub mod witness;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::Setup;
 use protocol::NodeId;
 
@@ -43,7 +43,7 @@ use checkers::{Expiry, OfGroups};
 use witness::Shared;
 
 /// The checkers of groups, in the order of the report. `initial_delays` has `group.initial.rebalance.delay.ms`.
-pub fn all(setup: &Setup, initial_delays: BTreeMap<NodeId, Duration>, witness: &Shared) -> Vec<Box<dyn Checker>> {
+pub fn all(setup: &Setup, initial_delays: SortedMap<NodeId, Duration>, witness: &Shared) -> Vec<Box<dyn Checker>> {
     let black_box = ["C-GRP-EXCL", "C-GRP-COVER", "C-GRP-OFF", "C-GRP-FENCE", "C-GRP-LOSS"];
     let mut all = Vec::from(black_box.map(|id| OfGroups::boxed(id, witness)));
     all.push(Box::new(rebalance::RebalanceEnds::new(setup, initial_delays, witness)));

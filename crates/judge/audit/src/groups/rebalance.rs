@@ -1,10 +1,10 @@
 //! What C-GRP-LIVE reads in the events: rebalances end.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::{Excused, Judgement, Tally, Violation};
+use collections::SortedMap;
 use history::{Seconds, Setup};
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use protocol::run_time::{Time, nanos};
@@ -42,22 +42,22 @@ pub struct RebalanceEnds {
     /// The longest wait of a group of loads. It holds where no member is known.
     of_loads: Duration,
     /// `group.initial.rebalance.delay.ms`.
-    initial_delays: BTreeMap<NodeId, Duration>,
+    initial_delays: SortedMap<NodeId, Duration>,
     stopwatches: Stopwatches,
-    members: BTreeMap<Place, Members>,
-    open: BTreeMap<Place, Waiting>,
+    members: SortedMap<Place, Members>,
+    open: SortedMap<Place, Waiting>,
     witness: Shared,
     tally: Tally,
 }
 
 impl RebalanceEnds {
-    pub fn new(setup: &Setup, initial_delays: BTreeMap<NodeId, Duration>, witness: &Shared) -> Self {
+    pub fn new(setup: &Setup, initial_delays: SortedMap<NodeId, Duration>, witness: &Shared) -> Self {
         Self {
             of_loads: Duration::from_nanos(setup.rebalance_ns),
             initial_delays,
             stopwatches: Stopwatches::default(),
-            members: BTreeMap::new(),
-            open: BTreeMap::new(),
+            members: SortedMap::new(),
+            open: SortedMap::new(),
             witness: witness.clone(),
             tally: Tally::default(),
         }

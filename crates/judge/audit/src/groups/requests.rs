@@ -1,9 +1,9 @@
 //! What the wire shows of groups and transactions: requests that arrive late, and those that join.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::{Upset, UpsetBy};
 use protocol::messages::{ConsumerGroupHeartbeatRequest, EndTxnRequest, JoinGroupRequest, WriteTxnMarkersRequest};
 use protocol::run_time::Time;
@@ -17,7 +17,7 @@ const EPOCH_EACH_FROM: i16 = 5;
 
 /// When coordinators began the transactions of each producer id, and in which epoch.
 #[derive(Default)]
-pub struct Begun(BTreeMap<i64, Vec<(Time, i16)>>);
+pub struct Begun(SortedMap<i64, Vec<(Time, i16)>>);
 
 impl Begun {
     pub fn add(&mut self, (id, epoch): (i64, i16), at: Time) {
@@ -36,17 +36,17 @@ impl Begun {
 pub struct Requests {
     pub upsets: Vec<Upset>,
     /// By group: when a heartbeat was read behind a later one, and the host that wrote both.
-    pub late_heartbeats: BTreeMap<Str, Vec<(Time, Arc<str>)>>,
+    pub late_heartbeats: SortedMap<Str, Vec<(Time, Arc<str>)>>,
     /// By group and member id (KIP-848): the host that sends its heartbeats.
-    pub hosts: BTreeMap<(Str, Str), Arc<str>>,
+    pub hosts: SortedMap<(Str, Str), Arc<str>>,
     /// By group: the shortest rebalance timeout, and when it was first read.
-    pub rebalance_timeouts: BTreeMap<Str, (Duration, Time)>,
+    pub rebalance_timeouts: SortedMap<Str, (Duration, Time)>,
     /// By the host of a client: when it wrote the latest EndTxn of version 1 that has arrived, and for which producer.
-    ends: BTreeMap<Arc<str>, (Time, i64)>,
+    ends: SortedMap<Arc<str>, (Time, i64)>,
     /// The same for heartbeats.
-    heartbeats: BTreeMap<Arc<str>, Time>,
+    heartbeats: SortedMap<Arc<str>, Time>,
     /// By group: until when a client that asked to join may keep it.
-    joining: BTreeMap<Str, Time>,
+    joining: SortedMap<Str, Time>,
 }
 
 impl Requests {

@@ -1,8 +1,8 @@
 //! Tells when a coordinator removes a member (KIP-848) that has not given up partitions for its rebalance timeout.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::messages::{ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue};
 use protocol::{Monotonic, Str};
 
@@ -17,12 +17,12 @@ pub struct Revocations {
     /// When it began to read its log. The timers of the members that it finds there begin later.
     began: Monotonic,
     /// When it last wrote the assignment of each member.
-    written: BTreeMap<Key, Monotonic>,
+    written: SortedMap<Key, Monotonic>,
 }
 
 impl Revocations {
     pub const fn new(began: Monotonic) -> Self {
-        Self { began, written: BTreeMap::new() }
+        Self { began, written: SortedMap::new() }
     }
 
     /// Takes a record that `table` does not have yet. Returns the id of such a member, if the record removes one.

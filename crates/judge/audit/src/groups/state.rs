@@ -5,11 +5,10 @@
 //!
 //! A run asks again until nothing has changed between the responses and its reading of the disks.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use check::Reason;
 use check::groups::steps::NO_GROUP;
 use check::{Excused, Judgement, Tally, Violation};
+use collections::{SortedMap, SortedSet};
 use history::{GroupAnswer, GroupEnd};
 use protocol::hash::fnv1a;
 use protocol::messages::consumer_group_describe_response::{
@@ -33,7 +32,7 @@ use crate::groups::table::{Item, Key, Table, value};
 use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
 
-type Partitions = BTreeSet<(Uuid, i32)>;
+type Partitions = SortedSet<(Uuid, i32)>;
 
 fn is_readable(item: &Item, bytes: &Bytes) -> bool {
     match item {
@@ -56,7 +55,7 @@ fn offsets_differ(table: &Table, end: &GroupEnd) -> Option<String> {
         let read: OffsetCommitValue = value(bytes)?;
         Some((partition.clone(), (Offset(read.offset), LeaderEpoch(read.leader_epoch))))
     });
-    let own: BTreeMap<_, _> = own.collect();
+    let own: SortedMap<_, _> = own.collect();
     let shown = |(partition, (offset, epoch)): (&TopicPartition, &(Offset, LeaderEpoch))| {
         format!("{partition} at {offset} in leader epoch {epoch}")
     };
@@ -117,9 +116,9 @@ fn consumers_differ(table: &Table, group: &Str, described: &ConsumerGroup, left_
 
 /// What only the log or only the coordinator's response has; `None` if they have the same.
 fn difference(log: impl IntoIterator<Item = String>, response: impl IntoIterator<Item = String>) -> Option<String> {
-    let log = BTreeSet::from_iter(log);
-    let response = BTreeSet::from_iter(response);
-    let only = |one: &BTreeSet<String>, other| {
+    let log = SortedSet::from_iter(log);
+    let response = SortedSet::from_iter(response);
+    let only = |one: &SortedSet<String>, other| {
         let items: Vec<&str> = one.difference(other).map(String::as_str).collect();
         if items.is_empty() { "nothing".to_owned() } else { items.join(", ") }
     };
@@ -134,16 +133,21 @@ fn listed<'a>(topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>) -> Partitions 
 
 pub struct CoordinatorState {
     /// By group: the partition that has its records.
-    homes: BTreeMap<String, TopicPartition>,
+    homes: SortedMap<String, TopicPartition>,
     /// When the deletion of each topic was first reported.
-    deleted_at: BTreeMap<Uuid, Time>,
+    deleted_at: SortedMap<Uuid, Time>,
     witness: Shared,
     tally: Tally,
 }
 
 impl CoordinatorState {
     pub fn new(witness: &Shared) -> Self {
-        Self { homes: BTreeMap::new(), deleted_at: BTreeMap::new(), witness: witness.clone(), tally: Tally::default() }
+        Self {
+            homes: SortedMap::new(),
+            deleted_at: SortedMap::new(),
+            witness: witness.clone(),
+            tally: Tally::default(),
+        }
     }
 
     /// Whether the response equals the log without the topics that were deleted before it was asked for. As in Kafka,
@@ -151,7 +155,7 @@ impl CoordinatorState {
     fn lacks_only_deleted(&self, table: &Table, end: &GroupEnd) -> bool {
         let GroupAnswer::Consumer(described) = &end.answer else { return false };
         let lists = described.members.iter().flat_map(|it| [&it.assignment, &it.target_assignment]);
-        let named: BTreeSet<Uuid> = lists.flat_map(|it| &it.topic_partitions).map(|it| it.topic_id).collect();
+        let named: SortedSet<Uuid> = lists.flat_map(|it| &it.topic_partitions).map(|it| it.topic_id).collect();
         let deleted = self.deleted_at.iter().filter(|(_, at)| **at <= Time(end.asked_ns)).map(|(id, _)| *id);
         let left_out: Vec<Uuid> = deleted.filter(|id| !named.contains(id)).collect();
         consumers_differ(table, &Str::from(end.name.as_str()), described, &left_out).is_none()
@@ -159,8 +163,8 @@ impl CoordinatorState {
 
     /// The records of each partition, and whether they are its leader's. If that log is damaged, they are those of the
     /// longest other one.
-    fn logs(&mut self, run: &RunEnd) -> BTreeMap<TopicPartition, (bool, Vec<LogRecord>)> {
-        let mut logs: BTreeMap<TopicPartition, (bool, Vec<LogRecord>)> = BTreeMap::new();
+    fn logs(&mut self, run: &RunEnd) -> SortedMap<TopicPartition, (bool, Vec<LogRecord>)> {
+        let mut logs: SortedMap<TopicPartition, (bool, Vec<LogRecord>)> = SortedMap::new();
         for disk in &run.disks {
             let parsed = self.witness.lock().disks.get(disk, &run.setup);
             for log in parsed.sound.iter().filter(|log| log.partition.topic == OFFSETS_TOPIC) {

@@ -1,9 +1,9 @@
 //! The coordinators of one partition after each other, and whether the partition takes records in the end.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use collections::{SortedMap, StableSort};
 use history::GroupFacts;
 use history::hosts::partition_of_file;
 use protocol::batch::{AnyBatch, Batch};
@@ -43,16 +43,16 @@ struct EpochStart {
 
 #[derive(Default)]
 pub struct Succession {
-    pub instances: BTreeMap<Arc<str>, CoordinatorInstance>,
+    pub instances: SortedMap<Arc<str>, CoordinatorInstance>,
     /// By host.
-    pub high_watermarks: BTreeMap<Arc<str>, Offset>,
+    pub high_watermarks: SortedMap<Arc<str>, Offset>,
     newest: Option<LeaderEpoch>,
-    starts: BTreeMap<LeaderEpoch, EpochStart>,
+    starts: SortedMap<LeaderEpoch, EpochStart>,
     /// What holds for all groups of the partition.
     facts: GroupFacts,
     /// By group and by the epoch of a leader that lacked a record of it: from that epoch until a coordinator began
     /// that has the record.
-    doubts: BTreeMap<Str, BTreeMap<LeaderEpoch, Range<Time>>>,
+    doubts: SortedMap<Str, SortedMap<LeaderEpoch, Range<Time>>>,
     /// The last state that the controller committed.
     state: Option<PartitionState>,
     min_isr: usize,
@@ -112,11 +112,11 @@ impl Succession {
     /// The facts of one group. A time of doubt counts as one with two coordinators.
     pub fn facts_of(&self, group: &Str) -> GroupFacts {
         let mut facts = self.facts.clone();
-        for doubt in self.doubts.get(group).into_iter().flat_map(BTreeMap::values) {
+        for doubt in self.doubts.get(group).into_iter().flat_map(SortedMap::values) {
             facts.sole_coordinator.retain(|time| !doubt.contains(&Time(time.start)));
             facts.two_coordinators.push(doubt.start.0..doubt.end.0);
         }
-        facts.two_coordinators.sort_by_key(|time| time.start);
+        facts.two_coordinators.stable_sort_by_key(|time| time.start);
         facts
     }
 

@@ -1,7 +1,6 @@
 //! What the records of `__consumer_offsets` or `__transaction_state` say: the last value of each key.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::Message;
 use protocol::topics::{SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Bytes, Decoder, Offset, Str, TopicPartition};
@@ -87,9 +86,9 @@ pub struct StoredOffset<'a> {
 
 #[derive(Default)]
 pub struct Table {
-    entries: BTreeMap<Key, Entry>,
+    entries: SortedMap<Key, Entry>,
     /// What open transactions will commit, with their producers.
-    undecided: BTreeMap<(Key, i64), Entry>,
+    undecided: SortedMap<(Key, i64), Entry>,
     /// One for each change, in the order of the records.
     undo: Vec<Undo>,
 }

@@ -1,10 +1,10 @@
 //! Follows the coordinators for all checks of groups and transactions, and gives them the facts that excuse an item.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::Tally;
+use collections::{SortedMap, SortedSet, StableSort};
 use history::{GroupFacts, LogFacts, Run, Setup};
 use protocol::batch::AnyBatch;
 use protocol::messages::GroupMetadataValue;
@@ -56,16 +56,16 @@ pub struct Witness {
     pub crossings: Crossings,
     pub(crate) disks: ParsedDisks,
     /// When a replica of a partition forgot a producer.
-    pub forgotten: BTreeMap<(TopicPartition, i64), Vec<Time>>,
+    pub forgotten: SortedMap<(TopicPartition, i64), Vec<Time>>,
     /// When an offset of each group, and each transactional id, last expired.
-    pub expired: BTreeMap<Str, Time>,
-    successions: BTreeMap<TopicPartition, Succession>,
+    pub expired: SortedMap<Str, Time>,
+    successions: SortedMap<TopicPartition, Succession>,
     /// Each group with the partition of its records, and its expiries.
-    groups: BTreeMap<Str, (TopicPartition, GroupFacts)>,
+    groups: SortedMap<Str, (TopicPartition, GroupFacts)>,
     /// By group: when a member was removed that had not given up partitions in time, and its host.
-    missed_revocations: BTreeMap<Str, Vec<(Time, Arc<str>)>>,
+    missed_revocations: SortedMap<Str, Vec<(Time, Arc<str>)>>,
     /// The groups and transactional ids of each partition.
-    homes: BTreeSet<(TopicPartition, Str)>,
+    homes: SortedSet<(TopicPartition, Str)>,
     begun: Begun,
     requests: Requests,
     deletions: Deletions,
@@ -193,7 +193,7 @@ impl Witness {
     fn wrote(&mut self, partition: &TopicPartition, id: BatchId, changes: Vec<Change>, fact: &StampedFact) {
         let at = fact.at();
         let mut written = Written { at, ..Written::default() };
-        let mut deleted = BTreeSet::new();
+        let mut deleted = SortedSet::new();
         for change in changes {
             match change {
                 Change::Transaction(id) => {
@@ -245,7 +245,7 @@ impl Witness {
 
     pub fn add_to_history(&self, end: &RunEnd, run: &mut Run<'_>) {
         let history = &end.history;
-        let members: BTreeSet<_> = history.groups.iter().map(history::GroupStep::client_id).collect();
+        let members: SortedSet<_> = history.groups.iter().map(history::GroupStep::client_id).collect();
         let member = |host: &str| members.iter().copied().find(|member| history.host(*member) == host);
         let of_members = |events: Option<&Vec<(Time, Arc<str>)>>| {
             events.into_iter().flatten().filter_map(|(at, host)| Some((at.0, member(host)?))).collect()
@@ -274,7 +274,7 @@ impl Witness {
     pub fn add_facts(&mut self, end: &RunEnd, facts: &mut LogFacts) {
         facts.upsets.clone_from(&self.requests.upsets);
         self.crossings.add_facts(&self.ledger.lock(), &self.begun, &end.history.transactions, facts);
-        facts.upsets.sort_unstable();
+        facts.upsets.stable_sort();
         facts.upsets.dedup();
     }
 }

@@ -3,8 +3,7 @@
 //! A border is a span of time, since former leaders go on to commit, and followers to serve what they have. It closes
 //! when no former leader acts and each running replica has cut its log to that of the new leader.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use history::LossyElection;
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
@@ -37,7 +36,7 @@ pub struct LostBatch {
 pub struct Election {
     pub loss: LossyElection,
     /// By first offset and epoch.
-    pub lost: BTreeMap<(Offset, LeaderEpoch), LostBatch>,
+    pub lost: SortedMap<(Offset, LeaderEpoch), LostBatch>,
     /// Whether compaction had passed lost batches, so that older records of their keys may be gone too.
     pub is_compacted: bool,
     pub opened_at: Time,
@@ -47,7 +46,7 @@ pub struct Election {
     /// The epoch of the last batch and the end of the new leader's log.
     began: (LeaderEpoch, Offset),
     /// The replicas that are known to have nothing but that log.
-    cut: BTreeSet<NodeId>,
+    cut: SortedSet<NodeId>,
 }
 
 impl Election {
@@ -55,12 +54,12 @@ impl Election {
         Self {
             opened_at: Time(loss.at_ns),
             loss,
-            lost: BTreeMap::new(),
+            lost: SortedMap::new(),
             is_compacted,
             closed_at: None,
             served_until: Time::NEVER,
             began,
-            cut: BTreeSet::new(),
+            cut: SortedSet::new(),
         }
     }
 
@@ -75,7 +74,7 @@ impl Election {
     }
 
     /// Takes an event that concerns these replicas, which are all of its partition.
-    pub(super) fn follow(&mut self, event: &Stamped, replicas: &BTreeMap<NodeId, Replica>) {
+    pub(super) fn follow(&mut self, event: &Stamped, replicas: &SortedMap<NodeId, Replica>) {
         if event.what == Observation::DiskReplaced {
             self.cut.remove(&event.node);
         } else if let Some(replica) = replicas.get(&event.node)

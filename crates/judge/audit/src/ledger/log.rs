@@ -1,8 +1,8 @@
 //! The entries of one partition in the ledger.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
 
+use collections::{SortedMap, SortedSet};
 use history::LossyElection;
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
@@ -54,7 +54,7 @@ pub struct Log {
     /// The highest end of a compaction.
     pub compacted: Offset0,
     /// The committed batches from `cleaned` on, by base offset.
-    pub committed: BTreeMap<Offset, HeldBatch>,
+    pub committed: SortedMap<Offset, HeldBatch>,
     /// The epoch of each committed offset is that of the leader which wrote it.
     pub origins: Origins,
     /// All offsets below are committed.
@@ -64,13 +64,13 @@ pub struct Log {
     /// The highest high watermark that any leader ever had, regardless of later losses.
     pub readable_end: Offset0,
     /// All batches that were appended, committed or not.
-    pub first_seen: BTreeMap<BatchId, FirstAppend>,
+    pub first_seen: SortedMap<BatchId, FirstAppend>,
     /// Those that a process appended after another had become its node.
-    pub(super) superseded: BTreeMap<BatchId, FirstAppend>,
+    pub(super) superseded: SortedMap<BatchId, FirstAppend>,
     /// The leader of each epoch, and the highest high watermark that it reported.
-    pub led: BTreeMap<LeaderEpoch, (NodeId, Offset)>,
+    pub led: SortedMap<LeaderEpoch, (NodeId, Offset)>,
     /// The epoch of the last batch and the end of the log with which the leader of each epoch began.
-    pub began: BTreeMap<LeaderEpoch, (LeaderEpoch, Offset)>,
+    pub began: SortedMap<LeaderEpoch, (LeaderEpoch, Offset)>,
     /// The elections that have, or may have, lost records, in order of their epochs.
     pub elections: Vec<Election>,
     /// The last ISR that the controller committed.
@@ -81,9 +81,9 @@ pub struct Log {
     /// All ISRs that the controller committed, with their times.
     pub isrs: Vec<(Time, Vec<NodeId>)>,
     /// The replicas that could be elected at the end of each leader epoch.
-    electable: BTreeMap<LeaderEpoch, Vec<NodeId>>,
+    electable: SortedMap<LeaderEpoch, Vec<NodeId>>,
     /// The epochs in which the controller elected another replica.
-    pub(super) unclean: BTreeSet<LeaderEpoch>,
+    pub(super) unclean: SortedSet<LeaderEpoch>,
     /// The requests for an unclean election that were not refused, and that none has followed yet.
     pub(super) unclean_asked: u32,
 }
@@ -137,7 +137,7 @@ impl Log {
 
     pub(super) fn clean(&mut self, end: Offset) {
         self.cleaned = self.cleaned.max(Offset0(end));
-        self.committed = self.committed.split_off(&self.cleaned.0);
+        self.committed.remove_below(&self.cleaned.0);
     }
 
     pub(super) fn compact(&mut self, node: NodeId, end: Offset) {

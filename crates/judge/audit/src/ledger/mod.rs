@@ -17,10 +17,10 @@ mod origins;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use history::Setup;
 use history::hosts::{node_id, original_of};
 use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, TopicPartition};
@@ -43,7 +43,7 @@ pub(crate) struct Shared(Arc<SpinLock<Ledger>>);
 
 impl Shared {
     /// `unclean` are the topics that allow unclean elections.
-    pub fn new(setup: &Setup, unclean: BTreeSet<String>) -> Self {
+    pub fn new(setup: &Setup, unclean: SortedSet<String>) -> Self {
         Self(Arc::new(SpinLock::new(Ledger { setup: setup.clone(), unclean, ..Ledger::default() })))
     }
 
@@ -56,7 +56,7 @@ impl Shared {
 pub(crate) struct Ledger {
     setup: Setup,
     /// The topics that allow unclean elections.
-    unclean: BTreeSet<String>,
+    unclean: SortedSet<String>,
     /// What each replica holds.
     pub shadow: Shadow,
     pub logs: ByPartition<Log>,

@@ -1,9 +1,9 @@
 //! The committed part of the metadata log, read from the disks.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use check::Reason;
+use collections::SortedMap;
 use protocol::{NodeId, Offset};
 use runtime::{SpinGuard, SpinLock};
 
@@ -29,7 +29,7 @@ pub(super) struct Archive {
     /// The batches from offset 0 on, without gaps.
     pub(super) batches: Vec<Batch>,
     /// By host and path.
-    pub(super) snapshots: BTreeMap<(Arc<str>, String), Snapshot>,
+    pub(super) snapshots: SortedMap<(Arc<str>, String), Snapshot>,
 }
 
 impl Archive {

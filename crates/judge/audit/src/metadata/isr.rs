@@ -14,9 +14,8 @@
 //! For brokers: each epoch has one leader; epochs never go back within a process; a leader's maximal ISR contains the
 //! controller's ISR of the same epoch; and every applied state is one that the controller committed.
 
-use std::collections::BTreeMap;
-
 use check::{Excused, Judgement, Tally, Violation};
+use collections::SortedMap;
 use history::Seconds;
 use history::hosts::{HostOf, node_name};
 use protocol::run_time::Time;
@@ -78,20 +77,20 @@ struct Applied {
 pub struct IsrSound {
     log: Committed,
     high_watermark: Offset0,
-    leaders: BTreeMap<(TopicPartition, LeaderEpoch), NodeId>,
-    said: BTreeMap<NodeId, BTreeMap<TopicPartition, BrokerView>>,
-    known: BTreeMap<TopicPartition, CommittedPartition>,
+    leaders: SortedMap<(TopicPartition, LeaderEpoch), NodeId>,
+    said: SortedMap<NodeId, SortedMap<TopicPartition, BrokerView>>,
+    known: SortedMap<TopicPartition, CommittedPartition>,
     /// For the offset of each committed state, the event that reported it.
     commits: Vec<(protocol::Offset, Stamped)>,
-    joins: BTreeMap<TopicPartition, Vec<Join>>,
-    applied: BTreeMap<TopicPartition, Vec<Applied>>,
+    joins: SortedMap<TopicPartition, Vec<Join>>,
+    applied: SortedMap<TopicPartition, Vec<Applied>>,
     /// When the process of each node, and of each registration, began.
-    started: BTreeMap<NodeId, Time>,
-    registered: BTreeMap<(NodeId, BrokerEpoch), Time>,
+    started: SortedMap<NodeId, Time>,
+    registered: SortedMap<(NodeId, BrokerEpoch), Time>,
     /// The registration that the marker of a clean shutdown named: for the process of each node, and of each
     /// registration.
-    markers: BTreeMap<NodeId, Option<i64>>,
-    proofs: BTreeMap<(i32, i64), Option<i64>>,
+    markers: SortedMap<NodeId, Option<i64>>,
+    proofs: SortedMap<(i32, i64), Option<i64>>,
     /// Partitions without a leader that lost it before there were eligible leader replicas.
     kept_last: Vec<(protocol::Uuid, i32)>,
     tally: Tally,
@@ -283,7 +282,7 @@ impl Checker for IsrSound {
             && let Ok((batches, all)) = self.log.clone().of(run, self.high_watermark.0)
         {
             // C-META reports what cannot be read or applied.
-            let mut history: BTreeMap<TopicPartition, Vec<replay::MetadataPartition>> = BTreeMap::new();
+            let mut history: SortedMap<TopicPartition, Vec<replay::MetadataPartition>> = SortedMap::new();
             let mut state = MetadataState::default();
             for batch in batches {
                 state.begin();
@@ -382,7 +381,7 @@ impl IsrSound {
     }
 
     /// Checks that a broker joined an ISR by a request for its present process.
-    fn stale(&mut self, history: &BTreeMap<TopicPartition, Vec<replay::MetadataPartition>>) {
+    fn stale(&mut self, history: &SortedMap<TopicPartition, Vec<replay::MetadataPartition>>) {
         for (partition, states) in history {
             for pair in states.windows(2) {
                 let before = &pair[0];
@@ -419,7 +418,7 @@ impl IsrSound {
     }
 
     /// Checks that brokers applied only what was committed. `is_all`: whether the whole log could be read.
-    fn prefixes(&mut self, history: &BTreeMap<TopicPartition, Vec<replay::MetadataPartition>>, is_all: bool) {
+    fn prefixes(&mut self, history: &SortedMap<TopicPartition, Vec<replay::MetadataPartition>>, is_all: bool) {
         for (partition, list) in &self.applied {
             let Some(states) = history.get(partition) else { continue };
             for applied in list {
@@ -458,7 +457,7 @@ fn remember(
     state: &MetadataState,
     record: &protocol::MetadataRecord,
     topics: &Topics,
-    history: &mut BTreeMap<TopicPartition, Vec<replay::MetadataPartition>>,
+    history: &mut SortedMap<TopicPartition, Vec<replay::MetadataPartition>>,
 ) {
     let changed: Vec<_> = match record {
         protocol::MetadataRecord::Partition(it) => vec![(it.topic_id, it.partition_id)],

@@ -10,6 +10,7 @@
 //! ```
 
 use bytes::Bytes;
+use collections::StableSort;
 use protocol::{Chunks, DecodeError, MetadataRecord, Offset};
 
 use crate::run_end::{HostDisk, is_metadata_dir};
@@ -89,7 +90,7 @@ pub fn read(disk: &HostDisk, from: Offset) -> Result<Vec<Batch>, ReadError> {
     let segment =
         |File { name, content, .. }: File<'_>| Some((name.parse::<i64>().ok()?, content.clone().into_contiguous()));
     let mut segments: Vec<(i64, Bytes)> = files(disk, ".log").filter_map(segment).collect();
-    segments.sort_by_key(|segment| segment.0);
+    segments.stable_sort_by_key(|segment| segment.0);
     let mut batches = Vec::new();
     let mut next = segments.first().map_or(0, |first| first.0);
     for (base, mut bytes) in segments {

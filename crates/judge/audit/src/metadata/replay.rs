@@ -3,8 +3,7 @@
 //!
 //! The digest follows the definition at the beginning of `metadata/src/digest.rs`.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::messages::broker_registration_change_record::BrokerRegistrationChangeRecord;
 use protocol::messages::partition_change_record::PartitionChangeRecord;
 use protocol::messages::partition_record::PartitionRecord;
@@ -96,20 +95,20 @@ pub struct MetadataPartition {
 #[derive(Clone, Debug, Default)]
 pub struct MetadataTopic {
     pub name: String,
-    pub partitions: BTreeMap<i32, MetadataPartition>,
+    pub partitions: SortedMap<i32, MetadataPartition>,
 }
 
 /// The state after all records so far.
 #[derive(Default, Debug)]
 pub struct MetadataState {
     /// By id.
-    pub brokers: BTreeMap<i32, MetadataBroker>,
+    pub brokers: SortedMap<i32, MetadataBroker>,
     /// By id.
-    pub topics: BTreeMap<Uuid, MetadataTopic>,
-    controllers: BTreeMap<i32, RegisterControllerRecord>,
+    pub topics: SortedMap<Uuid, MetadataTopic>,
+    controllers: SortedMap<i32, RegisterControllerRecord>,
     /// Values by kind, resource and key.
-    configs: BTreeMap<ConfigKey, String>,
-    features: BTreeMap<String, i16>,
+    configs: SortedMap<ConfigKey, String>,
+    features: SortedMap<String, i16>,
     /// The first producer id that no broker was given.
     next_producer_id: i64,
     /// Records of an open metadata transaction.
@@ -117,7 +116,7 @@ pub struct MetadataState {
     /// The sum of the hashes of all entities.
     digest: u64,
     /// Partitions that the last batch created or changed.
-    pub touched: BTreeSet<(Uuid, i32)>,
+    pub touched: SortedSet<(Uuid, i32)>,
     /// Whether the last batch changed a broker.
     pub brokers_changed: bool,
     /// Brokers that the last batch registered again.
@@ -216,7 +215,7 @@ impl MetadataState {
                     return Err(ApplyError::TopicExists { name });
                 }
                 self.replace(None, Some(topic_hash(it.topic_id, &name)));
-                self.topics.insert(it.topic_id, MetadataTopic { name, partitions: BTreeMap::new() });
+                self.topics.insert(it.topic_id, MetadataTopic { name, partitions: SortedMap::new() });
             }
             Record::Partition(it) => self.set_partition(it.topic_id, it.partition_id, |old, epochs| match old {
                 Some(_) => Err(PartitionError::CreatedTwice),
@@ -508,7 +507,7 @@ impl Hash {
 
     /// Adds the listeners of a registration, sorted by name: host, port, security protocol.
     fn ends(self, mut ends: Vec<EndPoint<'_>>) -> Self {
-        ends.sort_by_key(|it| it.name);
+        ends.stable_sort_by_key(|it| it.name);
         self.all(&ends, |hash, EndPoint { name, host, port, protocol }| {
             hash.text(name).text(host).n(*port).n(*protocol)
         })
@@ -516,7 +515,7 @@ impl Hash {
 
     /// Adds the features of a registration, sorted by name: lowest and highest level.
     fn features(self, mut features: Vec<Feature<'_>>) -> Self {
-        features.sort_by_key(|it| it.name);
+        features.stable_sort_by_key(|it| it.name);
         self.all(&features, |hash, Feature { name, lowest, highest }| hash.text(name).n(*lowest).n(*highest))
     }
 

@@ -1,9 +1,9 @@
 //! C-META: every node builds the same metadata from the log.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use check::{Excused, Judgement, Tally, Violation};
+use collections::SortedMap;
 use history::topics::name_of;
 use protocol::{Offset, Uuid};
 use runtime::Observation;
@@ -93,14 +93,14 @@ impl Checker for SameMetadata {
                 return tally.verdict(nothing);
             }
         };
-        let mut claims: BTreeMap<Offset, Vec<&Claim>> = BTreeMap::new();
+        let mut claims: SortedMap<Offset, Vec<&Claim>> = SortedMap::new();
         for claim in &self.claims {
             claims.entry(claim.offset).or_default().push(claim);
         }
         for disk in &run.disks {
             log.archive().take_snapshots(disk);
         }
-        let mut snapshots: BTreeMap<Offset, Vec<(Arc<str>, Snapshot)>> = BTreeMap::new();
+        let mut snapshots: SortedMap<Offset, Vec<(Arc<str>, Snapshot)>> = SortedMap::new();
         for ((host, _), snapshot) in std::mem::take(&mut log.archive().snapshots) {
             snapshots.entry(snapshot.end.plus(-1)).or_default().push((host, snapshot));
         }

@@ -1,9 +1,8 @@
 //! A part of C-ISR: an unclean election is the last resort. It excuses the loss of records, so it must not happen while
 //! a replica that is in sync or eligible could lead.
 
-use std::collections::BTreeMap;
-
 use check::Violation;
+use collections::SortedMap;
 use history::hosts::HostOf;
 use protocol::TopicPartition;
 
@@ -15,7 +14,7 @@ use crate::topics::Topics;
 pub(super) fn needless(
     state: &MetadataState,
     topics: &Topics,
-    history: &BTreeMap<TopicPartition, Vec<MetadataPartition>>,
+    history: &SortedMap<TopicPartition, Vec<MetadataPartition>>,
     is_proposed: impl Fn(&TopicPartition, &MetadataPartition, i32) -> bool,
 ) -> Vec<Violation> {
     let of_partition = |(id, number): &(_, i32)| {

@@ -1,12 +1,12 @@
 //! The open debts. A debt is something undone that each survey shows again; it is a breach once its time is over.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::fmt::Arguments;
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::{Event, Reason, StoryLine, Tally, Violation};
+use collections::SortedMap;
 use history::Seconds;
 use protocol::TopicPartition;
 use protocol::hash::{fnv1a, mix64};
@@ -60,7 +60,7 @@ impl Debt {
 #[derive(Default)]
 pub struct Debts {
     /// By a hash of the host, the rule, the subject and its state.
-    open: BTreeMap<u64, Debt>,
+    open: SortedMap<u64, Debt>,
     pub tally: Tally,
 }
 

@@ -1,10 +1,10 @@
 //! A node and its logs in one survey, with all that a rule reads of them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::Reason;
+use collections::SortedMap;
 use history::topics::name_of;
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
@@ -26,7 +26,7 @@ pub const FEW_FILES: Reason = Reason::unjudged("the process may have had no file
 pub const RECONNECT: Duration = Duration::from_millis(1_200);
 
 /// The nodes that are at work.
-pub type Nodes<'a> = BTreeMap<NodeId, Node<'a>>;
+pub type Nodes<'a> = SortedMap<NodeId, Node<'a>>;
 
 /// A hash of all that can end a debt although it was not paid.
 pub fn circumstances(nodes: &Nodes<'_>, survey: &Survey, parties: &Parties) -> u64 {
@@ -51,9 +51,9 @@ pub struct Node<'a> {
     pub host: &'a HostSurvey,
     pub debtor: Debtor<'a>,
     pub settings: Settings<'a>,
-    pub directories: &'a BTreeMap<&'a str, Directory<'a>>,
+    pub directories: &'a SortedMap<&'a str, Directory<'a>>,
     /// By the names that checkers use. A broker has none before it has been unfenced.
-    pub logs: BTreeMap<&'a TopicPartition, Log<'a>>,
+    pub logs: SortedMap<&'a TopicPartition, Log<'a>>,
 }
 
 /// An open log of a partition that exists.
@@ -93,11 +93,11 @@ impl<'a> Node<'a> {
         cluster: &'a Cluster,
         process: &'a Process,
         host: &'a HostSurvey,
-        directories: &'a BTreeMap<&'a str, Directory<'a>>,
+        directories: &'a SortedMap<&'a str, Directory<'a>>,
         debtor: Debtor<'a>,
     ) -> Self {
         let settings = Settings::new(&cluster.metadata, process.node, &host.properties);
-        let mut node = Self { cluster, process, host, debtor, settings, directories, logs: BTreeMap::new() };
+        let mut node = Self { cluster, process, host, debtor, settings, directories, logs: SortedMap::new() };
         if process.running.is_some() {
             node.find_logs();
         }
@@ -105,7 +105,7 @@ impl<'a> Node<'a> {
     }
 
     fn find_logs(&mut self) {
-        let mut of_topics = BTreeMap::new();
+        let mut of_topics = SortedMap::new();
         for (partition, replica) in &self.process.replicas {
             let name = directory_of(partition);
             // The rule of assignments judges a replica that is left out here.

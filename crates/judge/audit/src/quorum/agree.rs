@@ -1,9 +1,8 @@
 //! C-RAFT-MATCH: the logs of the quorum are equal up to the lower high watermark. An epoch and offset never stand for
 //! two batches, committed or not, on whichever node, before or after a restart.
 
-use std::collections::BTreeMap;
-
 use check::{Judgement, StoryLine, Tally, Violation};
+use collections::SortedMap;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::Observation;
 
@@ -16,11 +15,11 @@ use crate::run_end::RunEnd;
 pub struct LogsEqual {
     shadow: QuorumShadow,
     /// Every batch ever seen, and where it was seen first.
-    written: BTreeMap<(LeaderEpoch, Offset), (QuorumBatch, StoryLine)>,
+    written: SortedMap<(LeaderEpoch, Offset), (QuorumBatch, StoryLine)>,
     /// Every batch that a node called committed, by base offset, and which node was first.
-    committed: BTreeMap<Offset, (QuorumBatch, StoryLine)>,
+    committed: SortedMap<Offset, (QuorumBatch, StoryLine)>,
     /// How far each node's log was compared with `committed`.
-    compared: BTreeMap<NodeId, Offset>,
+    compared: SortedMap<NodeId, Offset>,
     tally: Tally,
 }
 

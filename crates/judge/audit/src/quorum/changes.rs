@@ -1,9 +1,8 @@
 //! A part of C-RAFT-ELECT: the voters change so that any two majorities that can decide overlap (KIP-853), a confirmed
 //! change is committed, and a node that is no voter keeps out of the quorum.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use check::{StoryLine, Violation};
+use collections::{SortedMap, SortedSet};
 use history::hosts::HostOf;
 use protocol::{LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::Fact;
@@ -24,11 +23,11 @@ struct Change {
 #[derive(Debug, Default)]
 pub struct Changes {
     shadow: QuorumShadow,
-    uncommitted: BTreeMap<(LeaderEpoch, Offset), Change>,
+    uncommitted: SortedMap<(LeaderEpoch, Offset), Change>,
     /// The committed changes that no response has confirmed yet.
     unconfirmed: Vec<Change>,
     /// The nodes whose present process has been a voter.
-    have_voted: BTreeSet<NodeId>,
+    have_voted: SortedSet<NodeId>,
 }
 
 impl Changes {

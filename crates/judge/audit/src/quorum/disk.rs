@@ -5,8 +5,7 @@
 //!  | base offset | length | leader epoch | magic | crc | attributes | last offset delta | …
 //! ```
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::{Chunks, LeaderEpoch, Offset};
 
 use crate::known::Offset0;
@@ -17,7 +16,7 @@ use crate::run_end::{HostDisk, is_metadata_dir};
 #[derive(Debug, Default)]
 pub struct MetadataLog {
     /// By base offset.
-    batches: BTreeMap<Offset, QuorumBatch>,
+    batches: SortedMap<Offset, QuorumBatch>,
     /// A snapshot covers everything below.
     covered: Offset0,
 }

@@ -1,8 +1,7 @@
 //! C-RAFT-ELECT: each epoch has one leader, a node's epoch never decreases, and a vote survives a restart.
 
-use std::collections::BTreeMap;
-
 use check::{Excused, Judgement, StoryLine, Tally, Violation};
+use collections::SortedMap;
 use protocol::{LeaderEpoch, NodeId};
 use runtime::Observation;
 use runtime::observation::QuorumRole;
@@ -18,11 +17,11 @@ use crate::run_end::{HostDisk, RunEnd};
 #[derive(Debug, Default)]
 pub struct OneLeader {
     /// The leader of each epoch, and where it was first seen.
-    leaders: BTreeMap<LeaderEpoch, (NodeId, StoryLine)>,
+    leaders: SortedMap<LeaderEpoch, (NodeId, StoryLine)>,
     /// What each node reported last, in memory or durably.
-    nodes: BTreeMap<NodeId, VoterView>,
+    nodes: SortedMap<NodeId, VoterView>,
     /// Each vote given: (voter, epoch) → candidate.
-    votes: BTreeMap<(NodeId, LeaderEpoch), (NodeId, StoryLine)>,
+    votes: SortedMap<(NodeId, LeaderEpoch), (NodeId, StoryLine)>,
     pre_votes: PreVotes,
     ballots: Ballots,
     changes: Changes,

@@ -3,9 +3,8 @@
 //! A leader counts only batches of its own epoch, and earlier ones with them: batches of an older epoch may still be
 //! replaced although a majority has them (Raft §5.4.2, KAFKA-12619).
 
-use std::collections::BTreeMap;
-
 use check::{Judgement, Tally, Violation};
+use collections::SortedMap;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::Observation;
 use runtime::observation::QuorumRole;
@@ -21,7 +20,7 @@ pub struct TrueHighWatermark {
     sets: VoterSets,
     shadow: QuorumShadow,
     /// The epoch that a node leads.
-    leads: BTreeMap<NodeId, Option<LeaderEpoch>>,
+    leads: SortedMap<NodeId, Option<LeaderEpoch>>,
     tally: Tally,
 }
 
@@ -30,7 +29,7 @@ impl TrueHighWatermark {
         Self {
             sets: VoterSets::new(voters),
             shadow: QuorumShadow::default(),
-            leads: BTreeMap::new(),
+            leads: SortedMap::new(),
             tally: Tally::default(),
         }
     }

@@ -1,7 +1,6 @@
 //! The content that every node's metadata log must have, derived from what the nodes report.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::Observation;
 
@@ -27,7 +26,7 @@ impl std::fmt::Display for QuorumBatch {
 pub struct NodeLog {
     /// The batches whose append was reported and that were not cut since, by base offset. Invariant: they do not
     /// overlap.
-    batches: BTreeMap<Offset, QuorumBatch>,
+    batches: SortedMap<Offset, QuorumBatch>,
     pub end: Offset,
     /// Everything below is durable.
     pub flushed: Offset,
@@ -37,7 +36,7 @@ pub struct NodeLog {
 
 impl Default for NodeLog {
     fn default() -> Self {
-        Self { batches: BTreeMap::new(), end: Offset::ZERO, flushed: Offset::ZERO, high_watermark: Offset::NONE }
+        Self { batches: SortedMap::new(), end: Offset::ZERO, flushed: Offset::ZERO, high_watermark: Offset::NONE }
     }
 }
 
@@ -72,7 +71,7 @@ impl NodeLog {
 
 #[derive(Debug, Default)]
 pub struct QuorumShadow {
-    nodes: BTreeMap<NodeId, NodeLog>,
+    nodes: SortedMap<NodeId, NodeLog>,
 }
 
 impl QuorumShadow {

@@ -1,9 +1,8 @@
 //! C-RAFT-CFG: a metadata log that does not begin at 0 begins where a snapshot
 //! on that disk ends, and a leader never replaces its log by a snapshot.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use check::{Excused, Judgement, Tally, Violation};
+use collections::{SortedMap, SortedSet};
 use protocol::{NodeId, Offset};
 use runtime::Observation;
 use runtime::observation::QuorumRole;
@@ -19,11 +18,11 @@ use crate::words::Listed;
 #[derive(Debug, Default)]
 pub struct SnapshotAtStart {
     /// The ends of the snapshots of each node.
-    snapshots: BTreeMap<NodeId, BTreeSet<Offset>>,
-    leads: BTreeSet<NodeId>,
+    snapshots: SortedMap<NodeId, SortedSet<Offset>>,
+    leads: SortedSet<NodeId>,
     takeovers: Takeovers,
     /// A process that has taken over from its twin may have written snapshots unseen: below the first that is seen.
-    unseen: BTreeMap<NodeId, Option<Offset>>,
+    unseen: SortedMap<NodeId, Option<Offset>>,
     tally: Tally,
 }
 

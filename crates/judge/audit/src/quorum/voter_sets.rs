@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use collections::SortedMap;
 use protocol::{LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::Fact;
 
@@ -14,8 +15,8 @@ pub type VoterSet = BTreeMap<NodeId, Uuid>;
 pub struct VoterSets {
     configured: VoterSet,
     /// What leaders have written. An epoch whose log names the voters begins with them.
-    written: BTreeMap<(LeaderEpoch, Offset), VoterSet>,
-    adopted: BTreeMap<NodeId, VoterSet>,
+    written: SortedMap<(LeaderEpoch, Offset), VoterSet>,
+    adopted: SortedMap<NodeId, VoterSet>,
     directories: BTreeMap<NodeId, Uuid>,
 }
 

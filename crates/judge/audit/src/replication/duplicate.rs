@@ -5,13 +5,12 @@
 //! It also notes when a leader stores or refuses a batch of a producer that it has forgotten. Only that excuses a
 //! duplicate, or records out of order.
 
-use std::collections::BTreeMap;
-
 use check::Reason;
 use check::Violation;
 use check::age::is_due;
 use check::forgotten::reason;
 use check::lost::taken;
+use collections::SortedMap;
 use history::hosts::host_of;
 use history::topics::is_first_of_its_name;
 use history::{ClientId, Forgetting, ForgottenProducer, Run, Seconds, SendOutcome};
@@ -130,7 +129,7 @@ impl Memory {
 
     /// Checks that each producer expired no sooner than the first record of its last batch was old enough.
     pub(super) fn judge_expiries(&mut self, ledger: &Ledger, run: &Run<'_>) {
-        let mut by_batch: BTreeMap<(&TopicPartition, Offset), Vec<&Expiry>> = BTreeMap::new();
+        let mut by_batch: SortedMap<(&TopicPartition, Offset), Vec<&Expiry>> = SortedMap::new();
         for (partition, known) in self.partitions.iter() {
             let Some(log) = ledger.logs.get(partition) else { continue };
             for expiry in &known.expiries {

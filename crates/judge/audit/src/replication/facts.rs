@@ -3,9 +3,9 @@
 //! Records that retention or DeleteRecords removes are read from the disk of the first replica whose log start passes
 //! them. That changes nothing in the run, and no record is removed too soon to be read.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use collections::{SortedMap, SortedSet, StableSort};
 use history::topics::{name_of, named};
 use history::{ClientId, LogFacts, LogStart, SendOutcome, Value};
 use protocol::{Offset, TopicPartition};
@@ -63,7 +63,7 @@ impl Memory {
     pub(super) fn add_facts(&mut self, ledger: &Ledger, run: &RunEnd, all: &mut LogFacts) {
         all.clocks = self.clocks.wrong();
         let clients = self.clients(ledger, run);
-        let mut cleanings: BTreeMap<TopicPartition, Vec<(u64, Offset)>> = BTreeMap::new();
+        let mut cleanings: SortedMap<TopicPartition, Vec<(u64, Offset)>> = SortedMap::new();
         for (partition, log) in ledger.logs.iter() {
             let known = self.partitions.of(partition);
             let mut facts = std::mem::take(&mut known.facts);
@@ -79,7 +79,7 @@ impl Memory {
             *all.of_mut(partition) = facts;
         }
         for (partition, mut cleanings) in cleanings {
-            cleanings.sort_unstable();
+            cleanings.stable_sort();
             for index in 1..cleanings.len() {
                 cleanings[index].1 = cleanings[index].1.max(cleanings[index - 1].1);
             }
@@ -88,8 +88,8 @@ impl Memory {
     }
 
     /// The clients whose records were seen in the batches of each producer, in partitions with forgotten producers.
-    fn clients(&self, ledger: &Ledger, run: &RunEnd) -> BTreeMap<i64, BTreeSet<ClientId>> {
-        let mut clients: BTreeMap<i64, BTreeSet<ClientId>> = BTreeMap::new();
+    fn clients(&self, ledger: &Ledger, run: &RunEnd) -> SortedMap<i64, SortedSet<ClientId>> {
+        let mut clients: SortedMap<i64, SortedSet<ClientId>> = SortedMap::new();
         if self.partitions.iter().all(|(_, known)| known.forgotten.is_empty()) {
             return clients;
         }

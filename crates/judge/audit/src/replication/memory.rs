@@ -1,9 +1,9 @@
 //! What the checkers of replication remember besides the ledger, and which of them judges an event.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use check::{Tally, shown};
+use collections::{SortedMap, SortedSet};
 use history::hosts::{node_id, original_of};
 use history::{LogStart, PartitionFacts, Setup};
 use protocol::run_time::Time;
@@ -50,9 +50,9 @@ pub(super) struct Expiry {
 #[derive(Default)]
 pub(super) struct PartitionMemory {
     /// For a node and an epoch: the end of the last batch that its process appended after another had taken over.
-    pub(super) superseded_ends: BTreeMap<(NodeId, LeaderEpoch), Offset>,
+    pub(super) superseded_ends: SortedMap<(NodeId, LeaderEpoch), Offset>,
     /// Batches acknowledged with acks=1, by base offset.
-    pub(super) acks_one: BTreeMap<Offset, Vec<Acked>>,
+    pub(super) acks_one: SortedMap<Offset, Vec<Acked>>,
     /// What clients were told to be committed.
     pub(super) shown: shown::Shown,
     /// The facts so far, without the elections. Each forgotten producer still lacks its client.
@@ -82,7 +82,7 @@ pub(super) struct Memory {
     pub(super) setup: Setup,
     pub(super) partitions: ByPartition<PartitionMemory>,
     /// Deleted topics. Their replicas remove their logs at different times.
-    pub(super) deleted: BTreeSet<Str>,
+    pub(super) deleted: SortedSet<Str>,
     pub(super) starts: starts::Starts,
     pub(super) clocks: Clocks,
     /// The time of the last event.
@@ -106,7 +106,7 @@ impl Memory {
         Self {
             setup,
             partitions: ByPartition::default(),
-            deleted: BTreeSet::new(),
+            deleted: SortedSet::new(),
             starts: starts::Starts::default(),
             clocks: Clocks::default(),
             now: Time::ZERO,

@@ -9,10 +9,10 @@
 //! Deleted records may come back only from a replica that was not in sync when they were deleted, or whose start has
 //! gone back since. The leader that confirmed the deletion does not forget it in a crash.
 
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use check::Violation;
+use collections::SortedMap;
 use history::hosts::host_of;
 use history::{ClientId, Deletion, PartitionIndex, Seconds};
 use protocol::run_time::Time;
@@ -122,7 +122,7 @@ impl Memory {
 
     /// Judges what clients got, and where the logs begin at the end, after successful deletions.
     pub(super) fn judge_deletions(&mut self, ledger: &Ledger, run: &RunEnd) {
-        let mut deletions: BTreeMap<&TopicPartition, Vec<Confirmed<'_>>> = BTreeMap::new();
+        let mut deletions: SortedMap<&TopicPartition, Vec<Confirmed<'_>>> = SortedMap::new();
         for deletion in &run.history.deletions {
             let Some(answered_at) = deletion.answered_ns.map(Time) else { continue };
             let mut raises = self.starts.moves.get(&deletion.partition).into_iter().flat_map(|moves| &moves.raises);
@@ -157,7 +157,7 @@ impl Memory {
         };
         // A consumer that takes no time asks for more once it has handled what it got. So it asked between the last
         // time it got something and now.
-        let mut given: BTreeMap<(ClientId, PartitionIndex), (Time, Time)> = BTreeMap::new();
+        let mut given: SortedMap<(ClientId, PartitionIndex), (Time, Time)> = SortedMap::new();
         for read in run.history.reads.iter() {
             let (before, last) = given.entry(read.reader()).or_default();
             if *last < Time(read.at_ns) {

@@ -1,8 +1,8 @@
 //! The log start of every replica.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 
@@ -49,22 +49,22 @@ pub(super) struct Moves {
     pub(super) highest: Offset0,
     /// When leaders raised their starts.
     pub(super) raises: Vec<Raise>,
-    pub(super) falls: BTreeMap<NodeId, Vec<Fall>>,
+    pub(super) falls: SortedMap<NodeId, Vec<Fall>>,
     /// What consumers got from below the highest start.
     pub(super) served: Vec<Served>,
 }
 
 #[derive(Default, Debug)]
 pub(super) struct Starts {
-    pub(super) known: BTreeMap<NodeId, BTreeMap<TopicPartition, Offset>>,
+    pub(super) known: SortedMap<NodeId, SortedMap<TopicPartition, Offset>>,
     /// Nodes whose last process stopped cleanly.
-    pub(super) clean: BTreeSet<NodeId>,
+    pub(super) clean: SortedSet<NodeId>,
     /// A start that went back at this instant, and the old start. This is legal if the log is cut below it at the
     /// same instant.
     pub(super) back: Option<(Offset, Stamped)>,
     /// The last log that was cut to nothing, or below its start.
     pub(super) anew: Option<Reset>,
-    pub(super) moves: BTreeMap<TopicPartition, Moves>,
+    pub(super) moves: SortedMap<TopicPartition, Moves>,
 }
 
 impl Starts {
@@ -83,7 +83,7 @@ impl Starts {
     /// The node no longer has its logs of the partitions that are `gone`.
     pub(super) fn forget(&mut self, node: NodeId, at: Time, gone: impl Fn(&TopicPartition) -> bool) {
         let starts = self.known.entry(node).or_default();
-        let (gone, kept): (BTreeMap<_, _>, _) = std::mem::take(starts).into_iter().partition(|(it, _)| gone(it));
+        let (gone, kept): (SortedMap<_, _>, _) = std::mem::take(starts).into_iter().partition(|(it, _)| gone(it));
         *starts = kept;
         for it in gone.keys() {
             self.fell(node, it, Fall { at, to: Offset::ZERO, is_forgotten: false });

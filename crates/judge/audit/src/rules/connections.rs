@@ -1,15 +1,14 @@
 //! Knows whether a response may have waited for those before it: a connection's responses leave in order, and a node
 //! takes no further requests while its peer does not read.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::run_time::Time;
 use runtime::WireMessage;
 
 use crate::event::MessageTimes;
 
 #[derive(Default)]
-pub struct Connections(BTreeMap<u64, Connection>);
+pub struct Connections(SortedMap<u64, Connection>);
 
 #[derive(Default)]
 struct Connection {

@@ -1,9 +1,9 @@
 //! A request with its response, and the rules that hold for every API.
 
-use std::collections::BTreeMap;
 use std::ops::Deref;
 
 use check::Reason;
+use collections::SortedMap;
 use protocol::run_time::Time;
 use protocol::{ErrorCode, Offset, Request, TopicPartition};
 use runtime::WireMessage;
@@ -107,7 +107,7 @@ impl<'a> Exchange<'a> {
         request: &'a A,
         response: &'a B,
     ) -> Vec<Paired<'a, A::Part, B::Part>> {
-        let mut asked = BTreeMap::new();
+        let mut asked = SortedMap::new();
         for (key, part) in request.parts() {
             asked.entry(key).and_modify(|(once, _)| *once = None).or_insert((Some(part), false));
         }

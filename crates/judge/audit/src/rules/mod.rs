@@ -30,10 +30,10 @@ mod write;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use check::{Excused, Judgement, Tally, Violation};
+use collections::SortedMap;
 use history::Setup;
 use protocol::{NodeId, Str};
 use runtime::SpinLock;
@@ -83,7 +83,7 @@ struct RuleCheck {
 /// The checkers. They share one dispatcher, which the first of them feeds.
 pub fn checkers(
     setup: &Setup,
-    limits: BTreeMap<NodeId, Limits>,
+    limits: SortedMap<NodeId, Limits>,
     policy: Policy,
     ledger: &ledger::Shared,
 ) -> Vec<Box<dyn Checker>> {
@@ -168,8 +168,8 @@ impl Checker for RuleChecker {
         self.tally(|tally| tally.verdict(self.nothing))
     }
 
-    fn users(&self) -> BTreeMap<Str, Hindered> {
-        if self.feeds() { self.queue.lock().dispatcher().access.users.clone() } else { BTreeMap::new() }
+    fn users(&self) -> SortedMap<Str, Hindered> {
+        if self.feeds() { self.queue.lock().dispatcher().access.users.clone() } else { SortedMap::new() }
     }
 
     fn excused(&self) -> Excused {

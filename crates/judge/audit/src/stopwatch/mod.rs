@@ -9,11 +9,11 @@ mod stands;
 mod tests;
 mod timers;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::Seconds;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
@@ -61,7 +61,7 @@ pub struct Stopwatch {
     full: u32,
     /// When the disk last refused an operation, or got room again.
     failed_at: Option<Time>,
-    partitions: BTreeMap<TopicPartition, Changes>,
+    partitions: SortedMap<TopicPartition, Changes>,
 }
 
 /// When a wait is over at the latest. It prints how the stopwatch ran until then.
@@ -183,7 +183,7 @@ impl Stopwatch {
 /// The stopwatches of all hosts.
 #[derive(Default)]
 pub struct Stopwatches {
-    by_host: BTreeMap<Arc<str>, Stopwatch>,
+    by_host: SortedMap<Arc<str>, Stopwatch>,
     unhindered: Stopwatch,
 }
 

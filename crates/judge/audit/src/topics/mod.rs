@@ -6,9 +6,9 @@
 //! names), so checkers need not know ids. [`name_of`] gives the name that clients, controllers and directories use.
 //! The runner uses those names, too, and asks [`Topics::present`] which topic has the name at present.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use history::hosts::partition_of_file;
 use history::topics::{AGAIN, name_of};
 use protocol::{Offset, Str, TopicPartition, Uuid};
@@ -26,11 +26,11 @@ pub struct Topics(Arc<SpinLock<TopicNames>>);
 #[derive(Default, Debug)]
 struct TopicNames {
     /// The topics of each name, in the order in which they were first seen.
-    seen: BTreeMap<Str, Vec<Uuid>>,
+    seen: SortedMap<Str, Vec<Uuid>>,
     /// The topic that has the name now, if there is one, and the offset of the metadata record that says so.
-    now: BTreeMap<Str, (Offset, Option<Uuid>)>,
+    now: SortedMap<Str, (Offset, Option<Uuid>)>,
     /// The names of a host's replicas that differ from the name that clients use.
-    replicas: BTreeMap<(Arc<str>, TopicPartition), Str>,
+    replicas: SortedMap<(Arc<str>, TopicPartition), Str>,
     /// Whether a name has ever passed to another topic. Until then there is nothing to rename.
     moved: bool,
 }

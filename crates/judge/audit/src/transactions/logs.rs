@@ -4,13 +4,12 @@
 //! saw: C-CMP-TXN judges that in compacted topics, C-TXN-MARK in the others. C-TXN-MARK also judges the epochs of
 //! markers and the order of states in `__transaction_state`. C-TXN-LSO demands that no transaction is left open.
 
-use std::collections::BTreeMap;
-
 use check::Reason;
 use check::Violation;
 use check::lost::ID_CROSSED;
 use check::obstacle::obstacle;
 use check::transactions::{Check, Facts, Tallies};
+use collections::SortedMap;
 use history::Value;
 use history::topics::named;
 use protocol::messages::TransactionLogValue;
@@ -94,7 +93,7 @@ impl Replica<'_> {
     }
 
     fn markers(&self, disks: &[HostDisk], tallies: &mut Tallies) {
-        let mut producers: BTreeMap<i64, Written> = BTreeMap::new();
+        let mut producers: SortedMap<i64, Written> = SortedMap::new();
         for (batch, bytes) in self.log.contents(&self.disk.files) {
             let header = bytes.slice(0, 61).to_vec();
             let is_transactional = header[22] & 0x10 != 0;
@@ -165,7 +164,7 @@ impl Replica<'_> {
     }
 
     fn states(&self, tallies: &mut Tallies) {
-        let mut last: BTreeMap<Bytes, LastState> = BTreeMap::new();
+        let mut last: SortedMap<Bytes, LastState> = SortedMap::new();
         // Compaction has removed no record between these offsets.
         let mut whole = 0..0;
         for record in self.log.contents(&self.disk.files).flat_map(|(_, bytes)| records(bytes.to_vec())) {

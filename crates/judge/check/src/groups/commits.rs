@@ -1,7 +1,6 @@
 //! C-GRP-OFF: committed offsets last, and a group has no others.
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use history::{CommitOutcome, GroupAct, GroupStep, PartitionIndex, Run, Seconds};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
@@ -47,12 +46,12 @@ struct Orders {
     /// In the order of their ends: each end, and the commit that was sent last up to there.
     last_sent: Vec<(Time, Write)>,
     /// By offset: when each commit was sent, and the latest end up to there.
-    of_offset: BTreeMap<Offset, Vec<(Time, Time)>>,
+    of_offset: SortedMap<Offset, Vec<(Time, Time)>>,
 }
 
 impl Orders {
     fn new(mut writes: Vec<Write>) -> Self {
-        writes.sort_by_key(|write| write.done_at);
+        writes.stable_sort_by_key(|write| write.done_at);
         let mut last_sent: Vec<(Time, Write)> = Vec::with_capacity(writes.len());
         for write in &writes {
             let last = match last_sent.last() {
@@ -61,8 +60,8 @@ impl Orders {
             };
             last_sent.push((write.done_at, last));
         }
-        let mut of_offset: BTreeMap<Offset, Vec<(Time, Time)>> = BTreeMap::new();
-        writes.sort_by_key(|write| write.sent_at);
+        let mut of_offset: SortedMap<Offset, Vec<(Time, Time)>> = SortedMap::new();
+        writes.stable_sort_by_key(|write| write.sent_at);
         for write in writes {
             let list = of_offset.entry(write.offset).or_default();
             let latest_end = list.last().map_or(Time::ZERO, |(_, done_at)| *done_at).max(write.done_at);
@@ -86,10 +85,10 @@ impl Orders {
     }
 }
 
-fn registers(run: &Run<'_>, group: &str, steps: &[&GroupStep]) -> BTreeMap<u32, Register> {
-    let mut registers: BTreeMap<u32, Register> = BTreeMap::new();
+fn registers(run: &Run<'_>, group: &str, steps: &[&GroupStep]) -> SortedMap<u32, Register> {
+    let mut registers: SortedMap<u32, Register> = SortedMap::new();
     let begun = run.history.transactions.iter().map(|it| (it.client_id(), it.began_ns));
-    let upsets: BTreeMap<_, _> = begun.zip(run.upset_transactions()).collect();
+    let upsets: SortedMap<_, _> = begun.zip(run.upset_transactions()).collect();
     let rollbacks = &facts_of(run, group).rollbacks;
     for step in steps {
         match &step.what {
@@ -147,7 +146,7 @@ pub(crate) fn commit_durable(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 }
 
 fn judge(run: &Run<'_>, group: &str, partition: &TopicPartition, register: Register, tally: &mut Tally) {
-    let doubts: BTreeMap<Offset, _> = register.doubted.iter().filter_map(|it| Some((it.offset, it.doubt?))).collect();
+    let doubts: SortedMap<Offset, _> = register.doubted.iter().filter_map(|it| Some((it.offset, it.doubt?))).collect();
     let heard = Orders::new(register.writes);
     let doubted = Orders::new(register.doubted);
     for response in &register.responses {

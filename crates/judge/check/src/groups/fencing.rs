@@ -1,5 +1,6 @@
 //! C-GRP-FENCE: only present members commit.
 
+use collections::StableSort;
 use history::{CommitOutcome, GroupAct, GroupStep, History, Run, Seconds};
 use protocol::Offset;
 use protocol::run_time::Time;
@@ -53,7 +54,7 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
             beginnings.push((Time(rollback.elected_ns), GROUP_CROSSED));
             beginnings.push((Time(rollback.lost_ns.max(rollback.elected_ns)), GROUP_CROSSED));
         }
-        beginnings.sort_unstable();
+        beginnings.stable_sort();
         let mut beginnings = beginnings.into_iter().peekable();
         let mut generations = Generations::default();
         for step in steps {

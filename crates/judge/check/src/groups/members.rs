@@ -1,7 +1,6 @@
 //! C-GRP-LIVE: in the end every client has its place in its group.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::{GroupAct, Run, Seconds};
 use protocol::ErrorName;
 
@@ -13,10 +12,10 @@ use crate::tally::Tally;
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
-    let last: BTreeMap<_, _> = history.groups.iter().map(|step| (step.client_id(), step)).collect();
+    let last: SortedMap<_, _> = history.groups.iter().map(|step| (step.client_id(), step)).collect();
     let refused = refusals::of_members(run);
     let failures = history.groups.iter().filter(|step| matches!(step.what, GroupAct::Failed(_)));
-    let failed_ns: BTreeMap<_, _> = failures.map(|step| (step.client_id(), step.at_ns)).collect();
+    let failed_ns: SortedMap<_, _> = failures.map(|step| (step.client_id(), step.at_ns)).collect();
     for (client, step) in last {
         let Some(group) = history.group_of(client.load) else { continue };
         if history.paused[usize::from(client.load)] {

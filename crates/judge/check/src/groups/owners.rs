@@ -1,9 +1,9 @@
 //! C-GRP-EXCL and C-GRP-COVER: at any time a partition has at most one member that reads it, and in the end exactly
 //! one.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use history::topics::is_first_of_its_name;
 use history::{
     ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep, History, Rollback, Run, Seconds, UpsetBy, counted,
@@ -105,7 +105,7 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         // By the assignment that made the second owner.
         let second = |overlap: &Overlap| (overlap.second.owner, overlap.second.from);
         let former = Reason::excuse("a former or a loading coordinator may have answered the heartbeats");
-        let mut excused: BTreeMap<_, _> =
+        let mut excused: SortedMap<_, _> =
             overlaps(&GroupFacts::default()).iter().map(|it| (second(it), former)).collect();
         for overlap in &certain {
             let Overlap { partition, first: one, second: two } = overlap;
@@ -148,12 +148,12 @@ fn reads_have_owners(history: &History, group: &str, steps: &[&GroupStep], tally
         .map(|(it, gone)| !gone && is_first_of_its_name(&it.topic))
         .collect();
     // By partition: its owners, and when one last gave it up.
-    let mut owners: Vec<(BTreeSet<ClientId>, Option<Time>)> = vec![Default::default(); history.partitions.len()];
+    let mut owners: Vec<(SortedSet<ClientId>, Option<Time>)> = vec![Default::default(); history.partitions.len()];
     let mut steps = steps.iter().peekable();
     let reads = history.reads.iter();
     for read in reads.filter(|read| is_of_group[usize::from(read.load)] && is_named[read.partition as usize]) {
         while let Some(step) = steps.next_if(|step| step.at_ns <= read.at_ns) {
-            let give_up = |(owners, ended_at): &mut (BTreeSet<ClientId>, Option<Time>)| {
+            let give_up = |(owners, ended_at): &mut (SortedSet<ClientId>, Option<Time>)| {
                 if owners.remove(&step.client_id()) {
                     *ended_at = Some(Time(step.at_ns));
                 }
@@ -190,7 +190,7 @@ fn reads_have_owners(history: &History, group: &str, steps: &[&GroupStep], tally
 }
 
 /// The partitions of a group whose offsets may be in a transaction that has lost its end. Nobody gets such an offset.
-fn undecided(run: &Run<'_>, group: &str) -> BTreeSet<u32> {
+fn undecided(run: &Run<'_>, group: &str) -> SortedSet<u32> {
     let transactions = run.history.transactions.iter().zip(run.upset_transactions());
     let lost = transactions.filter(|(it, upset)| {
         *upset == Some(UpsetBy::Loss) && run.history.group_of(it.load).is_some_and(|it| it.name == group)
@@ -208,12 +208,12 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             Ownerships::of(steps, session_of(run, steps), Time(run.groups_ended_ns), Membership::new(&no_facts, true))
         };
         let ownerships = after(&steps[..steps.partition_point(|step| step.at_ns <= run.groups_ended_ns)]);
-        let kept: BTreeSet<u32> = after(&steps).present.keys().map(|(partition, _)| *partition).collect();
-        let owned: BTreeSet<u32> = ownerships.present.keys().map(|(partition, _)| *partition).collect();
+        let kept: SortedSet<u32> = after(&steps).present.keys().map(|(partition, _)| *partition).collect();
+        let owned: SortedSet<u32> = ownerships.present.keys().map(|(partition, _)| *partition).collect();
         let undecided = undecided(run, group);
         let obstacle = obstacle_of(run, group);
         let loads = history.loads.iter().zip(&history.paused);
-        let wanted: BTreeSet<&str> = loads
+        let wanted: SortedSet<&str> = loads
             .filter(|(load, paused)| !**paused && load.group.as_ref().is_some_and(|it| it.name == group))
             .map(|(load, _)| load.topic.as_str())
             .collect();
@@ -229,7 +229,8 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 tally.count_breach(
                     obstacle.map(Reason::excuse).or(undecided.contains(&index).then_some(ID_CROSSED)),
                     || {
-                        let members = ownerships.present.keys().map(|(_, owner)| *owner).collect::<BTreeSet<_>>().len();
+                        let members =
+                            ownerships.present.keys().map(|(_, owner)| *owner).collect::<SortedSet<_>>().len();
                         let mut violation =
                             Violation::new("a partition has no owner, long after everything has healed")
                                 .with("partition", format!("{partition} of group {group}"))

@@ -8,9 +8,9 @@
 //! member meanwhile, as in Kafka. So a response proves something only if the coordinator wrote into the group's log for
 //! it, or if there was no other coordinator.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::{SortedMap, StableSort};
 use history::{ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep};
 use protocol::run_time::Time;
 
@@ -33,15 +33,15 @@ pub(super) struct Membership<'a> {
     /// Whether commits go where heartbeats go. Those of a transaction have a connection of their own.
     commits_prove: bool,
     /// By client: the first time that the group's log proves under the latest coordinator of which it proves any.
-    proven: BTreeMap<ClientId, Time>,
+    proven: SortedMap<ClientId, Time>,
     /// By client: the last heartbeat of a member. A commit only proves which coordinator hears them: with KIP-848
     /// it does not prolong the session.
-    heard: BTreeMap<ClientId, Time>,
+    heard: SortedMap<ClientId, Time>,
 }
 
 impl<'a> Membership<'a> {
     pub const fn new(facts: &'a GroupFacts, commits_prove: bool) -> Self {
-        Self { facts, commits_prove, proven: BTreeMap::new(), heard: BTreeMap::new() }
+        Self { facts, commits_prove, proven: SortedMap::new(), heard: SortedMap::new() }
     }
 
     /// The last time at which the client of this step was a member for certain.
@@ -88,8 +88,8 @@ impl<'a> Membership<'a> {
 /// The ownerships of each partition of a group that have ended, and those that last.
 #[derive(Default)]
 pub(super) struct Ownerships {
-    ended: BTreeMap<u32, Vec<Ownership>>,
-    pub present: BTreeMap<(u32, ClientId), Ownership>,
+    ended: SortedMap<u32, Vec<Ownership>>,
+    pub present: SortedMap<(u32, ClientId), Ownership>,
 }
 
 impl Ownerships {
@@ -152,7 +152,7 @@ impl Ownerships {
         for (partition, mut list) in self.ended {
             // A member that hears of a partition only after its session never owned it for certain.
             list.retain(|ownership| ownership.from <= ownership.until);
-            list.sort_by_key(|ownership| ownership.from);
+            list.stable_sort_by_key(|ownership| ownership.from);
             let mut longest: Option<Ownership> = None;
             for ownership in list {
                 if let Some(before) = longest

@@ -1,8 +1,8 @@
 //! C-GRP-LOSS: a group reads every record at least once, and commits no offset beyond the end of a log.
 
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
 
+use collections::{SortedMap, StableSort};
 use history::topics::{is_first_of_its_name, named};
 use history::{CommitOutcome, GroupAct, GroupStep, Run, Seconds, SendOutcome};
 use protocol::run_time::Time;
@@ -49,8 +49,8 @@ struct Progress {
     end: Offset,
 }
 
-fn progress(run: &Run<'_>, steps: &[&GroupStep], is_of_group: impl Fn(u16) -> bool) -> BTreeMap<u32, Progress> {
-    let mut all: BTreeMap<u32, Progress> = BTreeMap::new();
+fn progress(run: &Run<'_>, steps: &[&GroupStep], is_of_group: impl Fn(u16) -> bool) -> SortedMap<u32, Progress> {
+    let mut all: SortedMap<u32, Progress> = SortedMap::new();
     let committed = commits(steps).map(|it| (it.partition, None, it.offset));
     let read = run.history.reads.iter().filter(|it| is_of_group(it.load));
     for (partition, offset, end) in committed.chain(read.map(|it| (it.partition, Some(it.offset), it.offset.plus(1)))) {
@@ -59,14 +59,14 @@ fn progress(run: &Run<'_>, steps: &[&GroupStep], is_of_group: impl Fn(u16) -> bo
         progress.end = progress.end.max(end);
     }
     for progress in all.values_mut() {
-        progress.read.sort_unstable();
+        progress.read.stable_sort();
     }
     all
 }
 
 /// In a topic that was created again, members go on at the offsets that they had in a former topic of its name, as
 /// Kafka's do. Returns the offset below which they may have passed over records so.
-fn inherited(run: &Run<'_>, all: &BTreeMap<u32, Progress>, partition: &TopicPartition, own: &Progress) -> Offset {
+fn inherited(run: &Run<'_>, all: &SortedMap<u32, Progress>, partition: &TopicPartition, own: &Progress) -> Offset {
     if is_first_of_its_name(&partition.topic) {
         return Offset::ZERO;
     }
@@ -79,9 +79,9 @@ fn inherited(run: &Run<'_>, all: &BTreeMap<u32, Progress>, partition: &TopicPart
 }
 
 /// How many acknowledged records of deleted topics the group has passed over. Their logs cannot be asked for.
-fn unread_of_deleted(run: &Run<'_>, all: &BTreeMap<u32, Progress>) -> usize {
+fn unread_of_deleted(run: &Run<'_>, all: &SortedMap<u32, Progress>) -> usize {
     let history = &run.history;
-    let mut deleted = BTreeMap::new();
+    let mut deleted = SortedMap::new();
     for (index, progress) in all.iter().filter(|(index, _)| history.gone[**index as usize]) {
         deleted.insert(&history.partitions[*index as usize], progress);
     }
@@ -114,7 +114,7 @@ pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl 
             offset: it.offset,
         });
         let mut places = Vec::from_iter(commits(&steps).chain(reads).filter(|it| it.partition == partition));
-        places.sort_unstable();
+        places.stable_sort();
         places.dedup_by(|later, before| later.offset <= before.offset);
         places
     });

@@ -1,7 +1,6 @@
 //! The members that a cluster has kept out of their groups until the end, because of its rights or settings.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::{ClientId, GroupAct, GroupStep, Run};
 use protocol::ErrorCode;
 use protocol::run_time::Time;
@@ -15,8 +14,8 @@ struct Refusal {
 }
 
 /// For each member that has not left: the reason, if it was refused until the end.
-pub(crate) fn of_members(run: &Run<'_>) -> BTreeMap<ClientId, Option<Reason>> {
-    let mut last: BTreeMap<ClientId, Option<Refusal>> = BTreeMap::new();
+pub(crate) fn of_members(run: &Run<'_>) -> SortedMap<ClientId, Option<Reason>> {
+    let mut last: SortedMap<ClientId, Option<Refusal>> = SortedMap::new();
     for step in &run.history.groups {
         match step.what {
             GroupAct::Failed(code) => {
@@ -36,7 +35,7 @@ pub(crate) fn of_members(run: &Run<'_>) -> BTreeMap<ClientId, Option<Reason>> {
             }
         }
     }
-    let mut members = BTreeMap::new();
+    let mut members = SortedMap::new();
     for (member, refusal) in last {
         members.insert(member, refusal.and_then(|refusal| reason(run, member, &refusal)));
     }
@@ -67,7 +66,7 @@ fn reason(run: &Run<'_>, member: ClientId, refusal: &Refusal) -> Option<Reason> 
 /// The reason, if all members of a group that read a topic were refused. Any other one would have to own all of it.
 pub(crate) fn of_readers(
     run: &Run<'_>,
-    members: &BTreeMap<ClientId, Option<Reason>>,
+    members: &SortedMap<ClientId, Option<Reason>>,
     group: &str,
     topic: &str,
 ) -> Option<Reason> {

@@ -1,8 +1,8 @@
 //! What members of groups have reported, by group.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use collections::SortedMap;
 use history::{GroupFacts, GroupStep, History, Run, Transaction};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
@@ -17,8 +17,8 @@ pub(crate) fn nothing_in_the_end(run: &Run<'_>) -> &'static str {
 }
 
 /// The steps of each group's members, in order of time.
-pub fn by_group(history: &History) -> BTreeMap<&str, Vec<&GroupStep>> {
-    let mut groups: BTreeMap<&str, Vec<&GroupStep>> = BTreeMap::new();
+pub fn by_group(history: &History) -> SortedMap<&str, Vec<&GroupStep>> {
+    let mut groups: SortedMap<&str, Vec<&GroupStep>> = SortedMap::new();
     for step in &history.groups {
         if let Some(group) = history.loads.get(usize::from(step.load)).and_then(|load| load.group.as_ref()) {
             groups.entry(&group.name).or_default().push(step);

@@ -1,7 +1,6 @@
 //! C-ACK and C-ACK1: acknowledged records are in the final log.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::{ClientId, SendOutcome};
 use protocol::TopicPartition;
 
@@ -39,11 +38,11 @@ pub(super) fn judge(seen: &Observed, findings: &mut Findings) -> u64 {
 /// has not said it gives no excuse for a loss.
 pub fn judge_acks_one(
     run: &history::Run<'_>,
-    epoch_starts: &BTreeMap<TopicPartition, Vec<u64>>,
+    epoch_starts: &SortedMap<TopicPartition, Vec<u64>>,
     findings: &mut Findings,
 ) {
     let sends = &run.history.sends;
-    let mut of_writers: BTreeMap<(&TopicPartition, ClientId), Vec<usize>> = BTreeMap::new();
+    let mut of_writers: SortedMap<(&TopicPartition, ClientId), Vec<usize>> = SortedMap::new();
     for (index, send) in sends.iter().enumerate().filter(|(_, send)| send.acks == 1) {
         of_writers.entry((send.partition, send.client_id())).or_default().push(index);
     }

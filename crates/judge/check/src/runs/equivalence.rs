@@ -1,8 +1,8 @@
 //! A random history, folded into runs, has the same verdict.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 
+use collections::SortedSet;
 use history::sample::{self, orders};
 use history::{Keep, SendOutcome, Setup};
 use proptest::prelude::*;
@@ -105,7 +105,7 @@ fn folded(run: &history::Run<'_>, read: &[u64], kept: &[u64]) -> Observed {
     Observed { writers: vec![writer], logs: vec![log], readings: vec![reading] }
 }
 
-fn broken(findings: &Findings) -> BTreeSet<&'static str> {
+fn broken(findings: &Findings) -> SortedSet<&'static str> {
     findings.broken().map(|check| check.id).collect()
 }
 

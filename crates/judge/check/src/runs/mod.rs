@@ -10,6 +10,8 @@ mod outcome;
 #[cfg(test)]
 mod tests;
 
+use collections::StableSort;
+
 use crate::judge::Findings;
 use count::Count;
 use numbers::Numbers;
@@ -39,7 +41,7 @@ pub fn judge(seen: &Observed) -> (Findings, u64) {
     }
     let written = seen.writers.iter().filter(|writer| !writer.acked.is_empty()).map(|writer| &seen.logs[writer.log]);
     findings.unread = written.filter(|log| !log.is_complete).map(|log| log.partition.clone()).collect();
-    findings.unread.sort();
+    findings.unread.stable_sort();
     findings.unread.dedup();
     (findings, lost)
 }
@@ -186,7 +188,7 @@ fn copies_and_order(seen: &Observed) -> (Count, Count) {
         let parts = writer.acked.iter().flat_map(|run| outcomes(run, log));
         let mut there: Vec<Run> =
             parts.filter_map(|(run, outcome)| (outcome == RunOutcome::There).then_some(run)).collect();
-        there.sort_by_key(|run| run.offset);
+        there.stable_sort_by_key(|run| run.offset);
         let mut newest = 0;
         for run in there {
             let late = if run.sequence < newest { run.count } else { 0 };

@@ -1,11 +1,12 @@
 //! A set of sequence numbers or offsets, as ranges.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
+
+use collections::SortedMap;
 
 /// The start of each range by its end. Invariant: no two ranges touch.
 #[derive(Clone, Default)]
-pub(super) struct Numbers(BTreeMap<u64, u64>);
+pub(super) struct Numbers(SortedMap<u64, u64>);
 
 impl Numbers {
     pub(super) fn of(ranges: &[Range<u64>]) -> Self {

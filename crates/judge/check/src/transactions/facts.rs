@@ -1,7 +1,6 @@
 //! What the history and the final read-back say about each transaction.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::{Run, Seconds, SendOutcome, SendRef, Transaction, UpsetBy, Value};
 use protocol::run_time::Time;
 use protocol::topics::TRANSACTIONS_TOPIC;
@@ -69,7 +68,7 @@ pub struct Facts<'a> {
     /// By transaction.
     pub seen: Vec<Visibility<'a>>,
     /// The records of topics with transactions that were acknowledged with acks=all.
-    pub acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, SendRef<'a>>>,
+    pub acknowledged: SortedMap<&'a TopicPartition, SortedMap<Offset, SendRef<'a>>>,
     /// By transaction.
     pub upsets: Vec<Option<UpsetBy>>,
     of_sends: Vec<Option<usize>>,
@@ -81,7 +80,7 @@ impl<'a> Facts<'a> {
         let seen = vec![Visibility::default(); history.transactions.len()];
         let of_sends = history.transaction_of_sends();
         let upsets = run.upset_transactions();
-        let mut facts = Self { run, keyed: Keyed::new(run), seen, acknowledged: BTreeMap::new(), upsets, of_sends };
+        let mut facts = Self { run, keyed: Keyed::new(run), seen, acknowledged: SortedMap::new(), upsets, of_sends };
         let live = history.reads.iter().filter(|read| history.reading_committed.contains(&read.load));
         let live = live.map(|read| (history.partition_of(read), read.offset, read.value, Some(read.at_ns)));
         let views = run.read_back.committed.iter();

@@ -1,8 +1,7 @@
 //! C-TXN-ATOM: all records and offsets of a transaction count, or none. C-TXN-FENCE: a producer that was replaced
 //! writes and commits no more. C-TXN-LSO: in the end the last stable offset is behind all records.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::topics::named;
 use history::{Seconds, SendOutcome, Takeover, Transaction, UpsetBy};
 use protocol::Offset;
@@ -15,12 +14,12 @@ use crate::reason::Reason;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
-    let mut takeovers = BTreeMap::new();
+    let mut takeovers = SortedMap::new();
     for takeover in &history.takeovers {
         takeovers.entry(takeover.producer).or_insert(takeover);
     }
     // By producer: the highest epoch of which a log has lost something. It may be given again.
-    let mut forgotten: BTreeMap<i64, i16> = BTreeMap::new();
+    let mut forgotten: SortedMap<i64, i16> = SortedMap::new();
     for (id, epoch) in facts.run.log_facts.upsets.iter().filter(|it| it.by == UpsetBy::Loss).map(|it| it.producer) {
         forgotten.insert(id, forgotten.get(&id).map_or(epoch, |known| epoch.max(*known)));
     }

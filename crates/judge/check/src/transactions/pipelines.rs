@@ -2,8 +2,7 @@
 //! it. C-TXN-ATOM judges whether the copies are visible. A group whose offset has expired begins again, and copies its
 //! records once more.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use history::topics::is_first_of_its_name;
 use history::{CommitOutcome, GroupAct, Input, Run, Seconds};
 use protocol::run_time::Time;
@@ -19,12 +18,12 @@ use crate::lost::{GROUP_CROSSED, legally_lost, upset_reason};
 use crate::reason::Reason;
 
 /// The offsets of a partition that may have been copied, each with the last transaction that certainly did so.
-type Copied = BTreeMap<Offset, Option<usize>>;
+type Copied = SortedMap<Offset, Option<usize>>;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
     let groups = history.transactions.iter().filter_map(|transaction| history.group_of(transaction.load));
-    for group in BTreeSet::from_iter(groups.map(|group| group.name.as_str())) {
+    for group in SortedSet::from_iter(groups.map(|group| group.name.as_str())) {
         let pipeline = Pipeline { facts, group, named_until: named_until(facts.run) };
         let copied = pipeline.copies(tallies);
         for (index, copied) in &copied {
@@ -54,10 +53,10 @@ struct Pipeline<'a> {
 
 impl Pipeline<'_> {
     /// Judges each copy by those before it. Returns what was copied, by partition.
-    fn copies(&self, tallies: &mut Tallies) -> BTreeMap<u32, Copied> {
+    fn copies(&self, tallies: &mut Tallies) -> SortedMap<u32, Copied> {
         let facts = self.facts;
         let history = &facts.run.history;
-        let mut copied: BTreeMap<u32, Copied> = BTreeMap::new();
+        let mut copied: SortedMap<u32, Copied> = SortedMap::new();
         for (index, transaction) in history.transactions.iter().enumerate() {
             if history.group_of(transaction.load).is_none_or(|it| it.name != self.group) {
                 continue;

@@ -4,8 +4,7 @@
 //! finds circular information flow (G1c). The writes of two transactions may interleave in Kafka (G0), so the order of
 //! offsets is no dependency.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::{ClientId, PartitionIndex, Read, Seconds, Value};
 use protocol::Offset;
 use protocol::run_time::Time;
@@ -19,7 +18,7 @@ use crate::reason::Reason;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
-    let mut positions: BTreeMap<(ClientId, PartitionIndex), (Offset, Value)> = BTreeMap::new();
+    let mut positions: SortedMap<(ClientId, PartitionIndex), (Offset, Value)> = SortedMap::new();
     let reads = history.reads.iter().enumerate();
     for (index, read) in reads.filter(|(_, read)| facts.run.setup.is_transacted(history.partition_of(*read))) {
         let before = positions.insert(read.reader(), (read.offset, read.value));
@@ -119,7 +118,7 @@ fn skipped(facts: &Facts<'_>, before: Offset, read: Read) -> Option<(Blame, Viol
 /// finds a transaction that depends on itself.
 fn cycles(facts: &Facts<'_>, tallies: &mut Tallies) {
     let transactions = &facts.run.history.transactions;
-    let mut last = BTreeMap::new();
+    let mut last = SortedMap::new();
     let mut edges: Vec<Vec<usize>> = Vec::new();
     for (index, it) in transactions.iter().enumerate() {
         let read = it.inputs.iter().filter_map(|input| Some(facts.writer(input.value)?.0));

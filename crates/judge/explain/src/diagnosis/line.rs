@@ -1,10 +1,10 @@
 //! The lines that a story may have, and the choice among them: repetitions become one line, and those win that are
 //! nearest to the moments that matter.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use audit::event::{Stamped, describe};
+use collections::{SortedMap, StableSort};
 use protocol::run_time::SECOND;
 use protocol::{ApiKey, TopicPartition};
 use report::{StoryRow, story_time};
@@ -123,10 +123,10 @@ impl Line {
 
 /// At most `most` lines beside the pinned ones. The first of the `anchors` matters most.
 pub fn choose(mut lines: Vec<Line>, anchors: &[Moment], most: usize) -> Vec<Line> {
-    lines.sort_by_key(|line| (line.at, line.class));
+    lines.stable_sort_by_key(|line| (line.at, line.class));
     lines.dedup_by(|line, known| line.at == known.at && line.host == known.host);
     let lines = fold(lines, anchors);
-    let mut classes: BTreeMap<Class, Vec<&Line>> = BTreeMap::new();
+    let mut classes: SortedMap<Class, Vec<&Line>> = SortedMap::new();
     for line in &lines {
         classes.entry(line.class).or_default().push(line);
     }
@@ -153,7 +153,7 @@ pub fn choose(mut lines: Vec<Line>, anchors: &[Moment], most: usize) -> Vec<Line
             priced.push((distance * class as usize, line));
         }
     }
-    priced.sort_by_key(|(price, line)| (*price, line.at));
+    priced.stable_sort_by_key(|(price, line)| (*price, line.at));
     chosen.extend(priced.into_iter().take(most).map(|(_, line)| line));
     chosen.into_iter().cloned().collect()
 }
@@ -161,7 +161,7 @@ pub fn choose(mut lines: Vec<Line>, anchors: &[Moment], most: usize) -> Vec<Line
 /// Replaces three or more repetitions by one line. None reaches across an anchor.
 fn fold(lines: Vec<Line>, anchors: &[Moment]) -> Vec<Line> {
     let mut runs: Vec<Vec<Line>> = Vec::new();
-    let mut open: BTreeMap<String, usize> = BTreeMap::new();
+    let mut open: SortedMap<String, usize> = SortedMap::new();
     for line in lines {
         let series = match &line.series {
             Some(series) if line.class != Class::Pinned => series.name.clone(),
@@ -192,7 +192,7 @@ fn fold(lines: Vec<Line>, anchors: &[Moment]) -> Vec<Line> {
             _ => lines.extend(run),
         }
     }
-    lines.sort_by_key(|line| line.at);
+    lines.stable_sort_by_key(|line| line.at);
     lines
 }
 
@@ -206,7 +206,7 @@ mod tests {
 
     fn texts(lines: Vec<Line>, anchor: u64, most: usize) -> Vec<String> {
         let mut chosen = choose(lines, &[Moment::end_of(anchor * SECOND)], most);
-        chosen.sort_by_key(|line| line.at);
+        chosen.stable_sort_by_key(|line| line.at);
         chosen.into_iter().map(|line| line.text).collect()
     }
 

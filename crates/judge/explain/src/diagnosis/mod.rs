@@ -17,6 +17,7 @@ mod wrong_step;
 
 use std::time::Duration;
 
+use collections::StableSort;
 use protocol::run_time::Time;
 use report::{CheckOutcome, RunResult, StoryRow, Style, ViolationRow, failure_text, shell_word, story_time};
 use serde::{Deserialize, Serialize};
@@ -225,7 +226,7 @@ fn merge(frame: Vec<StoryRow>, lines: Vec<Line>, wrong: Option<Moment>) -> Vec<S
         }
     }
     rows.extend(frame.into_iter().map(|row| (moment_of(&row), row)));
-    rows.sort_by_key(|(at, _)| *at);
+    rows.stable_sort_by_key(|(at, _)| *at);
     if let Some(wrong) = wrong {
         for (at, row) in &mut rows {
             row.first_wrong = *at == wrong;

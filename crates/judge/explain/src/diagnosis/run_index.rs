@@ -1,8 +1,7 @@
 //! Everything that is known of a failed run, with the questions that several parts of a story ask.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use audit::event::Stamped;
+use collections::{SortedMap, SortedSet};
 use history::History;
 use history::topics::name_of;
 use protocol::TopicPartition;
@@ -24,11 +23,11 @@ pub struct RunIndex<'a> {
     pub transcript: &'a Transcript,
     pub events: Vec<&'a Stamped>,
     /// The events of each partition.
-    logs: BTreeMap<TopicPartition, Vec<&'a Stamped>>,
+    logs: SortedMap<TopicPartition, Vec<&'a Stamped>>,
     /// The elections of each partition's leaders, with rising epochs.
-    leaders: BTreeMap<TopicPartition, Vec<&'a Stamped>>,
+    leaders: SortedMap<TopicPartition, Vec<&'a Stamped>>,
     /// The markers of each producer in each partition.
-    markers: BTreeMap<(i64, &'a TopicPartition), Vec<&'a Written>>,
+    markers: SortedMap<(i64, &'a TopicPartition), Vec<&'a Written>>,
     /// The names of the topics that were deleted.
     deleted: Vec<&'a str>,
 }
@@ -54,13 +53,13 @@ impl<'a> RunIndex<'a> {
             history: &played.evidence.history,
             transcript: &played.transcript,
             events: played.events(),
-            logs: BTreeMap::new(),
-            leaders: BTreeMap::new(),
-            markers: BTreeMap::new(),
+            logs: SortedMap::new(),
+            leaders: SortedMap::new(),
+            markers: SortedMap::new(),
             deleted: Vec::new(),
         };
         // Each controller reports what is committed, and a restarted one all of its past.
-        let mut known = BTreeSet::new();
+        let mut known = SortedSet::new();
         run.events.retain(|event| match &event.what {
             Observation::PartitionCommitted { partition, offset, .. } => known.insert((offset, Some(partition))),
             Observation::BrokerCommitted { offset, .. } | Observation::TopicDeleted { offset, .. } => {
@@ -111,7 +110,7 @@ impl<'a> RunIndex<'a> {
     }
 
     pub fn markers<'b>(&'b self, producer: i64, partition: &'b TopicPartition) -> &'b [&'b Written] {
-        let markers: &BTreeMap<(i64, &TopicPartition), Vec<&Written>> = &self.markers;
+        let markers: &SortedMap<(i64, &TopicPartition), Vec<&Written>> = &self.markers;
         markers.get(&(producer, partition)).map_or(&[], Vec::as_slice)
     }
 

@@ -1,9 +1,9 @@
 //! Who waits for what at the end of a run without progress, and what state the replicas and the nodes are in.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use audit::event::{Stamped, describe};
+use collections::{SortedMap, StableSort};
 use history::hosts::{host_of, node_id};
 use protocol::{ApiKey, ErrorCode, TopicPartition};
 use report::story_time;
@@ -110,7 +110,7 @@ impl Stall {
         let only = streak.only();
         let mut others: Vec<&str> =
             all.iter().filter(is_alike).map(|it| &*it.last.from).filter(|it| **it != *last.from).collect();
-        others.sort_unstable();
+        others.stable_sort();
         others.dedup();
         let others = if others.is_empty() { String::new() } else { format!("; so do {}", others.join(", ")) };
         let outcome = error.map_or("no response".to_owned(), |error| error.to_string());
@@ -216,7 +216,7 @@ impl Stall {
 
     /// The nodes that are down, fenced, or have long been behind the metadata log.
     fn nodes(&mut self, run: &RunIndex<'_>, past: &[&Stamped], at: Moment) {
-        let mut last: BTreeMap<(String, &str), &Stamped> = BTreeMap::new();
+        let mut last: SortedMap<(String, &str), &Stamped> = SortedMap::new();
         for event in past {
             let (host, aspect) = match &event.what {
                 Observation::ProcessStarted | Observation::ProcessEnded { .. } => (&*event.host, "process"),
@@ -257,8 +257,8 @@ impl Stall {
 
 /// The requests that get no response or an error, and have done so for long.
 fn streaks<'a>(run: &RunIndex<'a>, past: &[&Stamped], at: Moment) -> Vec<Streak<'a>> {
-    let mut open: BTreeMap<StreakKey<'a>, Streak<'a>> = BTreeMap::new();
-    let mut last_sent: BTreeMap<(&str, ApiKey), Moment> = BTreeMap::new();
+    let mut open: SortedMap<StreakKey<'a>, Streak<'a>> = SortedMap::new();
+    let mut last_sent: SortedMap<(&str, ApiKey), Moment> = SortedMap::new();
     for exchange in run.transcript.exchanges.iter().take_while(|it| it.request.sent <= at) {
         let response = exchange.response.as_ref().filter(|it| it.read.is_some_and(|read| read <= at));
         last_sent.insert((&exchange.from, exchange.api), exchange.request.sent);

@@ -1,10 +1,10 @@
 //! Finds what a failure is about: the names of the run that its claim and its evidence contain, and what these lead to.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
 use audit::event::Stamped;
+use collections::{SortedMap, StableSort};
 use history::hosts::{host_of, node_id, original_of};
 use history::{SendOutcome, SendRef, Transaction};
 use protocol::run_time::Time;
@@ -53,7 +53,7 @@ impl Subject {
     /// `id` is that of the check. `request` is the one that a process was handling when it crashed.
     pub fn of(run: &RunIndex<'_>, id: &str, failure: &ViolationRow, kind: Kind, request: Option<&Content>) -> Self {
         let mut lines: Vec<_> = failure.story.iter().filter(|line| line.by_check).collect();
-        lines.sort_by_key(|line| !line.first_wrong);
+        lines.stable_sort_by_key(|line| !line.first_wrong);
         let mut text = format!("{} ; ", failure.claim);
         for (label, evidence) in failure.evidence.iter().filter(|(label, _)| label != "bound") {
             text += &format!("{label} {evidence} ; ");
@@ -247,7 +247,7 @@ impl Subject {
         let Some((_, own)) = own else { return Vec::new() };
         let mut records: Vec<_> =
             acknowledged.filter(|(_, it)| it.key == own.key && it.partition == own.partition).collect();
-        records.sort_by_key(|(offset, _)| *offset);
+        records.stable_sort_by_key(|(offset, _)| *offset);
         records
     }
 
@@ -310,7 +310,7 @@ fn gap(words: &[&str]) -> Option<Range<i64>> {
 
 /// The record of a gap whose key was written again last or never, so that compaction is least likely to explain it.
 fn missed(run: &RunIndex<'_>, partition: &TopicPartition, gap: Range<i64>) -> Option<i64> {
-    let mut next_of_key = BTreeMap::new();
+    let mut next_of_key = SortedMap::new();
     let sends = run.history.sends.iter().rev().filter(|send| send.partition == partition);
     let records = sends.filter_map(|send| {
         let SendOutcome::Ok(Offset(offset)) = send.outcome else { return None };

@@ -1,8 +1,8 @@
 //! The value that a setting has in a plan, and the word for `--set` that halves it.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use collections::SortedSet;
 use instrument::Scale;
 use load::config::{config, config_of};
 use protocol::run_time::{MILLISECOND, SECOND, nanos};
@@ -67,7 +67,7 @@ fn of_key(path: &str, before: u64) -> Result<Halved, Unchangeable> {
 }
 
 fn of_nodes(plan: &Scenario, property: &str) -> Result<Halved, Unchangeable> {
-    let mut values = BTreeSet::new();
+    let mut values = SortedSet::new();
     for host in plan.cluster.hosts() {
         // What a world scales is not among the properties of a node.
         values.insert(if property == Scale::UncleanElectionMs.property() {

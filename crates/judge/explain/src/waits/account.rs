@@ -1,9 +1,9 @@
 //! The waits of one figure, their shares of its time, and the line that sums them up.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::run_time::{Time, nanos};
 use report::duration;
 
@@ -51,7 +51,7 @@ impl Account {
 
     /// The shares, in the order in which their first waits began.
     pub fn shares(&self) -> Vec<Share> {
-        let mut by_reason: BTreeMap<&Reason, usize> = BTreeMap::new();
+        let mut by_reason: SortedMap<&Reason, usize> = SortedMap::new();
         let mut shares: Vec<Share> = Vec::new();
         for wait in &self.waits {
             let place = *by_reason.entry(&wait.reason).or_insert_with(|| place_of(&wait.reason, &mut shares));

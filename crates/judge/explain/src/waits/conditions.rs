@@ -4,10 +4,10 @@
 //! all of the wait. But the timer explains only the time since the last condition of success was met: the partition
 //! had a leader, its ISR was large enough, the host at the other end was there, a fault had let the link go.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use audit::event::{Stamped, partition_of};
+use collections::{SortedMap, SortedSet};
 use history::hosts::host_of;
 use history::topics::named;
 use protocol::run_time::Time;
@@ -36,7 +36,7 @@ pub struct Needs {
     /// The host at which the figure ends.
     pub host: Option<HostId>,
     /// The hosts of the client that has waited longest, which may be another one.
-    pub waiting: BTreeSet<HostId>,
+    pub waiting: SortedSet<HostId>,
 }
 
 /// A message on the way from a change to the end of a figure.
@@ -127,12 +127,12 @@ pub struct Conditions<'a> {
     /// The timers after which a broker that the partition needed was taken for gone.
     silences: Vec<Silence>,
     /// When each fault blocked something, by the two hosts concerned, the smaller one first.
-    blocked: BTreeMap<(HostId, HostId), BTreeMap<FaultId, Vec<Time>>>,
+    blocked: SortedMap<(HostId, HostId), SortedMap<FaultId, Vec<Time>>>,
 }
 
 impl<'a> Conditions<'a> {
     pub fn of(past: &'a Past<'a>, time: Range<Time>, needs: &Needs) -> Self {
-        let mut blocked: BTreeMap<_, BTreeMap<FaultId, Vec<Time>>> = BTreeMap::new();
+        let mut blocked: SortedMap<_, SortedMap<FaultId, Vec<Time>>> = SortedMap::new();
         // A pause has one effect, at its beginning, and that may lie before the figure.
         for effect in past.effects(Time::ZERO, time.end) {
             let has_lasted = past.causes.faults[effect.fault.0 as usize].ended.is_none_or(|ended| ended > time.start);
@@ -167,7 +167,7 @@ impl<'a> Conditions<'a> {
         let least = topic.map_or(1, |topic| topic.min_isr.min(topic.replicas.into()).unsigned_abs() as usize);
         let mut last_record = Offset::NONE;
         // By leader: the size of the ISR that it knows.
-        let mut sizes: BTreeMap<NodeId, usize> = BTreeMap::new();
+        let mut sizes: SortedMap<NodeId, usize> = SortedMap::new();
         for event in self.past.milestones(Time::ZERO, self.time.end) {
             let is_met = match &event.what {
                 // A controller that restarts reports the past again.
@@ -247,7 +247,7 @@ impl<'a> Conditions<'a> {
 
     /// What kept the figure from ending, as late as possible within a time that no chain of causes explains: a
     /// condition that was not met until then, or a fault that blocked what the partition needed then.
-    pub fn last_obstacle(&self, time: Range<Time>, followed: &BTreeSet<Condition>) -> Option<Condition> {
+    pub fn last_obstacle(&self, time: Range<Time>, followed: &SortedSet<Condition>) -> Option<Condition> {
         let mut obstacles = Vec::new();
         for (hosts, faults) in &self.blocked {
             for (fault, effects) in faults {
@@ -379,7 +379,7 @@ impl<'a> Conditions<'a> {
 fn shrinks_of_coordinators(milestones: &[Stamped]) -> Vec<&Stamped> {
     let mut shrinks = Vec::new();
     // By partition: its last record, and the size of its ISR.
-    let mut known: BTreeMap<&TopicPartition, (Offset, usize)> = BTreeMap::new();
+    let mut known: SortedMap<&TopicPartition, (Offset, usize)> = SortedMap::new();
     for event in milestones {
         if let Observation::PartitionCommitted { partition, isr, offset, .. } = &event.what
             && partition.topic.starts_with("__")

@@ -1,8 +1,8 @@
 //! Finds the event of the world that ended a figure, and what that needed of the cluster.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use collections::SortedSet;
 use history::{ClientId, LoadInfo, SendOutcome, SendRef};
 use instrument::TimerKind;
 use protocol::ApiKey;
@@ -52,7 +52,7 @@ impl<'a> Ending<'a> {
                     offset: Some(read.offset),
                     group: history.group_of(read.load).map(|group| group.name.clone()),
                     host: Some(host),
-                    waiting: BTreeSet::from([host]),
+                    waiting: SortedSet::from([host]),
                 };
                 Some(Self { event: event.id, needs, load: past.load(host), due: Time(send.intended_ns) })
             }
@@ -126,13 +126,13 @@ fn last_event<'a>(
 
 /// The hosts on which a client of the history may run. A member of a group counts as a new client there with each
 /// assignment, and a transactional producer with each start, so these can be any host of their load.
-fn hosts_of(past: &Past<'_>, client: ClientId) -> BTreeSet<HostId> {
+fn hosts_of(past: &Past<'_>, client: ClientId) -> SortedSet<HostId> {
     let history = &past.played.evidence.history;
     let load = &history.loads[usize::from(client.load)];
     if load.group.is_none()
         && let Some(host) = past.host(&history.host(client))
     {
-        return BTreeSet::from([host]);
+        return SortedSet::from([host]);
     }
     let all = past.played.evidence.hosts.keys().map(|number| HostId(*number));
     all.filter(|host| past.load(*host).is_some_and(|it| it.name == load.name)).collect()

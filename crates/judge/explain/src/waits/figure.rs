@@ -1,8 +1,8 @@
 //! Chooses the outage, record or rebalance of a run whose time is to be explained.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
+use collections::SortedSet;
 use history::{Read, Send, SendOutcome};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
@@ -161,7 +161,7 @@ fn record(played: &Played, choice: &Choice) -> Option<Figure> {
     let history = &played.evidence.history;
     // By send: the first read of the reader that came last.
     let mut arrivals: Vec<Option<Read>> = vec![None; history.sends.len()];
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     if choice.slowest == Slowest::E2e {
         for read in history.processed() {
             let reader = (history.reader_of(read.load), history.group_of(read.load).is_some());

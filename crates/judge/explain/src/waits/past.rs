@@ -1,11 +1,11 @@
 //! The causes and events of a run, in a form that can be searched quickly.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use audit::event::Stamped;
+use collections::{SortedMap, StableSort};
 use history::LoadInfo;
 use history::hosts::original_of;
 use instrument::TimerKind;
@@ -40,20 +40,20 @@ pub struct Past<'a> {
     /// Ordered by their events. Of those of one event, the one that explains most comes last.
     timers: Vec<&'a EndedTimer>,
     /// Ordered by their ends.
-    core_times: BTreeMap<HostId, Vec<&'a CoreTime>>,
+    core_times: SortedMap<HostId, Vec<&'a CoreTime>>,
 }
 
 impl<'a> Past<'a> {
     pub fn of(played: &'a Played) -> Self {
         let causes = &played.waits.causes;
         let mut timers: Vec<&EndedTimer> = causes.timers.iter().collect();
-        timers.sort_by_key(|ended| (ended.event, ended.timer.kind, std::cmp::Reverse(ended.began)));
-        let mut core_times: BTreeMap<HostId, Vec<&CoreTime>> = BTreeMap::new();
+        timers.stable_sort_by_key(|ended| (ended.event, ended.timer.kind, std::cmp::Reverse(ended.began)));
+        let mut core_times: SortedMap<HostId, Vec<&CoreTime>> = SortedMap::new();
         for time in &causes.core_times {
             core_times.entry(time.host).or_default().push(time);
         }
         for times in core_times.values_mut() {
-            times.sort_by_key(|time| time.until);
+            times.stable_sort_by_key(|time| time.until);
         }
         Self { played, causes, timers, core_times }
     }

@@ -1,5 +1,6 @@
 //! Adds to a run's result what its outages waited for.
 
+use collections::StableSort;
 use history::Seconds;
 use protocol::TopicPartition;
 use report::measure::Gap;
@@ -41,7 +42,7 @@ fn lines(played: &Played) -> Vec<Named> {
     let past = Past::of(played);
     let gaps = outages(played);
     let mut rows: Vec<usize> = (0..played.result.outages.len()).collect();
-    rows.sort_by_key(|row| std::cmp::Reverse(played.result.outages[*row].longest_ns));
+    rows.stable_sort_by_key(|row| std::cmp::Reverse(played.result.outages[*row].longest_ns));
     let mut lines = Vec::new();
     for row in rows.into_iter().take(OUTAGES) {
         let outage = &played.result.outages[row];

@@ -3,10 +3,10 @@
 //! Each event was set going by an earlier one, so the chain of causes fills the time with messages, disk operations and
 //! timers. At a timer that repeats an attempt, the walk goes on at the last [`Condition`] of that attempt instead.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet, StableSort};
 use history::LoadInfo;
 use instrument::{Timer, TimerKind};
 use protocol::run_time::Time;
@@ -42,7 +42,7 @@ pub fn account(past: &Past<'_>, figure: &Figure) -> Account {
             time: time.clone(),
             now: time.end,
             waits: Vec::new(),
-            followed: BTreeSet::new(),
+            followed: SortedSet::new(),
             late_attempt: None,
         };
         walk.follow(ending.event, time.end);
@@ -66,7 +66,7 @@ struct Walk<'a> {
     /// The last one first.
     waits: Vec<Wait>,
     /// Each condition is followed once, so the walk ends.
-    followed: BTreeSet<Condition>,
+    followed: SortedSet<Condition>,
     /// The event whose own causes the walk follows now, although it has shown that a timer had run out.
     late_attempt: Option<Cause>,
 }
@@ -77,7 +77,7 @@ struct Attempts {
     /// The conditions of their success, the last one last.
     conditions: Vec<Condition>,
     /// The APIs whose conditions are there. The last request of each is the one that succeeded.
-    apis: BTreeSet<ApiKey>,
+    apis: SortedSet<ApiKey>,
 }
 
 /// What the walk knows of one chain of causes.
@@ -86,10 +86,10 @@ struct Chain {
     end: Time,
     /// Its messages, with the earliest one of each way and API.
     contacts: Vec<Contact>,
-    attempts: BTreeMap<HostId, Attempts>,
+    attempts: SortedMap<HostId, Attempts>,
     /// Whether the walk has come to a time at which a condition was not met.
     is_blocked: bool,
-    rounds: BTreeMap<(HostId, Timer), u32>,
+    rounds: SortedMap<(HostId, Timer), u32>,
     /// The host of the event that was looked at before, which is the later one.
     host: Option<HostId>,
 }
@@ -135,9 +135,9 @@ impl<'a> Walk<'a> {
         let mut chain = Chain {
             end,
             contacts: Vec::new(),
-            attempts: BTreeMap::new(),
+            attempts: SortedMap::new(),
             is_blocked: false,
-            rounds: BTreeMap::new(),
+            rounds: SortedMap::new(),
             host: None,
         };
         let mut next = self.past.event(last);
@@ -285,7 +285,7 @@ impl<'a> Walk<'a> {
         let of_link = self.conditions.of_link(from, to, event.at);
         let conditions = self.conditions_of(from, chain);
         conditions.extend(of_link);
-        conditions.sort();
+        conditions.stable_sort();
         conditions.dedup();
         let fault = self.past.fault_that_lost(way, event.since);
         let reason = Reason::Retransmission { from: self.past.name(from), to: self.past.name(to), fault };
@@ -345,7 +345,7 @@ impl<'a> Walk<'a> {
             let until = own.iter().map(|contact| contact.at).min().unwrap_or(chain.end);
             apis.extend(own.iter().map(|contact| contact.api));
             conditions.extend(self.conditions.of_attempt(host, if is_first { &chain.contacts } else { &own }, until));
-            conditions.sort();
+            conditions.stable_sort();
             conditions.dedup();
         }
         conditions

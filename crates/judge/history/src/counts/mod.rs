@@ -6,8 +6,7 @@ mod histogram;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use protocol::TopicPartition;
 use serde::{Deserialize, Serialize};
 
@@ -107,7 +106,7 @@ pub struct LoadCounts {
     pub e2e: Vec<Histogram<2>>,
     /// By error code, and by the bin of the intended send: the records that certainly failed with that code.
     #[serde(default)]
-    pub refused: BTreeMap<i16, Vec<u64>>,
+    pub refused: SortedMap<i16, Vec<u64>>,
     /// With acks=0, after a read-back: its records that were found, or that lie below the start of their log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_logs: Option<u64>,
@@ -323,7 +322,7 @@ impl PartitionGaps {
     /// Short gaps that overlap would grow into a long one, so of those the longer one stays.
     fn unite(&mut self, others: &[(u64, u64)]) {
         self.gaps.extend(others);
-        self.gaps.sort_unstable();
+        self.gaps.stable_sort();
         self.gaps.dedup_by(|next, kept| {
             let overlaps = next.0 < kept.1;
             if overlaps && next.1 - next.0 > kept.1 - kept.0 {

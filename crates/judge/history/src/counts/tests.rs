@@ -1,5 +1,6 @@
 //! Shards add up to what a single generator would have counted.
 
+use collections::StableSort;
 use protocol::hash::splitmix64;
 
 use super::*;
@@ -27,7 +28,7 @@ fn four_shards_that_were_written_and_read_have_the_percentiles_of_all_samples() 
         sum.add(&serde_json::from_str(&text).unwrap());
         all.extend(latencies);
     }
-    all.sort_unstable();
+    all.stable_sort();
     let added = &sum.spans[0].loads[0].latency;
     assert_eq!((added.samples(), added.max_us() * 1_000), (40_000, all[39_999]));
     for rank in [20_000, 36_000, 39_600, 39_960, 39_996] {

@@ -6,10 +6,10 @@ mod periods;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::run_time::{Time, nanos};
 use protocol::{ApiKey, ErrorCode, ErrorName, Remarks};
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ const TIMED: [ApiKey; 4] = [ApiKey::Produce, ApiKey::OffsetCommit, ApiKey::TxnOf
 const RETRY_REST: Duration = Duration::from_millis(1_200);
 
 /// By the name of a load or a program.
-pub type Exchanges = BTreeMap<String, LoadExchanges>;
+pub type Exchanges = SortedMap<String, LoadExchanges>;
 
 /// Those of all clients of a load.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -34,9 +34,9 @@ pub struct LoadExchanges {
     pub errors: Vec<ErrorCount>,
     pub throttled: Throttled,
     /// By error code: the times in which a producer rested after a response to Produce that had this passing error.
-    pub retrying: BTreeMap<i16, Periods>,
+    pub retrying: SortedMap<i16, Periods>,
     /// By broker and API.
-    pub brokers: BTreeMap<String, BTreeMap<String, Timed>>,
+    pub brokers: SortedMap<String, SortedMap<String, Timed>>,
 }
 
 /// What went wrong with a request or a connection.
@@ -183,7 +183,7 @@ impl LoadExchanges {
 }
 
 /// The entry of a name. Only a new name is copied.
-fn named<'a, T: Default>(map: &'a mut BTreeMap<String, T>, name: &str) -> &'a mut T {
+fn named<'a, T: Default>(map: &'a mut SortedMap<String, T>, name: &str) -> &'a mut T {
     if !map.contains_key(name) {
         map.insert(name.to_owned(), T::default());
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use collections::StableSort;
 use protocol::run_time::Time;
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +35,7 @@ impl Periods {
         for period in &other.0 {
             all.push(Period { from_ns: own_clock(Time(period.from_ns)).0, to_ns: own_clock(Time(period.to_ns)).0 });
         }
-        all.sort_by_key(|period| period.from_ns);
+        all.stable_sort_by_key(|period| period.from_ns);
         for period in all {
             self.add(Time(period.from_ns), Time(period.to_ns) - Time(period.from_ns));
         }

@@ -1,8 +1,8 @@
 //! Writes a history. Fields that have their default are left out.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
+use collections::{SortedMap, SortedSet};
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{CommitOutcome, Offset, Timestamp, TopicPartition};
 use serde::Serialize;
@@ -23,7 +23,7 @@ use crate::topics::name_of;
 /// Those of `out`.
 pub fn write(run: &Run<'_>, mut out: impl Write) -> io::Result<()> {
     // A pipeline reads and writes under one name.
-    let mut names = BTreeSet::new();
+    let mut names = SortedSet::new();
     let unique = |(index, name): (usize, &String)| {
         if names.insert(name.clone()) { name.clone() } else { format!("{name}:{index}") }
     };
@@ -118,8 +118,8 @@ impl Writer<'_> {
         self.maybe("producer_expiration_ms", setup.producers_expire_ms);
         self.maybe("offsets_retention_ms", setup.kept.get(OFFSETS_TOPIC).and_then(|kept| kept.ms)).done()?;
 
-        let infos: BTreeMap<&str, _> = setup.topics.iter().map(|topic| (topic.name.as_str(), topic)).collect();
-        let mut topics: BTreeMap<&str, _> =
+        let infos: SortedMap<&str, _> = setup.topics.iter().map(|topic| (topic.name.as_str(), topic)).collect();
+        let mut topics: SortedMap<&str, _> =
             infos.iter().map(|(name, topic)| (*name, (topic.partitions, false))).collect();
         for (partition, gone) in history.partitions.iter().zip(&history.gone) {
             let (count, is_deleted) = topics.entry(&partition.topic).or_insert((0, self.run.log_facts.are_complete));
@@ -415,7 +415,7 @@ impl Writer<'_> {
             self.field("from", loss.from.0).field("to", loss.to.0).field("at_ns", loss.at_ns).done()?;
         }
         // A disk may fail by the hundred.
-        for (node, at_ns) in run.crashes.iter().collect::<BTreeSet<_>>() {
+        for (node, at_ns) in run.crashes.iter().collect::<SortedSet<_>>() {
             self.begin("crash").field("node", node.0).maybe("at_ns", finite(*at_ns)).done()?;
         }
         for node in &run.unbootable {

@@ -1,8 +1,7 @@
 //! `acked-lost`: an acknowledged record is not in the log.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use check::StoryLine;
+use collections::{SortedMap, SortedSet};
 use history::{Keep, counted};
 use protocol::run_time::Time;
 
@@ -22,7 +21,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     let mut acked = 0;
     let mut alone = Vec::new();
     let mut unexplained = Vec::new();
-    let mut allowed: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+    let mut allowed: SortedMap<(&str, &str), usize> = SortedMap::new();
     for send in view.own_sends().filter(|send| send.acked_at().is_some()) {
         let Some((write, outcome)) = view.write_of(send) else { continue };
         let log = &view.traffic.logs[send.log];
@@ -71,7 +70,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
 fn taken_for_retries(view: ProgramView<'_>, findings: &mut Findings) {
     // A retry may have other headers.
     let content = |id: usize| (view.records[id].key, view.records[id].value);
-    let mut written: BTreeMap<LogId, BTreeSet<_>> = BTreeMap::new();
+    let mut written: SortedMap<LogId, SortedSet<_>> = SortedMap::new();
     let mut lost = Vec::new();
     for send in view.own_sends().filter(|it| it.is_idempotent && it.transaction.is_none() && it.write.is_none()) {
         let Some(at) = send.acked_at() else { continue };
@@ -104,7 +103,7 @@ fn not_written_again<'a>(view: ProgramView<'a>, gone: &[Gone<'a>]) -> Vec<Gone<'
         last_sent_at: Time,
     }
     let key = |send: &Send, id: usize| (view.traffic.logs[send.log].topic(), view.records[id].content);
-    let mut copies = BTreeMap::new();
+    let mut copies = SortedMap::new();
     for (send, _) in gone {
         for id in send.records.clone() {
             copies.insert(key(send, id), Stored::default());

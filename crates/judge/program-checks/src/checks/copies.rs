@@ -1,5 +1,6 @@
 //! The inputs and outputs of a program with `copies`, by what they have in common.
 
+use collections::StableSort;
 use history::counted;
 use scenario::Identity;
 
@@ -25,7 +26,7 @@ impl<'a> Side<'a> {
                 }
             }
         }
-        all.sort_by_key(|(identity, record)| (*identity, record.write.at));
+        all.stable_sort_by_key(|(identity, record)| (*identity, record.write.at));
         Self(all)
     }
 

@@ -1,8 +1,7 @@
 //! `input-lost`: an input below the committed offset has no committed output.
 
-use std::collections::BTreeMap;
-
 use check::{StoryLine, Violation};
+use collections::SortedMap;
 use history::counted;
 use protocol::run_time::Time;
 
@@ -32,7 +31,7 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
     let inputs = committed_inputs(copies, readings);
     let (has_stages, under_way_since) = stages(copies, readings);
     let mut under_way = 0;
-    let mut times: BTreeMap<u64, usize> = BTreeMap::new();
+    let mut times: SortedMap<u64, usize> = SortedMap::new();
     for (_, input) in &inputs {
         if let Some(identity) = copies.of_input(input.id) {
             *times.entry(identity).or_default() += 1;
@@ -119,7 +118,7 @@ fn stages(copies: &Copies<'_>, readings: &[Reading<'_>]) -> (bool, Time) {
 /// If several groups read a partition and the scenario names none, the inputs are those that all have passed.
 fn committed_inputs<'a, 'b>(copies: &Copies<'a>, readings: &'b [Reading<'a>]) -> Vec<Input<'a, 'b>> {
     let view = copies.view;
-    let mut by_log: BTreeMap<LogId, Vec<&Reading<'a>>> = BTreeMap::new();
+    let mut by_log: SortedMap<LogId, Vec<&Reading<'a>>> = SortedMap::new();
     for reading in readings {
         let is_input = view.logs[reading.log].topic() == copies.pipeline.from;
         if is_input && reading.is_exclusive_to(view.subject()) {

@@ -1,7 +1,6 @@
 //! `output-unfounded`, `output-twice`, and `reordered` for the promise `order`: what is wrong with outputs that exist.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet, StableSort};
 use history::counted;
 use scenario::Promise;
 
@@ -119,7 +118,7 @@ impl<'a> Surplus<'a> {
         }
         let content = |output: &Output<'_>| view.records[output.record.id].content;
         let mut equal = outputs.to_vec();
-        equal.sort_by_key(content);
+        equal.stable_sort_by_key(content);
         equal.dedup_by(|next, one| content(one) == content(next) && is_together(one.send, next.send));
         let equal = equal.chunk_by(|one, next| content(one) == content(next)).max_by_key(|it| it.len());
         Self {
@@ -154,7 +153,7 @@ pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
         if made > given && given > 0 {
             let mut outputs: Vec<Output<'_>> =
                 copies.own(family).map(|(record, send)| Output { record: *record, send }).collect();
-            outputs.sort_by_key(|output| output.record.id);
+            outputs.stable_sort_by_key(|output| output.record.id);
             surplus.push(Surplus::of(copies, &Vec::from_iter(visible(inputs).copied()), &outputs));
         }
     }
@@ -231,7 +230,7 @@ pub(crate) fn order(copies: &Copies<'_>, findings: &mut Findings) {
     let view = copies.view;
     let mut pairs = pairs(copies);
     pairs.retain(|pair| pair.lane(view).key.is_some());
-    pairs.sort_by_key(|pair| (pair.lane(view), pair.input.offset));
+    pairs.stable_sort_by_key(|pair| (pair.lane(view), pair.input.offset));
     let mut neighbours = 0;
     let mut swapped = Vec::new();
     for (early, late) in pairs.iter().zip(pairs.iter().skip(1)) {
@@ -284,7 +283,7 @@ pub(crate) fn order(copies: &Copies<'_>, findings: &mut Findings) {
 fn keeps_values(copies: &Copies<'_>) -> bool {
     let records = &copies.view.records;
     for family in copies.outputs.families() {
-        let mut values = BTreeSet::new();
+        let mut values = SortedSet::new();
         for (_, input) in copies.inputs.with(family[0].0) {
             values.insert(records[input.id].value);
         }
@@ -305,7 +304,7 @@ fn pairs<'a>(copies: &Copies<'a>) -> Vec<Pair<'a>> {
     let mut pairs = Vec::new();
     for family in copies.outputs.families() {
         // `None` for a mark that several inputs have.
-        let mut inputs: BTreeMap<Option<u64>, Option<Stored<'a>>> = BTreeMap::new();
+        let mut inputs: SortedMap<Option<u64>, Option<Stored<'a>>> = SortedMap::new();
         for (_, input) in copies.inputs.with(family[0].0) {
             // An aborted input may have been read, too.
             if !input.outcome.is_gone() {

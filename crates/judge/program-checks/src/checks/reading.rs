@@ -1,9 +1,9 @@
 //! The records that a group has declared done: those from its first position to its committed offset.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use check::StoryLine;
+use collections::{SortedMap, StableSort};
 use history::counted;
 use protocol::run_time::Time;
 use report::GroupProtocol;
@@ -114,7 +114,7 @@ fn reading<'a>(
             stretches.extend(&fetched.stretches);
         }
     }
-    stretches.sort_by_key(|stretch| stretch.at);
+    stretches.stable_sort_by_key(|stretch| stretch.at);
     let earliest = *stretches.first()?;
     // A consumer may seek before its first commit, so what it has fetched elsewhere does not count.
     let mut reached_from = None;
@@ -140,7 +140,7 @@ fn reading<'a>(
 }
 
 fn gaps(stretches: &mut [&Stretch], span: &Range<i64>) -> Vec<Range<i64>> {
-    stretches.sort_by_key(|stretch| stretch.offsets.start);
+    stretches.stable_sort_by_key(|stretch| stretch.offsets.start);
     let mut gaps = Vec::new();
     let mut next = span.start;
     for Stretch { offsets, .. } in stretches.iter() {
@@ -158,7 +158,7 @@ fn gaps(stretches: &mut [&Stretch], span: &Range<i64>) -> Vec<Range<i64>> {
 
 fn required<'a>(view: ProgramView<'a>, findings: &mut Findings, reading: &Reading<'a>) -> Vec<Stored<'a>> {
     let log = &view.traffic.logs[reading.log];
-    let mut last_of_key = BTreeMap::new();
+    let mut last_of_key = SortedMap::new();
     if log.cleaned > 0 {
         for record in view.visible(reading.log) {
             last_of_key.insert(view.records[record.id].key, record.offset);

@@ -3,10 +3,10 @@
 //! A retry looks like an equal record that is sent on purpose. So the judge first learns from the undisturbed records
 //! of a topic how often the program repeats itself.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use check::StoryLine;
+use collections::{SortedMap, StableSort};
 use history::counted;
 use protocol::run_time::Time;
 use scenario::Promise;
@@ -68,7 +68,7 @@ struct Repeats<'a> {
 }
 
 pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
-    let mut by_topic: BTreeMap<&str, Vec<&Send>> = BTreeMap::new();
+    let mut by_topic: SortedMap<&str, Vec<&Send>> = SortedMap::new();
     for send in view.own_sends() {
         by_topic.entry(view.traffic.logs[send.log].topic()).or_default().push(send);
     }
@@ -117,7 +117,7 @@ impl<'a> Repeats<'a> {
                 all.push(Attempt { id, send });
             }
         }
-        all.sort_by_key(key);
+        all.stable_sort_by_key(key);
         let mut repeats = Self { chains: Vec::new(), usual: 1, singles: 0 };
         for attempts in all.chunk_by(|one, next| key(one) == key(next)) {
             if attempts.len() == 1 {
@@ -220,7 +220,7 @@ pub(crate) fn why_failed(send: &Send) -> String {
 /// Only what one connection has carried has an order: a process may have several producers.
 fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &Repeats<'_>) {
     // The first attempt of each record that is the first copy of a chain; `None` for the other copies.
-    let mut origins: BTreeMap<RecordId, Option<Attempt<'_>>> = BTreeMap::new();
+    let mut origins: SortedMap<RecordId, Option<Attempt<'_>>> = SortedMap::new();
     for Chain { attempts, originals } in &repeats.chains {
         for attempt in attempts {
             origins.insert(attempt.id, None);
@@ -235,7 +235,7 @@ fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &
     let mut late = Vec::new();
     let mut despite = 0;
     for log in view.logs.of_topic(topic) {
-        let mut latest: BTreeMap<u64, Latest<'_>> = BTreeMap::new();
+        let mut latest: SortedMap<u64, Latest<'_>> = SortedMap::new();
         for record in view.visible(log) {
             let Some(send) = view.own_send(record.write) else { continue };
             let origin = match origins.get(&record.id) {

@@ -1,7 +1,6 @@
 //! `said-lost`: a record that the program called `accepted` is not stored, or a committed one was never called `done`.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use history::counted;
 use protocol::run_time::Time;
 use scenario::Pattern;
@@ -118,8 +117,8 @@ pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
         return;
     };
     let claims = claims(view, pattern);
-    let mut found: BTreeMap<Name<'_>, Found<'_>> = claims.iter().map(|(name, _)| (*name, Found::NeverSent)).collect();
-    let mut has_losses = BTreeMap::new();
+    let mut found: SortedMap<Name<'_>, Found<'_>> = claims.iter().map(|(name, _)| (*name, Found::NeverSent)).collect();
+    let mut has_losses = SortedMap::new();
     for send in view.own_sends() {
         let written = view.write_of(send);
         let topic = view.traffic.logs[send.log].topic();
@@ -224,9 +223,9 @@ pub(crate) fn done(
         return;
     };
     let claims = claims(view, pattern);
-    let said: BTreeSet<Name<'_>> = claims.iter().map(|(name, _)| *name).collect();
+    let said: SortedSet<Name<'_>> = claims.iter().map(|(name, _)| *name).collect();
     // By group and topic.
-    let mut read: BTreeMap<(&str, &str), Vec<Committed<'_>>> = BTreeMap::new();
+    let mut read: SortedMap<(&str, &str), Vec<Committed<'_>>> = SortedMap::new();
     let is_done = |it: &Stored<'_>| names(view, it.log, it.id, Some(it.offset)).any(|name| said.contains(&name));
     for reading in readings {
         let topic = view.traffic.logs[reading.log].topic();

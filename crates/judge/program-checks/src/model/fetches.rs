@@ -1,9 +1,9 @@
 //! What programs have fetched. A client fetches ahead, so a program may never have seen some of it.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::Str;
 use protocol::batch::Batches;
 use protocol::messages::{FetchRequest, FetchResponse, ShareFetchRequest, ShareFetchResponse};
@@ -31,7 +31,7 @@ pub(crate) struct Fetched {
     /// In order of time.
     pub stretches: Vec<Stretch>,
     /// The offset that each process will get next.
-    pub positions: BTreeMap<Process, i64>,
+    pub positions: SortedMap<Process, i64>,
     /// When it last got an offset that was higher than all before, and the offset behind that.
     pub farthest: (Time, i64),
     /// How often `farthest` has moved.
@@ -44,9 +44,9 @@ pub(crate) struct Fetched {
 #[derive(Default)]
 pub(crate) struct Fetches {
     /// By program and partition.
-    pub all: BTreeMap<(usize, LogId), Fetched>,
+    pub all: SortedMap<(usize, LogId), Fetched>,
     /// The fetch offsets by broker and session. A request of a session names only those that have changed.
-    sessions: BTreeMap<(Arc<str>, i32), BTreeMap<LogId, i64>>,
+    sessions: SortedMap<(Arc<str>, i32), SortedMap<LogId, i64>>,
 }
 
 /// The partitions that a request names, each with its fetch offset.

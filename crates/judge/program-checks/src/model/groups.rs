@@ -2,10 +2,10 @@
 //!
 //! A commit counts if its coordinator has written it to `__consumer_offsets`, whatever the response said.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use protocol::batch::Batch;
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ConsumerProtocolAssignment,
@@ -74,7 +74,7 @@ pub(crate) struct Share {
 
 #[derive(Default)]
 pub(crate) struct Group {
-    pub programs: BTreeSet<usize>,
+    pub programs: SortedSet<usize>,
     /// Whether a host that is no program's has joined it or committed for it.
     pub has_others: bool,
     pub protocol: GroupProtocol,
@@ -88,12 +88,12 @@ pub(crate) struct Group {
     /// When a commit named a higher offset than all before.
     pub advances: Vec<Time>,
     /// `None` if it is a pattern that the coordinator resolves, or if there are no members.
-    pub subscription: Option<BTreeSet<Str>>,
+    pub subscription: Option<SortedSet<Str>>,
     pub commits: Commits,
     pub refused_commits: u64,
     /// When a program last sent a request for it, and whether that was to leave.
     pub last_request: (Time, bool),
-    pub shares: BTreeMap<LogId, Share>,
+    pub shares: SortedMap<LogId, Share>,
 }
 
 /// A request or a response about groups, with the process of the client if that is a program's.
@@ -105,7 +105,7 @@ pub(crate) struct Exchange<'a> {
 }
 
 #[derive(Default)]
-pub(crate) struct Groups(pub BTreeMap<Str, Group>);
+pub(crate) struct Groups(pub SortedMap<Str, Group>);
 
 impl Groups {
     pub fn of(&self, program: usize) -> impl Iterator<Item = (&Str, &Group)> {
@@ -198,7 +198,7 @@ impl Groups {
                 if response.error_code == 0 && group.protocol != GroupProtocol::Other {
                     let assignment: ConsumerProtocolAssignment =
                         versioned::read_known(&response.assignment).unwrap_or_default();
-                    let mut given = BTreeSet::new();
+                    let mut given = SortedSet::new();
                     for topic in &assignment.assigned_partitions {
                         for partition in &topic.partitions {
                             given.extend(logs.find((&topic.topic, Uuid::ZERO), *partition));
@@ -210,7 +210,7 @@ impl Groups {
             ApiKey::ConsumerGroupHeartbeat => {
                 let request: &ConsumerGroupHeartbeatRequest = message.decode()?;
                 let response: &ConsumerGroupHeartbeatResponse = response.decode()?;
-                let mut given = BTreeSet::new();
+                let mut given = SortedSet::new();
                 for topic in &response.assignment.as_ref()?.topic_partitions {
                     for partition in &topic.partitions {
                         given.extend(logs.find((&Str::EMPTY, topic.topic_id), *partition));
@@ -317,7 +317,7 @@ impl Group {
         self.rebalance_timeout = self.rebalance_timeout.max(timeout);
     }
 
-    fn assign(&mut self, exchange: &Exchange<'_>, member: &Str, generation: Option<i32>, given: &BTreeSet<LogId>) {
+    fn assign(&mut self, exchange: &Exchange<'_>, member: &Str, generation: Option<i32>, given: &SortedSet<LogId>) {
         let member = digest(member);
         for (log, share) in &mut self.shares {
             if !given.contains(log) {

@@ -1,10 +1,10 @@
 //! The programs and their instances: which process runs, what it has said, and how it has ended.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::StoryLine;
+use collections::{SortedMap, SortedSet};
 use history::exchanges::LoadExchanges;
 use program_host::{Exit, Happening};
 use protocol::run_time::Time;
@@ -73,30 +73,30 @@ pub(crate) struct Program {
     /// The process of each of `exits`.
     pub exited: Vec<Process>,
     /// The signals by which processes have crashed when they had been asked to end.
-    pub crashes_at_stop: BTreeSet<i32>,
+    pub crashes_at_stop: SortedSet<i32>,
     pub cases: Vec<CaseRow>,
     pub standstills: Vec<Standstill>,
     /// When it first asked for a topic that did not exist, fetched, or sent a heartbeat.
     pub asked_at: Option<Time>,
     /// Why bytes that it has sent were no request.
-    pub no_requests: BTreeSet<String>,
+    pub no_requests: SortedSet<String>,
     /// How often a connection ended at once behind a request of this API and version; `None` once one was answered.
-    pub abandoned: BTreeMap<(ApiKey, i16), Option<u32>>,
-    pub created: BTreeSet<String>,
+    pub abandoned: SortedMap<(ApiKey, i16), Option<u32>>,
+    pub created: SortedSet<String>,
     /// The topics that Metadata has called unknown.
-    pub unknown_topics: BTreeSet<Str>,
+    pub unknown_topics: SortedSet<Str>,
 }
 
 #[derive(Default)]
 pub(crate) struct Instances {
     pub programs: Vec<Program>,
     pub all: Vec<Instance>,
-    pub requests: BTreeMap<Process, Requests>,
-    by_host: BTreeMap<Arc<str>, usize>,
+    pub requests: SortedMap<Process, Requests>,
+    by_host: SortedMap<Arc<str>, usize>,
     /// Faults and the ends of processes, in order of time.
     pub incidents: Vec<StoryLine>,
     /// The last incident about its host when a process ended.
-    ends: BTreeMap<Process, usize>,
+    ends: SortedMap<Process, usize>,
     /// When the world was behind the wall clock, and by how much.
     pub behind: Vec<(Time, Duration)>,
 }
@@ -119,14 +119,14 @@ impl Instances {
                 said: Vec::new(),
                 exits: Vec::new(),
                 exited: Vec::new(),
-                crashes_at_stop: BTreeSet::new(),
+                crashes_at_stop: SortedSet::new(),
                 cases: Vec::new(),
                 standstills: Vec::new(),
                 asked_at: None,
-                no_requests: BTreeSet::new(),
-                abandoned: BTreeMap::new(),
-                created: BTreeSet::new(),
-                unknown_topics: BTreeSet::new(),
+                no_requests: SortedSet::new(),
+                abandoned: SortedMap::new(),
+                created: SortedSet::new(),
+                unknown_topics: SortedSet::new(),
             });
             self.programs.len() - 1
         });

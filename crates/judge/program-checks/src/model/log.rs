@@ -3,10 +3,10 @@
 //! The log of an epoch is the log that its leader had when it was elected, and then its own batches. The log of the
 //! highest epoch is the present one.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, TopicPartition};
 
@@ -71,9 +71,9 @@ pub(crate) struct Log {
     /// With the name that tells topics of one name apart.
     pub partition: TopicPartition,
     pub writes: Vec<Write>,
-    pub epochs: BTreeMap<LeaderEpoch, Epoch>,
+    pub epochs: SortedMap<LeaderEpoch, Epoch>,
     /// The epoch of the last batch that each replica has got.
-    pub last_epochs: BTreeMap<NodeId, LeaderEpoch>,
+    pub last_epochs: SortedMap<NodeId, LeaderEpoch>,
     /// When its start moved, and where to; ascending in both.
     pub starts: Vec<(Time, i64)>,
     /// Below this offset some replica has compacted it.
@@ -91,8 +91,8 @@ impl Log {
         Self {
             partition,
             writes: Vec::new(),
-            epochs: BTreeMap::new(),
-            last_epochs: BTreeMap::new(),
+            epochs: SortedMap::new(),
+            last_epochs: SortedMap::new(),
             starts: Vec::new(),
             cleaned: 0,
             is_deleted: false,
@@ -158,7 +158,7 @@ impl Log {
 
     /// The batches of the present log that end above `from`, in order and without markers.
     pub fn tail(&self, from: i64) -> Vec<(usize, BatchOutcome)> {
-        let mut markers = BTreeMap::new();
+        let mut markers = SortedMap::new();
         let mut tail = Vec::new();
         for index in self.backwards(self.epochs.keys().next_back().copied(), i64::MAX) {
             let Write { offsets, at, kind, .. } = &self.writes[index];

@@ -1,8 +1,9 @@
 //! The logs of all partitions, and the names and ids by which clients mean them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet};
 use history::topics::name_of;
 use protocol::run_time::Time;
 use protocol::{NodeId, Str, TopicPartition, Uuid};
@@ -21,9 +22,9 @@ pub(crate) type Topic<'a> = (&'a Str, Uuid);
 pub(crate) struct Logs {
     pub all: Vec<Log>,
     /// The names of the topics that are known to be compacted.
-    pub compacted: BTreeSet<String>,
-    ids: BTreeMap<TopicPartition, LogId>,
-    by_id: BTreeMap<Uuid, Str>,
+    pub compacted: SortedSet<String>,
+    ids: SortedMap<TopicPartition, LogId>,
+    by_id: SortedMap<Uuid, Str>,
     /// The last topic of each name.
     by_name: BTreeMap<Str, Str>,
 }

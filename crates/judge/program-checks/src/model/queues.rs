@@ -1,8 +1,8 @@
 //! The share groups of programs: what their members acknowledge, and what the share coordinators have stored of that.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use protocol::messages as m;
 use protocol::run_time::Time;
 use protocol::{ApiKey, Str, Uuid};
@@ -46,28 +46,28 @@ pub(crate) struct QueuePartition {
     /// The group needs no record below.
     pub start: i64,
     /// By offset.
-    pub records: BTreeMap<i64, Delivered>,
+    pub records: SortedMap<i64, Delivered>,
 }
 
 /// What one program has done in a share group. Each time is that of the last such request.
 #[derive(Default)]
 pub(crate) struct Membership {
-    pub subscription: BTreeSet<Str>,
+    pub subscription: SortedSet<Str>,
     pub fetched_at: Time,
     pub acknowledged_at: Option<Time>,
 }
 
 #[derive(Default)]
 pub(crate) struct Queue {
-    pub programs: BTreeMap<usize, Membership>,
-    pub partitions: BTreeMap<LogId, QueuePartition>,
+    pub programs: SortedMap<usize, Membership>,
+    pub partitions: SortedMap<LogId, QueuePartition>,
     /// Those of its last delivery.
     pub limits: Option<ShareLimits>,
 }
 
 #[derive(Default)]
 pub(crate) struct Queues {
-    all: BTreeMap<Str, Queue>,
+    all: SortedMap<Str, Queue>,
     /// The session timeout that the cluster gives to share groups.
     pub session: Duration,
 }

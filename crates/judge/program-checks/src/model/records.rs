@@ -1,8 +1,8 @@
 //! The digests of records. They are all that is kept of a record, so memory does not grow with its size.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use collections::SortedMap;
 use protocol::batch::Batch;
 use scenario::{Avro, Identity};
 
@@ -54,14 +54,14 @@ const SAMPLES_MAX: usize = 2_000;
 const SAMPLED_TOPICS_MAX: usize = 32;
 
 /// The digests of all parts of a record.
-pub(crate) type Sample = BTreeMap<Identity, u64>;
+pub(crate) type Sample = SortedMap<Identity, u64>;
 
 #[derive(Default)]
 pub(crate) struct Records {
     /// The first records of each topic. `None` unless it is to be found out what a program copies.
-    pub samples: Option<BTreeMap<String, BTreeMap<RecordId, Sample>>>,
+    pub samples: Option<SortedMap<String, SortedMap<RecordId, Sample>>>,
     /// By topic.
-    pub schemas: BTreeMap<String, Avro>,
+    pub schemas: SortedMap<String, Avro>,
     all: Vec<Digest>,
     fields: Vec<Field>,
 }
@@ -123,7 +123,7 @@ impl Records {
     pub fn truncate(&mut self, first: RecordId) {
         assert!(first <= self.all.len(), "only records that were added are taken back");
         self.all.truncate(first);
-        for of_topic in self.samples.iter_mut().flat_map(BTreeMap::values_mut) {
+        for of_topic in self.samples.iter_mut().flat_map(SortedMap::values_mut) {
             of_topic.split_off(&first);
         }
         for field in &mut self.fields {

@@ -1,8 +1,8 @@
 //! How the requests of each process have ended: the last ones, those that wait, and the errors that stand.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::run_time::Time;
 use protocol::{ApiKey, ErrorCode};
 use runtime::WireMessage;
@@ -68,7 +68,7 @@ pub(crate) struct OfApi {
 /// The requests of one process.
 #[derive(Default)]
 pub(crate) struct Requests {
-    pub by_api: BTreeMap<ApiKey, OfApi>,
+    pub by_api: SortedMap<ApiKey, OfApi>,
     /// Those that no later success has made up for, in order of time.
     pub unanswered: Vec<Request>,
     pub errors: Vec<StandingError>,

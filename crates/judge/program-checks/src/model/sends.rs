@@ -1,9 +1,9 @@
 //! The batches that programs have sent, each with what a leader wrote of it and the response that arrived.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet};
 use protocol::batch::Batches;
 use protocol::messages::{EndTxnRequest, EndTxnResponse, ProduceRequest, ProduceResponse};
 use protocol::run_time::Time;
@@ -60,14 +60,14 @@ pub(crate) struct Sends {
     /// In order of time.
     pub all: Vec<Send>,
     /// The sends of each request whose last step is still to come.
-    open: BTreeMap<RequestKey, Range<usize>>,
+    open: SortedMap<RequestKey, Range<usize>>,
     /// The sends that a broker has read and has neither written nor answered.
-    arrived: BTreeMap<(Arc<str>, LogId), Vec<usize>>,
-    producers: BTreeMap<i64, Producer>,
+    arrived: SortedMap<(Arc<str>, LogId), Vec<usize>>,
+    producers: SortedMap<i64, Producer>,
     /// By program, each with the time of its last use.
-    pub transactional_ids: BTreeMap<(usize, Str), Time>,
+    pub transactional_ids: SortedMap<(usize, Str), Time>,
     /// The programs of which a late request has acted on the next transaction. Version 1 of transactions allows that.
-    pub crossed: BTreeSet<usize>,
+    pub crossed: SortedSet<usize>,
 }
 
 /// Tells a request from all others, even if a client repeats a correlation id.

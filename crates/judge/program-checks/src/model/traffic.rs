@@ -1,9 +1,9 @@
 //! Takes the events, facts and notes of a run, and passes each to the part of the model that it is about.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::exchanges::LoadExchanges;
 use program_host::Happening;
 use protocol::batch::{Batch, ControlRecord, ControlType};
@@ -41,9 +41,9 @@ pub struct Traffic {
     pub(crate) groups: Groups,
     pub(crate) queues: Queues,
     /// The partition of `__transaction_state` that has the records of each transactional id.
-    pub transactions: BTreeMap<Str, TopicPartition>,
+    pub transactions: SortedMap<Str, TopicPartition>,
     /// The longest timeout for which a program has asked with each of its transactional ids.
-    pub transaction_timeouts: BTreeMap<Str, Duration>,
+    pub transaction_timeouts: SortedMap<Str, Duration>,
 }
 
 impl Traffic {

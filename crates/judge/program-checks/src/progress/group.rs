@@ -1,9 +1,9 @@
 //! Whether the lag of a group falls after the faults.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use check::Violation;
+use collections::{SortedMap, SortedSet, StableSort};
 use history::counted;
 use protocol::run_time::Time;
 use report::{Commits, GroupProtocol};
@@ -34,13 +34,13 @@ struct Backlog {
     /// The sum over its partitions of what a commit usually adds.
     step: i64,
     /// When commits moved an offset on.
-    commit_times: BTreeSet<Time>,
+    commit_times: SortedSet<Time>,
     /// When it last got records that it had never got.
     fetched_at: Time,
     /// Until when a transaction from before the wait held it up.
     blocked_until: Time,
     /// Each partition with a backlog, and the offset at which that begins.
-    firsts: BTreeMap<LogId, i64>,
+    firsts: SortedMap<LogId, i64>,
     jump: Option<Jump>,
 }
 
@@ -148,7 +148,7 @@ impl Backlog {
 }
 
 fn median<T: Ord + Copy + Default>(mut values: Vec<T>) -> T {
-    values.sort_unstable();
+    values.stable_sort();
     values.get(values.len() / 2).copied().unwrap_or_default()
 }
 

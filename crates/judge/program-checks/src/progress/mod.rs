@@ -10,6 +10,7 @@ mod writer;
 
 use std::time::Duration;
 
+use collections::StableSort;
 use protocol::run_time::Time;
 use protocol::topics::OFFSETS_TOPIC;
 use report::CaseEnd;
@@ -124,7 +125,7 @@ fn judge_standstill(view: ProgramView<'_>, findings: &mut Findings, Standstill {
     let mut lines = view.with_incidents(vec![line(*since, "", "the other brokers lead and coordinate")]);
     lines.extend_from_slice(story);
     lines.push(line(*until, "", "the broker starts again, and later the program catches up"));
-    lines.sort_by_key(|line| line.at_ns);
+    lines.stable_sort_by_key(|line| line.at_ns);
     let cure = "It waits for a broker that is down. After a lost connection, ask again who leads and who coordinates.";
     findings.report(SLUG, Evidence { claim, count: 1, at: *since, story: lines }.cure(cure));
 }

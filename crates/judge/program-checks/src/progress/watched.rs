@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use check::{StoryLine, Violation};
+use collections::StableSort;
 use protocol::run_time::Time;
 
 use crate::last_requests;
@@ -67,7 +68,7 @@ impl Watched<'_> {
         story.extend(next.cloned());
         story.push(line(self.wait.since, "", "all faults have ended, and the cluster is whole"));
         story.extend(last_requests::of_program(self.view));
-        story.sort_by_key(|line| line.at_ns);
+        story.stable_sort_by_key(|line| line.at_ns);
         Evidence { claim, count: 1, at, story }
     }
 }

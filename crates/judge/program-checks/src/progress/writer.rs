@@ -1,8 +1,8 @@
 //! Whether a program that only writes goes on after the faults.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::run_time::{Time, nanos};
 use protocol::{ApiKey, ErrorCode};
 
@@ -97,7 +97,7 @@ fn is_within_transaction(view: ProgramView<'_>, last: &Send) -> bool {
 /// A writer that goes on may still be refused by one partition.
 fn of_partitions(Watched { view, wait, is_due }: Watched<'_>) -> State {
     // For each partition: how many sends have been refused since its last acknowledgement, and the last of them.
-    let mut refused = BTreeMap::new();
+    let mut refused = SortedMap::new();
     for send in view.own_sends() {
         if send.response.is_none() || !view.instances.is_present(send.by) {
             continue;
@@ -121,7 +121,7 @@ fn of_partitions(Watched { view, wait, is_due }: Watched<'_>) -> State {
 /// The first send that the last process has given up, unless it has shown since that it goes on after that.
 fn stopped_by<'a>(view: ProgramView<'a>, last: &Send) -> Option<&'a Send> {
     let sends = || view.own_sends().filter(|send| send.by == last.by);
-    let mut given_up = BTreeMap::new();
+    let mut given_up = SortedMap::new();
     for send in sends() {
         for id in send.records.clone() {
             let content = view.records[id].content;

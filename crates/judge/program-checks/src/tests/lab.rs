@@ -1,9 +1,9 @@
 //! A made-up run: one partition of each topic, led by one broker after the other, and the hosts `app-1` and `app-2`.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use check::{Judgement, Violation};
+use collections::SortedMap;
 use program_host::{Exit, Happening};
 use protocol::batch::{Batch, BatchBuilder, Codec, ControlRecord};
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -56,7 +56,7 @@ pub(super) struct Lab {
     pub generation: i32,
     standing: Option<Standing>,
     /// The epoch and the end of each log.
-    ends: BTreeMap<&'static str, (i32, i64)>,
+    ends: SortedMap<&'static str, (i32, i64)>,
     batches: Vec<(&'static str, Batch)>,
 }
 

@@ -6,6 +6,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 use std::sync::{Arc, mpsc};
 
+use collections::SortedMap;
 use program_host::Input;
 use serde_json::Value;
 use sim::control::{Error, ErrorKind, Request};
@@ -27,7 +28,7 @@ pub struct Link {
     commands: mpsc::Receiver<Command>,
     wake: UnixStream,
     last_id: u64,
-    waiting: BTreeMap<u64, oneshot::Sender<Reply>>,
+    waiting: SortedMap<u64, oneshot::Sender<Reply>>,
 }
 
 /// The end on other threads. A byte on `wake` ends the `poll` of the gateway.
@@ -42,7 +43,7 @@ pub fn pair() -> io::Result<(Link, CommandSender)> {
     wake_reader.set_nonblocking(true)?;
     wake_writer.set_nonblocking(true)?;
     let (sender, commands) = mpsc::channel();
-    let link = Link { commands, wake: wake_reader, last_id: 0, waiting: BTreeMap::new() };
+    let link = Link { commands, wake: wake_reader, last_id: 0, waiting: SortedMap::new() };
     Ok((link, CommandSender { commands: sender, wake: Arc::new(wake_writer) }))
 }
 

@@ -1,11 +1,11 @@
 //! Makes the clients of a generator from the loads of a scenario.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use check::runs::Writer;
 use client::{Acks, ClassicAssignor, ClientConfig, partition_of_key};
+use collections::SortedMap;
 use history::ClientId;
 use history::counts::{Counts, LoadCounts, ReaderCounts};
 use protocol::TopicPartition;
@@ -46,7 +46,7 @@ struct Maker<'a> {
     partitions: Vec<TopicPartition>,
     pool: Pool,
     /// To find one takes long, and the clock of the phases runs already.
-    random_shares: BTreeMap<Compressed, u64>,
+    random_shares: SortedMap<Compressed, u64>,
     counts: Counts,
     sources: Vec<Source>,
     writers: Vec<Writer>,
@@ -67,7 +67,7 @@ pub(super) fn make(env: &Env, loads: Loads<'_>) -> Clients {
         loads,
         partitions: setup.partitions().collect(),
         pool: Pool::new(loads.scenario.loads.iter().map(largest_value).max().unwrap_or(0)),
-        random_shares: BTreeMap::new(),
+        random_shares: SortedMap::new(),
         counts: Counts::default(),
         sources: Vec::new(),
         writers: Vec::new(),
@@ -234,7 +234,7 @@ impl Maker<'_> {
         });
         for client in 0..load.clients {
             let mut config = self.config(load, client);
-            let mut logs: BTreeMap<_, _> =
+            let mut logs: SortedMap<_, _> =
                 self.logs_of(topic).into_iter().map(|log| (self.partitions[log].clone(), log)).collect();
             match load.group() {
                 Some(group) => config = in_group(config, group),
@@ -250,7 +250,7 @@ impl Maker<'_> {
                 version: shape.api_version,
                 assignor: load.group().map_or(ClassicAssignor::Range, classic_assignor),
                 handling: shape.handling.clone(),
-                readings: BTreeMap::new(),
+                readings: SortedMap::new(),
             });
         }
     }

@@ -21,12 +21,12 @@ mod unread;
 mod values;
 mod writer;
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use check::runs::Observed;
 use client::ClientConfig;
+use collections::SortedMap;
 use history::counts::{BIN_NS, Counts, Span, Step, slot};
 use protocol::{Monotonic, TopicPartition};
 use runtime::os::OwnThread;
@@ -202,7 +202,7 @@ impl Generator {
     /// The acknowledged records that the slowest reader of each topic has still to read.
     pub fn lag(&self) -> u64 {
         let tally = self.0.shared.tally();
-        let mut by_topic = BTreeMap::new();
+        let mut by_topic = SortedMap::new();
         for (reader, (_, lag)) in tally.counts.readers.iter().zip(tally.lags()) {
             by_topic.entry(&reader.topic).and_modify(|most: &mut u64| *most = lag.max(*most)).or_insert(lag);
         }
@@ -215,7 +215,7 @@ impl Generator {
     }
 
     /// How many records the log of each partition should have, if one of them was sent with acks=0.
-    pub fn expected_records(&self) -> BTreeMap<TopicPartition, u64> {
+    pub fn expected_records(&self) -> SortedMap<TopicPartition, u64> {
         self.0.shared.tally().expected_records()
     }
 

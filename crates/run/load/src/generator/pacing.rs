@@ -1,7 +1,6 @@
 //! Decides when a producer's records become a batch, and for which partition. Nothing here waits.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
@@ -93,9 +92,9 @@ pub(super) struct Pacing {
     /// The stream that has had the last batch of a closed loop.
     turn: usize,
     /// When to look at each stream.
-    agenda: BTreeSet<(u64, usize)>,
+    agenda: SortedSet<(u64, usize)>,
     /// The batches without an outcome, by their tags.
-    outstanding: BTreeMap<u64, Batch>,
+    outstanding: SortedMap<u64, Batch>,
     tags: u64,
     buffered: usize,
     /// Since when the buffer has had room.
@@ -124,7 +123,7 @@ impl Pacing {
                 .then(|| Sticky { partition: rng.random_range(0..partitions), records: 0 }),
             agenda: (0..streams.len()).map(|stream| (0, stream)).collect(),
             streams: streams.into_iter().map(|stream| (stream, 0)).collect(),
-            outstanding: BTreeMap::new(),
+            outstanding: SortedMap::new(),
             turn: first_writer as usize / partitions,
             tags: 0,
             buffered: 0,

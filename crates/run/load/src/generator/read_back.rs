@@ -1,11 +1,11 @@
 //! Follows the starts of the logs, and reads them as runs: in the end, and for a watch also on the way.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::runs::{Log, Observed};
 use client::{Admin, ClientConfig, Consumer, ConsumerEvent, OffsetSpec, Start};
+use collections::{SortedMap, SortedSet};
 use protocol::batch::Record;
 use protocol::{ErrorCode, Monotonic, Offset, Str, TopicPartition};
 use runtime::Env;
@@ -30,7 +30,7 @@ struct Reading {
     acked_end: u64,
 }
 
-type Logs = BTreeMap<TopicPartition, Reading>;
+type Logs = SortedMap<TopicPartition, Reading>;
 
 impl Reading {
     fn of(tally: &Tally, index: usize) -> Self {
@@ -51,7 +51,7 @@ impl Reading {
 /// Notes the starts of the logs whose retention may act, so that a record is judged by its age when it was deleted.
 pub(super) async fn follow_starts(env: Env, shared: Arc<Shared>, config: ClientConfig) {
     let shrinking = |(index, log): (usize, &Log)| log.retention.may_act().then(|| (log.partition.clone(), index));
-    let logs: BTreeMap<_, _> = shared.tally().seen.logs.iter().enumerate().filter_map(shrinking).collect();
+    let logs: SortedMap<_, _> = shared.tally().seen.logs.iter().enumerate().filter_map(shrinking).collect();
     let asked: Vec<_> = logs.keys().map(|partition| (partition.clone(), OffsetSpec::Earliest)).collect();
     let admin = Admin::new(&env, config);
     while !asked.is_empty() {
@@ -144,11 +144,11 @@ async fn bounds(
     shared: &Shared,
     logs: &Logs,
     deadline: Monotonic,
-) -> BTreeMap<TopicPartition, (Offset, Offset)> {
+) -> SortedMap<TopicPartition, (Offset, Offset)> {
     let env = admin.cluster().env();
     let partitions: Vec<TopicPartition> = logs.keys().cloned().collect();
     // The high watermark may still be on its way to the last record that was acknowledged, or was read.
-    let mut needed = BTreeMap::new();
+    let mut needed = SortedMap::new();
     for (partition, Reading { index, acked_end, .. }) in logs {
         let read_end = shared.tally().positions(*index).map(|(_, position)| position).max().unwrap_or(0);
         needed.insert(partition, read_end.max(*acked_end) as i64);
@@ -174,10 +174,10 @@ async fn bounds(
 async fn add_vanished(
     admin: &Admin,
     partitions: &[TopicPartition],
-    known: &mut BTreeMap<TopicPartition, (Offset, Offset)>,
+    known: &mut SortedMap<TopicPartition, (Offset, Offset)>,
 ) {
     let missing = partitions.iter().filter(|partition| !known.contains_key(partition));
-    let topics: BTreeSet<Str> = missing.map(|partition| partition.topic.clone()).collect();
+    let topics: SortedSet<Str> = missing.map(|partition| partition.topic.clone()).collect();
     if topics.is_empty() {
         return;
     }
@@ -200,7 +200,7 @@ async fn read_on(
     each: &(dyn Fn(usize, &[Record]) + Sync),
 ) {
     let env = admin.cluster().env();
-    let mut unread_ends = BTreeMap::new();
+    let mut unread_ends = SortedMap::new();
     let mut starts = Vec::new();
     for (partition, (Offset(start), Offset(end))) in bounds(admin, shared, logs, deadline).await {
         let (Some(reading), Ok(start), Ok(end)) = (logs.get_mut(&partition), u64::try_from(start), u64::try_from(end))

@@ -1,11 +1,11 @@
 //! The task of a consumer: it verifies what it reads, and counts it a fetch at a time.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::runs::Reading;
 use client::{ClassicAssignor, ClientConfig, Consumer, ConsumerEvent, GroupConsumer, GroupEvent, Start};
+use collections::SortedMap;
 use history::{ClientId, GroupAct, GroupStep};
 use protocol::{Str, TopicPartition};
 use runtime::Env;
@@ -23,14 +23,14 @@ pub(super) struct Consuming {
     pub reader: usize,
     pub topic: Str,
     /// The partitions that it may read, each with the index of its log.
-    pub logs: BTreeMap<TopicPartition, usize>,
+    pub logs: SortedMap<TopicPartition, usize>,
     pub config: ClientConfig,
     pub is_like_java: bool,
     pub version: Option<i16>,
     pub assignor: ClassicAssignor,
     pub handling: Handling,
     /// By log: the index of the reading that its next records continue.
-    pub readings: BTreeMap<usize, usize>,
+    pub readings: SortedMap<usize, usize>,
 }
 
 impl Consuming {

@@ -1,8 +1,7 @@
 //! What a tally counts by time. It is all that grows with the length of a run, so a watch takes it out in pieces, keeps
 //! those on a disk, and gives their sum back in the end. Times count from the origin.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::counts::{BIN_NS, BinCounts, Counts, Histogram, slot};
 use protocol::run_time::SECOND;
 use serde::{Deserialize, Serialize};
@@ -12,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub struct Series {
     /// By load that writes.
     pub(super) loads: Vec<LoadSeries>,
-    pub(super) busiest: BTreeMap<usize, u64>,
+    pub(super) busiest: SortedMap<usize, u64>,
     /// In order of time.
     pub(super) lags: Vec<LagSample>,
     /// Only in a piece. By the index of the log.
@@ -21,12 +20,12 @@ pub struct Series {
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct LoadSeries {
-    pub bins: BTreeMap<usize, BinCounts>,
-    pub latency: BTreeMap<usize, Histogram<2>>,
-    pub e2e: BTreeMap<usize, Histogram<2>>,
-    pub refused: BTreeMap<i16, BTreeMap<usize, u64>>,
+    pub bins: SortedMap<usize, BinCounts>,
+    pub latency: SortedMap<usize, Histogram<2>>,
+    pub e2e: SortedMap<usize, Histogram<2>>,
+    pub refused: SortedMap<i16, SortedMap<usize, u64>>,
     /// By reader: the records of each bin that have an end-to-end latency.
-    pub arrivals: BTreeMap<usize, BTreeMap<usize, u64>>,
+    pub arrivals: SortedMap<usize, SortedMap<usize, u64>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -119,13 +118,13 @@ impl LoadSeries {
     }
 }
 
-pub(super) fn add_by_bin(all: &mut Vec<u64>, by_bin: &BTreeMap<usize, u64>) {
+pub(super) fn add_by_bin(all: &mut Vec<u64>, by_bin: &SortedMap<usize, u64>) {
     for (bin, count) in by_bin {
         *slot(all, *bin) += count;
     }
 }
 
-fn add_nested<K: Ord>(own: &mut BTreeMap<K, BTreeMap<usize, u64>>, others: BTreeMap<K, BTreeMap<usize, u64>>) {
+fn add_nested<K: Ord>(own: &mut SortedMap<K, SortedMap<usize, u64>>, others: SortedMap<K, SortedMap<usize, u64>>) {
     for (key, by_bin) in others {
         let own = own.entry(key).or_default();
         for (bin, count) in by_bin {

@@ -1,9 +1,8 @@
 //! Counts what the generator's clients report, a batch or a fetch at a time. Times count from the origin.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use check::runs::{Log, Observed, Run};
 use client::{Outcome, SendError};
+use collections::{SortedMap, SortedSet};
 use history::counts::{BIN_NS, BinCounts, Counts, OUTAGE_NS, PartitionGaps, SpanCounts, slot};
 use protocol::TopicPartition;
 use protocol::run_time::SECOND;
@@ -43,7 +42,7 @@ struct Partition {
     /// The log start, as far as it was seen.
     start: u64,
     /// By writer without acks=all: the offset of its last acknowledged batch.
-    last_offsets: BTreeMap<u32, u64>,
+    last_offsets: SortedMap<u32, u64>,
     acked: u64,
     acked_at: u64,
     /// The records of all attempts.
@@ -51,7 +50,7 @@ struct Partition {
     /// The [`Batch::bytes`] of all attempts, and of the acknowledged batches.
     sent_bytes: u64,
     acked_bytes: u64,
-    waiting: BTreeSet<Waiting>,
+    waiting: SortedSet<Waiting>,
     /// Since the last acknowledgement: the first intended time of a record that has failed, and the last failure.
     failures: Option<(u64, u64)>,
     gaps: Vec<(u64, u64)>,
@@ -74,7 +73,7 @@ pub(super) struct Tally {
     pub seen: Observed,
     partitions: Vec<Partition>,
     /// By writer.
-    unanswered: BTreeMap<u32, Unanswered>,
+    unanswered: SortedMap<u32, Unanswered>,
     /// The bytes of the values that were given to producers.
     pub bytes: u64,
     /// When the counting ended.
@@ -95,7 +94,7 @@ impl Tally {
         Self {
             partitions: partitions.iter().map(state).collect(),
             series: Series::default(),
-            unanswered: BTreeMap::new(),
+            unanswered: SortedMap::new(),
             counts,
             seen,
             bytes: 0,
@@ -312,8 +311,8 @@ impl Tally {
     }
 
     /// The records that were acknowledged or sent with acks=0, for each partition that has one of the latter.
-    pub(super) fn expected_records(&self) -> BTreeMap<TopicPartition, u64> {
-        let mut expected = BTreeMap::new();
+    pub(super) fn expected_records(&self) -> SortedMap<TopicPartition, u64> {
+        let mut expected = SortedMap::new();
         for writer in self.unanswered.keys() {
             let log = self.seen.writers[*writer as usize].log;
             expected.insert(self.seen.logs[log].partition.clone(), self.partitions[log].acked);

@@ -1,8 +1,7 @@
 //! Counts what became of the records with acks=0. They have no offsets, so only the read-back can tell.
 
-use std::collections::BTreeMap;
-
 use check::runs::Observed;
+use collections::SortedMap;
 use history::counts::Counts;
 
 /// What one writer has sent with acks=0.
@@ -14,11 +13,11 @@ pub(super) struct Unanswered {
 
 /// `sent` is by writer. A record that is missing counts as deleted, and not as lost, as long as its log has offsets
 /// below its start that no other record has taken.
-pub(super) fn count(sent: &BTreeMap<u32, Unanswered>, seen: &Observed, counts: &mut Counts) {
+pub(super) fn count(sent: &SortedMap<u32, Unanswered>, seen: &Observed, counts: &mut Counts) {
     if sent.is_empty() {
         return;
     }
-    let mut found: BTreeMap<u32, u64> = BTreeMap::new();
+    let mut found: SortedMap<u32, u64> = SortedMap::new();
     for run in seen.logs.iter().flat_map(|log| &log.runs) {
         *found.entry(run.writer()).or_default() += run.count();
     }
@@ -61,7 +60,7 @@ mod tests {
             seen.writers.push(Writer::default());
             let mut counts = Counts::default();
             counts.loads.push(LoadCounts::default());
-            count(&BTreeMap::from([(0, Unanswered { load: 0, records: 10 })]), &seen, &mut counts);
+            count(&SortedMap::from([(0, Unanswered { load: 0, records: 10 })]), &seen, &mut counts);
             (counts.loads[0].in_logs, counts.lost)
         };
         assert_eq!(counted(0, 10, true), (Some(10), 0));

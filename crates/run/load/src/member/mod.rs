@@ -4,10 +4,10 @@
 
 mod work;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{ClassicAssignor, ClientConfig, CommitOutcome, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
+use collections::SortedMap;
 use history::{ClientId, GroupAct, GroupInfo, GroupStep, IncidentKind, Input, Reset};
 use instrument::{Timer, TimerKind};
 use protocol::batch::Record;
@@ -95,12 +95,12 @@ pub struct Member {
     noted: Monotonic,
     /// The number in the history under which each partition is read. It changes whenever reading begins anew, so that
     /// what is read again after a rebalance is no step back.
-    reads_as: BTreeMap<TopicPartition, u16>,
+    reads_as: SortedMap<TopicPartition, u16>,
     /// In a pipeline: the records that are not copied yet.
     uncopied: Vec<Uncopied>,
     /// The positions that were out of range. A broker that has forgotten the start of its log resets a pipeline to
     /// records that are copied already.
-    reset_at: BTreeMap<TopicPartition, Offset>,
+    reset_at: SortedMap<TopicPartition, Offset>,
 }
 
 const DENIALS: [ErrorCode; 2] = [ErrorCode::GroupAuthorizationFailed, ErrorCode::TopicAuthorizationFailed];
@@ -118,9 +118,9 @@ impl Member {
             dead_letters: None,
             is_pipeline: false,
             noted: Monotonic::default(),
-            reads_as: BTreeMap::new(),
+            reads_as: SortedMap::new(),
             uncopied: Vec::new(),
-            reset_at: BTreeMap::new(),
+            reset_at: SortedMap::new(),
         }
     }
 
@@ -268,7 +268,7 @@ impl Member {
         let membership = member.membership()?;
         pipeline.get_ready().await;
         let inputs: Vec<_> = self.uncopied.iter().map(|it| (it.input, it.read_at)).collect();
-        let mut ends = BTreeMap::new();
+        let mut ends = SortedMap::new();
         ends.extend(self.uncopied.iter().map(|it| (it.partition.clone(), it.input.offset.plus(1))));
         let ends = Vec::from_iter(ends);
         let sent = Time(env.mono().0);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use client::{ConsumerEvent, GroupConsumer};
+use collections::StableSort;
 use history::{ClientId, GroupAct, IncidentKind, SendOutcome};
 use instrument::{Timer, TimerKind};
 use protocol::batch::Record;
@@ -93,7 +94,7 @@ impl Working<'_> {
         for (job, after) in jobs.iter_mut().zip(done_after(&tasks, threads.count, threads.order)) {
             job.done_at = began + after;
         }
-        jobs.sort_by_key(|job| job.done_at);
+        jobs.stable_sort_by_key(|job| job.done_at);
         for job in &jobs {
             self.finish(job).await?;
         }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use client::{Acknowledge, Acquired, ClientConfig, ShareConsumer, ShareEvent};
+use collections::StableSort;
 use history::{ClientId, QueueAct};
 use protocol::batch::Record;
 use protocol::run_time::Time;
@@ -127,7 +128,7 @@ impl QueueMember {
         for (job, after) in jobs.iter_mut().zip(times) {
             job.done_at = began + after;
         }
-        jobs.sort_by_key(|job| job.done_at);
+        jobs.stable_sort_by_key(|job| job.done_at);
         jobs
     }
 

@@ -1,7 +1,6 @@
 //! What the run tells its clients: to pause, to rest and to end.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use history::ClientId;
 use protocol::run_time::Time;
 
@@ -21,7 +20,7 @@ impl Recorder {
     }
 
     /// Makes exactly these clients rest.
-    pub fn set_resting(&self, clients: BTreeSet<ClientId>) {
+    pub fn set_resting(&self, clients: SortedSet<ClientId>) {
         self.with(|state| state.resting = clients);
     }
 

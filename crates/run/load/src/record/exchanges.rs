@@ -1,9 +1,9 @@
 //! The meters of the loads' connections. Each load has one lock, which a response takes once.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::exchanges::{Exchanges, LoadExchanges, Trouble};
 use protocol::run_time::Time;
 use protocol::{ApiKey, Monotonic, Remarks};
@@ -16,7 +16,7 @@ use crate::record::state::Recorder;
 impl Recorder {
     /// Those of the loads that write and read. Unusual clients have none, since they provoke errors on purpose.
     pub(crate) fn meters(&self, scenario: &Scenario) -> Arc<dyn Meters> {
-        let mut by_client = BTreeMap::new();
+        let mut by_client = SortedMap::new();
         for load in &scenario.loads {
             if matches!(load.work, Work::Produce(_) | Work::Consume { .. }) {
                 let name = &load.name.value;
@@ -48,7 +48,7 @@ impl Recorder {
 
 struct LoadMeters {
     /// By `client.id`: the counts of its load.
-    by_client: BTreeMap<String, Arc<Mutex<LoadExchanges>>>,
+    by_client: SortedMap<String, Arc<Mutex<LoadExchanges>>>,
 }
 
 impl Meters for LoadMeters {

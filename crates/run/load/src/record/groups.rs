@@ -1,9 +1,9 @@
 //! What the members of groups do, and whether their groups are whole.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use check::Reason;
+use collections::{SortedMap, SortedSet};
 use history::{ClientId, CommitOutcome, GroupAct, GroupStep, History, PartitionIndex};
 use protocol::ErrorCode;
 use protocol::run_time::Time;
@@ -69,7 +69,7 @@ impl Recorder {
 
     /// Whether every partition of each group has an owner, and every member has been heard lately.
     pub fn are_groups_whole(&self, now_ns: u64) -> bool {
-        self.are_groups_whole_without(Time(now_ns), &BTreeMap::new())
+        self.are_groups_whole_without(Time(now_ns), &SortedMap::new())
     }
 
     /// The same without the members that the rights or settings of the cluster keep out. Waiting does not help them.
@@ -79,10 +79,10 @@ impl Recorder {
     }
 
     /// The groups whose members were refused for want of a right on the group, and never got an assignment.
-    pub fn denied_groups(&self) -> BTreeSet<String> {
+    pub fn denied_groups(&self) -> SortedSet<String> {
         self.with(|state| {
-            let mut denied = BTreeSet::new();
-            let mut admitted = BTreeSet::new();
+            let mut denied = SortedSet::new();
+            let mut admitted = SortedSet::new();
             for step in &state.history.groups {
                 let Some(group) = state.history.group_of(step.load) else { continue };
                 if step.what == GroupAct::Failed(ErrorCode::GroupAuthorizationFailed.code()) {
@@ -95,7 +95,7 @@ impl Recorder {
         })
     }
 
-    fn are_groups_whole_without(&self, now: Time, refused: &BTreeMap<ClientId, Time>) -> bool {
+    fn are_groups_whole_without(&self, now: Time, refused: &SortedMap<ClientId, Time>) -> bool {
         self.with(|state| {
             let History { loads, partitions, .. } = &state.history;
             // By load.

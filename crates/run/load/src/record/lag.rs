@@ -1,7 +1,6 @@
 //! The lag during the run, from the ends of partitions and the positions of readers.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::Latest;
 use history::topics::name_of;
 use protocol::{Offset, TopicPartition};
@@ -46,7 +45,7 @@ impl Recorder {
     pub fn lag(&self) -> u64 {
         self.with(|state| {
             let has_acks_0 = state.has_acks_0.contains(&true);
-            let mut slowest: BTreeMap<&str, u64> = BTreeMap::new();
+            let mut slowest: SortedMap<&str, u64> = SortedMap::new();
             for (index, (load, positions)) in state.history.loads.iter().zip(&state.positions).enumerate() {
                 if load.produces || state.reads_as[index] != index {
                     continue;

@@ -1,8 +1,8 @@
 //! How far each share group has come during the run.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
@@ -10,19 +10,19 @@ use protocol::{Offset, TopicPartition};
 #[derive(Debug, Default)]
 pub(super) struct QueueState {
     /// By load.
-    pub group_of: BTreeMap<u16, u16>,
+    pub group_of: SortedMap<u16, u16>,
     /// By group and partition.
-    partitions: BTreeMap<(u16, u32), Progress>,
+    partitions: SortedMap<(u16, u32), Progress>,
     /// By partition: the last high watermark that a client was given.
-    pub ends: BTreeMap<u32, Offset>,
+    pub ends: SortedMap<u32, Offset>,
     /// By group: the last report of its coordinator.
-    pub reports: BTreeMap<u16, LagReport>,
+    pub reports: SortedMap<u16, LagReport>,
 }
 
 #[derive(Debug)]
 pub(super) struct LagReport {
     pub asked_at: Time,
-    pub lags: BTreeMap<TopicPartition, i64>,
+    pub lags: SortedMap<TopicPartition, i64>,
 }
 
 /// That of one group in one partition.
@@ -31,9 +31,9 @@ pub(super) struct Progress {
     /// Nothing below it is still to be done.
     start: Offset,
     /// The offsets from there on that a member has finished.
-    finished: BTreeSet<Offset>,
+    finished: SortedSet<Offset>,
     /// The other offsets from there on of which a producer knows.
-    waiting: BTreeSet<Offset>,
+    waiting: SortedSet<Offset>,
 }
 
 impl QueueState {
@@ -57,7 +57,7 @@ impl QueueState {
 }
 
 impl Progress {
-    const NONE: Self = Self { start: Offset::ZERO, finished: BTreeSet::new(), waiting: BTreeSet::new() };
+    const NONE: Self = Self { start: Offset::ZERO, finished: SortedSet::new(), waiting: SortedSet::new() };
 
     pub fn finish(&mut self, offset: Offset) {
         if offset >= self.start {
@@ -75,8 +75,8 @@ impl Progress {
             return false;
         }
         self.start = start;
-        self.finished = self.finished.split_off(&start);
-        self.waiting = self.waiting.split_off(&start);
+        self.finished.remove_below(&start);
+        self.waiting.remove_below(&start);
         true
     }
 

@@ -1,9 +1,9 @@
 //! What the members of share groups do, and what their coordinators report.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use client::ShareOffset;
+use collections::SortedMap;
 use history::{ClientId, QueueAct, QueueCount, QueueDrain, QueueStart, Read, ReadBack};
 use protocol::Offset;
 use protocol::batch::Record;
@@ -51,7 +51,7 @@ impl Recorder {
     }
 
     /// By partition: the last high watermark that a client was given.
-    pub(crate) fn known_ends(&self) -> BTreeMap<u32, Offset> {
+    pub(crate) fn known_ends(&self) -> SortedMap<u32, Offset> {
         self.with(|state| state.queues.ends.clone())
     }
 
@@ -60,10 +60,10 @@ impl Recorder {
         &self,
         load: u16,
         offsets: &[ShareOffset],
-        ends: &BTreeMap<u32, Offset>,
+        ends: &SortedMap<u32, Offset>,
         call: Range<Time>,
     ) {
-        let indexes: BTreeMap<_, u32> = self.with(|state| state.history.partitions.iter().cloned().zip(0..).collect());
+        let indexes: SortedMap<_, u32> = self.with(|state| state.history.partitions.iter().cloned().zip(0..).collect());
         for found in offsets {
             let Some(first) = indexes.get(&found.partition) else { continue };
             let partition = self.index_of(*first, found.topic_id);
@@ -85,7 +85,7 @@ impl Recorder {
     /// How far each share group has been drained in this time.
     pub fn queue_drains(&self, time: Range<Time>, read_back: &ReadBack) -> Vec<QueueDrain> {
         self.with(|state| {
-            let mut drains: BTreeMap<u16, QueueDrain> = BTreeMap::new();
+            let mut drains: SortedMap<u16, QueueDrain> = SortedMap::new();
             for (load, first) in &state.queues.group_of {
                 let drain = drains.entry(*first).or_default();
                 if load == first {

@@ -1,9 +1,9 @@
 //! What the recorder knows, and the history that is taken from it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
+use collections::{SortedMap, SortedSet};
 use history::exchanges::LoadExchanges;
 use history::topics::{TopicNames, name_of};
 use history::{ClientId, GroupAct, GroupStep, History, LoadInfo, PartitionIndex, SendOutcome};
@@ -26,7 +26,7 @@ pub(super) struct RecorderState {
     /// By send: the checksum of a value that does not follow from its number.
     pub checksums: Vec<Option<u32>>,
     /// The sends of the records that have no header with their number.
-    pub by_key: BTreeMap<protocol::Bytes, u64>,
+    pub by_key: SortedMap<protocol::Bytes, u64>,
     /// Sends without an outcome.
     pub pending: u64,
     /// The bytes of the values of all sends.
@@ -46,15 +46,15 @@ pub(super) struct RecorderState {
     /// By load: the first load of its group, which stands for the group.
     pub group_of: Vec<usize>,
     /// By the load that stands for a group, and by partition index.
-    pub committed: BTreeMap<(usize, u32), Offset>,
+    pub committed: SortedMap<(usize, u32), Offset>,
     /// The members that have had an assignment since they last started, left or were refused.
-    pub in_groups: BTreeSet<ClientId>,
+    pub in_groups: SortedSet<ClientId>,
     /// By load.
     pub paused: Vec<bool>,
     /// Clients that rest.
-    pub resting: BTreeSet<ClientId>,
+    pub resting: SortedSet<ClientId>,
     /// Clients that their group is not to have at present.
-    pub absent: BTreeSet<ClientId>,
+    pub absent: SortedSet<ClientId>,
     pub ended_at: Option<Time>,
     /// Since when the members of groups take no more records to work on.
     pub work_stopped_at: Option<Time>,
@@ -65,22 +65,22 @@ pub(super) struct RecorderState {
     /// The loads whose sends are in transactions. Readers lag behind these only after their commit.
     pub in_transactions: Vec<u16>,
     /// The transactional clients that have not finished.
-    pub transacting: BTreeSet<ClientId>,
+    pub transacting: SortedSet<ClientId>,
     pub borders: Option<Borders>,
     /// The members of groups stop without a word.
     pub groups_ended: bool,
     /// When each member was last certainly in its group.
-    pub heard: BTreeMap<ClientId, Time>,
+    pub heard: SortedMap<ClientId, Time>,
     /// When the rights or settings of the cluster last kept each member out, if it has got no assignment since.
-    pub refused: BTreeMap<ClientId, Time>,
+    pub refused: SortedMap<ClientId, Time>,
     /// By member: the commit that has no outcome yet, with its generation.
-    pub committing: BTreeMap<ClientId, (i32, GroupAct)>,
+    pub committing: SortedMap<ClientId, (i32, GroupAct)>,
     pub queues: QueueState,
-    pub owned: BTreeSet<Ownership>,
+    pub owned: SortedSet<Ownership>,
     /// By the name of the load. Its brokers are known by their addresses.
-    pub exchanges: BTreeMap<String, Arc<Mutex<LoadExchanges>>>,
+    pub exchanges: SortedMap<String, Arc<Mutex<LoadExchanges>>>,
     /// By load: how many responses its unusual clients have judged on the operating system.
-    pub judged_responses: BTreeMap<u16, u64>,
+    pub judged_responses: SortedMap<u16, u64>,
     /// Whether the brokers are not ours, so that no unusual client expects a limit that only ours have.
     pub has_other_brokers: bool,
     /// The responses that their models did not permit, each with the name of its client.
@@ -162,7 +162,7 @@ impl Recorder {
             group_of,
             has_acks_0: vec![false; count],
             paused: vec![false; count],
-            resting: BTreeSet::new(),
+            resting: SortedSet::new(),
             readers: vec![0; count],
             ..RecorderState::default()
         })))

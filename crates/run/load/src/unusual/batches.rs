@@ -1,8 +1,8 @@
 //! Writes and reads the batches of unusual clients. The value of each record is a number that no other one has.
 
-use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 
+use collections::SortedMap;
 use protocol::batch::{Batch, BatchBuilder, Batches, Codec};
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -68,7 +68,7 @@ pub fn whole(records: Option<&Chunks>) -> Option<Vec<Batch>> {
 }
 
 /// The records of a batch by their offsets.
-pub fn records(batch: &Batch) -> BTreeMap<i64, Written> {
+pub fn records(batch: &Batch) -> SortedMap<i64, Written> {
     let read = batch.records().into_iter().flatten().flatten().map(|record| {
         let value = record.value.and_then(|value| value[..].try_into().ok());
         (record.offset.0, Written { number: value.map_or(u64::MAX, u64::from_be_bytes), timestamp: record.timestamp.0 })

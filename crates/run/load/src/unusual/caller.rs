@@ -1,13 +1,13 @@
 //! The connections of an unusual client: it finds the node for a request, sends it in a random version, and reports
 //! the verdicts of its model.
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::{ClientConfig, Cluster};
+use collections::SortedMap;
 use history::ClientId;
 use protocol::messages::FindCoordinatorRequest;
 use protocol::run_time::{SECOND, Time};
@@ -85,12 +85,12 @@ struct State {
     names: u32,
     topics: Vec<Str>,
     is_metadata_fresh: bool,
-    coordinators: BTreeMap<(i8, Str), NodeId>,
+    coordinators: SortedMap<(i8, Str), NodeId>,
 }
 
 pub struct Caller {
     client: Arc<Client>,
-    connections: BTreeMap<NodeId, Connection>,
+    connections: SortedMap<NodeId, Connection>,
     pub rng: ChaCha8Rng,
     pub subject: Subject,
     /// How much longer than the request timeout a response may take.

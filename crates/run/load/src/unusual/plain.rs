@@ -59,8 +59,8 @@ fn begin(text: &mut String, ends: &mut Vec<&'static str>, start: &str, end: &'st
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
+    use collections::SortedMap;
     use protocol::messages::LeaveGroupResponse;
     use protocol::messages::leave_group_response::MemberResponse;
 
@@ -76,6 +76,6 @@ mod tests {
     #[test]
     fn a_value_has_no_words_of_rust() {
         assert_eq!(Plain((Some(3), None::<u8>, ["a", "b"])).to_string(), "(3, none, {a, b})");
-        assert_eq!(Plain(BTreeMap::from([("m", Some(vec![1]))])).to_string(), "{m {1}}");
+        assert_eq!(Plain(SortedMap::from([("m", Some(vec![1]))])).to_string(), "{m {1}}");
     }
 }

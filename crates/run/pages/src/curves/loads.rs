@@ -1,8 +1,8 @@
 //! The plot of each load and of each consumer group of a run, and the names of their files.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 
+use collections::{SortedMap, SortedSet};
 use plotters::style::RGBColor;
 use report::RunResult;
 use report::measure::{BIN_NS, Bin};
@@ -89,7 +89,7 @@ impl Plots<'_> {
     /// The lag of each of their topics.
     fn readers_without_group(&mut self) {
         let begin_ns = self.run.windows.first().map_or(0, |window| window.start_ns);
-        let mut readers: BTreeMap<&str, Vec<Curve>> = BTreeMap::new();
+        let mut readers: SortedMap<&str, Vec<Curve>> = SortedMap::new();
         for row in self.result.delivery.slowest_readers(usize::MAX) {
             let is_group = self.run.groups.iter().any(|group| group.group == row.reader);
             if is_group || readers.len() == MOST && !readers.contains_key(row.reader.as_str()) {
@@ -136,7 +136,7 @@ fn panel(series: Series, curves: Vec<Curve>) -> Panel {
 
 /// The names that are given out, in small letters: some file systems do not tell those from capitals.
 #[derive(Default)]
-struct FileNames(BTreeSet<String>);
+struct FileNames(SortedSet<String>);
 
 impl FileNames {
     /// A new name in `plots/`, whatever a user has called the load or group.

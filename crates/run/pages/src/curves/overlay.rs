@@ -1,7 +1,6 @@
 //! One plot of several stored runs: a panel for each series, and in it a curve for each run.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use report::StoredResult;
 use report::svg::{SERIES, WARN};
 
@@ -99,12 +98,12 @@ pub fn overlay(runs: &[NamedRun], choice: &Choice) -> Result<String, OverlayErro
 
 /// Whether some run has each name of the choice, and each curve can have a colour.
 fn check(runs: &[Placed<'_>], choice: &Choice) -> Result<(), OverlayError> {
-    let loads: BTreeSet<&str> = runs.iter().flat_map(|it| it.run.bins).map(|bin| bin.load.as_str()).collect();
+    let loads: SortedSet<&str> = runs.iter().flat_map(|it| it.run.bins).map(|bin| bin.load.as_str()).collect();
     if let Some(name) = choice.loads.iter().find(|name| !loads.contains(name.as_str())) {
         let known = format!("{}; a consumer group is chosen with --group", listed(&loads));
         return Err(OverlayError::UnknownLoad { name: name.clone(), known });
     }
-    let groups: BTreeSet<&str> = runs.iter().flat_map(|it| it.run.groups).map(|row| row.group.as_str()).collect();
+    let groups: SortedSet<&str> = runs.iter().flat_map(|it| it.run.groups).map(|row| row.group.as_str()).collect();
     if let Some(name) = choice.groups.iter().find(|name| !groups.contains(name.as_str())) {
         return Err(OverlayError::UnknownGroup { name: name.clone(), known: listed(&groups) });
     }
@@ -115,7 +114,7 @@ fn check(runs: &[Placed<'_>], choice: &Choice) -> Result<(), OverlayError> {
     Ok(())
 }
 
-fn listed(names: &BTreeSet<&str>) -> String {
+fn listed(names: &SortedSet<&str>) -> String {
     if names.is_empty() {
         return "they have none".to_owned();
     }

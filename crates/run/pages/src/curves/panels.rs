@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use collections::StableSort;
 use computer::columns::truncate;
 use history::Seconds;
 use plotters::prelude::*;
@@ -206,7 +207,7 @@ impl Panels {
     fn shade_faults(&self, area: &Area<'_>, bottom: i32) -> DrawResult {
         let spans = self.faults.iter().flat_map(|band| &band.spans).filter(|span| span.counts);
         let mut all: Vec<Range<i32>> = spans.filter_map(|span| self.columns(span)).collect();
-        all.sort_by_key(|columns| columns.start);
+        all.stable_sort_by_key(|columns| columns.start);
         let mut shaded_to = LEFT;
         for columns in all {
             if columns.end > shaded_to {
@@ -293,7 +294,7 @@ struct Scale {
 
 impl Scale {
     fn of(series: Series, mut values: Vec<f64>, bottom: i32) -> Self {
-        values.sort_by(f64::total_cmp);
+        values.stable_sort_by(f64::total_cmp);
         let least = values.first().copied().unwrap_or(1.0);
         let peak = values.last().copied().unwrap_or(1.0);
         if series.unit() == Unit::Micros {

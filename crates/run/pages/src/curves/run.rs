@@ -1,7 +1,6 @@
 //! Makes the points of a curve from the result of a run, which may be a stored one of any release.
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use history::Seconds;
 use report::measure::{BIN_NS, Bin, FaultRow, GroupRow, GroupSize, Latency, Window};
 use report::smooth::smooth;
@@ -112,8 +111,8 @@ impl<'a> Run<'a> {
         if changes.is_empty() {
             return Vec::new();
         }
-        changes.sort_by_key(|size| size.at_ns);
-        let mut of_groups = BTreeMap::new();
+        changes.stable_sort_by_key(|size| size.at_ns);
+        let mut of_groups = SortedMap::new();
         let mut value = 0.0;
         let mut points = vec![Point { seconds: 0.0, value }];
         for change in changes {
@@ -129,11 +128,11 @@ impl<'a> Run<'a> {
 }
 
 /// The bins of some loads, by their time.
-struct Bins<'a>(BTreeMap<u64, Vec<&'a Bin>>);
+struct Bins<'a>(SortedMap<u64, Vec<&'a Bin>>);
 
 impl<'a> Bins<'a> {
     fn of(all: &'a [Bin], part: Part<'_>) -> Self {
-        let mut by_time: BTreeMap<u64, Vec<&Bin>> = BTreeMap::new();
+        let mut by_time: SortedMap<u64, Vec<&Bin>> = SortedMap::new();
         for bin in all {
             if part == Part::All || part == Part::Load(&bin.load) {
                 by_time.entry(bin.at_ns).or_default().push(bin);

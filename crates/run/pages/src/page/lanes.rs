@@ -1,8 +1,7 @@
 //! The lanes of a page: the states of hosts, partitions, groups and transactions over time.
 
-use std::collections::BTreeMap;
-
 use audit::event::{Stamped, describe, nodes};
+use collections::SortedMap;
 use explain::played::Played;
 use history::hosts::{is_broker, node_name};
 use history::{Transaction, counted};
@@ -64,7 +63,7 @@ pub struct Lane {
 struct Lanes {
     list: Vec<Lane>,
     /// The index of each lane, by its name and aspect.
-    places: BTreeMap<String, usize>,
+    places: SortedMap<String, usize>,
     /// The offset of the last metadata record. A controller that restarts reports the past again.
     last_offset: Option<Offset>,
 }
@@ -94,7 +93,7 @@ pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usi
             (Some(&lane.name) != failed, hot.iter().position(|name| *name == lane.name).unwrap_or(usize::MAX));
         (lane.section, urgency, stem.starts_with("__"), stem, lane.name.len(), lane.name.clone())
     });
-    let mut counts: BTreeMap<Section, usize> = BTreeMap::new();
+    let mut counts: SortedMap<Section, usize> = SortedMap::new();
     list.retain(|lane| {
         let count = counts.entry(lane.section).or_default();
         *count += 1;

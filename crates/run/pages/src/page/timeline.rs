@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use audit::event::describe;
+use collections::StableSort;
 use explain::diagnosis::Diagnosis;
 use explain::played::{AROUND, Played};
 use protocol::run_time::Time;
@@ -184,7 +185,7 @@ fn around(played: &Played, at: Time) -> Value {
         events.map(|it| json!({ "at_ns": it.at_ns, "id": it.id, "host": *it.host, "text": describe(&it.what) }));
     let mut messages: Vec<_> =
         played.transcript.messages().filter(|it| time.contains(&it.message.sent.at_ns)).collect();
-    messages.sort_by_key(|it| it.message.sent);
+    messages.stable_sort_by_key(|it| it.message.sent);
     let messages = near(&messages, at, |it| Time(it.message.sent.at_ns)).iter().map(|it| {
         json!({
             "at_ns": it.message.sent.at_ns,

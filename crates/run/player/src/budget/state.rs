@@ -1,8 +1,9 @@
 //! The state of the budget: what it knows about every node, voter and partition.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::{Keep, Setup};
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
@@ -138,7 +139,7 @@ pub(super) struct BudgetPartition {
     pub(super) elr: BTreeSet<NodeId>,
     /// The last known leader, which may lead again when the other lists are empty.
     pub(super) last_known: BTreeSet<NodeId>,
-    pub(super) damaged: BTreeMap<NodeId, Damage>,
+    pub(super) damaged: SortedMap<NodeId, Damage>,
 }
 
 impl BudgetPartition {
@@ -160,12 +161,12 @@ pub struct Budget {
     /// Whether the cluster keeps eligible leader replicas.
     pub(super) has_elr: bool,
     pub(super) settle_time: Duration,
-    pub(super) min_isr: BTreeMap<String, usize>,
-    pub(super) nodes: BTreeMap<NodeId, BudgetNode>,
-    pub(super) voters: BTreeMap<NodeId, Voter>,
+    pub(super) min_isr: SortedMap<String, usize>,
+    pub(super) nodes: SortedMap<NodeId, BudgetNode>,
+    pub(super) voters: SortedMap<NodeId, Voter>,
     /// Which of those controllers vote, if that can change.
     pub changing_voters: Option<ChangingVoters>,
-    pub(super) forgetful: BTreeMap<NodeId, Damage>,
+    pub(super) forgetful: SortedMap<NodeId, Damage>,
     /// The highest high watermark of the quorum that any node reported.
     pub(super) quorum_high_watermark: Offset,
     /// The leader of the quorum with the highest epoch.
@@ -177,17 +178,17 @@ pub struct Budget {
     pub(super) deaf: bool,
     /// When that ended last.
     pub(super) deaf_until: Option<Time>,
-    pub(super) partitions: BTreeMap<TopicPartition, BudgetPartition>,
+    pub(super) partitions: SortedMap<TopicPartition, BudgetPartition>,
     /// The offset of the last metadata record about each broker.
-    pub(super) broker_offsets: BTreeMap<NodeId, Offset>,
+    pub(super) broker_offsets: SortedMap<NodeId, Offset>,
 }
 
 impl Budget {
     /// A budget for an undamaged cluster without running processes.
     pub fn new(config: &Config) -> Self {
         let setup = &config.setup;
-        let mut nodes = BTreeMap::new();
-        let mut voters = BTreeMap::new();
+        let mut nodes = SortedMap::new();
+        let mut voters = SortedMap::new();
         for node in &setup.nodes {
             nodes.insert(node.id, BudgetNode { broker: node.broker, ..BudgetNode::default() });
             if node.controller {
@@ -204,14 +205,14 @@ impl Budget {
             nodes,
             voters,
             changing_voters: None,
-            forgetful: BTreeMap::new(),
+            forgetful: SortedMap::new(),
             quorum_high_watermark: Offset::ZERO,
             controller: None,
             led_since: None,
             deaf: false,
             deaf_until: None,
-            partitions: BTreeMap::new(),
-            broker_offsets: BTreeMap::new(),
+            partitions: SortedMap::new(),
+            broker_offsets: SortedMap::new(),
         }
     }
 

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use audit::event::StampedFact;
+use collections::SortedMap;
 use history::Keep;
 use protocol::{LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::Fact;
@@ -15,7 +16,7 @@ type VoterSet = BTreeMap<NodeId, Uuid>;
 #[non_exhaustive]
 pub struct ChangingVoters {
     /// By the epoch and offset of their batch.
-    sets: BTreeMap<(LeaderEpoch, Offset), VoterSet>,
+    sets: SortedMap<(LeaderEpoch, Offset), VoterSet>,
     /// A node that has lost its disk has none until it starts.
     directories: BTreeMap<NodeId, Uuid>,
     /// The directories whose removal was asked for. Such a request may still arrive at any time.

@@ -1,8 +1,9 @@
 //! Which hosts terms stand for in a given state of the cluster.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use client::{Metadata, PartitionMetadata, TopicMetadata};
+use collections::SortedSet;
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Uuid};
 use rand_chacha::rand_core::SeedableRng;
 
@@ -27,7 +28,7 @@ fn cluster(controllers: u32) -> Cluster {
 }
 
 /// The hosts that a hundred seeds draw.
-fn meant(roles: &Metadata, cluster: &Cluster, term: &NodeTerm) -> BTreeSet<Vec<String>> {
+fn meant(roles: &Metadata, cluster: &Cluster, term: &NodeTerm) -> SortedSet<Vec<String>> {
     let resolve = |seed| {
         Resolver { cluster, roles, rng: ChaCha8Rng::seed_from_u64(seed), there: Some("b4"), clients: BTreeMap::new() }
             .hosts(term)
@@ -35,7 +36,7 @@ fn meant(roles: &Metadata, cluster: &Cluster, term: &NodeTerm) -> BTreeSet<Vec<S
     (0..100).map(resolve).collect()
 }
 
-fn only(hosts: &[&[&str]]) -> BTreeSet<Vec<String>> {
+fn only(hosts: &[&[&str]]) -> SortedSet<Vec<String>> {
     hosts.iter().map(|hosts| hosts.iter().map(|host| (*host).to_owned()).collect()).collect()
 }
 
@@ -73,12 +74,12 @@ fn a_leader_term_means_the_present_leader() {
 #[test]
 fn a_minority_may_fail_and_a_majority_may_not() {
     let roles = roles(&[2]);
-    let sizes = |controllers: u32, term: &NodeTerm| -> BTreeSet<usize> {
+    let sizes = |controllers: u32, term: &NodeTerm| -> SortedSet<usize> {
         meant(&roles, &cluster(controllers), term).iter().map(Vec::len).collect()
     };
-    assert_eq!(sizes(0, &NodeTerm::Minority), BTreeSet::from([2]), "of five brokers that are voters too");
-    assert_eq!(sizes(0, &NodeTerm::Majority), BTreeSet::from([3]));
-    assert_eq!(sizes(3, &NodeTerm::Minority), BTreeSet::from([1]));
+    assert_eq!(sizes(0, &NodeTerm::Minority), SortedSet::from([2]), "of five brokers that are voters too");
+    assert_eq!(sizes(0, &NodeTerm::Majority), SortedSet::from([3]));
+    assert_eq!(sizes(3, &NodeTerm::Minority), SortedSet::from([1]));
     assert_eq!(meant(&roles, &cluster(3), &NodeTerm::Minority), only(&[&["c1"], &["c2"], &["c3"]]));
     assert_eq!(meant(&roles, &cluster(1), &NodeTerm::Minority), only(&[&[]]), "of one voter none may");
 }

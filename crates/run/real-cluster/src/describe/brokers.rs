@@ -2,9 +2,9 @@
 //!
 //! FindCoordinator is not among them, since it makes a cluster create `__consumer_offsets`.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
 use protocol::messages::{
@@ -59,9 +59,9 @@ pub struct Reply<R> {
 pub struct Brokers<'a> {
     env: &'a Env,
     origin: Monotonic,
-    connections: BTreeMap<i32, Connection>,
+    connections: SortedMap<i32, Connection>,
     /// The brokers that could not be reached, which are left alone from then on.
-    pub unreachable: BTreeMap<i32, Address>,
+    pub unreachable: SortedMap<i32, Address>,
     /// The latest one, of all topics.
     pub metadata: MetadataResponse,
 }
@@ -73,8 +73,8 @@ impl<'a> Brokers<'a> {
         let mut brokers = Self {
             env,
             origin: env.mono(),
-            connections: BTreeMap::from([(survey.nodes[0].id.0, first)]),
-            unreachable: BTreeMap::new(),
+            connections: SortedMap::from([(survey.nodes[0].id.0, first)]),
+            unreachable: SortedMap::new(),
             metadata: MetadataResponse::default(),
         };
         brokers.refresh().await?;
@@ -107,7 +107,7 @@ impl<'a> Brokers<'a> {
 
     async fn reconnect(&mut self) {
         self.connections.retain(|_, connection| !connection.closed());
-        let mut missing = BTreeMap::new();
+        let mut missing = SortedMap::new();
         for broker in &self.metadata.brokers {
             if !self.connections.contains_key(&broker.node_id) && !self.unreachable.contains_key(&broker.node_id) {
                 let port = u16::try_from(broker.port).unwrap_or(0);

@@ -1,7 +1,6 @@
 //! A TOML text with comments, which knows its assumed values.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use scenario::toml_key;
 
 /// A value that the cluster did not show.
@@ -26,7 +25,7 @@ pub struct Document {
     pub text: String,
     pub assumptions: Vec<Assumption>,
     table: String,
-    loads: BTreeSet<String>,
+    loads: SortedSet<String>,
 }
 
 impl Document {

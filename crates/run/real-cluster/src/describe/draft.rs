@@ -1,8 +1,9 @@
 //! Writes the scenario of what was observed, and sees that it is a valid one.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use collections::{SortedSet, StableSort};
 use history::counted;
 use scenario::{Rejection, Scenario, Severity, node, quoted, toml_key};
 
@@ -57,7 +58,7 @@ pub fn description(name: &str, observed: &Observed) -> Result<Description, Descr
             selection: &selection,
             refused: &refused,
             document: Document::default(),
-            taken: BTreeSet::new(),
+            taken: SortedSet::new(),
         };
         let left_out = draft.left_out();
         let (writer, reader) = draft.write(name, &left_out);
@@ -84,7 +85,7 @@ pub fn description(name: &str, observed: &Observed) -> Result<Description, Descr
 }
 
 /// A setting that an error names, and what the error says.
-fn blamed(rejection: &Rejection, taken: &BTreeSet<String>) -> Option<(String, String)> {
+fn blamed(rejection: &Rejection, taken: &SortedSet<String>) -> Option<(String, String)> {
     for problem in rejection.problems.list.iter().filter(|problem| problem.severity == Severity::Error) {
         let why = format!("{}; {}", problem.title, problem.label.as_deref().unwrap_or_default());
         if let Some(name) = taken.iter().find(|name| why.contains(&format!("`{name}`"))) {
@@ -96,7 +97,7 @@ fn blamed(rejection: &Rejection, taken: &BTreeSet<String>) -> Option<(String, St
 
 fn summary(observed: &Observed) -> String {
     let topics = || observed.topics.iter().filter(|topic| topic.is_wanted);
-    let racks: BTreeSet<_> = observed.brokers.iter().filter_map(|broker| broker.rack.as_ref()).collect();
+    let racks: SortedSet<_> = observed.brokers.iter().filter_map(|broker| broker.rack.as_ref()).collect();
     let racks = if racks.is_empty() { String::new() } else { format!(" in {}", counted(racks.len(), "rack")) };
     let mut rate = 0.0;
     for topic in topics() {
@@ -120,7 +121,7 @@ struct Draft<'a> {
     refused: &'a BTreeMap<String, String>,
     document: Document,
     /// The names of the settings that are written.
-    taken: BTreeSet<String>,
+    taken: SortedSet<String>,
 }
 
 impl Draft<'_> {
@@ -343,7 +344,7 @@ impl Draft<'_> {
 
     /// Each group with a backlog pauses for as long as its topics take to bring that.
     fn timeline(&mut self, mut backlogs: Vec<Backlog>) {
-        backlogs.sort_by_key(|backlog| Reverse(backlog.pause));
+        backlogs.stable_sort_by_key(|backlog| Reverse(backlog.pause));
         // A group that begins anew waits for further members, and its backlog grows meanwhile.
         let settings = self.observed.settings.as_ref().ok();
         let delay = settings.and_then(|it| it.get("group.initial.rebalance.delay.ms")?.value.parse().ok());

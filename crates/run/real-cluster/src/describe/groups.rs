@@ -1,8 +1,8 @@
 //! Follows the consumer groups of a cluster: their members, and the instants at which their offsets change.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::messages::consumer_group_describe_response::DescribedGroup as ModernGroup;
 use protocol::messages::describe_groups_response::DescribedGroup as ClassicGroup;
 use protocol::messages::{
@@ -26,9 +26,9 @@ pub struct Listing {
 
 #[derive(Default)]
 pub struct Listings {
-    pub consumers: BTreeMap<String, Listing>,
+    pub consumers: SortedMap<String, Listing>,
     /// The groups that commit no offsets, like those of Connect's workers and share groups.
-    pub others: BTreeSet<String>,
+    pub others: SortedSet<String>,
     pub failure: Option<Unread>,
 }
 
@@ -64,9 +64,9 @@ pub struct Followed {
     listing: Listing,
     /// Why its members were never described.
     pub undescribed: Option<Unread>,
-    committed: Option<BTreeMap<Partition, i64>>,
+    committed: Option<SortedMap<Partition, i64>>,
     /// The partitions of the last tracks of the group, in their order. `None` stands for all.
-    owners: Vec<Option<BTreeSet<Partition>>>,
+    owners: Vec<Option<SortedSet<Partition>>>,
     /// When its members were last seen to have these partitions.
     confirmed: Duration,
     has_new_tracks: bool,
@@ -87,7 +87,7 @@ impl Followed {
         followed
     }
 
-    fn begin_tracks(&mut self, owners: Vec<Option<BTreeSet<Partition>>>) {
+    fn begin_tracks(&mut self, owners: Vec<Option<SortedSet<Partition>>>) {
         for track in self.group.tracks.iter_mut().filter(|track| track.is_current) {
             // The rebalance was at some time since then.
             track.commits.retain(|commit| commit.at <= self.confirmed);
@@ -101,7 +101,7 @@ impl Followed {
     pub fn note_members(&mut self, at: Duration, mut membership: Membership) {
         let mut owned: Vec<_> = membership.members.iter().map(|member| member.partitions.clone()).collect();
         owned.retain(|partitions| !partitions.is_empty());
-        owned.sort();
+        owned.stable_sort();
         let owners = if membership.members.is_empty() { vec![None] } else { owned.into_iter().map(Some).collect() };
         if owners != self.owners {
             self.begin_tracks(owners);
@@ -124,7 +124,7 @@ impl Followed {
     pub fn note_offsets(
         &mut self,
         at: Duration,
-        now: BTreeMap<Partition, i64>,
+        now: SortedMap<Partition, i64>,
         end_of: impl Fn(&Partition) -> Option<i64>,
     ) {
         self.group.no_offsets = None;
@@ -244,9 +244,9 @@ fn of_modern(group: Option<&ModernGroup>) -> Result<Membership, Unread> {
 
 /// Reads the ends of the groups' topics, and then their offsets.
 pub async fn read_offsets(brokers: &Brokers<'_>, groups: &mut [Followed]) {
-    let topics: BTreeSet<&str> = groups.iter().flat_map(|it| &it.group.topics).map(String::as_str).collect();
+    let topics: SortedSet<&str> = groups.iter().flat_map(|it| &it.group.topics).map(String::as_str).collect();
     let partitions = ByLeader::of(brokers, |topic, _| topics.contains(topic));
-    let ends: BTreeMap<Partition, Listed> = logs::offsets(brokers, &partitions, logs::END).await;
+    let ends: SortedMap<Partition, Listed> = logs::offsets(brokers, &partitions, logs::END).await;
     let mut requests = Vec::new();
     for followed in groups.iter() {
         let request =
@@ -263,9 +263,9 @@ pub async fn read_offsets(brokers: &Brokers<'_>, groups: &mut [Followed]) {
     }
 }
 
-fn committed(response: &OffsetFetchResponse) -> Result<BTreeMap<Partition, i64>, Unread> {
+fn committed(response: &OffsetFetchResponse) -> Result<SortedMap<Partition, i64>, Unread> {
     Unread::check(response.error_code)?;
-    let mut offsets = BTreeMap::new();
+    let mut offsets = SortedMap::new();
     for topic in &response.topics {
         for it in topic.partitions.iter().filter(|it| it.error_code == 0 && it.committed_offset >= 0) {
             offsets.insert(partition(&topic.name, it.partition_index), it.committed_offset);

@@ -1,6 +1,6 @@
 //! The hosts that stand for the brokers and controllers of a cluster.
 
-use std::collections::BTreeMap;
+use collections::{SortedMap, StableSort};
 
 use super::observed::{Broker, Observed};
 
@@ -15,7 +15,7 @@ pub struct Hosts {
     pub controllers: usize,
     pub why_controllers: Option<&'static str>,
     /// The hosts of each rack.
-    pub racks: BTreeMap<String, Vec<String>>,
+    pub racks: SortedMap<String, Vec<String>>,
     pub why_racks: Option<&'static str>,
 }
 
@@ -26,7 +26,7 @@ impl Hosts {
         let mut kept: Vec<&Broker> = real.iter().collect();
         if each > 1 {
             // Each rack keeps its share.
-            kept.sort_by_key(|broker| &broker.rack);
+            kept.stable_sort_by_key(|broker| &broker.rack);
             kept = kept.into_iter().step_by(each).collect();
         }
 
@@ -44,7 +44,7 @@ impl Hosts {
         };
 
         let mut hosts =
-            Self { brokers: kept.len(), each, controllers, why_controllers, racks: BTreeMap::new(), why_racks: None };
+            Self { brokers: kept.len(), each, controllers, why_controllers, racks: SortedMap::new(), why_racks: None };
         for (broker, number) in kept.iter().zip(1..) {
             if let Some(rack) = &broker.rack {
                 hosts.racks.entry(rack.clone()).or_default().push(format!("b{number}"));

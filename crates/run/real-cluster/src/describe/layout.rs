@@ -1,7 +1,6 @@
 //! Reads what does not change during a watch: brokers, topics and their settings.
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use protocol::Str;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::describe_configs_response::DescribeConfigsResult;
@@ -22,7 +21,7 @@ const DEFAULT: i8 = 5;
 const TOPICS_IN_A_REQUEST: usize = 200;
 
 pub fn brokers(metadata: &MetadataResponse) -> Vec<Broker> {
-    let mut by_id = BTreeMap::new();
+    let mut by_id = SortedMap::new();
     for partition in metadata.topics.iter().flat_map(|topic| &topic.partitions) {
         for id in partition.replica_nodes.iter().filter(|id| **id >= 0) {
             by_id.entry(*id).or_insert(Broker { id: *id, rack: None, is_down: true });
@@ -53,7 +52,7 @@ pub fn topics(metadata: &MetadataResponse) -> Vec<Topic> {
             });
         }
     }
-    topics.sort_by(|one, other| one.name.cmp(&other.name));
+    topics.stable_sort_by(|one, other| one.name.cmp(&other.name));
     topics
 }
 

@@ -1,9 +1,9 @@
 //! Asks leaders about their logs: where they begin and end, how large they are, and who writes to them.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::{SortedMap, StableSort};
 use protocol::Str;
 use protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use protocol::messages::describe_producers_request::TopicRequest;
@@ -22,7 +22,7 @@ const WITH_PRODUCERS_MAX: usize = 2_000;
 
 /// Partitions by their leaders and topics.
 #[derive(Default)]
-pub struct ByLeader(pub BTreeMap<i32, BTreeMap<Str, Vec<i32>>>);
+pub struct ByLeader(pub SortedMap<i32, SortedMap<Str, Vec<i32>>>);
 
 impl ByLeader {
     pub fn of(brokers: &Brokers<'_>, is_meant: impl Fn(&str, i32) -> bool) -> Self {
@@ -61,13 +61,13 @@ pub struct Listed {
 }
 
 /// A partition whose leader does not say is missing.
-pub async fn offsets(brokers: &Brokers<'_>, partitions: &ByLeader, timestamp: i64) -> BTreeMap<Partition, Listed> {
+pub async fn offsets(brokers: &Brokers<'_>, partitions: &ByLeader, timestamp: i64) -> SortedMap<Partition, Listed> {
     let one = |index: &i32| ListOffsetsPartition { partition_index: *index, timestamp, ..Default::default() };
     let requests = partitions.requests(
         |name, indexes| ListOffsetsTopic { name, partitions: indexes.iter().map(one).collect(), ..Default::default() },
         |topics| ListOffsetsRequest { replica_id: -1, topics, ..Default::default() },
     );
-    let mut found = BTreeMap::new();
+    let mut found = SortedMap::new();
     for reply in brokers.ask_all(&requests).await {
         let Ok(response) = &reply.response else { continue };
         for topic in &response.topics {
@@ -82,7 +82,7 @@ pub async fn offsets(brokers: &Brokers<'_>, partitions: &ByLeader, timestamp: i6
 
 #[derive(Default)]
 struct Sizes {
-    bytes: BTreeMap<Partition, i64>,
+    bytes: SortedMap<Partition, i64>,
     failure: Option<Unread>,
 }
 
@@ -113,17 +113,20 @@ async fn sizes(brokers: &Brokers<'_>, partitions: &ByLeader) -> Sizes {
     sizes
 }
 
-async fn producers(brokers: &Brokers<'_>, partitions: &ByLeader) -> BTreeMap<Partition, BTreeMap<i64, ProducerState>> {
+async fn producers(
+    brokers: &Brokers<'_>,
+    partitions: &ByLeader,
+) -> SortedMap<Partition, SortedMap<i64, ProducerState>> {
     let requests = partitions.requests(
         |name, indexes| TopicRequest { name, partition_indexes: indexes.to_vec(), ..Default::default() },
         |topics| DescribeProducersRequest { topics, ..Default::default() },
     );
-    let mut found = BTreeMap::new();
+    let mut found = SortedMap::new();
     for reply in brokers.ask_all(&requests).await {
         let Ok(response) = &reply.response else { continue };
         for topic in &response.topics {
             for it in topic.partitions.iter().filter(|it| it.error_code == 0) {
-                let mut states = BTreeMap::new();
+                let mut states = SortedMap::new();
                 for producer in &it.active_producers {
                     let state = ProducerState {
                         epoch: producer.producer_epoch,
@@ -159,10 +162,10 @@ fn busiest(topics: &[Topic]) -> Vec<Partition> {
             all.push((Reverse(growth(readings)), partition(&topic.name, index)));
         }
     }
-    all.sort();
+    all.stable_sort();
     let mut busiest: Vec<Partition> =
         all.into_iter().take(WITH_PRODUCERS_MAX).map(|(_, partition)| partition).collect();
-    busiest.sort();
+    busiest.stable_sort();
     busiest
 }
 

@@ -1,8 +1,8 @@
 //! What a watch has seen of a cluster. Instants count from the beginning of the watch. No record's content is here.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use protocol::ErrorCode;
 use protocol::batch::Codec;
 
@@ -63,7 +63,7 @@ pub struct Broker {
 }
 
 /// Only those that have an effect in a scenario, and no secret.
-pub type Settings = BTreeMap<String, Setting>;
+pub type Settings = SortedMap<String, Setting>;
 
 #[derive(Clone, Debug)]
 pub struct Setting {
@@ -110,7 +110,7 @@ pub struct LogReading {
     pub start: Option<i64>,
     pub bytes: Option<i64>,
     /// By their ids; only idempotent ones.
-    pub producers: Option<BTreeMap<i64, ProducerState>>,
+    pub producers: Option<SortedMap<i64, ProducerState>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -127,7 +127,7 @@ pub struct Sample {
     pub sizes: Vec<u64>,
     pub markers: u64,
     /// By codec: the bytes of the batches without their headers.
-    pub stored: BTreeMap<Codec, u64>,
+    pub stored: SortedMap<Codec, u64>,
     pub keyed: u64,
     pub distinct_keys: u64,
 }
@@ -138,7 +138,7 @@ pub struct Group {
     /// As they were last.
     pub membership: Membership,
     /// Those that it subscribes to; without members, those for which it has offsets.
-    pub topics: BTreeSet<String>,
+    pub topics: SortedSet<String>,
     /// One for each member with partitions, and new ones after each rebalance. Without members there is one for all.
     pub tracks: Vec<Track>,
     /// The time between two readings of its offsets.
@@ -159,8 +159,8 @@ pub struct Membership {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Member {
     pub is_static: bool,
-    pub topics: BTreeSet<String>,
-    pub partitions: BTreeSet<Partition>,
+    pub topics: SortedSet<String>,
+    pub partitions: SortedSet<Partition>,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use collections::StableSort;
+
 use super::observed::{Commit, Group, Track};
 
 /// A member counts as busy if it was for so many commits, and for half of the time between its commits.
@@ -89,7 +91,7 @@ pub fn commit_interval(group: &Group) -> Option<Duration> {
             times.push(pair[1].at - pair[0].at);
         }
     }
-    times.sort_unstable();
+    times.stable_sort();
     times.get(times.len() / 2).copied()
 }
 

@@ -1,8 +1,8 @@
 //! Fetches some records of the busiest topics, and keeps only their sizes and counts.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
+use collections::{SortedSet, StableSort};
 use protocol::batch::{Batches, HEADER_SIZE};
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -22,12 +22,12 @@ const BYTES_MAX: i32 = 256 << 10;
 pub async fn take(brokers: &Brokers<'_>, topics: &mut [Topic]) -> Vec<(String, Unread)> {
     let growth_of = |topic: &Topic| topic.partitions.iter().map(|readings| growth(readings)).sum::<i64>();
     let mut busy: Vec<&mut Topic> = topics.iter_mut().filter(|topic| topic.is_wanted && growth_of(topic) > 0).collect();
-    busy.sort_by_key(|topic| Reverse(growth_of(topic)));
+    busy.stable_sort_by_key(|topic| Reverse(growth_of(topic)));
     let mut failures = Vec::new();
     for topic in busy.into_iter().take(TOPICS_MAX) {
         let mut indexes: Vec<usize> = (0..topic.partitions.len()).collect();
         indexes.retain(|index| growth(&topic.partitions[*index]) > 0);
-        indexes.sort_by_key(|index| Reverse(growth(&topic.partitions[*index])));
+        indexes.stable_sort_by_key(|index| Reverse(growth(&topic.partitions[*index])));
         let mut counter = Counter::default();
         let mut failure = Unread::NoResponse;
         for index in indexes.into_iter().take(PARTITIONS_MAX) {
@@ -61,7 +61,7 @@ async fn fetch(brokers: &Brokers<'_>, topic: &str, partition: i32, readings: &[L
 #[derive(Default)]
 struct Counter {
     sample: Sample,
-    keys: BTreeSet<Bytes>,
+    keys: SortedSet<Bytes>,
 }
 
 impl Counter {
@@ -90,7 +90,7 @@ impl Counter {
         if self.sample.sizes.is_empty() {
             return None;
         }
-        self.sample.sizes.sort_unstable();
+        self.sample.sizes.stable_sort();
         self.sample.distinct_keys = self.keys.len() as u64;
         Some(self.sample)
     }

@@ -1,6 +1,6 @@
 //! Decides which topics and groups a simulation has room for, and how many records one of its records stands for.
 
-use std::collections::BTreeSet;
+use collections::SortedSet;
 
 use super::observed::{Group, Observed, Topic};
 use super::pace;
@@ -106,7 +106,7 @@ impl<'a> Selection<'a> {
         }
 
         // Whether a cluster survives a failure is decided by its least replicated topic, however quiet that is.
-        let mut kinds: BTreeSet<_> = topics.iter().map(|kept| kind(kept.topic)).collect();
+        let mut kinds: SortedSet<_> = topics.iter().map(|kept| kind(kept.topic)).collect();
         let most_kinds = kinds.len() + KINDS_MAX;
         let mut topics_left_out = Vec::new();
         for kept in others {

@@ -1,8 +1,8 @@
 //! Made-up observations, and the scenarios that they give.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use protocol::batch::Codec;
 
 use super::draft::{Description, description};
@@ -65,7 +65,7 @@ struct Reader {
 /// Its members commit every 5 s, each at other instants, and are read twice a second.
 fn group(name: &str, topic: &str, readers: &[Reader], idle: usize) -> Group {
     let mut members =
-        vec![Member { topics: BTreeSet::from([topic.to_owned()]), ..Member::default() }; readers.len() + idle];
+        vec![Member { topics: SortedSet::from([topic.to_owned()]), ..Member::default() }; readers.len() + idle];
     for (member, index) in members.iter_mut().zip(0..readers.len() as i32) {
         member.partitions.insert(partition(topic, index));
     }
@@ -74,7 +74,7 @@ fn group(name: &str, topic: &str, readers: &[Reader], idle: usize) -> Group {
     for round in 0..120 {
         let now = 10.0 + f64::from(round) / 2.0;
         let end = |reader: &Reader, at: f64| reader.backlog + reader.rate * at;
-        let mut offsets = BTreeMap::new();
+        let mut offsets = SortedMap::new();
         for (reader, index) in readers.iter().zip(0..) {
             let committed_at = now - (now + 1.3 * f64::from(index)) % 5.0;
             offsets.insert(
@@ -178,7 +178,7 @@ fn markers_of_transactions_are_no_records() {
     for state in [by_sequence, by_epoch] {
         let mut topic = topic("t", &[100], 500);
         for reading in &mut topic.partitions[0] {
-            reading.producers = Some(BTreeMap::from([(7, state(reading.at.as_secs() as i32))]));
+            reading.producers = Some(SortedMap::from([(7, state(reading.at.as_secs() as i32))]));
         }
         described(&cluster(3, vec![topic], Vec::new()), &[r#"rate = "80/s""#, "clients = 1", "transaction = 8"]);
     }
@@ -205,7 +205,7 @@ fn hot_partitions_get_a_load_of_their_own_and_chance_gets_none() {
 #[test]
 fn a_sample_gives_sizes_keys_and_compression() {
     let sizes: Vec<u64> = (100..=1_100).collect();
-    let stored = BTreeMap::from([(Codec::Lz4, 150_000)]);
+    let stored = SortedMap::from([(Codec::Lz4, 150_000)]);
     let sample = Sample { sizes, markers: 0, stored, keyed: 1_001, distinct_keys: 900 };
     let observed = cluster(3, vec![Topic { sample: Some(sample), ..topic("t", &[10], 150) }], Vec::new());
     described(&observed, &["p50=600B", r#"compression = "lz4" compressible = "4.0x" keys = "seq""#]);
@@ -241,10 +241,10 @@ fn any_names_give_a_valid_scenario() {
     let names = ["b1", "app", "app-1", "Größe 日本", "日本", "\"\n# [x]\u{1b}", "a.b"];
     let groups = names.map(|name| group(name, "a.b", &[KEEPS_UP], 0));
     let scenario = described(&cluster(1, topics.to_vec(), groups.to_vec()), &[]).scenario;
-    assert_eq!(BTreeSet::from_iter(scenario.groups().map(|group| group.name.as_str())), BTreeSet::from(names));
+    assert_eq!(SortedSet::from_iter(scenario.groups().map(|group| group.name.as_str())), SortedSet::from(names));
     let mut all = scenario.client_hosts();
     all.extend(scenario.loads.iter().map(|load| load.name.value.clone()));
-    assert_eq!(BTreeSet::from_iter(&all).len(), all.len());
+    assert_eq!(SortedSet::from_iter(&all).len(), all.len());
 }
 
 #[test]

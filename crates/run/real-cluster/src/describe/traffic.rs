@@ -1,6 +1,6 @@
 //! What the readings of a topic's logs say about its records: their rate, their size, and where they go.
 
-use std::collections::BTreeSet;
+use collections::SortedSet;
 
 use super::observed::{LogReading, Topic};
 
@@ -97,7 +97,7 @@ impl Traffic {
 /// What the sequence numbers and epochs of a topic's producers show.
 #[derive(Default)]
 struct Writers {
-    ids: BTreeSet<i64>,
+    ids: SortedSet<i64>,
     /// By which the logs grew while their producers were known.
     offsets: f64,
     markers: f64,

@@ -3,10 +3,10 @@
 //! Their sender has an outcome as soon as it has written them. A broker that enforces a quota does not read the
 //! connection for a while, so they may arrive long after the loads have ended.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::Admin;
+use collections::SortedMap;
 use history::{SendOutcome, Sends};
 use load::read_back::ends;
 use protocol::TopicPartition;
@@ -26,8 +26,8 @@ const WAIT_MAX: Duration = Duration::from_secs(120);
 const LOOK: Duration = Duration::from_millis(100);
 
 /// How many records the log of each partition may get, if one of them was sent with acks=0.
-pub(super) fn expected(sends: &Sends) -> BTreeMap<TopicPartition, u64> {
-    let mut expected = BTreeMap::new();
+pub(super) fn expected(sends: &Sends) -> SortedMap<TopicPartition, u64> {
+    let mut expected = SortedMap::new();
     for send in sends.iter() {
         if send.acks == 0 && !expected.contains_key(send.partition) {
             expected.insert(send.partition.clone(), 0);
@@ -47,7 +47,7 @@ pub(super) fn expected(sends: &Sends) -> BTreeMap<TopicPartition, u64> {
 pub(super) async fn await_arrivals(
     cluster: &mut RealCluster<'_>,
     admin: &Admin,
-    expected: &BTreeMap<TopicPartition, u64>,
+    expected: &SortedMap<TopicPartition, u64>,
 ) -> Result<(), Halt> {
     // A request about a topic that was deleted would take all its time.
     let topics = admin.cluster().metadata();
@@ -90,12 +90,12 @@ struct Arrivals {
     began: Time,
     last_change: Time,
     /// The records that each log lacked when it was last seen.
-    missing: BTreeMap<TopicPartition, u64>,
+    missing: SortedMap<TopicPartition, u64>,
 }
 
 impl Arrivals {
     const fn new(now: Time) -> Self {
-        Self { began: now, last_change: now, missing: BTreeMap::new() }
+        Self { began: now, last_change: now, missing: SortedMap::new() }
     }
 
     fn note(&mut self, partition: TopicPartition, missing: u64, now: Time) {

@@ -3,10 +3,11 @@
 //! They see neither the logs of voters, nor eligible replicas, nor replicas that are about to join an ISR. So a fault
 //! that takes data needs more here: it hits no voter, and begins only while nothing else is wrong.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use audit::event::Stamped;
+use collections::SortedMap;
 use history::Keep;
 use history::hosts::{host_of, node_id};
 use player::budget::{Budget, BudgetRefusal, Config, Harm, Impact};
@@ -35,14 +36,14 @@ pub(super) struct RealBudget {
     voters: BTreeSet<NodeId>,
     settle_time: Duration,
     /// With those of the coordinators' topics.
-    partitions: BTreeMap<TopicPartition, PartitionState>,
+    partitions: SortedMap<TopicPartition, PartitionState>,
     /// The brokers that the budget takes as serving.
     serving: BTreeSet<NodeId>,
     /// The brokers that were started again, with the time, until the metadata no longer show their former process.
-    restarted: BTreeMap<NodeId, Time>,
+    restarted: SortedMap<NodeId, Time>,
     down: BTreeSet<NodeId>,
     /// The faults that act, each with whether it is a drawn one.
-    acting: BTreeMap<usize, bool>,
+    acting: SortedMap<usize, bool>,
     last_ended: Time,
 }
 
@@ -56,11 +57,11 @@ impl RealBudget {
             max_concurrent: plan.max_concurrent.map_or(usize::MAX, |limit| limit as usize),
             voters: plan.cluster.controller_hosts().iter().map(|host| node_id(host)).collect(),
             settle_time: Duration::from_nanos(config.settle_ns),
-            partitions: BTreeMap::new(),
+            partitions: SortedMap::new(),
             serving: BTreeSet::new(),
-            restarted: BTreeMap::new(),
+            restarted: SortedMap::new(),
             down: BTreeSet::new(),
-            acting: BTreeMap::new(),
+            acting: SortedMap::new(),
             last_ended: Time::ZERO,
         }
     }

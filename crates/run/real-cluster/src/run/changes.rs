@@ -1,11 +1,12 @@
 //! Faults that change the run's own topics. The changes of one topic are made one after the other.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use audit::topics::Topics;
 use client::{Admin, AdminError, NewTopic};
+use collections::{SortedMap, SortedSet};
 use history::History;
 use load::administrator::{TopicRequest, carry_out};
 use load::record::Recorder;
@@ -52,11 +53,11 @@ pub(super) struct ChangeOutcome {
 #[derive(Default)]
 struct State {
     /// The first one of each topic is being made.
-    queues: BTreeMap<Str, Vec<Arc<Change>>>,
+    queues: SortedMap<Str, Vec<Arc<Change>>>,
     /// The faults whose changes are made or refused.
     finished: Vec<ChangeOutcome>,
     /// The topics whose deletion the run has ordered, as the history calls them.
-    deleted: BTreeSet<Str>,
+    deleted: SortedSet<Str>,
 }
 
 #[derive(Clone)]

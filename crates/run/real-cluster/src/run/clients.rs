@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use load::start::{ClientHosts, ClientProgram, READER};
 use runtime::os::{OwnThread, Part};
 use runtime::{Address, Env};
@@ -15,8 +16,8 @@ pub(super) struct Clients {
     env: Env,
     threads: Vec<OwnThread>,
     routes: Arc<BTreeMap<Address, Address>>,
-    running: BTreeMap<String, (Env, Part)>,
-    programs: BTreeMap<String, ClientProgram>,
+    running: SortedMap<String, (Env, Part)>,
+    programs: SortedMap<String, ClientProgram>,
     starts: usize,
 }
 
@@ -28,8 +29,8 @@ impl Clients {
             env: env.clone(),
             threads,
             routes: Arc::new(routes),
-            running: BTreeMap::new(),
-            programs: BTreeMap::new(),
+            running: SortedMap::new(),
+            programs: SortedMap::new(),
             starts: 0,
         };
         for host in plan.client_hosts() {

@@ -1,8 +1,9 @@
 //! What a client sees of a cluster over time, as the events that reports know from simulated nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use audit::event::Stamped;
+use collections::{SortedMap, SortedSet, StableSort};
 use history::hosts::{host_of, node_id};
 use history::{GroupAct, History, Setup};
 use protocol::run_time::Time;
@@ -34,27 +35,27 @@ pub const VISIBLE_GOALS: [ReachKind; 6] = [
 /// Topics and groups have the names of the scenario, and nodes the ids that follow from its hosts.
 #[derive(Default)]
 pub(super) struct ClusterView {
-    pub partitions: BTreeMap<TopicPartition, PartitionState>,
+    pub partitions: SortedMap<TopicPartition, PartitionState>,
     /// The brokers that are not fenced.
     pub brokers: BTreeSet<NodeId>,
     pub controller: Option<(NodeId, LeaderEpoch)>,
-    pub coordinators: BTreeMap<String, NodeId>,
+    pub coordinators: SortedMap<String, NodeId>,
     /// For each partition of the history: a time at which its log start had not risen yet, and the later start.
-    pub starts: BTreeMap<TopicPartition, Vec<(u64, Offset)>>,
+    pub starts: SortedMap<TopicPartition, Vec<(u64, Offset)>>,
     /// For each partition: when it got a leader in a new epoch.
-    pub new_epochs: BTreeMap<TopicPartition, Vec<u64>>,
+    pub new_epochs: SortedMap<TopicPartition, Vec<u64>>,
     pub milestones: Vec<Stamped>,
     pub gauges: Gauges,
     pub active_controllers: ActiveControllers,
     pub elections: Vec<u64>,
     /// The hosts of the faults that act. Their view of the cluster may be old.
-    pub faulty_hosts: BTreeSet<String>,
+    pub faulty_hosts: SortedSet<String>,
     /// The brokers that a roll has started again, until they are seen in the ISR of each of their partitions.
     pub catching_up: BTreeSet<NodeId>,
     /// When the last request for metadata was sent that got a response.
     pub asked_at: Time,
     /// By host, in a run whose hooks kill.
-    pub connections: BTreeMap<String, StandingConnection>,
+    pub connections: SortedMap<String, StandingConnection>,
     /// In a run with drawn faults.
     pub budget: Option<RealBudget>,
     happened: Vec<Occurrence>,
@@ -170,8 +171,8 @@ impl ClusterView {
     /// Adds the rebalances as the members saw them: a generation begins with the first step of a member after the last
     /// one was settled, and is settled with its last assignment. A phase that pauses the member is no part of it.
     pub fn add_rebalances(&mut self, history: &History, plan: &Scenario, windows: &[Window]) {
-        let mut began: BTreeMap<&str, Time> = BTreeMap::new();
-        let mut generations: BTreeMap<(&str, i32), Generation> = BTreeMap::new();
+        let mut began: SortedMap<&str, Time> = SortedMap::new();
+        let mut generations: SortedMap<(&str, i32), Generation> = SortedMap::new();
         for step in &history.groups {
             let load = &history.loads[usize::from(step.load)];
             let Some(group) = &load.group else { continue };
@@ -200,7 +201,7 @@ impl ClusterView {
             self.set_group(began, group, 0, false, number, members);
             self.set_group(settled, group, 0, true, number, members);
         }
-        self.milestones.sort_by_key(|event| event.at_ns);
+        self.milestones.stable_sort_by_key(|event| event.at_ns);
     }
 
     /// When a broker left, or a leader or the controller changed, from a time on.

@@ -1,10 +1,10 @@
 //! How a real cluster takes the course of [`player::ending`].
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use check::premise::is_denied;
 use client::Admin;
+use collections::SortedMap;
 use history::GroupEnd;
 use load::groups::{WRITTEN, describe};
 use load::read_back::{ProgramTimeouts, ends, read_back};
@@ -89,7 +89,7 @@ impl Ending for Recovering<'_, '_> {
         self.await_whole(healed).await?;
         let bound = Duration::from_nanos(timers::outcome_bound(self.cluster.plan));
         self.cluster.wait_for(bound, |cluster| cluster.recorder.pending() == 0).await?;
-        let mut expected = BTreeMap::new();
+        let mut expected = SortedMap::new();
         self.cluster.recorder.sends(|sends| expected = arrivals::expected(sends));
         arrivals::await_arrivals(self.cluster, self.admin, &expected).await
     }

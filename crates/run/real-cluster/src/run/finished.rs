@@ -1,12 +1,12 @@
 //! What a run on a real cluster leaves, and its result.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use audit::conduct::{self, ClusterChanges};
 use audit::event::Stamped;
 use check::{CHECKS, Findings, Judgement};
+use collections::{SortedMap, StableSort};
 use history::counts::Counts;
 use history::exchanges::Exchanges;
 use history::topics::{is_first_of_its_name, named};
@@ -39,7 +39,7 @@ pub(super) enum Records {
         /// Whether the run came to its end, with the read-back.
         is_read: bool,
         /// Where the leader epochs began, if a record was sent with acks=1.
-        epoch_starts: Option<BTreeMap<TopicPartition, Vec<u64>>>,
+        epoch_starts: Option<SortedMap<TopicPartition, Vec<u64>>>,
     },
     /// Those of the generator, with what its checks have found.
     Counted(Box<Counts>, Findings),
@@ -257,7 +257,7 @@ const KEEP_DATA: [&str; 10] =
 
 /// Loads and brokers have the names of the scenario. An address that no known broker has stands for itself.
 fn exchanges(target: &RealCluster<'_>) -> Exchanges {
-    let mut hosts = BTreeMap::new();
+    let mut hosts = SortedMap::new();
     for node in &target.site.nodes {
         if let Some(address) = &node.address {
             hosts.insert(address.to_string(), node.host.as_str());
@@ -356,7 +356,7 @@ fn add_checks(
 pub(crate) fn gaps(history: &History) -> Vec<Range<u64>> {
     let acknowledged = history.sends.iter().filter(|send| matches!(send.outcome, SendOutcome::Ok(_)));
     let mut times: Vec<(u64, u64)> = acknowledged.map(|send| (send.done_ns, send.sent_ns)).collect();
-    times.sort_unstable();
+    times.stable_sort();
     let mut first_sent_ns = u64::MAX;
     let mut gaps = Vec::new();
     for pair in times.windows(2).rev() {

@@ -1,8 +1,8 @@
 //! What faults do to the messages that pass through the proxy. Nothing here waits.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::ApiKey;
 use protocol::run_time::{Time, nanos};
 use rand::RngExt;
@@ -35,10 +35,10 @@ pub(super) struct Rule {
 /// The faults of links by their indexes in the timeline.
 #[derive(Default)]
 pub(super) struct Links {
-    pub rules: BTreeMap<usize, Rule>,
-    pub hits: BTreeMap<usize, u64>,
+    pub rules: SortedMap<usize, Rule>,
+    pub hits: SortedMap<usize, u64>,
     /// By sender and receiver: until when a link of limited bandwidth is busy.
-    busy_until: BTreeMap<(String, String), Time>,
+    busy_until: SortedMap<(String, String), Time>,
 }
 
 impl Rule {

@@ -230,13 +230,19 @@ impl Names {
         }
     }
 
-    fn show_keys<V>(&self, map: &mut BTreeMap<TopicPartition, V>) {
+    fn show_keys<V, M>(&self, map: &mut M)
+    where
+        M: Default + IntoIterator<Item = (TopicPartition, V)> + FromIterator<(TopicPartition, V)>,
+    {
         *map = std::mem::take(map).into_iter().map(|(key, value)| (self.shown_partition(&key), value)).collect();
     }
 }
 
 #[cfg(test)]
 mod tests {
+
+    use collections::StableSort;
+
     use super::*;
 
     const PLAN: &str = r#"schema = 2
@@ -262,7 +268,7 @@ expect = {}"#;
             rate += produce.pace.rate;
             faults += part.faults.len();
         }
-        partitions.sort();
+        partitions.stable_sort();
         assert_eq!(partitions, (0..6).map(|number| TopicPartition::new("t", number)).collect::<Vec<_>>());
         assert_eq!((rate, faults), (900_000, 1));
         assert!(Names::new(String::new(), 1, 4).share(&plan).unwrap_err().to_string().contains("6 partitions"));

@@ -1,9 +1,8 @@
 //! Finds the premises of checks that a cluster has not shown, from its settings and from what the observer saw.
 
-use std::collections::BTreeMap;
-
 use audit::event::Stamped;
 use check::runs::Observed;
+use collections::SortedMap;
 use history::topics::named;
 use history::{MissingPremise, Premise, Run, SendOutcome, Value};
 use protocol::run_time::Time;
@@ -40,10 +39,10 @@ struct Doubts {
 }
 
 /// By the partitions of the scenario.
-pub(super) struct Premises(BTreeMap<TopicPartition, Doubts>);
+pub(super) struct Premises(SortedMap<TopicPartition, Doubts>);
 
-fn elections(milestones: &[Stamped]) -> BTreeMap<&TopicPartition, Elections> {
-    let mut all: BTreeMap<&TopicPartition, Elections> = BTreeMap::new();
+fn elections(milestones: &[Stamped]) -> SortedMap<&TopicPartition, Elections> {
+    let mut all: SortedMap<&TopicPartition, Elections> = SortedMap::new();
     for event in milestones {
         let Observation::PartitionCommitted { partition, leader, leader_epoch, isr, replicas, .. } = &event.what else {
             continue;
@@ -70,7 +69,7 @@ fn elections(milestones: &[Stamped]) -> BTreeMap<&TopicPartition, Elections> {
 
 impl Premises {
     pub fn of(plan: &Scenario, settings: &Settings, milestones: &[Stamped]) -> Self {
-        let mut all = BTreeMap::new();
+        let mut all = SortedMap::new();
         for (partition, seen) in elections(milestones) {
             let Some(topic) = plan.topics.iter().find(|topic| partition.topic == *topic.name.value) else { continue };
             let mut doubts = Doubts::default();
@@ -182,7 +181,7 @@ expect = {}"#;
         let mut settings = Settings::default();
         let values = shown.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
         settings.shown.insert("orders".to_owned(), values.collect());
-        settings.note_unknown(&plan, &BTreeMap::from([("log.retention.bytes".to_owned(), "-1".to_owned())]));
+        settings.note_unknown(&plan, &SortedMap::from([("log.retention.bytes".to_owned(), "-1".to_owned())]));
         let mut view = ClusterView::default();
         for (epoch, isr) in (0..).zip(isrs) {
             let state = PartitionState {

@@ -1,11 +1,12 @@
 //! Passes the messages of connections on, as [`Links`] decides. It knows the sender by its client id.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::SortedMap;
 use futures_util::future::{join, select};
 use history::hosts::host_of;
 use protocol::run_time::Time;
@@ -42,7 +43,7 @@ struct State {
 }
 
 /// The requests of a connection without a response: their correlation ids and APIs.
-type PendingRequests = Mutex<BTreeMap<i32, ApiKey>>;
+type PendingRequests = Mutex<SortedMap<i32, ApiKey>>;
 
 struct Frames {
     reader: ReadHalf,

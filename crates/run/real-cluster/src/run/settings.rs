@@ -1,9 +1,10 @@
 //! What a cluster of others shows of the settings of a run's topics, and of what its brokers can do.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::Admin;
+use collections::{SortedMap, SortedSet};
 use protocol::messages::DescribeConfigsRequest;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::{ApiKey, Str};
@@ -41,7 +42,7 @@ pub(crate) struct Settings {
     /// By the name of a topic in the scenario: the values of [`TOPIC_KEYS`] that it has shown.
     pub shown: BTreeMap<String, BTreeMap<String, String>>,
     /// The keys that neither a topic nor a broker has shown, and that the plan does not give to the topic.
-    pub unknown: BTreeMap<String, BTreeSet<&'static str>>,
+    pub unknown: SortedMap<String, SortedSet<&'static str>>,
     /// Whether a broker has no lookup of the newest record.
     pub lacks_newest_lookup: bool,
 }
@@ -122,7 +123,7 @@ impl Settings {
     /// For the report: the values that the plan did not expect, and the unknown keys. Empty if there are none.
     pub fn note(&self, plan: &Scenario) -> String {
         let effective = Effective::of(plan);
-        let mut parts = BTreeSet::new();
+        let mut parts = SortedSet::new();
         for topic in &plan.topics {
             for (key, _) in TOPIC_KEYS {
                 if let Some(value) = self.shown_value(topic, key)

@@ -1,6 +1,7 @@
 //! What one shard of a run has counted and found, and the result of all shards together.
 
 use audit::event::Stamped;
+use collections::StableSort;
 use history::counts::Counts;
 use history::exchanges::Exchanges;
 use protocol::run_time::Time;
@@ -125,7 +126,7 @@ impl Share {
             row.add_to(&mut result.not_judged);
         }
         let mut view = ClusterView::default();
-        self.events.sort_by_key(|(at_ns, _)| *at_ns);
+        self.events.stable_sort_by_key(|(at_ns, _)| *at_ns);
         for (at_ns, event) in self.events {
             event.replay(Time(at_ns), &mut view);
         }

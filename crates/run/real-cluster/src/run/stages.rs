@@ -1,6 +1,5 @@
 //! A run on a real cluster, stage by stage: form, play, heal, read back.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -8,6 +7,7 @@ use std::time::Duration;
 use audit::topics::Topics;
 use check::{Finding, Findings};
 use client::{Admin, NewTopic};
+use collections::{SortedMap, SortedSet};
 use futures_util::future::{Either, select};
 use history::{Recovery, Retention, Run};
 use load::config::config;
@@ -134,7 +134,7 @@ impl RealCluster<'_> {
             shrinking.retain(|it| expires(names.shown(&it.topic)) || deletes(names.shown(&it.topic)));
         }
         let is_calm = self.plan.faults.is_empty() && shrinking.is_empty() && !names.is_shard();
-        let mut groups: BTreeSet<Str> = self.real.group_names().map(|group| group.as_str().into()).collect();
+        let mut groups: SortedSet<Str> = self.real.group_names().map(|group| group.as_str().into()).collect();
         if self.plan.faults.is_empty() {
             groups.clear();
         }
@@ -351,7 +351,7 @@ impl RealCluster<'_> {
     }
 
     /// If a record was sent with acks=1: where the leader epochs began, by the partitions of the history.
-    async fn epoch_starts(&self, admin: &Admin, ids: &Topics) -> Option<BTreeMap<TopicPartition, Vec<u64>>> {
+    async fn epoch_starts(&self, admin: &Admin, ids: &Topics) -> Option<SortedMap<TopicPartition, Vec<u64>>> {
         let mut is_needed = false;
         self.recorder.sends(|sends| is_needed = sends.iter().any(|send| send.acks == 1));
         if !is_needed {

@@ -5,6 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use client::{Admin, ClientConfig};
+use collections::StableSort;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::{DescribeConfigsRequest, MetadataRequest};
 use protocol::{ApiKey, NodeId};
@@ -134,7 +135,7 @@ async fn ask(env: &Env, address: &Address) -> Result<Survey, SurveyError> {
     let all = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
     let response = connect(env, address).await?.send(&all).await;
     let mut metadata = response.map_err(|error| SurveyError::NoMetadata { address: address.clone(), error })?;
-    metadata.brokers.sort_by_key(|broker| broker.node_id);
+    metadata.brokers.stable_sort_by_key(|broker| broker.node_id);
     let mut nodes = Vec::new();
     let mut racks = BTreeMap::new();
     for (broker, number) in metadata.brokers.iter().zip(1..) {
@@ -202,6 +203,6 @@ async fn voters(connection: &Connection) -> Vec<NodeId> {
     for partition in quorum.topics.iter().flat_map(|topic| &topic.partitions) {
         voters.extend(partition.current_voters.iter().map(|voter| NodeId(voter.replica_id)));
     }
-    voters.sort_unstable();
+    voters.stable_sort();
     voters
 }

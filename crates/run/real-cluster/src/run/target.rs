@@ -1,9 +1,10 @@
 //! A real cluster as a target of the player.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use history::ClientId;
 use history::hosts::{is_broker, node_id};
 use load::record::Recorder;
@@ -83,7 +84,7 @@ pub(super) struct RealCluster<'a> {
 pub(super) struct FaultState {
     undo: Vec<Undo>,
     /// The step that has taken each host down.
-    down: BTreeMap<String, Step>,
+    down: SortedMap<String, Step>,
     rolls: Vec<Roll>,
     /// Those of hooks whose effect is not known yet.
     kills: Vec<Kill>,
@@ -299,7 +300,7 @@ impl RealCluster<'_> {
 
     /// Tells clients and observer what the faults that act now mean for them.
     fn update(&mut self) {
-        let mut resting = BTreeSet::new();
+        let mut resting = SortedSet::new();
         for undo in &self.state.undo {
             if let Undo::Rests(clients) = undo {
                 resting.extend(clients.iter().copied());

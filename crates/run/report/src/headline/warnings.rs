@@ -1,8 +1,7 @@
 //! Sentences that keep a run from being misread: figures of a measured phase that have their cause outside of it,
 //! lower bounds, users that were held up, missing work, and a planted bug that had no part in the run.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::{Seconds, counted};
 use protocol::ApiKey;
 use scenario::{Owed, Statistic};
@@ -75,7 +74,7 @@ pub(crate) fn of_idle(result: &RunResult) -> Vec<String> {
 
 /// The partitions whose outage was not over when the loads ended, counted by topic.
 fn unserved(result: &RunResult) -> Option<String> {
-    let mut by_topic: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut by_topic: SortedMap<&str, u64> = SortedMap::new();
     for (topic, _) in result.measured.unserved.iter().filter_map(|partition| partition.rsplit_once('/')) {
         *by_topic.entry(topic).or_default() += 1;
     }

@@ -1,7 +1,6 @@
 //! Laws of consumers: every acknowledged record is accounted for, and `until` sees the lag of the reports.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::SendOutcome;
 
 use crate::laws::discrepancy::Discrepancy;
@@ -13,7 +12,7 @@ use crate::measure::RecordOutcome;
 pub(super) fn records_add_up(input: &LawInput<'_>, records: &SingleRecords<'_>) -> Result<(), Discrepancy> {
     let history = records.history;
     let measured = input.measured;
-    let mut lag_of_groups: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut lag_of_groups: SortedMap<&str, u64> = SortedMap::new();
     for (reader, row) in records.consumption.readers.iter().zip(&input.delivery.readers) {
         let acked: u64 = measured.phases.iter().filter(|it| it.topic == row.topic).map(|it| it.acked_within).sum();
         let mut is_read = vec![false; history.sends.len()];
@@ -56,7 +55,7 @@ pub(super) fn records_add_up(input: &LawInput<'_>, records: &SingleRecords<'_>) 
 /// During the run `until` follows offsets; the report follows each record afterwards.
 pub(super) fn drained_phases_have_no_lag(_: &LawInput<'_>, records: &SingleRecords<'_>) -> Result<(), Discrepancy> {
     for &DrainedPhase { name, seen_ns, end_ns, allowed_lag } in records.drained {
-        let mut slowest: BTreeMap<&str, u64> = BTreeMap::new();
+        let mut slowest: SortedMap<&str, u64> = SortedMap::new();
         for reader in &records.consumption.readers {
             let waits = reader.waits.values().flatten().filter(|wait| wait.shows_in_offsets);
             let lag = waits.filter(|wait| wait.acked_ns < seen_ns && wait.until_ns > end_ns).count() as u64;

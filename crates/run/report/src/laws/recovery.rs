@@ -1,8 +1,8 @@
 //! The law of recovery: at the time at which a fault's row says `recovered`, nothing is stalled.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use collections::SortedMap;
 use history::SendOutcome;
 
 use crate::laws::discrepancy::Discrepancy;
@@ -75,7 +75,7 @@ fn no_record_waits(faults: &[Recovered<'_>], run: &SingleRecords<'_>, end_ns: u6
         }
         Ok(())
     };
-    let mut partitions: BTreeMap<_, Vec<Waited>> = BTreeMap::new();
+    let mut partitions: SortedMap<_, Vec<Waited>> = SortedMap::new();
     for send in run.responses.sends.iter() {
         partitions.entry(send.partition).or_default().push(Waited {
             from_ns: send.intended_ns,

@@ -1,12 +1,11 @@
 //! The records of transactions that their loads aborted on purpose. They are neither acknowledged nor errors.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use history::{History, SendOutcome, SendRef};
 
 /// By [`Send::id`].
 #[derive(Default)]
-pub struct AbortedSends(BTreeSet<u64>);
+pub struct AbortedSends(SortedSet<u64>);
 
 impl AbortedSends {
     /// `responses` has the outcomes that the partitions gave. A record that failed by itself stays an error.

@@ -1,7 +1,6 @@
 //! What happened to the application around each group: crashes, records given up, scaling, and loops.
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use history::{GroupAct, History, Incident, IncidentKind};
 use protocol::{CommitOutcome, Offset};
 use serde::{Deserialize, Serialize};
@@ -64,7 +63,7 @@ struct Failure {
 
 /// A row for each group to which any of this has happened before the loads ended.
 pub(super) fn applications(history: &History, end_ns: u64) -> Vec<ApplicationRow> {
-    let mut by_group: BTreeMap<&str, Vec<&Incident>> = BTreeMap::new();
+    let mut by_group: SortedMap<&str, Vec<&Incident>> = SortedMap::new();
     for incident in history.incidents.iter().filter(|incident| incident.at_ns <= end_ns) {
         if let Some(group) = history.group_of(incident.load) {
             by_group.entry(&group.name).or_default().push(incident);
@@ -82,7 +81,7 @@ pub(super) fn applications(history: &History, end_ns: u64) -> Vec<ApplicationRow
 
 fn row_of(history: &History, group: &str, incidents: &[&Incident], end_ns: u64) -> ApplicationRow {
     let mut row = ApplicationRow { group: group.to_owned(), ..ApplicationRow::default() };
-    let mut failures: BTreeMap<Failure, Vec<u64>> = BTreeMap::new();
+    let mut failures: SortedMap<Failure, Vec<u64>> = SortedMap::new();
     for incident in incidents {
         let mut fail = |cause, partition, offset| {
             failures.entry(Failure { cause, partition, offset }).or_default().push(incident.at_ns);
@@ -115,7 +114,7 @@ fn row_of(history: &History, group: &str, incidents: &[&Incident], end_ns: u64) 
             ended_ns: passed_ns(history, group, &failure, times[times.len() - 1]).filter(|at_ns| *at_ns <= end_ns),
         });
     }
-    row.loops.sort_by_key(|it| (it.ended_ns.is_some(), std::cmp::Reverse(it.times)));
+    row.loops.stable_sort_by_key(|it| (it.ended_ns.is_some(), std::cmp::Reverse(it.times)));
     row
 }
 

@@ -1,8 +1,8 @@
 //! The figures of the OpenMessaging Benchmark: all topics together, over the measured phases and for each ten seconds.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use collections::SortedMap;
 use history::counts::{BIN_NS, Counts, Histogram, slot};
 use history::{History, SendOutcome};
 use protocol::run_time::SECOND;
@@ -147,7 +147,7 @@ impl BenchmarkFigures {
         let mut figures = Self::empty(scenario, measured_time(windows)?)?;
         // The first subscriptions of all topics are looked up together, then the second ones, and so on.
         let mut rounds: Vec<Vec<&Reader>> = Vec::new();
-        let mut by_topic: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut by_topic: SortedMap<&str, usize> = SortedMap::new();
         for reader in &consumption.readers {
             let earlier = by_topic.entry(&reader.topic).or_default();
             slot(&mut rounds, *earlier).push(reader);

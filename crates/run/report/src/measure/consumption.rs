@@ -3,9 +3,9 @@
 //! A record is part of a reader's lag from its acknowledgement until the reader has it, has read past it, or cannot get
 //! it any more. Every figure of lag, of expired records and of stalled consumers is taken from here.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use collections::SortedMap;
 use history::{History, Read, Reads, Reset, SendOutcome, SendRef, Value};
 use protocol::Offset;
 
@@ -79,11 +79,11 @@ pub(crate) struct Reader {
     /// Indexes into [`History::loads`].
     pub loads: Vec<usize>,
     /// By the index of the partition.
-    pub waits: BTreeMap<u32, Vec<Wait>>,
+    pub waits: SortedMap<u32, Vec<Wait>>,
     /// By the index of the partition: the times in which records waited and it read none.
-    pub stalls: BTreeMap<u32, Vec<Gap>>,
+    pub stalls: SortedMap<u32, Vec<Gap>>,
     /// By producing load: its lag at the end of each bin.
-    pub lag: BTreeMap<u16, Vec<u64>>,
+    pub lag: SortedMap<u16, Vec<u64>>,
     /// The phases in which the scenario pauses all its loads, in order.
     pub paused: Vec<Range<u64>>,
 }
@@ -107,7 +107,7 @@ impl Consumption {
     /// `is_paused` tells whether a load pauses in a phase, by their names.
     pub fn of(input: &Input<'_>, logs: &Logs, is_paused: &dyn Fn(&str, &str) -> bool) -> Self {
         let history = input.history;
-        let mut loads_of: BTreeMap<(&str, bool, &str), Vec<usize>> = BTreeMap::new();
+        let mut loads_of: SortedMap<(&str, bool, &str), Vec<usize>> = SortedMap::new();
         for (index, load) in history.loads.iter().enumerate().filter(|(_, it)| !it.produces && !it.topic.is_empty()) {
             let name = history.reader_of(index as u16);
             loads_of.entry((name, load.group.is_some(), &load.topic)).or_default().push(index);
@@ -266,10 +266,10 @@ fn waits(
     offsets: &[Option<Offset>],
     topic: &str,
     loads: &[usize],
-) -> BTreeMap<u32, Vec<Wait>> {
+) -> SortedMap<u32, Vec<Wait>> {
     let progress = Progress::of(input.history, loads, input.end_ns);
     let sends = logs.sends_by_place();
-    let mut waits: BTreeMap<u32, Vec<Wait>> = BTreeMap::new();
+    let mut waits: SortedMap<u32, Vec<Wait>> = SortedMap::new();
     for (id, send) in input.history.sends.iter().enumerate() {
         if matches!(send.outcome, SendOutcome::Ok(_))
             && send.done_ns < input.end_ns
@@ -380,9 +380,9 @@ fn stalls(waits: &[Wait], end_ns: u64) -> Vec<Gap> {
     gaps_of(steps, end_ns)
 }
 
-fn lag<'a>(input: &Input<'_>, waits: impl Iterator<Item = &'a Wait>) -> BTreeMap<u16, Vec<u64>> {
+fn lag<'a>(input: &Input<'_>, waits: impl Iterator<Item = &'a Wait>) -> SortedMap<u16, Vec<u64>> {
     let count = input.bins();
-    let mut changes: BTreeMap<u16, Vec<i64>> = BTreeMap::new();
+    let mut changes: SortedMap<u16, Vec<i64>> = SortedMap::new();
     for wait in waits {
         let changes = changes.entry(input.history.sends.at(wait.send()).load).or_insert_with(|| vec![0; count]);
         let Some(first) = input.bin(wait.acked_ns) else { continue };

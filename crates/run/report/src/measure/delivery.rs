@@ -1,8 +1,8 @@
 //! The figures that follow records beyond their phase and up to their consumers.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 
+use collections::{SortedMap, SortedSet};
 use history::{ClientId, GroupAct, QueueAct};
 use protocol::run_time::Time;
 use scenario::Statistic;
@@ -44,9 +44,9 @@ impl Delivery {
     pub fn lag_by_group<'a>(
         &'a self,
         groups: impl Iterator<Item = &'a GroupRow>,
-    ) -> BTreeMap<&'a str, BTreeMap<u64, u64>> {
+    ) -> SortedMap<&'a str, SortedMap<u64, u64>> {
         let queues = self.readers.iter().filter_map(|row| Some((&row.reader, &row.queue.as_ref()?.lag)));
-        let mut all: BTreeMap<&str, BTreeMap<u64, u64>> = BTreeMap::new();
+        let mut all: SortedMap<&str, SortedMap<u64, u64>> = SortedMap::new();
         for (name, lag) in groups.map(|row| (&row.group, &row.lag)).chain(queues) {
             let sums = all.entry(name).or_default();
             for (at_ns, records) in lag {
@@ -262,7 +262,7 @@ fn repeated(reader: &Reader, input: &Input<'_>) -> Vec<Time> {
 }
 
 fn evictions(reader: &Reader, input: &Input<'_>) -> Vec<Time> {
-    let mut owned: BTreeMap<ClientId, BTreeSet<u32>> = BTreeMap::new();
+    let mut owned: SortedMap<ClientId, SortedSet<u32>> = SortedMap::new();
     let mut evictions = Vec::new();
     let steps = input.history.groups.iter().take_while(|step| step.at_ns <= input.end_ns);
     for step in steps.filter(|step| reader.loads.contains(&step.load.into())) {

@@ -1,5 +1,6 @@
 //! A random history, folded into counts, has the same verdicts, and the same figures within a bin.
 
+use collections::SortedMap;
 use history::counts::BIN_NS;
 use history::{ReadBack, SendOutcome, Value};
 use proptest::prelude::*;
@@ -163,7 +164,7 @@ fn results_with(run: &SyntheticRun, aborted_on_purpose: &[usize]) -> [RunResult;
         aborted_on_purpose,
         is_sound: true,
         ramps: Vec::new(),
-        last_looks: &std::collections::BTreeMap::new(),
+        last_looks: &SortedMap::new(),
         recoveries: Vec::new(),
         judged_responses: &[],
     };

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use collections::StableSort;
+
 use crate::measure::consumption::Wait;
 use crate::measure::delivery::FaultDelivery;
 use crate::measure::gaps::{Gap, OUTAGE_NS, Stretch};
@@ -58,7 +60,7 @@ impl<'a> Waits<'a> {
     pub(super) fn new(gaps: Cow<'a, [Gap]>, backlog: Backlog<'a>, first_fault_ns: u64) -> Self {
         let calm = gaps.iter().take_while(|gap| gap.to_ns <= first_fault_ns);
         let mut long: Vec<u64> = calm.map(Gap::length_ns).filter(|length| *length > OUTAGE_NS / 2).collect();
-        long.sort_unstable();
+        long.stable_sort();
         let usual = long.iter().nth_back(2).copied().unwrap_or(0);
         Self { gaps, standstill_ns: OUTAGE_NS.max(usual + usual / 2), backlog }
     }

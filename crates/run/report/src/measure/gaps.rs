@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use collections::SortedMap;
 use history::{History, SendOutcome};
 use protocol::TopicPartition;
 
@@ -40,7 +41,7 @@ pub type Gaps<'a> = BTreeMap<&'a TopicPartition, Vec<Gap>>;
 /// Every gap of every partition: a time between two consecutive acknowledgements in which at least one intended send
 /// was always pending.
 pub fn gaps(history: &History, end_ns: u64) -> Gaps<'_> {
-    let mut sends_of: BTreeMap<&TopicPartition, Vec<usize>> = BTreeMap::new();
+    let mut sends_of: SortedMap<&TopicPartition, Vec<usize>> = SortedMap::new();
     for (index, send) in history.sends.iter().enumerate() {
         sends_of.entry(send.partition).or_default().push(index);
     }

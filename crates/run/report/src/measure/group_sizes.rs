@@ -1,8 +1,7 @@
 //! The number of members of each consumer group over time.
 
-use std::collections::BTreeMap;
-
 use audit::event::Stamped;
+use collections::SortedMap;
 use runtime::Observation;
 use serde::{Deserialize, Serialize};
 
@@ -23,7 +22,7 @@ impl GroupSize {
         let mut sizes = Vec::new();
         for row in groups {
             // By the partition of the coordinator: merged shards have a group each, and their members add up.
-            let mut of_shards = BTreeMap::new();
+            let mut of_shards = SortedMap::new();
             let mut last = 0;
             for event in milestones.iter().filter(|event| event.at_ns <= end_ns) {
                 let Observation::GroupState { partition, group, members, .. } = &event.what else { continue };

@@ -1,8 +1,7 @@
 //! Consumer groups: how far they are behind, how long their rebalances take, and how long partitions are stalled.
 
-use std::collections::BTreeMap;
-
 use audit::event::Stamped;
+use collections::{SortedMap, StableSort};
 use history::ReadBack;
 use runtime::Observation;
 use serde::{Deserialize, Serialize};
@@ -75,7 +74,7 @@ fn group(input: &Input<'_>, milestones: &[Stamped], readers: &[&Reader]) -> Grou
     let name = &readers[0].name;
     let lag = (0..input.bins()).map(|bin| (input.bin_start_ns(bin), readers.iter().map(|it| it.lag_in(bin)).sum()));
     // Topics that had one name after each other share their rows.
-    let mut longest = BTreeMap::new();
+    let mut longest = SortedMap::new();
     for (place, gaps) in readers.iter().flat_map(|reader| &reader.stalls) {
         let partition = &input.history.partitions[*place as usize];
         let none = || Stall { partition: partition.to_string(), start_ns: 0, length_ns: 0 };
@@ -98,7 +97,7 @@ fn group(input: &Input<'_>, milestones: &[Stamped], readers: &[&Reader]) -> Grou
 pub(super) fn rebalances(milestones: &[Stamped], name: &str, end_ns: u64) -> Vec<Rebalance> {
     let mut found: Vec<Rebalance> = Vec::new();
     // By the partition of the coordinator. Merged shards have a group each, and they rebalance at the same time.
-    let mut opened = BTreeMap::new();
+    let mut opened = SortedMap::new();
     for event in milestones.iter().filter(|event| event.at_ns <= end_ns) {
         let Observation::GroupState { partition, group, state, generation, members, .. } = &event.what else {
             continue;
@@ -121,6 +120,6 @@ pub(super) fn rebalances(milestones: &[Stamped], name: &str, end_ns: u64) -> Vec
     for (start_ns, _) in opened.into_values().flatten() {
         found.push(Rebalance { start_ns, end_ns, generation: -1, members: 0 });
     }
-    found.sort_by_key(|rebalance| rebalance.start_ns);
+    found.stable_sort_by_key(|rebalance| rebalance.start_ns);
     found
 }

@@ -1,8 +1,8 @@
 //! What happened to the logs of a run. It explains why a consumer never got a record.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use collections::{SortedMap, SortedSet};
 use history::topics::is_first_of_its_name;
 use history::{History, PartitionRead, ReadBack, SendOutcome, SendRef};
 use protocol::Offset;
@@ -34,7 +34,7 @@ impl Rising {
 /// Acknowledged batches that a later leader did not have. By the time of the acknowledgement and the first offset: the
 /// last offset, and when the batch was lost.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LostBatches(BTreeMap<(u64, Offset), (Offset, u64)>);
+pub(crate) struct LostBatches(SortedMap<(u64, Offset), (Offset, u64)>);
 
 impl LostBatches {
     pub(crate) fn add(&mut self, acked_ns: u64, base: Offset, last: Offset, lost_ns: u64) {
@@ -96,7 +96,7 @@ pub struct Logs {
 impl Logs {
     /// Logs from which nothing is known to be removed. The history must have the checkers' names of topics.
     pub fn of(history: &History, back: &ReadBack) -> Self {
-        let indexes: BTreeMap<_, u32> = history.partitions.iter().zip(0..).collect();
+        let indexes: SortedMap<_, u32> = history.partitions.iter().zip(0..).collect();
         let finals: Vec<Option<&PartitionRead>> =
             history.partitions.iter().map(|it| back.committed.get(it).or(back.partitions.get(it))).collect();
         let mut kept = vec![Offset::NONE; history.sends.len()];
@@ -181,7 +181,7 @@ impl Logs {
         if unseen.is_empty() {
             return offsets;
         }
-        let taken: BTreeSet<(u32, Offset)> =
+        let taken: SortedSet<(u32, Offset)> =
             offsets.iter().enumerate().filter_map(|(id, offset)| self.place(id).zip(*offset)).collect();
         let mut next = vec![Offset(0); self.removed.len()];
         for id in unseen {

@@ -31,8 +31,7 @@ mod sources;
 mod totals;
 mod view;
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use history::{ReadBack, SendOutcome, SendRef};
 use serde::Serialize;
 
@@ -151,7 +150,7 @@ fn unserved(input: &Input<'_>) -> Vec<String> {
     let asked_ns =
         |send: SendRef<'_>| if copying.contains(&send.load.into()) { send.sent_ns } else { send.intended_ns };
     let asked = sends().filter(|send| asked_ns(*send) < last.start + UNSERVED_NS / 2 && send.done_ns >= last.start);
-    let mut partitions: BTreeSet<_> = asked.map(|send| send.partition).collect();
+    let mut partitions: SortedSet<_> = asked.map(|send| send.partition).collect();
     for send in sends().filter(|send| matches!(send.outcome, SendOutcome::Ok(_)) && last.contains(&send.done_ns)) {
         partitions.remove(send.partition);
     }

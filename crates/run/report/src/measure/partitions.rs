@@ -1,8 +1,8 @@
 //! How the records of the measured phases are spread over the partitions of their topics.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
+use collections::{SortedMap, StableSort};
 use history::SendOutcome;
 use protocol::TopicPartition;
 use serde::{Deserialize, Serialize};
@@ -42,7 +42,7 @@ struct Tally {
 /// The hot partitions, and then the others with the most records.
 pub(super) fn busiest(input: &Input<'_>, arrived: &[u64]) -> Vec<PartitionRow> {
     let history = input.history;
-    let mut tallies: BTreeMap<&TopicPartition, Tally> =
+    let mut tallies: SortedMap<&TopicPartition, Tally> =
         history.partitions.iter().map(|partition| (partition, Tally::default())).collect();
     let is_consumed: Vec<bool> = history.loads.iter().map(|load| input.is_consumed(&load.topic)).collect();
     for (send, read_ns) in history.sends.iter().zip(arrived) {
@@ -57,7 +57,7 @@ pub(super) fn busiest(input: &Input<'_>, arrived: &[u64]) -> Vec<PartitionRow> {
             }
         }
     }
-    let mut topics: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
+    let mut topics: SortedMap<&str, (u64, u64)> = SortedMap::new();
     for (partition, tally) in &tallies {
         let (records, partitions) = topics.entry(&partition.topic).or_default();
         *records += tally.records;
@@ -80,7 +80,7 @@ pub(super) fn busiest(input: &Input<'_>, arrived: &[u64]) -> Vec<PartitionRow> {
         }
     });
     let mut rows: Vec<PartitionRow> = rows.collect();
-    rows.sort_by_key(|row| Reverse((row.is_hot, row.records)));
+    rows.stable_sort_by_key(|row| Reverse((row.is_hot, row.records)));
     rows.truncate(BUSIEST);
     rows
 }

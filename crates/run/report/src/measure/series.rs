@@ -1,8 +1,8 @@
 //! Divides the run into bins of 250 ms: operations, latencies, consumer lag, state of the cluster.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use collections::SortedMap;
 use history::SendOutcome;
 use serde::{Deserialize, Serialize};
 
@@ -113,7 +113,7 @@ pub(super) fn bins(input: &Input<'_>, arrived: &[u64], consumption: &Consumption
 
 /// The highest lag of some bins. Those of one time add up. `None` if there are none.
 pub(crate) fn lag_max<'a>(bins: impl Iterator<Item = &'a Bin>) -> Option<u64> {
-    let mut sums: BTreeMap<u64, u64> = BTreeMap::new();
+    let mut sums: SortedMap<u64, u64> = SortedMap::new();
     for bin in bins {
         *sums.entry(bin.at_ns).or_default() += bin.lag;
     }

@@ -1,8 +1,8 @@
 //! Pipelines: a copy is due when its source record was to be sent, however long the pipeline takes to read it.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 
+use collections::SortedSet;
 use history::{History, Send, SendOutcome, SendRef};
 use protocol::{Offset, TopicPartition};
 
@@ -84,7 +84,7 @@ fn add_owed(history: &mut History, logs: &Logs, reads: usize, writes: usize, end
 /// The partitions that a load has written to, or else all of its topic.
 fn targets(history: &History, load: usize) -> Vec<TopicPartition> {
     let own = history.sends.iter().filter(|send| usize::from(send.load) == load);
-    let mut targets: BTreeSet<&TopicPartition> = own.map(|send| send.partition).collect();
+    let mut targets: SortedSet<&TopicPartition> = own.map(|send| send.partition).collect();
     if targets.is_empty() {
         targets.extend(history.partitions.iter().filter(|it| it.topic == history.loads[load].topic.as_str()));
     }

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use collections::StableSort;
 use history::{GroupInfo, History, LoadInfo, Read, ReadBack, Send, SendOutcome, SendRef, Transaction, Value};
 use proptest::prelude::*;
 use protocol::{Offset, Timestamp, TopicPartition};
@@ -28,7 +29,7 @@ pub fn arrivals() -> impl Strategy<Value = Vec<u64>> {
     let sparse = (30..1_500usize, any::<u64>()).prop_map(|(count, seed)| {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut times: Vec<u64> = (0..count).map(|_| rng.random_range(0..END)).collect();
-        times.sort_unstable();
+        times.stable_sort();
         times
     });
     let bursty = (1..80usize, 700..11_000u64)

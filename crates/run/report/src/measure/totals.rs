@@ -1,6 +1,6 @@
 //! The figures of several loads and phases together. Objectives, sweeps and comparisons all take them from here.
 
-use std::collections::BTreeSet;
+use collections::SortedSet;
 
 use crate::measure::latency::Latency;
 use crate::measure::rows::PhaseRow;
@@ -23,7 +23,7 @@ pub struct Totals {
 impl Totals {
     pub fn of<'a>(rows: impl IntoIterator<Item = &'a PhaseRow>) -> Self {
         let mut totals = Self::default();
-        let mut phases = BTreeSet::new();
+        let mut phases = SortedSet::new();
         for row in rows {
             if phases.insert((row.start_ns, row.end_ns)) {
                 totals.seconds += row.seconds();

@@ -1,7 +1,6 @@
 //! The values of the objective `lost` and of those that count events of groups, as far as a run can know them.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use history::counted;
 use protocol::run_time::Time;
 use scenario::{Metric, Scenario, Scope, When, Work};
@@ -111,7 +110,7 @@ impl Counting<'_> {
     }
 
     fn rebalances(&self) -> Count {
-        let names: BTreeSet<&str> = self.groups().map(|row| row.reader.as_str()).collect();
+        let names: SortedSet<&str> = self.groups().map(|row| row.reader.as_str()).collect();
         let rows = || self.measured.groups.iter().filter(|row| names.contains(row.group.as_str()));
         let all = rows().flat_map(|row| &row.rebalances);
         let number = all.filter(|rebalance| self.covers(Time(rebalance.start_ns))).count() as u64;

@@ -3,9 +3,8 @@
 //! A cause is a fact about the cluster during the outage, known from the reports of its nodes and from the effects of
 //! faults. The partition with the longest outage comes first, and has a line even if there is no such fact.
 
-use std::collections::BTreeMap;
-
 use audit::event::{Stamped, nodes};
+use collections::{SortedMap, StableSort};
 use history::exchanges::{Exchanges, Periods};
 use history::hosts::{host_of, node_name};
 use history::topics::named;
@@ -67,7 +66,7 @@ impl<'a> ThrottledWriter<'a> {
 #[derive(Default)]
 pub struct Pipelines<'a> {
     /// The name of a pipeline by the topic that it writes.
-    writers: BTreeMap<&'a str, &'a str>,
+    writers: SortedMap<&'a str, &'a str>,
     /// The gaps if copies count only from the time at which their sources were read.
     gaps: Gaps<'a>,
 }
@@ -75,7 +74,7 @@ pub struct Pipelines<'a> {
 impl<'a> Pipelines<'a> {
     pub fn of(history: &'a History, end_ns: u64) -> Self {
         let writers = pipelines(history).map(|(_, writes)| &history.loads[writes]);
-        let writers: BTreeMap<&str, &str> = writers.map(|load| (&*load.topic, &*load.name)).collect();
+        let writers: SortedMap<&str, &str> = writers.map(|load| (&*load.topic, &*load.name)).collect();
         Self { gaps: if writers.is_empty() { Gaps::new() } else { gaps(history, end_ns) }, writers }
     }
 
@@ -108,9 +107,9 @@ struct Cause {
 /// The run's past, in a form that can be searched quickly.
 struct RunPast<'a> {
     scene: &'a OutageFacts<'a>,
-    states: BTreeMap<TopicPartition, Vec<StateSince<'a>>>,
+    states: SortedMap<TopicPartition, Vec<StateSince<'a>>>,
     /// By host: when its processes began and ended, and whether one ran from then on.
-    processes: BTreeMap<&'a str, Vec<(u64, bool)>>,
+    processes: SortedMap<&'a str, Vec<(u64, bool)>>,
     notes: Vec<&'a Stamped>,
 }
 
@@ -122,7 +121,7 @@ pub fn find(scene: &OutageFacts<'_>) -> Vec<OutageRow> {
     let mut long: Vec<(Gap, &TopicPartition)> = long.filter(|(gap, _)| gap.length_ns() > OUTAGE_NS).collect();
     // When the loads have ended, a quota only paces what is left of their records.
     long.retain(|(gap, partition)| gap.from_ns < scene.end_ns || scene.quota(gap, partition).is_none());
-    long.sort();
+    long.stable_sort();
     let mut outages: Vec<Vec<(Gap, &TopicPartition)>> = Vec::new();
     let mut until = 0;
     for (gap, partition) in long {
@@ -168,9 +167,9 @@ impl OutageFacts<'_> {
 
 impl<'a> RunPast<'a> {
     fn of(scene: &'a OutageFacts<'a>) -> Self {
-        let mut states: BTreeMap<TopicPartition, Vec<StateSince<'a>>> = BTreeMap::new();
-        let mut newest: BTreeMap<TopicPartition, (Uuid, i32)> = BTreeMap::new();
-        let mut processes: BTreeMap<&str, Vec<(u64, bool)>> = BTreeMap::new();
+        let mut states: SortedMap<TopicPartition, Vec<StateSince<'a>>> = SortedMap::new();
+        let mut newest: SortedMap<TopicPartition, (Uuid, i32)> = SortedMap::new();
+        let mut processes: SortedMap<&str, Vec<(u64, bool)>> = SortedMap::new();
         for event in scene.milestones {
             let at_ns = event.at_ns;
             match &event.what {
@@ -196,14 +195,14 @@ impl<'a> RunPast<'a> {
         let from_ns = outage.iter().map(|(gap, _)| gap.from_ns).min().expect("an outage has a gap");
         let to_ns = outage.iter().map(|(gap, _)| gap.to_ns).max().expect("an outage has a gap");
         let mut partitions: Vec<&TopicPartition> = outage.iter().map(|(_, partition)| *partition).collect();
-        partitions.sort();
+        partitions.stable_sort();
         partitions.dedup();
         let mut causes: Vec<String> = self.quorum(from_ns, to_ns).into_iter().collect();
         // Groups partitions that were out for the same reason. That of the longest comes first, then the largest group.
         let longest = *outage.iter().rev().max_by_key(|(gap, _)| gap.length_ns()).expect("an outage has a gap");
         let mut by_name = outage.to_vec();
-        by_name.sort_by_key(|it| (it.1 != longest.1, it.1));
-        let mut reasons: BTreeMap<String, Cause> = BTreeMap::new();
+        by_name.stable_sort_by_key(|it| (it.1 != longest.1, it.1));
+        let mut reasons: SortedMap<String, Cause> = SortedMap::new();
         for (gap, partition) in by_name {
             let is_longest = (gap, partition) == longest;
             let known = self.reason(&gap, partition).or_else(|| Some((self.scene.quota(&gap, partition)?, 0)));
@@ -217,7 +216,7 @@ impl<'a> RunPast<'a> {
             cause.has_longest |= is_longest;
         }
         let mut reasons: Vec<(String, Cause)> = reasons.into_iter().collect();
-        reasons.sort_by_key(|(_, cause)| std::cmp::Reverse((cause.has_longest, cause.partitions.len())));
+        reasons.stable_sort_by_key(|(_, cause)| std::cmp::Reverse((cause.has_longest, cause.partitions.len())));
         causes.extend(reasons.into_iter().map(|(reason, Cause { mut partitions, replaced_ns, .. })| {
             partitions.dedup();
             let then =
@@ -265,7 +264,7 @@ impl<'a> RunPast<'a> {
         if most.len() >= majority {
             return None;
         }
-        let mut others: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut others: SortedMap<String, Vec<String>> = SortedMap::new();
         for host in voters.iter().filter(|host| !most.contains(host)) {
             let cut = || most.iter().find_map(|other| self.cut(host, other, at));
             let state = self.ill(host, at).or_else(|| Some(format!("cut off ({})", cut()?)));
@@ -384,10 +383,10 @@ impl<'a> RunPast<'a> {
     }
 
     /// The running brokers that had their replica in a failed log directory, each with the words for that.
-    fn offline_replicas(&self, partition: &TopicPartition, at: u64) -> BTreeMap<NodeId, String> {
+    fn offline_replicas(&self, partition: &TopicPartition, at: u64) -> SortedMap<NodeId, String> {
         const OF_DISKS: [&str; 5] = ["fail_disk", "read_error", "write_error", "fsync_error", "disk_full"];
         let note = audit::event::offline_note(&named(partition));
-        let mut offline = BTreeMap::new();
+        let mut offline = SortedMap::new();
         for event in self.notes.iter().filter(|event| event.at_ns <= at && event.what == note) {
             let host = event.host.to_string();
             let mut changes = self.processes.get(&*host).into_iter().flatten();

@@ -1,6 +1,6 @@
 //! The checks of a run or of a history: in one line, and one by one.
 
-use std::collections::BTreeMap;
+use collections::SortedMap;
 
 use crate::excuse::Excuse;
 use crate::format::{count, words_of, wrap};
@@ -47,8 +47,8 @@ impl Checks<'_> {
     }
 
     /// The checks that judged nothing for want of a premise or a request: each reason with its slugs.
-    fn left_out(&self) -> BTreeMap<&str, Vec<&str>> {
-        let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    fn left_out(&self) -> SortedMap<&str, Vec<&str>> {
+        let mut by_reason: SortedMap<&str, Vec<&str>> = SortedMap::new();
         for row in self.rows {
             if let CheckOutcome::NotJudged { why } = &row.outcome {
                 by_reason.entry(why).or_default().push(&row.slug);
@@ -116,7 +116,7 @@ impl Checks<'_> {
 
     /// A line with the share that these items have in each check.
     fn shares<'a>(&self, out: &mut String, label: &str, items_by_slug: impl Iterator<Item = (&'a str, u64)>) {
-        let mut by_check: BTreeMap<&str, u64> = BTreeMap::new();
+        let mut by_check: SortedMap<&str, u64> = SortedMap::new();
         for (slug, items) in items_by_slug {
             *by_check.entry(slug).or_default() += items;
         }

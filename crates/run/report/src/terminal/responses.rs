@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use collections::StableSort;
 use history::counted;
 use protocol::ApiKey;
 
@@ -43,7 +44,7 @@ fn brokers(out: &mut String, all: &[BrokerRow], style: Style) {
         all.iter().filter(|row| style.verbose || row.api == ApiKey::Produce.name()).collect();
     let hidden = if style.verbose { 0 } else { rows.len().saturating_sub(ROWS) };
     if hidden > 0 {
-        rows.sort_by_key(|row| Reverse(row.latency.p99_us));
+        rows.stable_sort_by_key(|row| Reverse(row.latency.p99_us));
         rows.truncate(ROWS);
     }
     let mut body = Vec::new();

@@ -1,6 +1,6 @@
 //! Throughput and latency over time, each in a line of blocks.
 
-use std::collections::BTreeMap;
+use collections::SortedMap;
 
 use crate::format::{beyond, duration, rate, sparkline};
 use crate::result::RunResult;
@@ -8,8 +8,8 @@ use crate::terminal::page::push;
 
 pub(super) fn sparklines(out: &mut String, result: &RunResult) {
     let bins = &result.measured.bins;
-    let mut acked: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
-    let mut offered: BTreeMap<u64, u64> = BTreeMap::new();
+    let mut acked: SortedMap<u64, (u64, u64)> = SortedMap::new();
+    let mut offered: SortedMap<u64, u64> = SortedMap::new();
     for bin in bins {
         let entry = acked.entry(bin.at_ns).or_default();
         entry.0 += bin.acked;

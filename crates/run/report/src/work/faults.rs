@@ -1,7 +1,6 @@
 //! Finds the written faults that had no effect.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::ErrorCode;
 use scenario::{
     Action, ClientAction, ClockAction, DiskAction, FaultLine, NetworkAction, Owed, ProcessAction, SecurityFault,
@@ -14,7 +13,7 @@ use crate::work::input::{WorkInput, is_shard};
 
 pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
     let hits = hits_by_label(result);
-    let mut missed = BTreeMap::new();
+    let mut missed = SortedMap::new();
     for fault in input.missed_faults {
         missed.entry(fault.label.as_str()).or_insert(&fault.why);
     }
@@ -87,8 +86,8 @@ pub(super) fn may_have_denied(input: &WorkInput<'_>, result: &RunResult) -> bool
 }
 
 /// Of the faults that have begun. One that follows events may begin several times.
-fn hits_by_label(result: &RunResult) -> BTreeMap<&str, u64> {
-    let mut hits = BTreeMap::new();
+fn hits_by_label(result: &RunResult) -> SortedMap<&str, u64> {
+    let mut hits = SortedMap::new();
     for row in &result.measured.faults {
         *hits.entry(row.span.label.as_str()).or_default() += row.span.hits;
     }

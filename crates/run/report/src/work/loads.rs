@@ -1,7 +1,6 @@
 //! Finds the loads that did not do what they are there for.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use scenario::{Load, Owed, Work};
 
 use crate::idle::{IdleExcuse, IdleRow};
@@ -23,7 +22,7 @@ enum Role {
 
 pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
     let scenario = input.scenario;
-    let mut working = BTreeSet::new();
+    let mut working = SortedSet::new();
     let mut idle = Vec::new();
     for (index, load) in scenario.loads.iter().enumerate() {
         match lack(input, result, index) {

@@ -1,7 +1,6 @@
 //! What a load has written, and whether that is work.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use history::{History, SendOutcome, counted, grouped};
 use protocol::ErrorCode;
 use scenario::Load;
@@ -32,7 +31,7 @@ pub(super) struct Writing {
     /// With acks=0: whether any was seen in its log. `None` if nobody has looked.
     pub is_found: Option<bool>,
     /// By error code: those that were not acknowledged.
-    pub errors: BTreeMap<i16, u64>,
+    pub errors: SortedMap<i16, u64>,
 }
 
 impl Writing {

@@ -1,7 +1,7 @@
 //! `[chaos]` and `[swarm]` are read strictly, plans depend on the seed only, and a plan can be written as an ordinary
 //! scenario.
 
-use std::collections::BTreeSet;
+use collections::{SortedSet, StableSort};
 
 use super::*;
 use crate::diagnostic::{Severity, code};
@@ -114,7 +114,7 @@ fn a_plan_is_an_ordinary_scenario_that_reads_back() {
     assert!(!plan.scenario.is_drawn());
     let mut all = plan.taken.clone();
     all.extend(&plan.left_out);
-    all.sort_unstable();
+    all.stable_sort();
     assert_eq!(all.len(), 8, "each word of the menu is in or out");
     insta::assert_snapshot!(plan.scenario.resolved());
 }
@@ -131,7 +131,7 @@ fn chaos_and_swarm_read_back() {
 fn a_seed_always_gives_the_same_plan() {
     let scenario = good(GOOD);
     assert_eq!(scenario.plan(1), scenario.plan(1));
-    let plans: BTreeSet<String> = (0..50).map(|seed| scenario.derive(seed).resolved()).collect();
+    let plans: SortedSet<String> = (0..50).map(|seed| scenario.derive(seed).resolved()).collect();
     assert_eq!(plans.len(), 50);
 }
 
@@ -205,7 +205,7 @@ fn drawn_faults_begin_within_the_window() {
     let scenario = with_every_word();
     for seed in 0..100 {
         let plan = scenario.derive(seed);
-        let labels: BTreeSet<&str> = plan.faults.iter().map(|fault| fault.label.as_str()).collect();
+        let labels: SortedSet<&str> = plan.faults.iter().map(|fault| fault.label.as_str()).collect();
         assert_eq!(labels.len(), plan.faults.len());
         assert_eq!(plan.max_concurrent, Some(2));
         for fault in &plan.faults {

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use collections::StableSort;
 use protocol::run_time::nanos;
 
 use crate::diagnostic::{Spanned, code};
@@ -68,7 +69,7 @@ impl Lint<'_> {
             Some(ActiveFault { line, from, to: ends(line, from).min(end) })
         };
         let mut acts: Vec<ActiveFault<'_>> = lines().filter(|line| line.on.is_none()).filter_map(act).collect();
-        acts.sort_by_key(|act| act.from);
+        acts.stable_sort_by_key(|act| act.from);
         let of_chance = |line: &FaultLine| line.within_budget || line.on.is_some();
         let is_drawn = scenario.chaos.is_some() || scenario.faults.iter().any(of_chance);
         for index in 0..acts.len() {

@@ -1,6 +1,6 @@
 //! Checks the log directories that a fault names.
 
-use std::collections::BTreeSet;
+use collections::SortedSet;
 
 use crate::diagnostic::{Spanned, Suggest, code};
 use crate::fault::{Action, DirectoryFault, FaultLine, Target};
@@ -18,7 +18,7 @@ impl Lint<'_> {
             Target::Hosts([Spanned { value: NodeTerm::Host(host), .. }]) => vec![host.clone()],
             _ => self.scenario.cluster.broker_hosts(),
         };
-        let mut known = BTreeSet::new();
+        let mut known = SortedSet::new();
         for host in hosts {
             let layout = node::layout(self.scenario, &host);
             if !is_move {

@@ -4,9 +4,10 @@
 //! Where the need of a cluster varies from run to run, the bound has a margin. `scripts/check/sweep-properties` tries
 //! them all.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use client::{ClientConfig, GroupProtocol};
+use collections::SortedSet;
 use config::{Config, inheritance};
 
 use crate::diagnostic::{Severity, code};
@@ -42,7 +43,7 @@ pub(super) struct Obstacle {
 /// The obstacles of a scenario that draws no values.
 pub(super) fn find(scenario: &Scenario) -> Vec<Obstacle> {
     let mut found = Vec::new();
-    let mut defaults = BTreeSet::new();
+    let mut defaults = SortedSet::new();
     for host in node::distinct_hosts(scenario) {
         let properties = node::properties(scenario, &host);
         defaults.insert(inheritance::TopicDefaults::of(&properties));

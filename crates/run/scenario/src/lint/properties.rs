@@ -1,7 +1,8 @@
 //! Reports properties that are valid one by one, and with which the cluster cannot work, at the places that set them.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
+
+use collections::SortedSet;
 
 use super::context::Lint;
 use super::obstacles::{self, Obstacle};
@@ -12,7 +13,7 @@ use crate::tree;
 
 impl Lint<'_> {
     pub(super) fn properties(&mut self, root: &[Entry]) {
-        let mut reported = BTreeSet::new();
+        let mut reported = SortedSet::new();
         for plan in corners(self.scenario).filter(|plan| plan.needs_cluster()) {
             for obstacle in obstacles::find(&plan) {
                 // The seeds of a swarm may draw what makes little sense, as long as it works.

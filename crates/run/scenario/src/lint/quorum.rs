@@ -1,5 +1,7 @@
 //! Faults that leave the quorum without a majority.
 
+use collections::StableSort;
+
 use crate::diagnostic::code;
 use crate::fault::{Action, FaultLine, VoterOrder};
 use crate::lint::context::Lint;
@@ -50,7 +52,7 @@ impl Lint<'_> {
                     }
                 }
             }
-            named.sort_unstable();
+            named.stable_sort();
             named.dedup();
             let down = named.len() + unnamed;
             if down > may_fail {

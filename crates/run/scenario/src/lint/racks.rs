@@ -1,6 +1,6 @@
 //! Racks that are misspelt, and settings about racks that do nothing.
 
-use std::collections::BTreeSet;
+use collections::SortedSet;
 
 use crate::diagnostic::{Spanned, Suggest, code};
 use crate::lint::context::Lint;
@@ -22,7 +22,7 @@ impl Lint<'_> {
         if links.is_empty() {
             return;
         }
-        let known: BTreeSet<String> = scenario.racks_of_hosts().into_values().collect();
+        let known: SortedSet<String> = scenario.racks_of_hosts().into_values().collect();
         if known.len() < 2 {
             self.problems
                 .warning(code::IN_VAIN, self.find("between_racks"), "no two hosts stand in different racks")

@@ -1,8 +1,8 @@
 //! Users that do not exist, rights that a load lacks, and faults that the cluster's security does not allow.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
+use collections::SortedSet;
 use security::acl::{Operation, Resource};
 use security::quota::Key;
 
@@ -75,7 +75,7 @@ impl Lint<'_> {
     }
 
     fn user_names(&mut self, security: &Security) {
-        let clients = BTreeSet::from_iter(self.scenario.client_names().map(|name| &*name.value));
+        let clients = SortedSet::from_iter(self.scenario.client_names().map(|name| &*name.value));
         for client in security.users.iter().flat_map(|(_, it)| it).filter(|it| !clients.contains(&*it.value)) {
             self.problems
                 .error(
@@ -160,7 +160,7 @@ impl Lint<'_> {
         }
     }
 
-    fn user(&mut self, users: &BTreeSet<&str>, user: &str, span: &Range<usize>) {
+    fn user(&mut self, users: &SortedSet<&str>, user: &str, span: &Range<usize>) {
         if !users.contains(user) {
             self.problems
                 .error(code::NO_SUCH_LOAD, self.inside(span, user), format!("there is no ordinary user `{user}`"))
@@ -168,7 +168,7 @@ impl Lint<'_> {
         }
     }
 
-    fn right(&mut self, users: &BTreeSet<&str>, right: &Right, span: &Range<usize>) {
+    fn right(&mut self, users: &SortedSet<&str>, right: &Right, span: &Range<usize>) {
         let scenario = self.scenario;
         let name = &*right.name;
         if right.user != "*" {

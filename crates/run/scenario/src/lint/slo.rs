@@ -1,6 +1,6 @@
 //! Objectives that have no samples.
 
-use std::collections::BTreeSet;
+use collections::SortedSet;
 
 use crate::diagnostic::{Suggest, code};
 use crate::lint::context::Lint;
@@ -89,7 +89,8 @@ impl Lint<'_> {
 
     fn no_such_scope(&mut self, slo: &Slo, name: &Placed<String>) {
         let (noun, heading) = Scope::nouns(slo.metric);
-        let known: BTreeSet<&str> = Scope::named(slo.metric, self.scenario).into_iter().map(|(name, _)| name).collect();
+        let known: SortedSet<&str> =
+            Scope::named(slo.metric, self.scenario).into_iter().map(|(name, _)| name).collect();
         let place = self.place(slo, &name.at);
         let title = format!("`{}({1})`: no {noun} `{1}`", slo.metric, name.value);
         self.problems.error(code::NO_SUCH_TOPIC, place, title).suggest(&name.value, heading, known);

@@ -1,7 +1,6 @@
 //! What `[hardware]` says about CPUs, drives and network cards.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use world::{Kernel, Price, Quantiles};
 
 use crate::diagnostic::Spanned;
@@ -29,7 +28,7 @@ pub struct Costs {
     pub shared: Vec<(String, Vec<Spanned<String>>)>,
     pub(crate) all: Figures,
     /// `[hardware.bN]`.
-    pub(crate) hosts: BTreeMap<String, Figures>,
+    pub(crate) hosts: SortedMap<String, Figures>,
     /// `sendfile` and `open_files`.
     pub kernel: Kernel,
     pub between_racks: RackLinks,

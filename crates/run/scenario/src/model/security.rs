@@ -1,8 +1,8 @@
 //! The values of `[security]`.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
+use collections::SortedMap;
 use config::secure::Protocol;
 use history::hosts::{node_id, original_of};
 use security::acl::{Operation, Resource};
@@ -50,7 +50,7 @@ pub struct Security {
     /// Whether `acls` has [`NEEDED`].
     pub(crate) grants_needed: bool,
     /// By user, or for [`Self::DEFAULT`]. Values are in thousandths.
-    pub quotas: Vec<(Spanned<String>, BTreeMap<Key, u64>)>,
+    pub quotas: Vec<(Spanned<String>, SortedMap<Key, u64>)>,
 }
 
 impl Security {

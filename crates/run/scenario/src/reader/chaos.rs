@@ -1,5 +1,6 @@
 //! Reads `[chaos]`.
 
+use collections::StableSort;
 use history::Keep;
 
 use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
@@ -33,7 +34,7 @@ pub(super) fn read(
     let every = fields.require("every", every, problems);
     let menu = fields.get("menu").map(|entry| menu(entry, problems));
     let mut menu = fields.require("menu", menu, problems).unwrap_or_default();
-    menu.sort_by_key(|(word, _)| word.is_of_security());
+    menu.stable_sort_by_key(|(word, _)| word.is_of_security());
     let swarm = fields.boolean("swarm", problems);
     let [on_event, chains, service] = ["on_event", "chains", "service"]
         .map(|key| fields.read(key, problems, source, units::share_or_none).map_or(0, |share| share.value));

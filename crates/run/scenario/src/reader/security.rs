@@ -1,7 +1,6 @@
 //! Reads `[security]`.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use config::secure::Protocol;
 use security::quota::Key;
 use security::sasl::Mechanism;
@@ -63,7 +62,7 @@ pub(super) fn read(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -> Op
     })
 }
 
-fn quotas_of(user: &Entry, cx: &mut Context<'_>) -> Option<(Spanned<String>, BTreeMap<Key, u64>)> {
+fn quotas_of(user: &Entry, cx: &mut Context<'_>) -> Option<(Spanned<String>, SortedMap<Key, u64>)> {
     if Key::ALL.iter().any(|key| key.name() == user.key) {
         cx.problems
             .error(code::UNKNOWN_KEY, user.key_span.clone(), "a quota needs its user")

@@ -1,5 +1,7 @@
 //! `[chaos]` with the released words.
 
+use collections::StableSort;
+
 use crate::diagnostic::Spanned;
 use crate::model::chaos::{self as current, words};
 use crate::released::newer::with_newer;
@@ -89,7 +91,7 @@ impl Chaos {
             released.push((current::ChaosWord::named(word.word()).expect("no word is ever removed"), weight));
         }
         let mut menu = with_newer(released, origin, |(word, _)| ChaosWord::of(*word).is_none());
-        menu.sort_by_key(|(word, _)| word.is_of_security());
+        menu.stable_sort_by_key(|(word, _)| word.is_of_security());
         current::Chaos { window, every, menu, swarm, on_event, chains, service, max_concurrent, heal_at_end }
     }
 }

@@ -8,8 +8,9 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
 use std::path::Path;
+
+use collections::SortedSet;
 
 use crate::diagnostic::{Problems, Source, Spanned, closest, code};
 use crate::document::{Entry, TomlNode, TomlValue};
@@ -131,7 +132,7 @@ fn add_replicas(root: &mut Vec<Entry>, wanted: Option<&Spanned<i64>>, problems: 
 /// Keeps the first problem of each kind at each place, since one value of a workload goes to every topic. Those before
 /// `from` are of the files themselves, and all stay.
 pub(super) fn without_repeats(problems: &mut Problems, from: usize) {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for problem in problems.list.split_off(from) {
         let span = problem.place.as_ref().and_then(|place| place.span.as_ref());
         if span.is_none_or(|span| seen.insert((problem.code, span.start, span.end))) {

@@ -5,7 +5,7 @@ mod of_run;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use collections::{SortedMap, StableSort};
 
 use crate::amount::Amount;
 pub use kinds::{Kind, OBJECTIVES, Unit, key_of, kinds, some};
@@ -14,7 +14,7 @@ pub use of_run::{Amounts, Figures, of_measured, of_result};
 /// All kinds that these runs have, in the order of reports: each figure with those of its loads, then the objectives.
 pub fn all_in(runs: &[&Amounts]) -> Vec<Kind> {
     let mut keys: Vec<&String> = runs.iter().flat_map(|run| run.keys()).collect();
-    keys.sort();
+    keys.stable_sort();
     keys.dedup();
     let parts: Vec<Kind> = keys.iter().filter_map(|key| Kind::of_part(key)).collect();
     let mut all = Vec::new();
@@ -31,7 +31,7 @@ pub fn all_in(runs: &[&Amounts]) -> Vec<Kind> {
 /// Those of [`all_in`] that are worth a row. The loads of a figure have none if they all repeat it in every run.
 pub fn distinct_in(runs: &[&Amounts]) -> Vec<Kind> {
     let mut all = all_in(runs);
-    let mut differs: BTreeMap<String, bool> = BTreeMap::new();
+    let mut differs: SortedMap<String, bool> = SortedMap::new();
     for kind in all.iter().filter(|kind| kind.is_of_load()) {
         let is_other = |run: &&Amounts| run.get(&kind.key).is_some_and(|own| run.get(&kind.family) != Some(own));
         *differs.entry(kind.family.clone()).or_default() |= runs.iter().any(is_other);

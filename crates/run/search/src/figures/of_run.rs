@@ -1,7 +1,6 @@
 //! Takes the figures of a run from its result, and sees which of them are only lower bounds.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use report::measure::{Delivery, FaultRow, Latency, OUTAGE_NS, PhaseRow, Totals};
 use report::racks::TrafficKind;
@@ -11,10 +10,10 @@ use super::kinds::{Kind, Unit, load_key, objective_key};
 use crate::amount::Amount;
 
 /// The values of a run by their keys. They have few digits, so that they read back from JSON exactly.
-pub type Figures = BTreeMap<String, f64>;
+pub type Figures = SortedMap<String, f64>;
 
 /// The same, each with whether it is only a lower bound.
-pub type Amounts = BTreeMap<String, Amount>;
+pub type Amounts = SortedMap<String, Amount>;
 
 /// The figures of a run of which only these are known, as of one of `bench` on real brokers.
 pub fn of_measured(measured: &StoredMeasured, outages: &[OutageRow]) -> Amounts {
@@ -125,7 +124,7 @@ impl<'a> Taken<'a> {
         self.add_ratio("offered", totals.offered, totals.seconds);
         self.add_ratio("throughput", totals.acked, totals.seconds);
         self.add_count("errors", totals.errors);
-        let loads: BTreeSet<&str> = self.measured_rows().map(|row| row.load.as_str()).collect();
+        let loads: SortedSet<&str> = self.measured_rows().map(|row| row.load.as_str()).collect();
         for load in loads {
             let own = Totals::of(self.measured_rows().filter(|row| row.load == load));
             if own.offered > 0 {
@@ -184,7 +183,7 @@ impl<'a> Taken<'a> {
         }
         // The load generator does not count evictions.
         let is_generated = usage.real.iter().flat_map(|real| &real.notes).any(|(name, _)| name == "generator");
-        let mut counts: BTreeMap<String, u64> = BTreeMap::new();
+        let mut counts: SortedMap<String, u64> = SortedMap::new();
         for (group, lag) in delivery.lag_by_group(self.measured.groups.iter().flatten()) {
             let is_measured = |at_ns: &u64| self.measured_rows().any(|row| (row.start_ns..row.end_ns).contains(at_ns));
             let lag = lag.iter().filter(|(at_ns, _)| is_measured(at_ns)).map(|(_, records)| *records).max();

@@ -1,7 +1,6 @@
 //! Sorts the runs of a night that did not pass by their fingerprints, and says whether the night is green.
 
-use std::collections::BTreeMap;
-
+use collections::{SortedMap, StableSort};
 use report::Fingerprint;
 
 use super::known::{Entry, Known, Scope, Standing};
@@ -108,7 +107,7 @@ pub struct Night<'a> {
 impl<'a> Night<'a> {
     /// `parts` are sorted, and there is at least one. `lacks_parts`: whether the sweep should have more.
     pub fn of(known: &'a Known, parts: &'a [Part], lacks_parts: bool, trend: Trend) -> Self {
-        let mut by_fingerprint: BTreeMap<Fingerprint, Vec<Member<'a>>> = BTreeMap::new();
+        let mut by_fingerprint: SortedMap<Fingerprint, Vec<Member<'a>>> = SortedMap::new();
         let mut by_entry = vec![vec![0; parts.len()]; known.entries.len()];
         for (index, part) in parts.iter().enumerate() {
             for record in &part.records {
@@ -133,7 +132,7 @@ impl<'a> Night<'a> {
             night.add(entry.scope.clone(), Vec::new(), Some((entry, share)));
         }
         night.add_to_trend(parts, counts);
-        night.alarms.sort_by_key(|alarm| (alarm.status, std::cmp::Reverse(alarm.members.len())));
+        night.alarms.stable_sort_by_key(|alarm| (alarm.status, std::cmp::Reverse(alarm.members.len())));
         night.number_causes();
         night
     }
@@ -150,7 +149,7 @@ impl<'a> Night<'a> {
     }
 
     /// Also adds the alarms without an entry that only the night before had.
-    fn add_to_trend(&mut self, parts: &[Part], alarms: BTreeMap<Fingerprint, usize>) {
+    fn add_to_trend(&mut self, parts: &[Part], alarms: SortedMap<Fingerprint, usize>) {
         let commands: String = parts.iter().map(|part| part.head.order.command()).collect();
         self.trend.add(PastNight {
             day: self.known.today.to_string(),
@@ -186,7 +185,7 @@ impl<'a> Night<'a> {
                 }
             }
         }
-        new.sort_by_key(|alarm| alarm.cause);
+        new.stable_sort_by_key(|alarm| alarm.cause);
     }
 
     /// The exit code of the worst that makes the night red; 0 if nothing does.

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use chrono::{Days, NaiveDate};
+use collections::StableSort;
 use problem::{Place, Problem, Severity, Text, most_like};
 use report::rules::{Rule, broad_checks};
 use report::{Fingerprint, Mark};
@@ -59,7 +60,7 @@ pub(super) fn parse(file: &Path, text: String, today: NaiveDate) -> Reading {
         }
     }
     let Reader { known, mut problems } = reader;
-    problems.sort_by_key(|problem| problem.place.as_ref().map(Place::start));
+    problems.stable_sort_by_key(|problem| problem.place.as_ref().map(Place::start));
     let is_good = problems.iter().all(|problem| problem.severity != Severity::Error);
     Reading { known: is_good.then_some(known), text, problems }
 }

@@ -1,9 +1,9 @@
 //! The file of past nights: a line of JSON for each, which any build reads and extends.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use collections::{SortedMap, StableSort};
 use computer::folder;
 use report::Fingerprint;
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ pub struct PastNight {
     pub colour: String,
     pub runs: usize,
     /// The runs that did not pass.
-    pub alarms: BTreeMap<Fingerprint, usize>,
+    pub alarms: SortedMap<Fingerprint, usize>,
 }
 
 /// Why the file of nights cannot be used.
@@ -65,7 +65,7 @@ impl Trend {
     pub(super) fn add(&mut self, night: PastNight) {
         self.nights.retain(|past| past.day != night.day || past.commit != night.commit || past.sweep != night.sweep);
         self.nights.append(&mut self.later);
-        self.nights.sort_by(|one, other| one.day.cmp(&other.day));
+        self.nights.stable_sort_by(|one, other| one.day.cmp(&other.day));
         self.later = self.nights.split_off(self.nights.partition_point(|past| past.day <= night.day));
         self.nights.push(night);
         self.nights.drain(..self.nights.len().saturating_sub(NIGHTS_MAX));

@@ -8,6 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use collections::StableSort;
 use computer::folder;
 use history::Keep;
 use runtime::lock;
@@ -115,7 +116,7 @@ fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
             files.push(file);
         }
     }
-    files.sort();
+    files.stable_sort();
     Ok(files)
 }
 

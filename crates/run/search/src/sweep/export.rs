@@ -1,9 +1,9 @@
 //! Writes the results of a sweep for other programs. `sweep.json` has everything in `sweep.csv` and the causes of
 //! failures. `junit.xml` is for continuous integration and has a test case for each seed.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use report::markup::legal;
 use report::{Build, Fingerprint, Style};
@@ -48,7 +48,7 @@ struct Failure<'a> {
 
 /// Makes `sweep.json`. `rows` are those of the records.
 pub(super) fn json(about: &About, records: &[Record], columns: &Columns, rows: &[Row]) -> Vec<u8> {
-    let mut totals: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut totals: SortedMap<&str, u64> = SortedMap::new();
     let mut failures = Vec::new();
     for record @ Record { seed, verdict, why, command, .. } in records {
         *totals.entry(verdict.name()).or_default() += 1;

@@ -6,6 +6,7 @@
 
 use std::path::Path;
 
+use collections::StableSort;
 use report::shell_word;
 use report::symptom::{OBJECTIVE, PROGRESS, Symptom};
 use serde_json::{Value, json};
@@ -132,7 +133,7 @@ pub fn group(parts: &[Part]) -> Vec<Group<'_>> {
         }
     }
     let mut groups: Vec<Group<'_>> = groups.into_iter().flat_map(split_by_faults).collect();
-    groups.sort_by_key(|group| (group.members[0].record.verdict, std::cmp::Reverse(group.members.len())));
+    groups.stable_sort_by_key(|group| (group.members[0].record.verdict, std::cmp::Reverse(group.members.len())));
     groups
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use collections::StableSort;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -80,7 +81,7 @@ proptest! {
     fn neither_the_order_of_runs_nor_their_shards_matter(runs in prop::collection::vec(drawn(), 1..9)) {
         let whole = part_of(&runs);
         let mut ended = whole.clone();
-        ended.records.sort_by_key(|record| runs[record.seed as usize - 1].end);
+        ended.records.stable_sort_by_key(|record| runs[record.seed as usize - 1].end);
         prop_assert_eq!(summary_json(&ended), summary_json(&whole));
 
         let mut shards = vec![(PathBuf::new(), Part { head: whole.head.clone(), records: Vec::new() }); 3];

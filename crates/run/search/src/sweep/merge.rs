@@ -1,8 +1,9 @@
 //! Finds and joins the journals of shards or of several sweeps.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
+
+use collections::{SortedSet, StableSort};
 
 use super::canary::Canary;
 use super::groups::distinct;
@@ -64,7 +65,7 @@ pub fn read_all(folders: &[PathBuf]) -> Result<Vec<(PathBuf, Part)>, MergeError>
             return Err(MergeError::NoJournal { folder: folder.clone() });
         }
     }
-    paths.sort();
+    paths.stable_sort();
     let mut sources = Vec::new();
     for path in paths {
         let part = journal::read(&path)?;
@@ -117,7 +118,7 @@ pub fn join(sources: &[(PathBuf, Part)]) -> Result<Vec<Part>, MergeError> {
         let is_deterministic = part.head.order.command_places.is_none();
         part.records.dedup_by(|other, kept| is_repetition(other, kept, is_deterministic));
     }
-    parts.sort_by_key(|part| (part.head.order.options(), part.head.index, part.head.scenario.clone()));
+    parts.stable_sort_by_key(|part| (part.head.order.options(), part.head.index, part.head.scenario.clone()));
     Ok(parts)
 }
 
@@ -154,8 +155,8 @@ pub fn missing_shards(sources: &[(PathBuf, Part)]) -> Vec<String> {
 
 /// The scenarios that a sweep was asked to run and of which there is no journal, in sentences.
 pub fn absent_scenarios(sources: &[(PathBuf, Part)]) -> Vec<String> {
-    let mut asked = BTreeSet::new();
-    let mut there = BTreeSet::new();
+    let mut asked = SortedSet::new();
+    let mut there = SortedSet::new();
     for (_, Part { head, .. }) in sources {
         let options = head.order.options();
         asked.extend(head.order.files.iter().map(|file| format!("{file}{options}")));

@@ -1,8 +1,8 @@
 //! The part of a sweep that belongs to one scenario: what was asked for, and the runs that were made.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use collections::{SortedSet, StableSort};
 use computer::folder::{self, marked};
 use computer::program::build;
 use report::{Build, Usage, Whose, command_options, shell_word};
@@ -231,7 +231,7 @@ impl Part {
 
     /// Whose conduct and CPU prices the runs of these parts have, if any has a cluster.
     pub fn whose(parts: &[Self]) -> Option<String> {
-        let all: BTreeSet<&str> = parts.iter().filter_map(|part| Some(&*part.head.whose.as_ref()?.sentence)).collect();
+        let all: SortedSet<&str> = parts.iter().filter_map(|part| Some(&*part.head.whose.as_ref()?.sentence)).collect();
         (!all.is_empty()).then(|| Vec::from_iter(all).join(" | "))
     }
 
@@ -267,7 +267,7 @@ impl Part {
 
     /// Puts the runs in order of their seeds.
     pub fn sort(&mut self) {
-        self.records.sort_by_key(Record::key);
+        self.records.stable_sort_by_key(Record::key);
     }
 
     /// The path of one of the part's files.

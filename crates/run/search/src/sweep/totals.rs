@@ -1,8 +1,8 @@
 //! Sums up all runs: verdicts, faults, branches, statistics and cost.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use computer::columns;
 use computer::exit::{INTERRUPTED, OUT_OF_TIME};
 use computer::times::clock;
@@ -87,7 +87,7 @@ struct OfScenario {
     hardware: String,
     /// How far a profile with costs can be trusted.
     trust: Option<String>,
-    counts: BTreeMap<SweepVerdict, usize>,
+    counts: SortedMap<SweepVerdict, usize>,
     summary: Summary,
     memory: Figure,
     cpu: Figure,
@@ -108,10 +108,10 @@ pub struct Totals {
     compared: usize,
     worst: u8,
     /// By the word of the fault.
-    faults: BTreeMap<String, FaultRuns>,
+    faults: SortedMap<String, FaultRuns>,
     /// For each of `probe::PROBES` whether a run reached it.
     reached: Vec<bool>,
-    stuck: BTreeMap<String, usize>,
+    stuck: SortedMap<String, usize>,
     pub checks: JudgedItems,
 }
 

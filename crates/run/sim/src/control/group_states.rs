@@ -1,7 +1,6 @@
 //! The states of a group for which a command can wait.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::Str;
 
 use crate::control::log::Log;
@@ -81,7 +80,7 @@ impl GroupState {
 /// The partitions with records beyond a group's commits, in all topics for which it has one. `None` if it has none.
 fn behind(log: &Log, group: &str) -> Option<Vec<String>> {
     let committed = log.offsets.committed.get(group)?;
-    let topics: BTreeSet<&Str> = committed.keys().map(|partition| &partition.topic).collect();
+    let topics: SortedSet<&Str> = committed.keys().map(|partition| &partition.topic).collect();
     let mut partitions = Vec::new();
     for (partition, traffic) in log.traffic.iter().filter(|(partition, _)| topics.contains(&partition.topic)) {
         if committed.get(partition).copied().unwrap_or(0) < traffic.records_end.min(traffic.high_watermark) {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use audit::event::{Stamped, describe, is_milestone};
+use collections::SortedMap;
 use history::hosts::host_of;
 use protocol::run_time::Time;
 use protocol::{NodeId, Str, TopicPartition};
@@ -48,10 +49,10 @@ pub(crate) struct Log {
     events: Vec<(Event, Kind)>,
     wake: Arc<Notify>,
     /// Where each fault first began, by its label.
-    pub began: BTreeMap<String, Mark>,
-    pub traffic: BTreeMap<TopicPartition, Traffic>,
+    pub began: SortedMap<String, Mark>,
+    pub traffic: SortedMap<TopicPartition, Traffic>,
     /// The state of each group, and the number of its members.
-    pub groups: BTreeMap<Str, (&'static str, u32)>,
+    pub groups: SortedMap<Str, (&'static str, u32)>,
     pub offsets: Offsets,
     recent: Recent,
 }
@@ -66,9 +67,9 @@ impl Log {
         Self {
             events: Vec::new(),
             wake,
-            began: BTreeMap::new(),
-            traffic: BTreeMap::new(),
-            groups: BTreeMap::new(),
+            began: SortedMap::new(),
+            traffic: SortedMap::new(),
+            groups: SortedMap::new(),
             offsets: Offsets::default(),
             recent: Recent::default(),
         }

@@ -1,7 +1,6 @@
 //! The committed offsets of groups, as the responses of their coordinators show them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::{ApiKey, Str, TopicPartition, Uuid, messages as m};
 use runtime::WireMessage;
 
@@ -15,16 +14,16 @@ struct Commit {
 #[derive(Default)]
 pub(crate) struct Offsets {
     /// By group.
-    pub committed: BTreeMap<Str, BTreeMap<TopicPartition, i64>>,
+    pub committed: SortedMap<Str, SortedMap<TopicPartition, i64>>,
     /// Those of open transactions, by transactional id, with the producer's epoch.
-    pending: BTreeMap<Str, (i16, Vec<Commit>)>,
-    names: BTreeMap<Uuid, Str>,
+    pending: SortedMap<Str, (i16, Vec<Commit>)>,
+    names: SortedMap<Uuid, Str>,
 }
 
 /// The commits of a request that its response has accepted. `$name` gives the name of a topic in either.
 macro_rules! accepted {
     ($request:expr, $response:expr, |$topic:ident| $name:expr) => {{
-        let mut accepted = BTreeSet::new();
+        let mut accepted = SortedSet::new();
         for $topic in &$response.topics {
             let partitions = $topic.partitions.iter().filter(|it| it.error_code == 0);
             accepted.extend(partitions.map(|it| TopicPartition::new($name.clone(), it.partition_index)));

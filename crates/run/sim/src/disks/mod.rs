@@ -5,10 +5,11 @@
 
 mod moved_damage;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use audit::survey::{HostSurvey, SurveyedDirectory, SurveyedFile};
+use collections::{SortedMap, SortedSet};
 use config::directories::Layout;
 use history::hosts::{DEVICE, partition_of};
 use protocol::Chunks;
@@ -23,14 +24,14 @@ type Files = BTreeMap<String, Chunks>;
 
 /// Clones share their state.
 #[derive(Clone, Default)]
-pub struct NodeDisks(Arc<Mutex<BTreeMap<HostId, Broker>>>);
+pub struct NodeDisks(Arc<Mutex<SortedMap<HostId, Broker>>>);
 
 /// A broker with several directories.
 #[derive(Clone)]
 struct Broker {
     layout: Layout,
     /// The directories that its process has taken offline.
-    offline: BTreeSet<String>,
+    offline: SortedSet<String>,
     /// Whether its operator has come since a disk began to refuse operations.
     is_repaired: bool,
     /// By the name of a log: the directory in which the broker last had it.
@@ -48,9 +49,9 @@ struct Source {
 struct View {
     devices: Vec<String>,
     /// By the name of each log.
-    logs: BTreeMap<String, Source>,
+    logs: SortedMap<String, Source>,
     /// The names of the logs that have a future log.
-    moving: BTreeSet<String>,
+    moving: SortedSet<String>,
 }
 
 impl NodeDisks {
@@ -58,7 +59,7 @@ impl NodeDisks {
         if layout.for_replicas.len() > 1 {
             let broker = Broker {
                 layout,
-                offline: BTreeSet::new(),
+                offline: SortedSet::new(),
                 is_repaired: false,
                 placed: BTreeMap::new(),
                 moved_damage: MovedDamage::default(),
@@ -153,7 +154,7 @@ impl NodeDisks {
             return;
         };
         let view = View::new(world, host, &broker, broker.layout.all().filter(|it| !broker.offline.contains(*it)));
-        let mut files = BTreeMap::new();
+        let mut files = SortedMap::new();
         for (index, device) in (0_u64..).zip(broker.layout.all()).filter(|(_, it)| view.devices.contains(it)) {
             for file in world.list_files(host, device) {
                 if let Some(path) = view.shown_as(device, &file.path) {
@@ -174,7 +175,7 @@ impl NodeDisks {
 impl View {
     fn new<'a>(world: &World, host: HostId, broker: &Broker, devices: impl Iterator<Item = &'a String>) -> Self {
         let devices: Vec<String> = devices.cloned().collect();
-        let mut found = BTreeSet::new();
+        let mut found = SortedSet::new();
         for device in &devices {
             for file in world.list_files(host, device) {
                 if let Some((dir, _)) = file.path.split_once('/') {
@@ -182,9 +183,9 @@ impl View {
                 }
             }
         }
-        let names: BTreeSet<&String> = found.iter().map(|(dir, _)| dir).collect();
-        let mut logs = BTreeMap::new();
-        let mut moving = BTreeSet::new();
+        let names: SortedSet<&String> = found.iter().map(|(dir, _)| dir).collect();
+        let mut logs = SortedMap::new();
+        let mut moving = SortedSet::new();
         for (dir, device) in &found {
             moving.extend(original_of(dir).map(str::to_owned));
             // A future log is the replica from the moment at which its original is retired.
@@ -221,7 +222,7 @@ impl View {
 
     fn merge(&self, read: impl Fn(&str) -> Files) -> Files {
         let mut files = Files::new();
-        let mut checkpoints: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut checkpoints: SortedMap<String, Vec<String>> = SortedMap::new();
         for device in &self.devices {
             for (path, content) in read(device) {
                 if is_checkpoint(&path) {

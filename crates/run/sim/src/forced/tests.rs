@@ -1,8 +1,8 @@
 //! Every error of every API in every version.
 
-use std::collections::BTreeSet;
 use std::fmt::Debug;
 
+use collections::SortedSet;
 use protocol::{ApiKey, Encoder, ErrorCode, Message, Request, Str};
 use runtime::{Frame, Outgoing, Route, WireMessage};
 use scenario::forced_errors;
@@ -35,13 +35,13 @@ fn name() -> Str {
 /// Tries a request with one part. In its newest version every error must stand as it is.
 fn try_all<R: Request<Response: Debug>>(request: R) -> ApiKey {
     let errors = forced_errors(R::KEY);
-    assert_eq!(errors.iter().map(|it| it.code()).collect::<BTreeSet<_>>().len(), errors.len(), "{}", R::KEY);
+    assert_eq!(errors.iter().map(|it| it.code()).collect::<SortedSet<_>>().len(), errors.len(), "{}", R::KEY);
     for error in errors {
         for version in R::KEY.versions() {
             let codes = forced(&request, version, error).map(|response| codes(&response).0);
             let context = format!("{} v{version} {error}: {codes:?}", R::KEY);
             if version == R::KEY.max_version() || error == ErrorCode::UnknownServerError {
-                assert_eq!(codes.map(BTreeSet::from_iter), Some([error.code()].into()), "{context}");
+                assert_eq!(codes.map(SortedSet::from_iter), Some([error.code()].into()), "{context}");
             } else {
                 let is_younger = matches!(error.code(), 70 | 71 | 88 | 106 | 113);
                 assert!(codes.map_or(is_younger, |codes| !codes.is_empty()), "{context}");

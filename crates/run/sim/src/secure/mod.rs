@@ -2,10 +2,10 @@
 
 mod tls;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use audit::Policy;
+use collections::SortedSet;
 use load::access::logins;
 use program_host::Bridge;
 use runtime::credentials::{Credentials, Peer};
@@ -40,7 +40,7 @@ impl Secure {
         env.set_credentials(Peer::Broker, Credentials::new(encryption, logins));
     }
 
-    pub fn set_expired(&self, hosts: BTreeSet<String>) {
+    pub fn set_expired(&self, hosts: SortedSet<String>) {
         if let Some(bridge) = &self.bridge {
             bridge.set_expired(hosts.clone());
         }

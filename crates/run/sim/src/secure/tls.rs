@@ -2,11 +2,12 @@
 //!
 //! Nothing is encrypted. That would take entropy, copy every record, and hide frames from faults and checks.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 
+use collections::SortedSet;
 use protocol::{Bytes, FilePart};
 use runtime::tls::Tls;
 use runtime::{BoxFuture, Connection, Env, Frame, Outgoing, RawReader, RawWriter, ReadHalf, Work, WriteHalf, lock};
@@ -19,7 +20,7 @@ const SMALL: usize = 256;
 const WITH_CERTIFICATE: usize = 2_048;
 
 /// The hosts whose certificates have expired.
-pub type Expired = Arc<Mutex<BTreeSet<String>>>;
+pub type Expired = Arc<Mutex<SortedSet<String>>>;
 
 /// Both ends of TLS in one process.
 #[derive(Clone)]

@@ -1,9 +1,9 @@
 //! How a simulated cluster takes the course of [`player::ending`].
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::{CoreEnd, GroupEnd, Stuck};
 use load::groups::{WRITTEN, describe};
 use load::read_back::read_back;
@@ -54,7 +54,7 @@ impl Stage<'_> {
             is_cut_short: false,
             read_timeout: Duration::from_secs(60),
             healed: None,
-            read_at: BTreeMap::new(),
+            read_at: SortedMap::new(),
         };
         let Ok(mut ended) = player::ending::end(&mut cluster, scenario, &partitions).await;
         if let Some(healed) = cluster.healed
@@ -82,7 +82,7 @@ pub(super) struct Recovering<'s, 'a> {
     /// With all the time that the recovery may take.
     healed: Option<Healed>,
     /// When the last reading of each partition began.
-    pub read_at: BTreeMap<TopicPartition, Time>,
+    pub read_at: SortedMap<TopicPartition, Time>,
 }
 
 impl Recovering<'_, '_> {

@@ -1,10 +1,10 @@
 //! The last stage in the world: the checkers judge what was recorded, and the disks.
 
-use std::collections::BTreeSet;
 use std::mem::take;
 
 use audit::RunEnd;
 use check::{Finding, Judgement};
+use collections::SortedSet;
 use history::exchanges::Exchanges;
 use load::record::Recorder;
 use protocol::TopicPartition;
@@ -143,7 +143,7 @@ impl Stage<'_> {
     }
 
     /// Notes whether the loads were more than the hardware can do. Returns the partitions that this certainly held up.
-    fn find_overload(&mut self, loads_end: &LoadsEnd, end: &mut RunEnd) -> BTreeSet<TopicPartition> {
+    fn find_overload(&mut self, loads_end: &LoadsEnd, end: &mut RunEnd) -> SortedSet<TopicPartition> {
         let busy = (&loads_end.busy_at_first, &loads_end.busy_before_faults);
         self.result.overload = overload::find(&self.world, self.scenario, &end.history, busy, loads_end.struck);
         match &self.result.overload {
@@ -154,7 +154,7 @@ impl Stage<'_> {
                 end.overloaded = true;
                 reached
             }
-            _ => BTreeSet::new(),
+            _ => SortedSet::new(),
         }
     }
 

@@ -4,8 +4,7 @@
 //! is a request that was under way, a timer of a coordinator, or a new leader. Whatever that has outdated is read
 //! again.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use history::GroupAnswer;
 use player::ending::{Ended, Ending, Healed};
 use protocol::TopicPartition;
@@ -62,7 +61,7 @@ impl Recovering<'_, '_> {
 
     /// Asks again for the groups that have responded, if their logs have changed since. Returns whether it did.
     async fn describe_again(&mut self, ended: &mut Ended) -> bool {
-        let mut names = BTreeSet::new();
+        let mut names = SortedSet::new();
         let mut asked_at = Time::NEVER;
         for group in &ended.groups {
             if group.offsets.is_some() || group.answer != GroupAnswer::None {

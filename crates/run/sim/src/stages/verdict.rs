@@ -1,6 +1,7 @@
 //! After the world has ended: the figures of a run, its objectives and its verdict.
 
 use audit::RunEnd;
+use collections::SortedMap;
 use history::Run;
 use player::Played;
 use report::RunResult;
@@ -81,7 +82,7 @@ impl Unmeasured {
             aborted_on_purpose: &self.aborted_on_purpose,
             is_sound: self.is_sound,
             ramps: played.ramps,
-            last_looks: &std::collections::BTreeMap::new(),
+            last_looks: &SortedMap::new(),
             recoveries: self.recoveries,
             judged_responses: &observed.judged_responses,
         };

@@ -7,8 +7,7 @@
 //! fault. If none of these applies, the class is `bug`, which a report says only if a check is broken. Otherwise it
 //! says `no cause was seen`.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use history::hosts::{self, host_of};
 use history::topics::named;
 use history::{History, Keep, NodeInfo, ReadBack, Setup, Stuck, StuckClass};
@@ -36,9 +35,9 @@ pub struct StuckFacts<'a> {
     /// Leaders and damage.
     pub watch: &'a Watch,
     /// Hosts that are not frozen.
-    pub within: &'a BTreeSet<String>,
+    pub within: &'a SortedSet<String>,
     /// Hosts with a running process.
-    pub up: &'a BTreeSet<String>,
+    pub up: &'a SortedSet<String>,
 }
 
 impl StuckFacts<'_> {
@@ -170,8 +169,8 @@ impl StuckFacts<'_> {
 }
 
 /// An unexplained wait of a partition that got records is no bug if an overload has `reached` it: it has no bound.
-pub(super) fn for_overload(stuck: &mut [Stuck], history: &History, reached: &BTreeSet<TopicPartition>, why: &str) {
-    let loaded: BTreeSet<_> =
+pub(super) fn for_overload(stuck: &mut [Stuck], history: &History, reached: &SortedSet<TopicPartition>, why: &str) {
+    let loaded: SortedSet<_> =
         history.sends.iter().map(|send| send.partition).filter(|it| reached.contains(it)).map(named).collect();
     let is_loaded = |stuck: &Stuck| stuck.partition.as_ref().is_some_and(|partition| loaded.contains(partition));
     for stuck in stuck.iter_mut().filter(|stuck| stuck.class == StuckClass::Bug && is_loaded(stuck)) {
@@ -186,11 +185,11 @@ pub(super) fn at_the_end(
     scenario: &Scenario,
     setup: &Setup,
     watch: &Watch,
-    up: &BTreeSet<String>,
+    up: &SortedSet<String>,
     read_back: &ReadBack,
 ) -> Vec<Stuck> {
     let unbootable = &watch.processes.given_up_by_disk;
-    let all: BTreeSet<String> = setup.nodes.iter().map(|node| node.host.to_string()).collect();
+    let all: SortedSet<String> = setup.nodes.iter().map(|node| node.host.to_string()).collect();
     let scene = StuckFacts { scenario, setup, watch, within: &all, up };
     let is_well = |partition: &TopicPartition| {
         let whole = watch.cluster.partitions.get(partition).is_some_and(|state| {

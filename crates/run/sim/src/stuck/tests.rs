@@ -1,6 +1,7 @@
 //! Each class follows from its facts, and the class is `bug` if nothing explains the state.
 
 use audit::event::Stamped;
+use collections::SortedSet;
 use protocol::{LeaderEpoch, Offset, PartitionEpoch};
 use report::gauges::PartitionState;
 use runtime::Observation;
@@ -47,8 +48,8 @@ struct Facts {
     scenario: Scenario,
     setup: Setup,
     watch: Watch,
-    within: BTreeSet<String>,
-    up: BTreeSet<String>,
+    within: SortedSet<String>,
+    up: SortedSet<String>,
 }
 
 impl Facts {
@@ -80,7 +81,7 @@ impl Facts {
         let event = Stamped { id: 1, at_ns: 1, host: "b1".into(), node: NodeId(1), cause: 0, what };
         watch.budget.observe(&event);
         watch.cluster.partitions.insert(orders(), state);
-        let hosts: BTreeSet<String> = setup.nodes.iter().map(|node| node.host.to_string()).collect();
+        let hosts: SortedSet<String> = setup.nodes.iter().map(|node| node.host.to_string()).collect();
         Self { scenario, setup, watch, within: hosts.clone(), up: hosts }
     }
 

@@ -1,9 +1,10 @@
 //! Drives the phases that wait until the programs work, and those that try cases on the first of them.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use collections::{SortedSet, StableSort};
 use history::hosts::host_of;
 use player::{Target, faults};
 use program_cases::{Needs, Next, Observed, Profile, Trial, fitting, needs};
@@ -33,7 +34,7 @@ impl Observed for Moment<'_, '_> {
     }
 
     fn does_cluster_serve(&self) -> bool {
-        let up: BTreeSet<String> = self.driver.up();
+        let up: SortedSet<String> = self.driver.up();
         self.driver.with_watch(|watch| {
             watch.cluster.partitions.iter().all(|(partition, state)| {
                 let is_led = !state.leader.is_none() && state.isr.iter().all(|node| up.contains(&host_of(*node)));
@@ -154,7 +155,7 @@ impl<'a> Driver<'a> {
             let mut rng = self.rng("cases");
             all.sort_by_cached_key(|_| rng.random::<u64>());
         } else {
-            all.sort_by_key(|case| needs(*case) == Needs::Time);
+            all.stable_sort_by_key(|case| needs(*case) == Needs::Time);
         }
         all.into()
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::task::Poll;
 use std::time::Duration;
 
+use collections::SortedMap;
 use player::faults;
 use program_checks::Subject;
 use program_host::Instance;
@@ -155,7 +156,7 @@ impl Driver<'_> {
 
     /// Adds the topics that clients or faults have created to the scenario, so that faults can name them.
     fn learn_topics(&mut self) {
-        let mut sizes: BTreeMap<String, (u32, usize)> = BTreeMap::new();
+        let mut sizes: SortedMap<String, (u32, usize)> = SortedMap::new();
         self.with_watch(|watch| {
             for (partition, state) in &watch.cluster.partitions {
                 sizes.entry(partition.topic.to_string()).or_insert((0, state.replicas.len())).0 += 1;

@@ -1,9 +1,9 @@
 //! The state of [`Driver`] and its basic functions.
 
-use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
+use collections::SortedSet;
 use futures_util::future::select;
 use load::record::Recorder;
 use player::Timeline;
@@ -46,7 +46,7 @@ pub struct Driver<'a> {
     pub busy_before: Option<Busy>,
     pub(super) cases: Option<state::CasePhase>,
     /// The labels of the faults that cases have begun. The row of a case says whether it had an effect.
-    pub(super) faults_of_cases: BTreeSet<String>,
+    pub(super) faults_of_cases: SortedSet<String>,
     /// Where commands come in, while the run takes any.
     pub(crate) queue: Option<CommandQueue>,
 }
@@ -80,7 +80,7 @@ impl<'a> Driver<'a> {
             step_began: None,
             busy_before: None,
             cases: None,
-            faults_of_cases: BTreeSet::new(),
+            faults_of_cases: SortedSet::new(),
             queue: None,
         }
     }
@@ -90,7 +90,7 @@ impl<'a> Driver<'a> {
     }
 
     /// Hosts of the cluster with a running process.
-    pub fn up(&self) -> BTreeSet<String> {
+    pub fn up(&self) -> SortedSet<String> {
         self.cluster.names().filter(|host| self.cluster.is_up(host)).cloned().collect()
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use collections::SortedSet;
 use history::hosts::node_id;
 use player::faults::{self, TICK};
 use rand::{Rng, RngExt};
@@ -48,7 +49,7 @@ impl Driver<'_> {
     }
 
     /// Freezes the running hosts outside the core, then heals the core. Returns the state of the other hosts.
-    pub fn heal_core(&mut self, core: &BTreeSet<String>, rng: &mut impl Rng) -> Vec<(String, &'static str)> {
+    pub fn heal_core(&mut self, core: &SortedSet<String>, rng: &mut impl Rng) -> Vec<(String, &'static str)> {
         let rest: Vec<String> = self.cluster.names().filter(|host| !core.contains(*host)).cloned().collect();
         // A twin would take the id of a frozen node, which would exit after everything is healed.
         for index in 0..self.timeline.faults.len() {

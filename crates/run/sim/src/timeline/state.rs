@@ -1,10 +1,11 @@
 //! What the driver remembers about faults that are going on.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::Admin;
+use collections::{SortedMap, SortedSet};
 use history::ClientId;
 use protocol::NodeId;
 use protocol::run_time::Time;
@@ -92,13 +93,13 @@ pub(super) struct TopicJobs {
     /// In order.
     pub(super) jobs: Vec<Job>,
     /// By fault: the topic, and the order that undoes the change when the fault ends.
-    pub(super) undo: BTreeMap<usize, (String, JobKind)>,
+    pub(super) undo: SortedMap<usize, (String, JobKind)>,
     /// By fault: the hosts that are added to the voters again when it ends.
-    pub(super) removed_voters: BTreeMap<usize, Vec<String>>,
+    pub(super) removed_voters: SortedMap<usize, Vec<String>>,
     /// The topics that are deleted for good, or will be when their jobs are done.
-    pub(super) given_up: BTreeSet<String>,
+    pub(super) given_up: SortedSet<String>,
     /// By the subject of the jobs.
-    pub(super) former: BTreeMap<String, FormerProperties>,
+    pub(super) former: SortedMap<String, FormerProperties>,
     /// Whether each change of properties has ended, and no other will begin.
     pub(super) are_faults_over: bool,
 }

@@ -1,9 +1,9 @@
 //! The driver on hosts whose processes do nothing, so that times are exact and only the driver starts and stops
 //! processes.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
+use collections::{SortedMap, SortedSet};
 use load::record::Recorder;
 use protocol::NodeId;
 use protocol::run_time::SECOND;
@@ -65,7 +65,7 @@ allow = [{{ what = "quorum-loss", why = "there is none" }}]
         let watch = Arc::new(Mutex::new(Watch::new(Vec::new(), budget, &[], None)));
         let watched = || lock(&watch);
         let reports = WorldReports::default();
-        let mut names = BTreeMap::new();
+        let mut names = SortedMap::new();
         let mut hosts = SimulatedCluster::add_hosts(&world, &scenario, Box::new(EchoServers), &[], |id, name, node| {
             watched().name_host(id.0, name, node);
             names.insert(id, name.to_owned());
@@ -165,13 +165,13 @@ fn heal_ends_faults_and_starts_hosts() {
     });
 }
 
-fn core(of: &[&str]) -> BTreeSet<String> {
+fn core(of: &[&str]) -> SortedSet<String> {
     of.iter().map(|host| (*host).to_owned()).collect()
 }
 
 #[test]
 fn only_the_core_is_healed() {
-    let mut ways = BTreeSet::new();
+    let mut ways = SortedSet::new();
     for seed in 1..=30 {
         let cut = r#"at = "second", cut = "b1 | b2", label = "cut""#;
         let kill = r#"at = "second", kill = ["b3", "b4"], label = "kill""#;
@@ -186,7 +186,7 @@ fn only_the_core_is_healed() {
             *how
         }));
     }
-    assert_eq!(ways, BTreeSet::from(["isolate", "kill", "pause"]));
+    assert_eq!(ways, SortedSet::from(["isolate", "kill", "pause"]));
 }
 
 #[test]

@@ -4,11 +4,12 @@
 //! topic run one after the other. The driver examines them ([`Driver::topics_go_on`]) as often as hosts that are
 //! stopping.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::{Admin, NewTopic};
+use collections::{SortedSet, StableSort};
 use history::hosts::node_id;
 use load::administrator::{TopicRequest, carry_out};
 use player::faults::TICK;
@@ -112,7 +113,7 @@ impl Driver<'_> {
 
     /// Takes the results of finished jobs, and begins jobs that can begin.
     pub(super) fn topics_go_on(&mut self) {
-        let mut busy = BTreeSet::new();
+        let mut busy = SortedSet::new();
         for mut job in std::mem::take(&mut self.topics.jobs) {
             if job.begun.is_none() && !busy.contains(&job.topic) {
                 job.begun = Some(self.request(&job));
@@ -151,7 +152,7 @@ impl Driver<'_> {
     }
 
     /// Topics with unfinished jobs.
-    pub fn busy_topics(&self) -> BTreeSet<String> {
+    pub fn busy_topics(&self) -> SortedSet<String> {
         self.topics.jobs.iter().map(|job| job.topic.clone()).collect()
     }
 
@@ -273,7 +274,7 @@ impl Driver<'_> {
             for (is_unsound, id) in &brokers {
                 nodes.push(Candidate { is_unsound: *is_unsound, lot: rng.random(), id: *id });
             }
-            nodes.sort_unstable();
+            nodes.stable_sort();
             (number, nodes.into_iter().take(replicas as usize).map(|node| node.id).collect())
         };
         let assignments = (0..partitions.cast_signed()).map(&mut place).collect();
@@ -294,7 +295,7 @@ impl Driver<'_> {
                 let Some(state) = watch.cluster.partitions.get(&partition) else { return };
                 let may = brokers.iter().filter(|id| watch.budget.may_hold(&partition, **id));
                 let mut nodes: Vec<(u32, NodeId)> = may.map(|id| (rng.random(), *id)).collect();
-                nodes.sort_unstable();
+                nodes.stable_sort();
                 if nodes.len() < count {
                     return;
                 }

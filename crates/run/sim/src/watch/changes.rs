@@ -1,8 +1,7 @@
 //! When leaders last changed what they serve. That tells whether the readings at the end of a run are of one state.
 
-use std::collections::BTreeMap;
-
 use audit::event::Stamped;
+use collections::SortedMap;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
 use protocol::topics::OFFSETS_TOPIC;
@@ -14,7 +13,7 @@ use crate::watch::cluster::ClusterState;
 pub struct Changes {
     /// Nothing is noted before the end of a run.
     pub is_following: bool,
-    last: BTreeMap<TopicPartition, Time>,
+    last: SortedMap<TopicPartition, Time>,
 }
 
 impl Changes {

@@ -1,8 +1,7 @@
 //! The state of partitions, brokers, the quorum and groups, as the nodes have reported it.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use audit::event::Stamped;
+use collections::{SortedMap, SortedSet};
 use history::Setup;
 use player::{Placement, Roles};
 use protocol::messages::ShareGroupHeartbeatRequest;
@@ -18,21 +17,21 @@ use scenario::ReachKind;
 #[derive(Default)]
 pub struct ClusterState {
     /// Every partition that the controller has committed.
-    pub partitions: BTreeMap<TopicPartition, PartitionState>,
+    pub partitions: SortedMap<TopicPartition, PartitionState>,
     /// The partition of `__consumer_offsets` that has the records of each group.
-    pub groups: BTreeMap<Str, TopicPartition>,
+    pub groups: SortedMap<Str, TopicPartition>,
     /// The same in `__transaction_state` for each transactional id, in a run with programs.
-    pub transactions: BTreeMap<Str, TopicPartition>,
+    pub transactions: SortedMap<Str, TopicPartition>,
     /// The share groups that a member has asked for, until `groups` has them.
-    new_share_groups: BTreeSet<Str>,
+    new_share_groups: SortedSet<Str>,
     /// The quorum's leader with the highest epoch seen.
     pub controller: Option<(LeaderEpoch, NodeId)>,
     /// Whether each broker is unfenced, as committed last.
-    pub unfenced: BTreeMap<NodeId, bool>,
+    pub unfenced: SortedMap<NodeId, bool>,
     /// When each broker was last unfenced, and when each node of the quorum last found a leader or became one.
-    serves: BTreeMap<(NodeId, bool), Time>,
+    serves: SortedMap<(NodeId, bool), Time>,
     /// The offset of the last metadata record about each broker.
-    broker_offsets: BTreeMap<NodeId, Offset>,
+    broker_offsets: SortedMap<NodeId, Offset>,
     /// The time of each election in the quorum.
     pub elections: Vec<u64>,
     pub active_controllers: ActiveControllers,

@@ -1,9 +1,8 @@
 //! The ends of all logs, and what power failures and damage have taken from them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use audit::event::Stamped;
 use audit::topics::Topics;
+use collections::{SortedMap, SortedSet};
 use history::Loss;
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::Observation;
@@ -17,10 +16,10 @@ pub struct LogEnds {
     /// Losses in power failures.
     pub losses: Vec<Loss>,
     /// Log ends by node and partition, to find out what a power failure took.
-    ends: BTreeMap<(NodeId, TopicPartition), Offset>,
+    ends: SortedMap<(NodeId, TopicPartition), Offset>,
     /// Nodes that lost power or their disk, with the logs that they have opened since. A process may end before it
     /// opens any.
-    lost_power: BTreeMap<NodeId, BTreeSet<TopicPartition>>,
+    lost_power: SortedMap<NodeId, SortedSet<TopicPartition>>,
 }
 
 impl LogEnds {
@@ -53,7 +52,7 @@ impl LogEnds {
                 }
             }
             Observation::DiskReplaced | Observation::ProcessEnded { how: ProcessEnd::PowerLost, .. } => {
-                self.lost_power.insert(event.node, BTreeSet::new());
+                self.lost_power.insert(event.node, SortedSet::new());
             }
             _ => {}
         }

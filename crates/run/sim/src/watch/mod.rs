@@ -17,6 +17,7 @@ use std::sync::Arc;
 use audit::event::{Stamped, StampedFact, is_milestone, is_of_records, offline_note, partition_of};
 use audit::topics::{PresentEvent, Topics};
 use audit::{Checker, Crashes, HostDisk};
+use collections::SortedMap;
 use history::hosts::twin_of;
 use protocol::run_time::Time;
 use protocol::{ApiKey, Chunks, NodeId, TopicPartition};
@@ -89,9 +90,9 @@ pub struct Watch {
     pub transcript: Option<transcript::Recorder>,
     pub(crate) programs: Observed,
     /// By API: when the last wait for a quota ends.
-    pub(crate) muted_until: BTreeMap<ApiKey, Time>,
+    pub(crate) muted_until: SortedMap<ApiKey, Time>,
     /// By the world's number of a host: the responses that its unusual client has judged.
-    pub(crate) judged_responses: BTreeMap<u32, u64>,
+    pub(crate) judged_responses: SortedMap<u32, u64>,
     /// Nodes that did not stop cleanly.
     pub fallen: Crashes,
     /// The lines of the trace, if one is wanted.
@@ -102,8 +103,8 @@ impl Watch {
     /// A watch without hosts.
     pub fn new(checkers: Vec<Box<dyn Checker>>, budget: Budget, reach: &[Reach], trace: Option<TraceOf>) -> Self {
         Self {
-            muted_until: BTreeMap::new(),
-            judged_responses: BTreeMap::new(),
+            muted_until: SortedMap::new(),
+            judged_responses: SortedMap::new(),
             hosts: BTreeMap::new(),
             world_name: Arc::from("world"),
             following: (0..checkers.len()).filter(|index| checkers[*index].follows_records()).collect(),

@@ -3,11 +3,12 @@
 //! An exit fails the run if it is a panic, or if no fault came before it that concerns what the process names: its disk
 //! or its registration. So after the healing a process may only stop for what faults have left behind.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use audit::event::Stamped;
+use collections::{SortedMap, SortedSet};
 use history::hosts::{host_of, node_id, partition_of_file};
 use history::topics::name_of;
 use protocol::run_time::Time;
@@ -56,10 +57,10 @@ pub struct Processes {
     calm_since: Option<Time>,
     is_healed: bool,
     /// By host.
-    lives: BTreeMap<Arc<str>, ProcessLife>,
+    lives: SortedMap<Arc<str>, ProcessLife>,
     /// Nodes whose disk has or had damaged data, or has lost data that had been fsynced, with the logs of the damaged
     /// files.
-    damaged: BTreeMap<NodeId, BTreeSet<Option<TopicPartition>>>,
+    damaged: SortedMap<NodeId, SortedSet<Option<TopicPartition>>>,
 }
 
 impl Processes {

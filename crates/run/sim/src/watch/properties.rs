@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use collections::SortedMap;
 use protocol::{MetadataRecord, NodeId, Offset, Str};
 use runtime::Fact;
 
@@ -21,7 +22,7 @@ pub(crate) struct Properties {
     /// The last offset that any node has applied.
     applied: Option<Offset>,
     /// A property that was deleted has no value.
-    values: BTreeMap<Resource, BTreeMap<String, Option<Str>>>,
+    values: SortedMap<Resource, SortedMap<String, Option<Str>>>,
 }
 
 impl Properties {

@@ -1,9 +1,10 @@
 //! Tells whether a fault came before a broker gave up its registration.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use audit::event::{Stamped, StampedFact};
+use collections::SortedMap;
 use history::hosts::node_id;
 use protocol::run_time::Time;
 use protocol::{ApiKey, NodeId};
@@ -20,7 +21,7 @@ pub const SUPERSEDED: &str = "another process has registered";
 struct Life {
     started_at: Time,
     /// By controller: when it last read a heartbeat or a registration of this process.
-    heard_at: BTreeMap<NodeId, Time>,
+    heard_at: SortedMap<NodeId, Time>,
     /// A controller has read a registration of a former process, and had not heard this one for a session.
     has_rival: bool,
 }
@@ -29,7 +30,7 @@ struct Life {
 pub struct Registrations {
     pub(super) timeout: Duration,
     pub(super) session: Duration,
-    lives: BTreeMap<NodeId, Life>,
+    lives: SortedMap<NodeId, Life>,
     /// The nodes that lead the quorum.
     leaders: BTreeSet<NodeId>,
 }

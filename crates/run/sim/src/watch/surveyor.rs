@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::survey::{HostSurvey, Survey};
+use collections::SortedMap;
 use history::hosts::original_of;
 use protocol::NodeId;
 use protocol::run_time::Time;
@@ -27,7 +28,7 @@ pub struct Surveyor {
     /// Whether the end of the run holds retention and compaction.
     pub are_logs_held: bool,
     /// By the name of each host of the cluster.
-    properties: BTreeMap<String, Arc<BTreeMap<String, String>>>,
+    properties: SortedMap<String, Arc<BTreeMap<String, String>>>,
     has_file_limit: bool,
     /// The hosts whose certificates have expired, and those that had such a one at some time since the last survey.
     expired: Vec<String>,

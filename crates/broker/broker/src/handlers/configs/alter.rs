@@ -1,8 +1,7 @@
 //! IncrementalAlterConfigs and AlterConfigs at a broker. The broker checks the form of the request and the values for
 //! brokers, forwards the rest to the controller, and returns the outcomes in the order of the request.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use config::secure::{NodeSecurity, Protocol, is_of_stores, without_prefix};
 use config::values::BrokerValues;
 use metadata::Configs;
@@ -181,7 +180,7 @@ pub(crate) fn call_with<R: Alter>(
             Err(refusal) => drop(outcomes.insert(id.clone(), outcome(refusal))),
         }
     }
-    let respond = move |outcomes: BTreeMap<ResourceId, Outcome>| {
+    let respond = move |outcomes: SortedMap<ResourceId, Outcome>| {
         let of = |id: ResourceId| {
             let outcome = outcomes.get(&id).cloned();
             (id, outcome.unwrap_or((ErrorCode::UnknownServerError.code(), None)))
@@ -221,8 +220,8 @@ fn listener_of(name: &str) -> Option<&str> {
 }
 
 /// Refuses all resources that the request names more than once.
-fn twice(ids: &[ResourceId]) -> BTreeMap<ResourceId, Outcome> {
-    let mut times: BTreeMap<&ResourceId, usize> = BTreeMap::new();
+fn twice(ids: &[ResourceId]) -> SortedMap<ResourceId, Outcome> {
+    let mut times: SortedMap<&ResourceId, usize> = SortedMap::new();
     for id in ids.iter() {
         *times.entry(id).or_insert(0) += 1;
     }
@@ -237,7 +236,7 @@ fn outcome((code, why): ApiError) -> Outcome {
 /// Checks what a broker can check of the changes of a resource.
 fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]) -> Result<(), ApiError> {
     let invalid = |why: String| Err((ErrorCode::InvalidRequest, why));
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for change in changes {
         if !seen.insert(change.name) {
             return invalid(format!("the key {} is named twice", change.name));

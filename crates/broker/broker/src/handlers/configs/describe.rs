@@ -1,7 +1,6 @@
 //! DescribeConfigs and ListConfigResources: the values that are set, the value in force, and its source.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use config::Config;
 use config::secure::without_prefix;
 use config::values::{BrokerValues, Synonym};
@@ -71,7 +70,7 @@ struct Describe<'a> {
 
 impl Describe<'_> {
     fn resource(&self, requested: &DescribeConfigsResource) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
-        let keys: BTreeSet<&str> = requested.configuration_keys.iter().flatten().map(Str::as_str).collect();
+        let keys: SortedSet<&str> = requested.configuration_keys.iter().flatten().map(Str::as_str).collect();
         let wanted = |name: &str| keys.is_empty() || keys.contains(name);
         let name = &requested.resource_name;
         match requested.resource_type {
@@ -157,7 +156,7 @@ impl Describe<'_> {
     fn of_listeners<'a>(&'a self, values: &'a BrokerValues<'_>) -> impl Iterator<Item = DescribeConfigsResourceResult> {
         let given = self.config.given.iter().map(|(name, value)| (name.as_str(), (value.as_str(), Source::File)));
         let set = values.own.into_iter().flatten().map(|(name, value)| (&**name, (&**value, Source::DynamicBroker)));
-        let all: BTreeMap<_, _> = given.chain(set).filter(|(name, _)| without_prefix(name) != *name).collect();
+        let all: SortedMap<_, _> = given.chain(set).filter(|(name, _)| without_prefix(name) != *name).collect();
         all.into_iter().filter_map(|(name, (value, source))| {
             let common = broker_config(without_prefix(name))?;
             let own = Synonym { name: common.name, value: value.to_owned(), source };

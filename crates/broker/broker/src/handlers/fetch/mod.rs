@@ -10,11 +10,11 @@ mod kept;
 mod limits;
 mod reply;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ::metadata::Image;
+use collections::SortedMap;
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::{FetchRequest, FetchResponse};
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, Str, TopicIdPartition, Uuid};
@@ -334,7 +334,7 @@ type Listed = SmallVec<[(SessionKey, PartitionFetch); 2]>;
 
 /// A partition that is named several times keeps its first place and its last values, as in Kafka.
 fn once_each(listed: Listed) -> Listed {
-    let mut places = BTreeMap::new();
+    let mut places = SortedMap::new();
     let mut once = Listed::new();
     for (key, requested) in listed {
         match *places.entry(key.clone()).or_insert(once.len()) {

@@ -1,7 +1,6 @@
 //! The response to a fetch: which partitions it contains, and with how many records.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::FetchResponse;
 use protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
@@ -53,7 +52,7 @@ impl Fetching {
             hold.responded = true;
             response.session_id = hold.held.id;
         }
-        let mut endpoints = BTreeMap::new();
+        let mut endpoints = SortedMap::new();
         let mut left = self.partitions.len();
         for part in &mut self.partitions {
             left -= 1;
@@ -105,7 +104,7 @@ impl FetchedPartition {
         broker: &HandlerContext,
         context: &RequestContext,
         response: &mut PartitionData,
-        endpoints: &mut BTreeMap<NodeId, NodeEndpoint>,
+        endpoints: &mut SortedMap<NodeId, NodeEndpoint>,
     ) {
         let code = ErrorCode::from_code(response.error_code);
         if !matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {

@@ -1,7 +1,6 @@
 //! DeleteGroups and OffsetDelete.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use coordinator::{Request, Response};
 use metadata::Image;
 use protocol::messages::delete_groups_response::DeletableGroupResult;
@@ -28,7 +27,7 @@ pub(crate) fn groups_of_any_type(
     context: &RequestContext,
     request: DeleteGroupsRequest,
 ) -> ServiceResponse {
-    let mut seen: BTreeSet<Str> = BTreeSet::new();
+    let mut seen: SortedSet<Str> = SortedSet::new();
     let names: Vec<Str> = request.groups_names.into_iter().filter(|name| seen.insert(name.clone())).collect();
     let requested =
         ask_each(broker, names.clone(), |broker, image, name| ask(broker, image, &name.clone(), Request::Delete(name)));

@@ -1,7 +1,6 @@
 //! OffsetFetch. From version 8 on, a request may name several groups, and each has its own response.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use coordinator::{Request, Response};
 use metadata::Image;
 use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -90,8 +89,8 @@ fn groups(request: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGr
 /// Takes out what the request asks for too often: all offsets of a group, or the offset of a partition.
 fn drop_repeats(groups: &mut Vec<OffsetFetchRequestGroup>) {
     let mut repeats = Repeats::default();
-    let mut whole = BTreeSet::new();
-    let mut named: BTreeMap<Str, BTreeMap<(Uuid, Str), BTreeSet<i32>>> = BTreeMap::new();
+    let mut whole = SortedSet::new();
+    let mut named: SortedMap<Str, SortedMap<(Uuid, Str), SortedSet<i32>>> = SortedMap::new();
     groups.retain_mut(|group| {
         let Some(topics) = &mut group.topics else { return repeats.admit(&mut whole, group.group_id.clone()) };
         let of_group = named.entry(group.group_id.clone()).or_default();

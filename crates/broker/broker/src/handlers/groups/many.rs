@@ -1,7 +1,6 @@
 //! Requests that name many groups or transactional ids, or one of them many times.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use instrument::Scale;
 use metadata::Image;
 
@@ -49,7 +48,7 @@ pub struct Repeats(usize);
 
 impl Repeats {
     /// Whether an entry is answered. `seen` has the earlier ones of its kind.
-    pub fn admit<K: Ord>(&mut self, seen: &mut BTreeSet<K>, entry: K) -> bool {
+    pub fn admit<K: Ord>(&mut self, seen: &mut SortedSet<K>, entry: K) -> bool {
         let is_new = seen.insert(entry);
         self.0 += usize::from(!is_new);
         is_new || self.0 <= REPEATS_MAX
@@ -59,14 +58,14 @@ impl Repeats {
 /// The names that are answered.
 pub fn admitted<K: Ord + Clone>(mut names: Vec<K>) -> Vec<K> {
     let mut repeats = Repeats::default();
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     names.retain(|name| repeats.admit(&mut seen, name.clone()));
     names
 }
 
 /// Adds the responses for topics to those that are there. `join` adds one to the first with the same `key`.
 pub fn merge<T, K: Ord>(topics: &mut Vec<T>, more: Vec<T>, key: impl Fn(&T) -> K, join: impl Fn(&mut T, T)) {
-    let mut places: BTreeMap<K, usize> = topics.iter().enumerate().rev().map(|(at, topic)| (key(topic), at)).collect();
+    let mut places: SortedMap<K, usize> = topics.iter().enumerate().rev().map(|(at, topic)| (key(topic), at)).collect();
     for topic in more {
         let place = *places.entry(key(&topic)).or_insert(topics.len());
         match topics.get_mut(place) {

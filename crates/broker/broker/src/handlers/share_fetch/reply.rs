@@ -1,7 +1,6 @@
 //! The responses to ShareFetch and ShareAcknowledge. They differ only in what they say of a partition.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use config::share::GroupSettings;
 use coordinator::share_partition::Acquired;
 use protocol::messages::{self, share_acknowledge_response, share_fetch_response};
@@ -29,7 +28,7 @@ macro_rules! responses {
             ) -> messages::$response {
                 let image = broker.image.load();
                 let mut topics: Vec<$types::$topic> = Vec::new();
-                let mut endpoints = BTreeMap::new();
+                let mut endpoints = SortedMap::new();
                 for (id, partition) in answer.partitions {
                     let errors = [partition.fetch_error, partition.acknowledge_error];
                     let mut data = $partition_data(id.partition, partition);

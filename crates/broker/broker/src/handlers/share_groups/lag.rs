@@ -1,8 +1,8 @@
 //! DescribeShareGroupOffsets: start offsets from the share coordinators, and the ends of the logs from their leaders.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet};
 use coordinator::share_groups::{Answer, Operation};
 use futures_util::future::join_all;
 use metadata::TopicImage;
@@ -29,7 +29,7 @@ pub fn call(
     mut request: DescribeShareGroupOffsetsRequest,
 ) -> ServiceResponse {
     let mut repeats = Repeats::default();
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     request.groups.retain(|group| repeats.admit(&mut seen, group.group_id.clone()));
     let share = share.clone();
     let context = context.clone();
@@ -52,8 +52,8 @@ pub fn call(
 }
 
 /// The partitions that the request names, or else all for which the group has offsets.
-async fn partitions_of(share: &Coordinators, wanted: Wanted) -> Result<BTreeMap<Str, BTreeSet<i32>>, ErrorCode> {
-    let mut topics = BTreeMap::<Str, BTreeSet<i32>>::new();
+async fn partitions_of(share: &Coordinators, wanted: Wanted) -> Result<SortedMap<Str, SortedSet<i32>>, ErrorCode> {
+    let mut topics = SortedMap::<Str, SortedSet<i32>>::new();
     if let Some(named) = wanted.topics {
         for topic in named {
             topics.entry(topic.topic_name).or_default().extend(topic.partitions);
@@ -72,7 +72,7 @@ async fn partitions_of(share: &Coordinators, wanted: Wanted) -> Result<BTreeMap<
     Ok(topics)
 }
 
-async fn describe_topic(share: &Coordinators, group: &Str, topic_name: Str, numbers: BTreeSet<i32>) -> Topic {
+async fn describe_topic(share: &Coordinators, group: &Str, topic_name: Str, numbers: SortedSet<i32>) -> Topic {
     let topic: Option<Arc<TopicImage>> = share.broker.image.load().topic_named(&topic_name).cloned();
     let mut partitions = Vec::new();
     for turn in Vec::from_iter(numbers).chunks(TURN) {

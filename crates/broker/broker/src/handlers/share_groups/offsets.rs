@@ -1,7 +1,6 @@
 //! AlterShareGroupOffsets, DeleteShareGroupOffsets, and the deletion of a share group.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use coordinator::share_groups::{Answer, Operation};
 use metadata::Image;
 use protocol::messages::alter_share_group_offsets_response::{
@@ -29,7 +28,7 @@ pub fn alter(
     request: AlterShareGroupOffsetsRequest,
 ) -> ServiceResponse {
     let image = share.broker.image.load();
-    let mut offsets = BTreeMap::new();
+    let mut offsets = SortedMap::new();
     let mut responses = Vec::new();
     for topic in request.topics {
         let topic_id = id_of(&image, &topic.topic_name);
@@ -80,14 +79,14 @@ pub fn delete(
     request: DeleteShareGroupOffsetsRequest,
 ) -> ServiceResponse {
     let image = share.broker.image.load();
-    let mut topics = BTreeMap::new();
+    let mut topics = SortedMap::new();
     for topic in request.topics {
         let id = id_of(&image, &topic.topic_name);
         topics.insert(topic.topic_name, id);
     }
     let operation = Operation::DeleteOffsets(topics.values().copied().collect());
     share.change(request.group_id, operation).then(context, move |context, outcome| {
-        let known: BTreeSet<Uuid> = match outcome.answer {
+        let known: SortedSet<Uuid> = match outcome.answer {
             Ok(Answer::Partitions(known)) => known.iter().map(|id| id.topic_id).collect(),
             Ok(_) => return Reply::Close,
             Err(refusal) => {
@@ -100,7 +99,7 @@ pub fn delete(
                 });
             }
         };
-        let failures: BTreeMap<_, _> = outcome.failures.iter().map(|(id, error)| (id.topic_id, error)).collect();
+        let failures: SortedMap<_, _> = outcome.failures.iter().map(|(id, error)| (id.topic_id, error)).collect();
         let mut responses = Vec::new();
         for (topic_name, topic_id) in topics {
             let mut result = DeletedTopic { topic_name, ..Default::default() };

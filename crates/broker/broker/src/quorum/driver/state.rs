@@ -1,9 +1,10 @@
 //! The state of the quorum's driver.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::batch::Batch;
 use protocol::{Chunks, LeaderEpoch, Monotonic, Offset};
 use raft::{Event, Quorum, RequestId, Response, View};
@@ -60,12 +61,12 @@ pub struct Driver {
     pub feed: Feed,
     /// The pending read of committed batches.
     pub feeding: Option<Ticket>,
-    pub requested: BTreeMap<RequestId, oneshot::Sender<Replied>>,
+    pub requested: SortedMap<RequestId, oneshot::Sender<Replied>>,
     pub next_request: RequestId,
     /// Responses that wait for their records.
-    pub reading: BTreeMap<Ticket, (oneshot::Sender<Replied>, Response)>,
+    pub reading: SortedMap<Ticket, (oneshot::Sender<Replied>, Response)>,
     /// Pending appends and flushes, with the generation that the machine gave them.
-    pub writing: BTreeMap<Ticket, u64>,
+    pub writing: SortedMap<Ticket, u64>,
     /// Appends that have not completed, in order.
     pub unwritten: VecDeque<Unwritten>,
     /// A flush that failed because the disk was full, with its generation.
@@ -105,10 +106,10 @@ impl Driver {
             held: VecDeque::new(),
             events: VecDeque::new(),
             feeding: None,
-            requested: BTreeMap::new(),
+            requested: SortedMap::new(),
             next_request: 0,
-            reading: BTreeMap::new(),
-            writing: BTreeMap::new(),
+            reading: SortedMap::new(),
+            writing: SortedMap::new(),
             unwritten: VecDeque::new(),
             unflushed: None,
             expects_room: false,

@@ -1,10 +1,10 @@
 //! [`Cleaner`]: cleans the logs of a broker, one after the other.
 
-use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use collections::SortedSet;
 use config::Config;
 use futures_util::future::select;
 use metadata::Image;
@@ -42,7 +42,7 @@ pub struct Cleaner {
 struct Shared {
     settings: Settings,
     /// The numbers of the threads that run.
-    threads: BTreeSet<u64>,
+    threads: SortedSet<u64>,
     /// Until when the bytes of all threads have used up `log.cleaner.io.max.bytes.per.second`.
     throttled_until: Monotonic,
     /// The logs that are being cleaned, by name: two cleanings must not write in one directory.

@@ -1,7 +1,6 @@
 //! What a shard does for the cleaner.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::{Offset, TopicIdPartition};
 use replication::Role;
 use runtime::{Observation, effect};
@@ -105,7 +104,7 @@ impl Shard {
     }
 }
 
-fn hosted(slots: &mut BTreeMap<TopicIdPartition, Slot>, (partition, opening): LogId) -> Option<&mut HostedPartition> {
+fn hosted(slots: &mut SortedMap<TopicIdPartition, Slot>, (partition, opening): LogId) -> Option<&mut HostedPartition> {
     match slots.get_mut(&partition) {
         Some(Slot::Open(hosted, _)) if hosted.opening == opening => Some(hosted),
         _ => None,

@@ -3,10 +3,10 @@
 //! It exists while this replica leads. First it reads the log, then it serves. What it writes during a batch of
 //! messages is appended afterwards, in one batch where that fits.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::SortedMap;
 use coordinator::{Coordinator, Oversized, Token, share_state, transactions};
 use instrument::{Timer, TimerKind};
 use metadata::{Image, LeaderRecovery};
@@ -93,7 +93,7 @@ impl HostedPartition {
                 machine,
                 effects: Vec::new(),
                 held: Vec::new(),
-                replies: BTreeMap::new(),
+                replies: SortedMap::new(),
                 next_token: 0,
                 load_from,
                 reading: false,

@@ -1,9 +1,9 @@
 //! What all coordinators have in common, and what a partition keeps of one.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::SortedMap;
 use coordinator::{Oversized, Token};
 use metadata::Image;
 use protocol::batch::{AnyBatch, Batch};
@@ -103,7 +103,7 @@ pub struct Hosted<M: Machine> {
     /// Its appends that wait until the leader has begun a new epoch.
     pub(super) held: Vec<Effect<M>>,
     /// Where the responses go.
-    pub(super) replies: BTreeMap<Token, M::ReplyTo>,
+    pub(super) replies: SortedMap<Token, M::ReplyTo>,
     pub(super) next_token: u64,
     /// The offset from which the log is still to be read; `None` once the coordinator serves or has failed.
     pub(super) load_from: Option<Offset>,

@@ -3,9 +3,9 @@
 //! After it has loaded its log, a coordinator hands the offsets of groups that belong elsewhere over to their
 //! coordinator, as commits. An offset that was committed there meanwhile stays. Then it deletes the group.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use collections::SortedSet;
 use coordinator::{Offsets, Request, partition_of};
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -89,7 +89,7 @@ async fn hand_over(channel: &Channel, group: &Str, offsets: &Offsets) -> Result<
     let version = connection.version(OffsetFetchRequest::KEY)?.min(NAMED);
     let mut response = connection.send_version(&request, version).await?;
     let Some(known) = response.groups.pop().filter(|group| group.error_code == 0) else { return Ok(false) };
-    let known: BTreeSet<(&Str, i32)> = known
+    let known: SortedSet<(&Str, i32)> = known
         .topics
         .iter()
         .flat_map(|topic| topic.partitions.iter().map(|partition| (&topic.name, partition.partition_index)))

@@ -1,8 +1,8 @@
 //! Requests on the way to their coordinator, and what coordinators and partitions send each other.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use config::Config;
 use coordinator::partition_of;
 use coordinator::transactions::{Coordinator, Event};
@@ -113,7 +113,7 @@ impl Shard {
         &mut self,
         broker: NodeId,
         purpose: &str,
-        channels: fn(&mut Self) -> &mut BTreeMap<NodeId, Channel>,
+        channels: fn(&mut Self) -> &mut SortedMap<NodeId, Channel>,
     ) -> Option<Channel> {
         let address = address(self.image.as_ref()?, &self.ctx.config, broker)?;
         if let Some(channel) = channels(self).get(&broker) {

@@ -1,8 +1,8 @@
 //! One broker from which this one copies: the fetcher machine, and the connection to that broker.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use config::Config;
 use metadata::{Image, MetadataVersion};
 use protocol::batch::AnyBatches;
@@ -32,7 +32,7 @@ pub struct Source {
     generation: u64,
     effects: Vec<FetcherEffect<TopicIdPartition>>,
     /// Log ranges that were asked for: the start and the end, as their responses arrive.
-    ranges: BTreeMap<TopicIdPartition, (Option<Offset>, Option<Offset>)>,
+    ranges: SortedMap<TopicIdPartition, (Option<Offset>, Option<Offset>)>,
 }
 
 /// What a source needs to send requests.
@@ -67,7 +67,7 @@ impl Source {
             channel: None,
             generation,
             effects: Vec::new(),
-            ranges: BTreeMap::new(),
+            ranges: SortedMap::new(),
         }
     }
 

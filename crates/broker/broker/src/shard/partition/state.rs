@@ -1,7 +1,8 @@
 //! One partition of a shard: its machine, its log, and what waits for them.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
+use collections::{SortedMap, SortedSet};
 use coordinator::{Coordinator, transactions};
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TopicIdPartition, TopicPartition};
@@ -32,12 +33,12 @@ pub struct HostedPartition {
     pub start: StoredStart,
     /// The time at which `flush.ms` ends for the first unflushed record.
     pub flush_at: Option<Monotonic>,
-    pub waiters: BTreeMap<Token, Waiter>,
+    pub waiters: SortedMap<Token, Waiter>,
     /// Waiters of Produce whose timeout has not begun, each with the end of its batch.
     pub unreported: VecDeque<(Offset, Token)>,
-    pub tickets: BTreeMap<Ticket, Purpose>,
+    pub tickets: SortedMap<Ticket, Purpose>,
     /// The truncations that are under way. They are not among `tickets`, because every append asks for them.
-    pub cuts: BTreeSet<Ticket>,
+    pub cuts: SortedSet<Ticket>,
     /// Fetch sessions that wait for a change of this partition.
     pub parked_sessions: Vec<ParkedSession>,
     /// The error if the log refused an append of the current step.
@@ -112,10 +113,10 @@ impl HostedPartition {
             is_switching: false,
             upkeep,
             flush_at: None,
-            waiters: BTreeMap::new(),
+            waiters: SortedMap::new(),
             unreported: VecDeque::new(),
-            tickets: BTreeMap::new(),
-            cuts: BTreeSet::new(),
+            tickets: SortedMap::new(),
+            cuts: SortedSet::new(),
             parked_sessions: Vec::new(),
             append_error: None,
             behind_cut: VecDeque::new(),

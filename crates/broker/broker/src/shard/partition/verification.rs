@@ -5,8 +5,7 @@
 //! is open in the log needs no further request. A marker that arrives meanwhile ends the wait, because the response may
 //! be older than the marker.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use coordinator::{Coordinator, TransactionEnd};
 use protocol::ErrorCode;
 use protocol::batch::BatchHeader;
@@ -170,11 +169,11 @@ impl HostedPartition {
             }
             epoch < end.producer_epoch || epoch == end.producer_epoch && !end.epoch_each && !epoch_each
         };
-        let (ended, kept): (BTreeMap<_, _>, _) = std::mem::take(&mut self.verifications.commits).into_iter().partition(
-            |(_, commit): &(u64, UnverifiedCommit)| {
+        let (ended, kept): (SortedMap<_, _>, _) = std::mem::take(&mut self.verifications.commits)
+            .into_iter()
+            .partition(|(_, commit): &(u64, UnverifiedCommit)| {
                 commit.producer.0 == id && has_ended(commit.producer.1, commit.epoch_each)
-            },
-        );
+            });
         self.verifications.commits = kept;
         for UnverifiedCommit { request, reply, .. } in ended.into_values() {
             drop(reply.send(request.refused(ErrorCode::InvalidTxnState)));

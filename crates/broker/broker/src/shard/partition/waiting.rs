@@ -1,7 +1,6 @@
 //! What waits at a partition: requests for a watch, operations for the disk, and fetch sessions for changes.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::batch::Batch;
 use protocol::{BrokerEpoch, Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
 use replication::{SessionEntry, Token, WatchKind};
@@ -99,12 +98,12 @@ pub struct ReadWait {
 #[derive(Default)]
 pub struct Verifications {
     /// Batches by the ids of their producers.
-    pub waiting: BTreeMap<i64, Verification>,
+    pub waiting: SortedMap<i64, Verification>,
     /// Offsets of groups, by the numbers of the requests.
-    pub commits: BTreeMap<u64, UnverifiedCommit>,
+    pub commits: SortedMap<u64, UnverifiedCommit>,
     /// The epoch and the lowest sequence number that producers have sent of which the log knows nothing yet. A later
     /// batch must not overtake one whose request has failed.
-    pub first: BTreeMap<i64, (i16, i32)>,
+    pub first: SortedMap<i64, (i16, i32)>,
     /// The number of the last request.
     pub number: u64,
     /// The id and epoch of a producer whose batches are being appended after their wait.

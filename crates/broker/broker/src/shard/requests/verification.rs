@@ -1,7 +1,6 @@
 //! Requests of partitions to the coordinators of transactions: has this partition joined?
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use protocol::{ErrorCode, Str, TopicIdPartition, TopicPartition};
@@ -54,7 +53,7 @@ pub fn request(requests: &[Verify]) -> AddPartitionsToTxnRequest {
 
 /// The response to each request of a [`request`].
 pub fn answers(requests: &[Verify], response: Option<AddPartitionsToTxnResponse>) -> impl Iterator<Item = Verified> {
-    let mut codes = BTreeMap::new();
+    let mut codes = SortedMap::new();
     for topic in response.into_iter().flat_map(|it| it.results_by_transaction).flat_map(|it| it.topic_results) {
         for result in topic.results_by_partition {
             codes.insert(TopicPartition::new(topic.name.clone(), result.partition_index), result.partition_error_code);

@@ -1,7 +1,6 @@
 //! CreateAcls and DeleteAcls.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use protocol::messages::create_acls_response::AclCreationResult;
 use protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
 use protocol::messages::remove_access_control_entry_record::RemoveAccessControlEntryRecord;
@@ -33,8 +32,8 @@ fn meaning(it: &Acl) -> ([Str; 3], [i8; 4]) {
 
 impl AccessChange for CreateAclsRequest {
     fn apply(&self, draft: &mut Draft<'_>) -> CreateAclsResponse {
-        let names: BTreeSet<&Str> = self.creations.iter().map(|it| &it.resource_name).collect();
-        let mut known: BTreeSet<_> =
+        let names: SortedSet<&Str> = self.creations.iter().map(|it| &it.resource_name).collect();
+        let mut known: SortedSet<_> =
             present(draft.state).filter(|it| names.contains(&it.resource_name)).map(meaning).collect();
         let results = self.creations.iter().map(|it| {
             let acl = Acl {
@@ -62,7 +61,7 @@ impl AccessChange for CreateAclsRequest {
 
 impl AccessChange for DeleteAclsRequest {
     fn apply(&self, draft: &mut Draft<'_>) -> DeleteAclsResponse {
-        let mut removed = BTreeSet::new();
+        let mut removed = SortedSet::new();
         let mut listed = 0;
         let results = self.filters.iter().map(|filter| {
             let mut matching_acls = Vec::new();

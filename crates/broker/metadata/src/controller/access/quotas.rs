@@ -1,7 +1,6 @@
 //! AlterClientQuotas (KIP-546). The changes of one entity are atomic.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::MetadataRecord as Record;
 use protocol::messages::alter_client_quotas_request::OpData;
 use protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
@@ -14,7 +13,7 @@ use crate::kept::{Subject, entity};
 
 impl AccessChange for AlterClientQuotasRequest {
     fn apply(&self, draft: &mut Draft<'_>) -> AlterClientQuotasResponse {
-        let mut named = BTreeMap::<Entity, Vec<&[OpData]>>::new();
+        let mut named = SortedMap::<Entity, Vec<&[OpData]>>::new();
         let mut in_order = Vec::new();
         for entry in &self.entries {
             let entity = entity(entry.entity.iter().map(|part| (&part.entity_type, &part.entity_name)));

@@ -1,7 +1,6 @@
 //! AlterUserScramCredentials (KIP-554).
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::alter_user_scram_credentials_request::{ScramCredentialDeletion, ScramCredentialUpsertion};
 use protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use protocol::messages::remove_user_scram_credential_record::RemoveUserScramCredentialRecord;
@@ -15,7 +14,7 @@ use crate::kept::Subject;
 impl AccessChange for AlterUserScramCredentialsRequest {
     fn apply(&self, draft: &mut Draft<'_>) -> AlterUserScramCredentialsResponse {
         let deletions = self.deletions.iter().map(|it| (&it.name, deletion(draft, it)));
-        let mut by_user = BTreeMap::new();
+        let mut by_user = SortedMap::new();
         for (user, record) in deletions.chain(self.upsertions.iter().map(|it| (&it.name, upsertion(draft, it)))) {
             let twice = (ErrorCode::DuplicateResource, "a request may change one credential of a user");
             by_user.entry(user.clone()).and_modify(|first| *first = Err(twice)).or_insert(record);

@@ -1,5 +1,6 @@
 //! DeleteTopics, CreatePartitions, changes of configurations, and ElectLeaders.
 
+use collections::StableSort;
 use protocol::Message;
 use protocol::messages::alter_configs_request;
 use protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
@@ -149,7 +150,7 @@ fn invalid_deletions_delete_nothing() {
         .iter()
         .map(|it| (it.name.as_deref().unwrap_or("-").to_owned(), it.topic_id, ErrorCode::from_code(it.error_code)))
         .collect();
-    responses.sort_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
+    responses.stable_sort_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
     let invalid = ErrorCode::InvalidRequest;
     let mut expected = vec![
         ("a".to_owned(), Uuid::ZERO, invalid),
@@ -161,7 +162,7 @@ fn invalid_deletions_delete_nothing() {
         ("-".to_owned(), stranger, ErrorCode::UnknownTopicId),
         ("e".to_owned(), ids[4], ErrorCode::None),
     ];
-    expected.sort_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
+    expected.stable_sort_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
     assert_eq!(responses, expected);
     assert_eq!(cluster.image().topics().map(|topic| topic.name.to_string()).collect::<Vec<_>>(), ["a", "b", "c", "d"]);
 }

@@ -1,5 +1,6 @@
 //! Levels of metadata.version: what is written at an old level, and what a higher level enables.
 
+use collections::StableSort;
 use protocol::messages::feature_level_record::FeatureLevelRecord;
 use protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use protocol::messages::user_scram_credential_record::UserScramCredentialRecord;
@@ -141,7 +142,7 @@ fn formatted_records_begin_a_new_cluster() {
         let configs = image.configs(&ConfigResource::cluster());
         assert_eq!(configs.and_then(|it| it.get("min.insync.replicas")).map(Str::as_str), min_isr);
         let mut kept: Vec<Record> = image.records().filter(|it| !matches!(it, Record::Config(_))).collect();
-        kept.sort_by_key(|record| formatted.iter().position(|it| it == record));
+        kept.stable_sort_by_key(|record| formatted.iter().position(|it| it == record));
         assert_eq!(kept, formatted);
     }
 }

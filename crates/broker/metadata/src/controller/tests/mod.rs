@@ -11,8 +11,7 @@ mod random;
 mod reassignment;
 mod topics;
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::alter_partition_request::{self, AlterPartitionRequest};
 use protocol::messages::alter_partition_response::{self, AlterPartitionResponse};
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
@@ -51,7 +50,7 @@ struct Cluster {
     epoch: i32,
     now: Monotonic,
     replies: Replies<(RequestId, Response)>,
-    responded: BTreeMap<RequestId, Response>,
+    responded: SortedMap<RequestId, Response>,
     next_id: u64,
     /// The sizes of the appended batches.
     batches: Vec<usize>,
@@ -70,7 +69,7 @@ impl Cluster {
             epoch: 0,
             now: Monotonic(1_000_000_000),
             replies: Replies::default(),
-            responded: BTreeMap::new(),
+            responded: SortedMap::new(),
             next_id: 0,
             batches: Vec::new(),
             ends: Vec::new(),

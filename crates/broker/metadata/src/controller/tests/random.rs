@@ -1,7 +1,6 @@
 //! Random histories: the invariants always hold, and every replay of the log gives the same state.
 
-use std::collections::BTreeSet;
-
+use collections::{SortedMap, SortedSet};
 use proptest::prelude::*;
 use protocol::messages::alter_partition_reassignments_request::ReassignablePartition;
 use protocol::messages::create_partitions_request::CreatePartitionsTopic;
@@ -139,7 +138,7 @@ fn now_of(controller: &Controller) -> (Vec<String>, Vec<String>) {
 
 /// Checks that epochs never fall, and that a leader epoch has only one leader.
 #[derive(Default)]
-struct Epochs(BTreeMap<TopicIdPartition, PartitionRegistration>);
+struct Epochs(SortedMap<TopicIdPartition, PartitionRegistration>);
 
 impl Epochs {
     fn look(&mut self, cluster: &Cluster) {
@@ -163,7 +162,7 @@ struct Complete {
     image: Image,
     /// The next record to check.
     next: usize,
-    holders: BTreeMap<TopicIdPartition, BTreeSet<NodeId>>,
+    holders: SortedMap<TopicIdPartition, SortedSet<NodeId>>,
 }
 
 impl Complete {

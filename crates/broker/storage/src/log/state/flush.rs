@@ -1,7 +1,6 @@
 //! [`Flushes`]: the requested flushes, and the progress of the one under way.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::Offset;
 use runtime::OpenFile;
 
@@ -26,9 +25,9 @@ pub(crate) struct Flush {
     pub queued: Vec<FlushRequest>,
     /// Segments whose bytes, names or indexes this flush makes durable.
     pub segments: Vec<SegmentId>,
-    pub indexes: BTreeMap<(SegmentId, Kind), Option<OpenFile>>,
+    pub indexes: SortedMap<(SegmentId, Kind), Option<OpenFile>>,
     /// The snapshots of the producers that this flush writes: the bytes, and the file when it is open.
-    pub snapshots: BTreeMap<Offset, (Vec<u8>, Option<OpenFile>)>,
+    pub snapshots: SortedMap<Offset, (Vec<u8>, Option<OpenFile>)>,
     /// The number of operations under way.
     pub under_way: usize,
     /// The version of the leader epochs that must be on disk.

@@ -1,8 +1,9 @@
 //! The snapshots of a log's producers, and the progress of their restoration after a cut.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use ::log::{ProducerStates, Rebuild};
+use collections::{SortedMap, SortedSet};
 use protocol::{Chunks, Offset};
 use runtime::OpenFile;
 
@@ -12,14 +13,14 @@ use crate::segment_id::SegmentId;
 #[derive(Debug)]
 pub(crate) struct Snapshots {
     /// Files that exist or may exist.
-    pub files: BTreeSet<Offset>,
+    pub files: SortedSet<Offset>,
     /// Snapshots that are not written yet.
-    pub taken: BTreeMap<Offset, Vec<u8>>,
+    pub taken: SortedMap<Offset, Vec<u8>>,
 }
 
 impl Snapshots {
-    pub(crate) const fn new(files: BTreeSet<Offset>) -> Self {
-        Self { files, taken: BTreeMap::new() }
+    pub(crate) const fn new(files: SortedSet<Offset>) -> Self {
+        Self { files, taken: SortedMap::new() }
     }
 
     /// Takes a snapshot of the log below `at`.
@@ -36,7 +37,7 @@ impl Snapshots {
     }
 
     /// The snapshots that a flush of everything below `target` must write.
-    pub(crate) fn take_writes(&mut self, target: Offset) -> BTreeMap<Offset, (Vec<u8>, Option<OpenFile>)> {
+    pub(crate) fn take_writes(&mut self, target: Offset) -> SortedMap<Offset, (Vec<u8>, Option<OpenFile>)> {
         let later = self.taken.split_off(&target.plus(1));
         let now = std::mem::replace(&mut self.taken, later);
         self.files.extend(now.keys());
@@ -44,7 +45,7 @@ impl Snapshots {
     }
 
     /// The flush has failed, so its snapshots are not written.
-    pub(crate) fn not_written(&mut self, snapshots: BTreeMap<Offset, (Vec<u8>, Option<OpenFile>)>) {
+    pub(crate) fn not_written(&mut self, snapshots: SortedMap<Offset, (Vec<u8>, Option<OpenFile>)>) {
         self.taken.extend(snapshots.into_iter().map(|(at, (bytes, _))| (at, bytes)));
     }
 
@@ -60,7 +61,7 @@ impl Snapshots {
     }
 
     /// Forgets the snapshots above `keep` and returns the files to remove.
-    pub(crate) fn cut(&mut self, keep: Offset) -> BTreeSet<Offset> {
+    pub(crate) fn cut(&mut self, keep: Offset) -> SortedSet<Offset> {
         self.taken.retain(|at, _| *at <= keep);
         self.files.split_off(&keep.plus(1))
     }

@@ -1,9 +1,9 @@
 //! [`Reads`]: the reads from disk that are under way.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use ::log::BatchSpan;
+use collections::SortedMap;
 use protocol::batch::Checksum;
 use protocol::{Chunks, Offset};
 
@@ -50,7 +50,7 @@ pub(crate) enum FileUse {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Reads(pub BTreeMap<Ticket, Read>);
+pub(crate) struct Reads(pub SortedMap<Ticket, Read>);
 
 impl Reads {
     pub(crate) fn clear(&mut self) -> Vec<Ticket> {

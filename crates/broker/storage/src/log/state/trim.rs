@@ -1,7 +1,8 @@
 //! [`Trims`]: the removal of segments below the log's start.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
+use collections::SortedSet;
 use protocol::Offset;
 
 use crate::names::CutName;
@@ -28,11 +29,11 @@ pub(crate) struct Trims {
     pub step: Option<TrimStep>,
     pub files: Vec<String>,
     /// The files with what was cut when the log was opened.
-    pub cuts: BTreeSet<CutName>,
+    pub cuts: SortedSet<CutName>,
 }
 
 impl Trims {
-    pub(crate) fn new(cuts: BTreeSet<CutName>) -> Self {
+    pub(crate) fn new(cuts: SortedSet<CutName>) -> Self {
         Self { cuts, ..Self::default() }
     }
 

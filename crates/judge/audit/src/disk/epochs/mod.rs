@@ -14,10 +14,10 @@
 //!  7 120
 //! ```
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use check::{Excused, Judgement, Tally, Violation};
+use collections::SortedMap;
 use history::topics::named;
 use protocol::{Chunks, LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
@@ -122,7 +122,7 @@ impl Log {
 /// The state of C-EPOCH. [`super::RecoverySound`] reads the disks and passes on what it has read.
 #[derive(Debug, Default)]
 pub struct Epochs {
-    logs: BTreeMap<NodeId, BTreeMap<TopicPartition, Log>>,
+    logs: SortedMap<NodeId, SortedMap<TopicPartition, Log>>,
     tally: Tally,
 }
 

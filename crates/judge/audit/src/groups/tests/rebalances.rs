@@ -1,7 +1,6 @@
 //! How long a state of a rebalance may last.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use collections::{SortedMap, SortedSet};
 use protocol::ErrorCode;
 use protocol::messages::group_metadata_value::MemberMetadata;
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
@@ -126,8 +125,8 @@ fn a_join_phase_lasts_twice_only_while_a_static_member_is_away() {
 fn only_a_new_group_may_wait_for_the_initial_delay() {
     for (has_members, most_ms) in [(false, 900), (true, 350)] {
         lasts(most_ms, |scene| {
-            let limits = BTreeMap::from([(NodeId(1), Limits::new(|_| 900, true))]);
-            scene.checkers = crate::all_with(&Setup::default(), BTreeSet::new(), limits, Policy::default());
+            let limits = SortedMap::from([(NodeId(1), Limits::new(|_| 900, true))]);
+            scene.checkers = crate::all_with(&Setup::default(), SortedSet::new(), limits, Policy::default());
             let lifetime = Duration::from_secs(100);
             scene.step(0, CoordinatorStep::Began { epoch: LeaderEpoch(0), lifetime, interval: lifetime });
             if has_members {

@@ -2,8 +2,7 @@
 //!
 //! Replicas may have the batches of different leaders, so each answer is a bound that holds for all of them.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::batch::BatchHeader;
 use protocol::{LeaderEpoch, Offset};
 
@@ -31,11 +30,11 @@ pub struct Batches {
     last_base: Option<Offset>,
     highest: Option<Offset>,
     /// The largest timestamp of each producer.
-    pub producers: BTreeMap<i64, i64>,
+    pub producers: SortedMap<i64, i64>,
     /// The least of these that a producer has had.
     pub oldest_ms: Option<i64>,
     /// The first offset of each producer's open transaction.
-    open: BTreeMap<i64, Offset>,
+    open: SortedMap<i64, Offset>,
     /// In the order of their markers.
     ended: Vec<Ended>,
     /// Below this offset a replica has been compacted.
@@ -94,7 +93,7 @@ impl Batches {
     }
 
     /// The producers that may have no marker below an offset, each with the first offset of that transaction.
-    pub fn undecided_below(&self, end: Offset) -> BTreeMap<i64, Offset> {
+    pub fn undecided_below(&self, end: Offset) -> SortedMap<i64, Offset> {
         let mut undecided = self.open.clone();
         for ended in self.ended.iter().rev().take_while(|ended| ended.marker >= end) {
             let first = undecided.entry(ended.producer).or_insert(ended.first);

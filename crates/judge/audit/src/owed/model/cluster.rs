@@ -1,9 +1,9 @@
 //! The processes, the metadata, and what faults have done to disks and links.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use history::hosts::partition_of;
 use history::topics::{name_of, named};
 use protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
@@ -28,26 +28,26 @@ pub const SLOW_MESSAGE: Duration = Duration::from_millis(100);
 pub struct Cluster {
     pub metadata: Metadata,
     /// By host.
-    pub processes: BTreeMap<Arc<str>, Process>,
+    pub processes: SortedMap<Arc<str>, Process>,
     /// By the names that checkers use.
-    pub batches: BTreeMap<TopicPartition, Batches>,
+    pub batches: SortedMap<TopicPartition, Batches>,
     /// The name that checkers use for each topic.
-    pub topics: BTreeMap<Uuid, Str>,
+    pub topics: SortedMap<Uuid, Str>,
     pub stopwatches: Stopwatches,
     /// By host: the directories of logs, and the checkpoints, with damaged bytes that a process may have read. It may
     /// keep what it has read of them, so this lasts until the log is removed or the disk replaced.
-    damaged: BTreeMap<Arc<str>, BTreeSet<String>>,
+    damaged: SortedMap<Arc<str>, SortedSet<String>>,
     /// By host: the directories of open logs with a damaged file that only the next process reads.
-    unread: BTreeMap<Arc<str>, BTreeSet<String>>,
+    unread: SortedMap<Arc<str>, SortedSet<String>>,
     /// By host and directory: until when an operation there that has failed may hold the process up. The empty name
     /// stands for a full disk, and for operations beside the logs.
-    failing_until: BTreeMap<Arc<str>, BTreeMap<String, Time>>,
+    failing_until: SortedMap<Arc<str>, SortedMap<String, Time>>,
     /// By host: the topic id of the log that it opens. A twin becomes the node only after it has told that.
-    opening: BTreeMap<Arc<str>, Uuid>,
+    opening: SortedMap<Arc<str>, Uuid>,
     /// By host and path of a log, with its log directory: the metadata that the process had when it last took that log.
-    placed: BTreeMap<Arc<str>, BTreeMap<String, Offset>>,
+    placed: SortedMap<Arc<str>, SortedMap<String, Offset>>,
     /// When the link between two hosts was last disturbed. Their names are in order.
-    disturbed_at: BTreeMap<[Arc<str>; 2], Time>,
+    disturbed_at: SortedMap<[Arc<str>; 2], Time>,
 }
 
 /// The name of the directory of a partition, which may have a name that checkers use.

@@ -1,7 +1,6 @@
 //! What a coordinator has read and written, as far as it owes something for it.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::batch::{AnyBatch, Batch};
 use protocol::messages::{TransactionLogValue, WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use protocol::run_time::Time;
@@ -21,7 +20,7 @@ pub struct Decision {
     /// The offset of the metadata that the process had then.
     pub metadata: Offset,
     /// The partitions that have not confirmed their marker, with how often it was sent.
-    pub unconfirmed: BTreeMap<TopicPartition, i64>,
+    pub unconfirmed: SortedMap<TopicPartition, i64>,
     /// The offset of the record that says that it is complete, unless that was refused.
     pub completion: Option<Offset>,
     /// How often it was refused.
@@ -40,9 +39,9 @@ pub struct Coordinator {
     pub reads: i64,
     pub serves: bool,
     /// By transactional id.
-    pub decisions: BTreeMap<Str, Decision>,
+    pub decisions: SortedMap<Str, Decision>,
     /// Those that it certainly has.
-    pub offsets: BTreeMap<Key, CommittedOffset>,
+    pub offsets: SortedMap<Key, CommittedOffset>,
 }
 
 impl Coordinator {
@@ -105,7 +104,7 @@ impl Coordinator {
         const PREPARE_ABORT: i8 = 3;
         match record.value.as_ref().and_then(value::<TransactionLogValue>) {
             Some(state) if matches!(state.transaction_status, PREPARE_COMMIT | PREPARE_ABORT) => {
-                let mut unconfirmed = BTreeMap::new();
+                let mut unconfirmed = SortedMap::new();
                 for topic in state.transaction_partitions.iter().flatten() {
                     for number in &topic.partition_ids {
                         unconfirmed.insert(TopicPartition::new(topic.topic.clone(), *number), 0);

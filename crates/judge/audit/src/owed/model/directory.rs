@@ -1,7 +1,6 @@
 //! The files of a survey, by directory and by kind.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::Offset;
 
 use crate::survey::SurveyedFile;
@@ -36,8 +35,8 @@ pub fn numbered(file: &SurveyedFile) -> Option<(Offset, &str)> {
 }
 
 /// By name. The files at the top are left out.
-pub fn directories(files: &[SurveyedFile]) -> BTreeMap<&str, Directory<'_>> {
-    let mut all = BTreeMap::new();
+pub fn directories(files: &[SurveyedFile]) -> SortedMap<&str, Directory<'_>> {
+    let mut all = SortedMap::new();
     for files in files.chunk_by(|one, next| one.directory() == next.directory()) {
         let mut segments: Vec<Segment> = Vec::new();
         for file in files {

@@ -1,32 +1,32 @@
 //! What has become of the log directories of a process.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use collections::{SortedMap, SortedSet};
 use protocol::Uuid;
 use protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use runtime::WireMessage;
 
 pub struct Disks {
     /// The disks on which the world has refused an operation.
-    pub refusing: BTreeSet<Arc<str>>,
+    pub refusing: SortedSet<Arc<str>>,
     /// The directories that the process has taken offline.
-    pub offline: BTreeSet<String>,
+    pub offline: SortedSet<String>,
     /// The ids of those that a heartbeat has named, to which a controller has responded.
-    pub reported: BTreeSet<Uuid>,
+    pub reported: SortedSet<Uuid>,
     /// The replicas that it has taken offline, by topic id and number.
-    pub offline_replicas: BTreeSet<(Uuid, i32)>,
+    pub offline_replicas: SortedSet<(Uuid, i32)>,
     /// The directory from which it last served each replica. A move may still end after that has failed.
-    pub served_from: BTreeMap<(Uuid, i32), String>,
+    pub served_from: SortedMap<(Uuid, i32), String>,
 }
 
 impl Disks {
     pub const SOUND: Self = Self {
-        refusing: BTreeSet::new(),
-        offline: BTreeSet::new(),
-        reported: BTreeSet::new(),
-        offline_replicas: BTreeSet::new(),
-        served_from: BTreeMap::new(),
+        refusing: SortedSet::new(),
+        offline: SortedSet::new(),
+        reported: SortedSet::new(),
+        offline_replicas: SortedSet::new(),
+        served_from: SortedMap::new(),
     };
 
     /// The process has read a heartbeat, or the response to one.

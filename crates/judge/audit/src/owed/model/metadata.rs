@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use collections::SortedMap;
 use protocol::{Bytes, MetadataRecord as Record, Offset, Str, TopicPartition, Uuid};
 
 use crate::metadata::replay::{MetadataPartition, MetadataState};
@@ -16,7 +17,7 @@ const OF_BROKER: i8 = 4;
 pub struct Configs {
     pub values: BTreeMap<Str, Str>,
     /// The largest number that each key has had.
-    pub largest: BTreeMap<Str, i64>,
+    pub largest: SortedMap<Str, i64>,
     pub changed: i64,
 }
 
@@ -27,19 +28,19 @@ pub struct Metadata {
     batches: Vec<(Offset, u32)>,
     /// Whether nodes have applied different logs, or one that contradicts itself.
     pub is_unknown: bool,
-    pub ids: BTreeMap<Str, Uuid>,
+    pub ids: SortedMap<Str, Uuid>,
     /// When each partition of an existing topic was last changed.
-    changed: BTreeMap<(Uuid, i32), Offset>,
+    changed: SortedMap<(Uuid, i32), Offset>,
     /// When the topic of each name was created.
-    pub created: BTreeMap<Str, Offset>,
+    pub created: SortedMap<Str, Offset>,
     /// When each topic was deleted, by name and id.
-    pub deleted: BTreeMap<Str, BTreeMap<Uuid, Offset>>,
+    pub deleted: SortedMap<Str, SortedMap<Uuid, Offset>>,
     pub brokers_changed: i64,
     /// By partition and broker: when a reassignment last took the replica away.
-    pub taken_away: BTreeMap<(Uuid, i32), BTreeMap<i32, Offset>>,
-    pub of_topics: BTreeMap<Str, Configs>,
+    pub taken_away: SortedMap<(Uuid, i32), SortedMap<i32, Offset>>,
+    pub of_topics: SortedMap<Str, Configs>,
     /// By the broker's id as text; the empty one is for all brokers.
-    pub of_brokers: BTreeMap<Str, Configs>,
+    pub of_brokers: SortedMap<Str, Configs>,
 }
 
 /// A partition that exists.

@@ -1,7 +1,8 @@
 //! A process of the cluster, as it reports itself.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
+use collections::SortedMap;
 use history::topics::named;
 use protocol::run_time::Time;
 use protocol::{Bytes, LeaderEpoch, NodeId, Offset, TopicPartition};
@@ -110,10 +111,10 @@ pub struct Process {
     /// Until when its cleaner may have been occupied with a log that it could not finish. Its back-off follows.
     pub cleaner_free_at: Time,
     /// By the names that checkers use.
-    pub replicas: BTreeMap<TopicPartition, Replica>,
-    pub coordinators: BTreeMap<TopicPartition, Coordinator>,
+    pub replicas: SortedMap<TopicPartition, Replica>,
+    pub coordinators: SortedMap<TopicPartition, Coordinator>,
     /// By the names that clients use.
-    pub asked_deletions: BTreeMap<TopicPartition, AskedDeletions>,
+    pub asked_deletions: SortedMap<TopicPartition, AskedDeletions>,
     pub disks: Disks,
 }
 
@@ -134,9 +135,9 @@ impl Process {
             cleaned: None,
             cleaned_other_at: Time::ZERO,
             cleaner_free_at: Time::ZERO,
-            replicas: BTreeMap::new(),
-            coordinators: BTreeMap::new(),
-            asked_deletions: BTreeMap::new(),
+            replicas: SortedMap::new(),
+            coordinators: SortedMap::new(),
+            asked_deletions: SortedMap::new(),
             disks: Disks::SOUND,
         }
     }

@@ -1,9 +1,9 @@
 //! An open log, as its process reports it.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::Observation;
@@ -73,9 +73,9 @@ pub struct Replica {
     /// The longest time that its compaction takes, as of the last survey.
     pub cleaning: Cell<Option<Duration>>,
     /// The producers that it certainly knows, each with the last offset of its last batch.
-    pub producers: BTreeMap<i64, Offset>,
+    pub producers: SortedMap<i64, Offset>,
     /// Producers that expired while appends were under way, with the offset behind these.
-    expired: BTreeMap<i64, Offset>,
+    expired: SortedMap<i64, Offset>,
     pub active: Cell<Option<SeenSegment>>,
     pub watched: Cell<Option<Watched>>,
     pub acts: Cell<Acts>,
@@ -100,8 +100,8 @@ impl Replica {
             metadata_at_append: Offset::NONE,
             has_cleaner_given_up: false,
             cleaning: Cell::new(None),
-            producers: BTreeMap::new(),
-            expired: BTreeMap::new(),
+            producers: SortedMap::new(),
+            expired: SortedMap::new(),
             active: Cell::new(None),
             watched: Cell::new(None),
             acts: Cell::default(),

@@ -1,8 +1,8 @@
 //! A broker has the replicas that its metadata assign to it, in their roles, and no others.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::hosts::partition_of;
 use protocol::TopicPartition;
 use protocol::topics::METADATA_TOPIC;
@@ -14,7 +14,7 @@ use crate::owed::node::{DAMAGED, FEW_FILES, Node};
 
 pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)]) {
     let id = node.process.node.0;
-    let mut logs = BTreeMap::new();
+    let mut logs = SortedMap::new();
     for log in node.logs.values() {
         logs.insert((log.replica.topic_id, log.partition.partition), log);
     }

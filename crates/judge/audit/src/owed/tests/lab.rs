@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::batch::{Batch, BatchBuilder, Codec};
 use protocol::messages::{ConfigRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord};
 use protocol::run_time::Time;
@@ -43,7 +44,7 @@ pub fn orders() -> TopicPartition {
 #[derive(Default)]
 pub struct Disk {
     /// The id and the size of each.
-    files: BTreeMap<String, (u64, u64)>,
+    files: SortedMap<String, (u64, u64)>,
     pub checkpoints: BTreeMap<String, String>,
     pub damaged: Vec<String>,
     pub directories: Vec<SurveyedDirectory>,

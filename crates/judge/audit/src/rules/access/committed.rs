@@ -1,9 +1,9 @@
 //! Every version of the committed ACLs, quotas, users, topic ids and properties of groups.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 
+use collections::SortedMap;
 use protocol::messages::AccessControlEntryRecord as Acl;
 use protocol::{Bytes, MetadataRecord as Record, Offset, Str, Uuid};
 
@@ -83,7 +83,7 @@ const DENY: i8 = 2;
 const OF_GROUP: i8 = 32;
 
 /// Each value by the version from which on it holds.
-type Values<T> = BTreeMap<Version, Option<T>>;
+type Values<T> = SortedMap<Version, Option<T>>;
 
 fn at<T>(values: Option<&Values<T>>, version: Version) -> Option<&T> {
     values?.range(..=version).next_back()?.1.as_ref()
@@ -96,16 +96,16 @@ pub struct Committed {
     /// The last offset of each batch that has made a version.
     changes: Vec<Offset>,
     /// By the name of the resource: the ids of its ACLs.
-    named: BTreeMap<Str, Values<Vec<Uuid>>>,
-    acls: BTreeMap<Uuid, Acl>,
+    named: SortedMap<Str, Values<Vec<Uuid>>>,
+    acls: SortedMap<Uuid, Acl>,
     /// By key, user and client id.
-    quotas: BTreeMap<QuotaKey, Values<f64>>,
+    quotas: SortedMap<QuotaKey, Values<f64>>,
     /// By user and mechanism.
-    salts: BTreeMap<(Str, i8), Values<Bytes>>,
+    salts: SortedMap<(Str, i8), Values<Bytes>>,
     /// By group and name.
-    group_properties: BTreeMap<(Str, Str), Values<Str>>,
+    group_properties: SortedMap<(Str, Str), Values<Str>>,
     /// The name of each topic, and the versions that have it.
-    topics: BTreeMap<Uuid, (Str, Range<Version>)>,
+    topics: SortedMap<Uuid, (Str, Range<Version>)>,
 }
 
 impl Committed {

@@ -1,9 +1,8 @@
 //! C-LOGIN: a connection is served only during a session, and SCRAM uses the credentials of the node's metadata.
 
-use std::collections::BTreeSet;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use collections::SortedSet;
 use history::Seconds;
 use protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
@@ -83,7 +82,7 @@ impl Login {
             (ApiKey::SaslAuthenticate, _) => self.judge_challenge(x, client)?,
             (ApiKey::ApiVersions | ApiKey::SaslHandshake, _) => {}
             _ if self.is_under_way() => {
-                let mut codes = BTreeSet::new();
+                let mut codes = SortedSet::new();
                 x.count(needs::parts(x, &mut |_, code| _ = codes.insert(code)));
                 x.require(
                     Promise::Login,

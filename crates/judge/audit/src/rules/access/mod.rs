@@ -7,11 +7,11 @@ mod needs;
 mod quotas;
 mod rights;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use history::Seconds;
 use history::topics::name_of;
 use protocol::messages::{BrokerRegistrationResponse, ProduceRequest};
@@ -47,22 +47,22 @@ pub struct Policy {
     /// Without a login: the user in the certificate of a host.
     pub user_on: Option<UserOn>,
     /// `None` without an authorizer.
-    pub super_users: Option<BTreeSet<Str>>,
+    pub super_users: Option<SortedSet<Str>>,
 }
 
 #[derive(Default)]
 pub struct Access {
     pub policy: Policy,
-    pub users: BTreeMap<Str, Hindered>,
+    pub users: SortedMap<Str, Hindered>,
     committed: Committed,
     newest: Track<Version>,
     /// By host.
-    processes: BTreeMap<Arc<str>, Process>,
-    usage: BTreeMap<Arc<str>, QuotaUsage>,
+    processes: SortedMap<Arc<str>, Process>,
+    usage: SortedMap<Arc<str>, QuotaUsage>,
     /// By connection.
-    logins: BTreeMap<u64, Login>,
+    logins: SortedMap<u64, Login>,
     /// By connection: when its last wait ends, at the earliest and at the latest, by the node's clock.
-    muted: BTreeMap<u64, RangeInclusive<Time>>,
+    muted: SortedMap<u64, RangeInclusive<Time>>,
 }
 
 #[derive(Default)]
@@ -74,7 +74,7 @@ struct Process {
     /// When it has last answered a request that was forwarded to it.
     enveloped_at: Time,
     /// By the CRCs of their batches: the requests with acks=0 that lacked their right when they were read.
-    denied: BTreeMap<u32, Arc<WireMessage>>,
+    denied: SortedMap<u32, Arc<WireMessage>>,
 }
 
 impl Process {

@@ -3,9 +3,9 @@
 //! A node counts a request at some moment before its response. So there are two sums: what it has certainly counted,
 //! and what it may have. All times are those of the node's own clock.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use history::Seconds;
 use protocol::run_time::{SECOND, Time, nanos};
 use protocol::{ApiKey, Request, Str, messages as m};
@@ -48,7 +48,7 @@ pub fn wait_in(response: &WireMessage) -> Option<Duration> {
 
 /// Bytes by the step of their time.
 #[derive(Default)]
-struct Sums(BTreeMap<u64, usize>);
+struct Sums(SortedMap<u64, usize>);
 
 impl Sums {
     fn add(&mut self, at: Time, bytes: usize) {
@@ -75,7 +75,7 @@ struct Used {
 
 /// What one process has counted, by the key of the quota.
 #[derive(Default)]
-pub struct QuotaUsage(BTreeMap<(&'static str, Account), Used>);
+pub struct QuotaUsage(SortedMap<(&'static str, Account), Used>);
 
 impl QuotaUsage {
     /// Changes each account in which a request could count.

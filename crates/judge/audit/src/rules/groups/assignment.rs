@@ -1,9 +1,9 @@
 //! The record of a new generation of a classic group has the assignment that the group's leader has sent.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use check::Reason;
+use collections::SortedMap;
 use protocol::messages::{GroupMetadataValue, SyncGroupRequest};
 use protocol::run_time::Time;
 
@@ -38,7 +38,7 @@ impl Assignments {
 }
 
 fn is_record_of(request: &SyncGroupRequest, record: &GroupMetadataValue) -> bool {
-    let sent: BTreeMap<_, _> = request.assignments.iter().map(|it| (&it.member_id, &it.assignment[..])).collect();
+    let sent: SortedMap<_, _> = request.assignments.iter().map(|it| (&it.member_id, &it.assignment[..])).collect();
     request.generation_id == record.generation
         && Some(&request.member_id) == record.leader.as_ref()
         && record.members.iter().all(|it| it.assignment == sent.get(&it.member_id).copied().unwrap_or_default())

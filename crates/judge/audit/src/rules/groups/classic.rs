@@ -1,8 +1,7 @@
 //! Classic groups: generations, who may be a member, and what JoinGroup, SyncGroup and Heartbeat answer.
 
-use std::collections::BTreeMap;
-
 use check::Reason;
+use collections::SortedMap;
 use history::Seconds;
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, GroupMetadataValue, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
@@ -41,7 +40,7 @@ pub struct Claim<'a> {
 
 /// By coordinator, and by the name of the group.
 #[derive(Default)]
-pub struct Classic(BTreeMap<(NodeId, Str), Generation>);
+pub struct Classic(SortedMap<(NodeId, Str), Generation>);
 
 impl Classic {
     /// The group at a node that is its coordinator.

@@ -1,7 +1,6 @@
 //! The heartbeats of consumer groups (KIP-848), and the end of members that send none.
 
-use std::collections::BTreeSet;
-
+use collections::SortedSet;
 use history::Seconds;
 use protocol::messages::ConsumerGroupHeartbeatRequest;
 use protocol::run_time::Time;
@@ -18,7 +17,7 @@ use crate::words::Or;
 const FATAL: &[ErrorCode] = &[ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId, ErrorCode::GroupIdNotFound];
 
 /// What the member says that it owns, if it says so.
-pub fn reported(request: &ConsumerGroupHeartbeatRequest) -> Option<BTreeSet<Partition>> {
+pub fn reported(request: &ConsumerGroupHeartbeatRequest) -> Option<SortedSet<Partition>> {
     let topics = request.topic_partitions.as_ref()?.iter();
     Some(topics.flat_map(|topic| topic.partitions.iter().map(|number| (topic.topic_id, *number))).collect())
 }
@@ -70,7 +69,7 @@ impl Groups {
         if error.is_ok() {
             let claim = "a coordinator accepted a heartbeat with a wrong member epoch";
             x.require(Promise::Fence, epoch == 0 || states.ever(fits), claim, detail);
-            let given: Option<BTreeSet<Partition>> = response.assignment.as_ref().map(|assignment| {
+            let given: Option<SortedSet<Partition>> = response.assignment.as_ref().map(|assignment| {
                 let topics = assignment.topic_partitions.iter();
                 topics.flat_map(|it| it.partitions.iter().map(|number| (it.topic_id, *number))).collect()
             });

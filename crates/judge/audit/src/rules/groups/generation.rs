@@ -1,9 +1,9 @@
 //! What a coordinator has of a classic group beside its record: the phase of a rebalance, and the timers of members.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::Str;
 use protocol::messages::{GroupMetadataValue, JoinGroupRequest};
 use protocol::run_time::Time;
@@ -119,11 +119,11 @@ pub struct Generation {
     pub is_consumer_group: bool,
     /// When the generation began, or was loaded.
     pub began_at: Time,
-    pub members: BTreeMap<Str, Member>,
+    pub members: SortedMap<Str, Member>,
     /// When each member id was last in a request or a response.
-    pub heard: BTreeMap<Str, Time>,
+    pub heard: SortedMap<Str, Time>,
     /// When members were confirmed to have left.
-    pub left: BTreeMap<Str, Time>,
+    pub left: SortedMap<Str, Time>,
     /// The generation, protocol and leader in the last JoinGroup response.
     pub announced: Option<Announced>,
     pub joins: JoinPhase,

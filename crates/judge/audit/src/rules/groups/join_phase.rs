@@ -1,8 +1,8 @@
 //! The join phase of a classic group ends as soon as nobody is left to wait for.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use history::Seconds;
 use protocol::Str;
 use protocol::messages::JoinGroupRequest;
@@ -23,9 +23,9 @@ pub struct JoinPhase {
     pub changed_at: Time,
     /// Whether the phase follows a stable one. Only then its members are known, and it has no initial delay.
     pub follows_stable: bool,
-    pub joined: BTreeSet<Str>,
+    pub joined: SortedSet<Str>,
     /// The ids that clients have got with MEMBER_ID_REQUIRED, and how long the group waits for each.
-    offered: BTreeMap<Str, Wait>,
+    offered: SortedMap<Str, Wait>,
 }
 
 /// A time for which the phase may go on.

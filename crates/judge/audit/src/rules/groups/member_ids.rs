@@ -1,7 +1,6 @@
 //! The ids that coordinators give to the members of classic groups.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::JoinGroupRequest;
 use protocol::{ErrorCode, Str};
 
@@ -14,7 +13,7 @@ const TELLS_LEADER_FROM: i16 = 9;
 
 /// By group and member id: the instance id of the member.
 #[derive(Default)]
-pub struct MemberIds(BTreeMap<(Str, Str), Option<Str>>);
+pub struct MemberIds(SortedMap<(Str, Str), Option<Str>>);
 
 impl MemberIds {
     /// Judges the response to a JoinGroup that asks for an id. Only a new id fences the former process of a static

@@ -1,8 +1,7 @@
 //! Takes the records of groups, and judges what a coordinator may write for a consumer group (KIP-848).
 
-use std::collections::BTreeSet;
-
 use bytes::Buf;
+use collections::SortedSet;
 use history::Seconds;
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupHeartbeatRequest,
@@ -136,10 +135,10 @@ impl Group {
 
     /// Judges the target assignment that the records so far make.
     fn judge_target(&self, judge: &Judge<'_>, view: View<'_>) -> Ruling {
-        let mut all = BTreeSet::<Partition>::new();
+        let mut all = SortedSet::<Partition>::new();
         let mut shares = Vec::new();
         // The partitions of the members that the coordinator must know, and why it may not know the others.
-        let mut certain = BTreeSet::new();
+        let mut certain = SortedSet::new();
         let mut why = None;
         for (id, member) in &self.members {
             let subscription = member.subscription.newest(view).or_unjudged(Promise::State, Unknown::Log)?;
@@ -163,10 +162,10 @@ impl Group {
                 format_args!("{}", Or(twice.map(key), "none")),
             );
             let topics = (&subscription.subscribed_topic_names, &subscription.subscribed_topic_regex);
-            shares.push((topics, target.map_or(0, BTreeSet::len), unknown.is_none()));
+            shares.push((topics, target.map_or(0, SortedSet::len), unknown.is_none()));
         }
         // The assignor `range` may give the same members one more partition of each topic.
-        let topics = all.iter().map(|(topic, _)| topic).collect::<BTreeSet<_>>().len();
+        let topics = all.iter().map(|(topic, _)| topic).collect::<SortedSet<_>>().len();
         let sizes = || shares.iter().map(|(_, size, _)| *size);
         let (least, most) = sizes().min().zip(sizes().max()).or_no_item()?;
         let known = || shares.iter().filter(|(.., is_known)| *is_known).map(|(_, size, _)| *size);

@@ -1,9 +1,9 @@
 //! The records that coordinators have written for each group.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use check::Reason;
+use collections::{SortedMap, SortedSet};
 use protocol::messages::consumer_group_current_member_assignment_value::TopicPartitions;
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue, GroupMetadataValue,
@@ -39,8 +39,8 @@ pub const fn key((id, partition): Partition) -> Key {
 pub struct Assignment {
     pub epoch: i32,
     pub previous_epoch: i32,
-    pub assigned: BTreeMap<Partition, i32>,
-    pub revoking: BTreeMap<Partition, i32>,
+    pub assigned: SortedMap<Partition, i32>,
+    pub revoking: SortedMap<Partition, i32>,
 }
 
 impl fmt::Display for Assignment {
@@ -58,7 +58,7 @@ impl fmt::Display for Assignment {
 impl Assignment {
     pub fn of(value: &ConsumerGroupCurrentMemberAssignmentValue) -> Self {
         let read = |topics: &[TopicPartitions]| {
-            let mut partitions = BTreeMap::new();
+            let mut partitions = SortedMap::new();
             for topic in topics {
                 for (place, number) in topic.partitions.iter().enumerate() {
                     let since = topic.assignment_epochs.as_ref().and_then(|epochs| epochs.get(place));
@@ -97,9 +97,9 @@ pub struct Contact {
 #[derive(Default)]
 pub struct Member {
     pub subscription: Versions<ConsumerGroupMemberMetadataValue>,
-    pub target: Versions<BTreeSet<Partition>>,
+    pub target: Versions<SortedSet<Partition>>,
     pub assignment: Versions<Assignment>,
-    pub contacts: BTreeMap<NodeId, Contact>,
+    pub contacts: SortedMap<NodeId, Contact>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -119,10 +119,10 @@ pub struct Group {
     pub target_epoch: Versions<i32>,
     /// The epochs that were written for a share group; `None` for a tombstone.
     pub share_epochs: Vec<(Stamp, Option<i32>)>,
-    pub members: BTreeMap<Str, Member>,
+    pub members: SortedMap<Str, Member>,
     /// The member that got each partition last.
-    pub owners: BTreeMap<Partition, Versions<Str>>,
-    pub offsets: BTreeMap<TopicPartition, Versions<Commit>>,
+    pub owners: SortedMap<Partition, Versions<Str>>,
+    pub offsets: SortedMap<TopicPartition, Versions<Commit>>,
 }
 
 impl Group {
@@ -133,9 +133,9 @@ impl Group {
             epoch: Versions::default(),
             target_epoch: Versions::default(),
             share_epochs: Vec::new(),
-            members: BTreeMap::new(),
-            owners: BTreeMap::new(),
-            offsets: BTreeMap::new(),
+            members: SortedMap::new(),
+            owners: SortedMap::new(),
+            offsets: SortedMap::new(),
         }
     }
 
@@ -161,7 +161,7 @@ impl Group {
 }
 
 #[derive(Default)]
-pub struct Groups(pub BTreeMap<Str, Group>);
+pub struct Groups(pub SortedMap<Str, Group>);
 
 impl Groups {
     /// Judges the coordinator's role in an exchange about a group. Returns the exchange with the group's names, the

@@ -1,10 +1,10 @@
 //! The nodes with their replicas, the logs of all partitions, and the names of topics.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use check::Reason;
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset, Str, TopicPartition, Uuid};
 use runtime::observation::ReplicaRole;
@@ -54,34 +54,34 @@ struct BrokerRecord {
 
 #[derive(Default)]
 pub struct Cluster {
-    pub limits: BTreeMap<NodeId, Limits>,
+    pub limits: SortedMap<NodeId, Limits>,
     pub voters: Vec<NodeId>,
     /// The voters on which each node acts instead, and since when, if the log names them.
-    pub adopted_voters: BTreeMap<NodeId, (Vec<NodeId>, Time)>,
-    pub nodes: BTreeMap<NodeId, Node>,
+    pub adopted_voters: SortedMap<NodeId, (Vec<NodeId>, Time)>,
+    pub nodes: SortedMap<NodeId, Node>,
     /// By the names that checkers use.
     pub logs: ByPartition<Log>,
     /// The name that checkers use for each topic.
-    pub topics: BTreeMap<Uuid, Str>,
+    pub topics: SortedMap<Uuid, Str>,
     /// The ids of deleted topics.
-    pub deleted: BTreeSet<Uuid>,
+    pub deleted: SortedSet<Uuid>,
     /// By the name of a deleted topic, as clients use it: the offset of the metadata at which the name got its last
     /// topic. It is beyond all offsets while the name has none.
-    replaced: BTreeMap<Str, Offset>,
+    replaced: SortedMap<Str, Offset>,
     /// The epochs of each broker, which are the offsets of its registrations in the metadata.
-    registrations: BTreeSet<(NodeId, i64)>,
-    brokers: BTreeMap<NodeId, BrokerRecord>,
+    registrations: SortedSet<(NodeId, i64)>,
+    brokers: SortedMap<NodeId, BrokerRecord>,
     /// The hosts whose processes have been a node.
-    pub hosts_of_nodes: BTreeSet<Arc<str>>,
+    pub hosts_of_nodes: SortedSet<Arc<str>>,
     /// By host: the files that were damaged while its process was not the node.
-    unclaimed_damage: BTreeMap<Arc<str>, BTreeSet<String>>,
+    unclaimed_damage: SortedMap<Arc<str>, SortedSet<String>>,
     pub stopwatches: Stopwatches,
     /// By host, for those that a fault has concerned.
-    pub wall_clocks: BTreeMap<Arc<str>, WallClock>,
+    pub wall_clocks: SortedMap<Arc<str>, WallClock>,
     /// When a request last got the memory that it had waited for: by node, client id and correlation id.
-    got_memory_at: BTreeMap<RequestKey, Time>,
+    got_memory_at: SortedMap<RequestKey, Time>,
     /// When a Fetch was woken without its session.
-    lost_session_at: BTreeMap<RequestKey, Time>,
+    lost_session_at: SortedMap<RequestKey, Time>,
 }
 
 impl Cluster {

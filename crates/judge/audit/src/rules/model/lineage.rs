@@ -3,9 +3,9 @@
 //! The log of an epoch is the log that its leader had when it was elected, and then its own batches. So the epoch of a
 //! replica's last batch tells which of all batches ever written the replica holds, whatever was truncated on the way.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
 
@@ -62,9 +62,9 @@ pub struct Lineage {
     gaps: Vec<NodeGaps>,
     /// The highest end of a compaction.
     gaps_below: Option<Offset>,
-    epochs: BTreeMap<LeaderEpoch, Epoch>,
+    epochs: SortedMap<LeaderEpoch, Epoch>,
     /// Where a leader wrote again after an append had failed, with the serial of the new batch.
-    rewritten: BTreeMap<(LeaderEpoch, Offset), u64>,
+    rewritten: SortedMap<(LeaderEpoch, Offset), u64>,
     serial: u64,
     /// Whether a log has batches that nobody was seen to write.
     has_unseen: bool,
@@ -136,7 +136,7 @@ impl Lineage {
     /// record then. Only compactions count of logs that had the `later` record.
     fn follow_gaps(&self, offset: Offset, later: Stamp, mut visit: impl FnMut(&NodeGaps, bool)) {
         // A response may arrive when its sender has another log, so no node leaves this set.
-        let mut have_lacked = BTreeSet::<NodeId>::new();
+        let mut have_lacked = SortedSet::<NodeId>::new();
         for gaps in self.gaps.iter().filter(|it| it.offsets.contains(&offset)) {
             let lacks = match gaps.how {
                 Gaps::Compacted(last, end) => {

@@ -1,9 +1,9 @@
 //! What the leaders of a partition have written: its epochs, the batches of each producer, and open transactions.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use check::Reason;
+use collections::SortedMap;
 use protocol::batch::Batch;
 use protocol::run_time::Time;
 use protocol::{Bytes, LeaderEpoch, NodeId, Offset};
@@ -100,9 +100,9 @@ pub enum TransactionEnd {
 #[derive(Default)]
 pub struct Log {
     pub lineage: Lineage,
-    pub producers: BTreeMap<i64, Versions<Written>>,
+    pub producers: SortedMap<i64, Versions<Written>>,
     /// Every marker that a leader has written, by producer and offset. One offset may have several in different logs.
-    markers: BTreeMap<(i64, Offset), Vec<Marker>>,
+    markers: SortedMap<(i64, Offset), Vec<Marker>>,
     /// The open transactions, each with its producer and first offset, the oldest first. A tombstone: not known.
     open: Versions<Vec<(i64, Offset)>>,
     /// The highest offset to which a leader has moved its high watermark.
@@ -110,11 +110,11 @@ pub struct Log {
     /// The highest high watermark that a replica may have taken from a damaged checkpoint.
     pub misread_committed: Option<Offset>,
     /// The offset in the metadata log at which each leader epoch begins.
-    pub leader_epochs: BTreeMap<LeaderEpoch, Offset>,
+    pub leader_epochs: SortedMap<LeaderEpoch, Offset>,
     /// Below this offset some replica has compacted or deleted batches.
     pub removed_below: Option<Offset>,
     /// When a replica last forgot each producer for its age.
-    pub expired: BTreeMap<i64, Time>,
+    pub expired: SortedMap<i64, Time>,
 }
 
 impl Log {

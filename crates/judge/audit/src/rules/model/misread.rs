@@ -1,7 +1,8 @@
 //! The offsets that the process of a node takes from damaged checkpoints.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use collections::{SortedMap, SortedSet};
 use protocol::{Offset, TopicPartition};
 
 use crate::disk::reader::checkpointed;
@@ -15,9 +16,9 @@ const FILES: [&str; 4] = [HIGH_WATERMARKS, RECOVERY_POINTS, LOG_STARTS, "cleaner
 #[derive(Default)]
 pub struct MisreadCheckpoints {
     /// By file, and by the names that clients use.
-    entries: BTreeMap<&'static str, BTreeMap<TopicPartition, Offset>>,
+    entries: SortedMap<&'static str, BTreeMap<TopicPartition, Offset>>,
     /// The files that were damaged during the start, so that nobody saw what the process read.
-    unseen: BTreeSet<&'static str>,
+    unseen: SortedSet<&'static str>,
 }
 
 impl MisreadCheckpoints {

@@ -1,8 +1,8 @@
 //! A node: its present process, its replicas, and the damage on its disk.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use history::hosts::partition_of_file;
 use history::topics::name_of;
 use protocol::run_time::Time;
@@ -73,7 +73,7 @@ impl Node {
     /// Takes the damage that a process finds on its disk, in place of what was known of the files.
     pub fn before_start(&mut self, disk: &HostDisk) {
         self.checkpoints.before_start(disk);
-        let stored: BTreeSet<_> = disk.files.keys().filter_map(|path| partition_of_file(path)).collect();
+        let stored: SortedSet<_> = disk.files.keys().filter_map(|path| partition_of_file(path)).collect();
         for replica in self.replicas.values_mut() {
             if stored.contains(&replica.partition) {
                 replica.damage.forget_files();

@@ -1,8 +1,8 @@
 //! The replica that a node has under one name, through its processes and through the topics of that name.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
+use collections::SortedMap;
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::Observation;
@@ -76,7 +76,7 @@ pub struct Replica {
     /// When its coordinator of groups or transactions had loaded the log, while it has one.
     pub loaded_at: Option<Time>,
     /// When it last throttled each follower that was outside the ISR.
-    pub throttled_at: BTreeMap<NodeId, Time>,
+    pub throttled_at: SortedMap<NodeId, Time>,
     /// The epoch of its last role.
     role_epoch: LeaderEpoch,
     /// The first and the last epoch in which its last append may have been fetched. An append may outlast a role.
@@ -101,7 +101,7 @@ impl Replica {
             is_open: false,
             damage: LogDamage::default(),
             loaded_at: None,
-            throttled_at: BTreeMap::new(),
+            throttled_at: SortedMap::new(),
             role_epoch: LeaderEpoch::NONE,
             fetched: (LeaderEpoch::NONE, LeaderEpoch::NONE),
         }

@@ -1,8 +1,8 @@
 //! The requests to coordinators that a process has read and not answered. They are the causes of what it writes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, EndTxnRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
     SyncGroupRequest,
@@ -12,7 +12,7 @@ use runtime::WireMessage;
 
 /// A request whose connection was closed stays, because the process may still handle it.
 #[derive(Default)]
-pub struct Waiting(BTreeMap<Str, Vec<Arc<WireMessage>>>);
+pub struct Waiting(SortedMap<Str, Vec<Arc<WireMessage>>>);
 
 impl Waiting {
     pub fn read(&mut self, request: &Arc<WireMessage>) {

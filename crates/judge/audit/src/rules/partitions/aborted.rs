@@ -1,9 +1,9 @@
 //! A Fetch response for `read_committed` lists the aborted transactions of its batches, and no other one (KIP-98).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use check::Reason;
+use collections::{SortedMap, SortedSet, StableSort};
 use protocol::Offset;
 use protocol::batch::{BatchError, BatchHeader, Batches};
 use protocol::messages::fetch_response::PartitionData;
@@ -22,12 +22,12 @@ const CUT: Reason = Reason::excuse("the replica cut its log at or below the mark
 pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &PartitionData) {
     let Some(records) = &data.records else { return };
     let mut listed: Vec<_> = data.aborted_transactions.iter().flatten().collect();
-    listed.sort_by_key(|transaction| transaction.first_offset);
+    listed.stable_sort_by_key(|transaction| transaction.first_offset);
     let mut listed = listed.into_iter().peekable();
     // The producers whose batches the consumer drops, each until its next ABORT marker.
-    let mut dropped = BTreeSet::new();
+    let mut dropped = SortedSet::new();
     // By producer: the offset below which its batches are of a transaction that is counted.
-    let mut counted_below = BTreeMap::new();
+    let mut counted_below = SortedMap::new();
     let mut next = offset;
     for batch in Batches::new(records.clone()) {
         let batch = match batch {

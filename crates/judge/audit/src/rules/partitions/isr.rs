@@ -1,9 +1,9 @@
 //! What followers say of their logs, and when their leader adds them to the ISR or removes them.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use check::Reason;
+use collections::SortedMap;
 use history::Seconds;
 use history::hosts::HostOf;
 use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest};
@@ -48,7 +48,7 @@ struct Follower {
 struct Leader {
     /// Its leader epoch.
     epoch: i32,
-    followers: BTreeMap<NodeId, Follower>,
+    followers: SortedMap<NodeId, Follower>,
     /// The partition epoch and the maximal ISR.
     state: Option<(PartitionEpoch, Vec<NodeId>)>,
     /// Whether it has asked for a change of the present state.
@@ -107,7 +107,7 @@ fn why_uncompared(x: &Exchange<'_>, replica: &Replica, asked: &Asked) -> Option<
 
 /// By node, and by the names that clients use.
 #[derive(Default)]
-pub struct Leaders(BTreeMap<(NodeId, TopicPartition), Leader>);
+pub struct Leaders(SortedMap<(NodeId, TopicPartition), Leader>);
 
 impl Leaders {
     fn of(&mut self, node: NodeId, partition: TopicPartition) -> Option<&mut Leader> {
@@ -157,7 +157,7 @@ impl Leaders {
     /// Takes the controller's response. One about a state that the leader has left says nothing.
     pub fn altered(&mut self, judge: &Judge<'_>, request: &AlterPartitionRequest, response: &AlterPartitionResponse) {
         let refusals = [ErrorCode::IneligibleReplica.code(), ErrorCode::OperationNotAttempted.code()];
-        let epochs: BTreeMap<_, _> = request.parts().map(|(key, part)| (key, part.partition_epoch)).collect();
+        let epochs: SortedMap<_, _> = request.parts().map(|(key, part)| (key, part.partition_epoch)).collect();
         for (key, _) in response.parts().filter(|(_, result)| refusals.contains(&result.error_code)) {
             if let Some(leader) = key.resolve(judge.cluster).and_then(|name| self.of(judge.node.id, name)) {
                 leader.was_refused |=

@@ -1,9 +1,9 @@
 //! Which replica may serve a request: the one of the right topic, with the right role, in the right leader epoch.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use check::Violation;
+use collections::SortedMap;
 use history::Seconds;
 use protocol::messages::AddPartitionsToTxnResponse;
 use protocol::run_time::Time;
@@ -59,9 +59,9 @@ const ROLE_REPORTED_WITHIN: Duration = Duration::from_millis(950);
 pub struct Roles {
     /// The first refusal of each leader that seems to have no reason. A broker learns of a new epoch before it reports
     /// its role there, so only a later commit in the same epoch proves the refusal wrong.
-    refusals: BTreeMap<(NodeId, TopicPartition), (Time, Violation)>,
+    refusals: SortedMap<(NodeId, TopicPartition), (Time, Violation)>,
     /// When a transaction coordinator last told a leader that it does not know the partition.
-    unknown_at: BTreeMap<(NodeId, TopicPartition), Time>,
+    unknown_at: SortedMap<(NodeId, TopicPartition), Time>,
 }
 
 impl Roles {

@@ -1,10 +1,10 @@
 //! A model of fetch sessions (KIP-227). It tells the other rules of Fetch what an incremental request asks for.
 
-use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
 use check::{Reason, Violation};
+use collections::SortedMap;
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
@@ -144,7 +144,7 @@ struct Session {
     unanswered: u32,
     /// Whether the model has lost track, because requests overlapped or one got no response.
     is_lost: bool,
-    entries: BTreeMap<Key, Entry>,
+    entries: SortedMap<Key, Entry>,
     responses: u64,
     /// The last partition that had its turn to be examined.
     examined: Option<Key>,
@@ -154,7 +154,7 @@ struct Session {
 
 /// The sessions that the present processes have begun.
 #[derive(Default)]
-pub struct Sessions(BTreeMap<(NodeId, i32), Session>);
+pub struct Sessions(SortedMap<(NodeId, i32), Session>);
 
 impl Sessions {
     pub fn process_ended(&mut self, node: NodeId) {

@@ -1,8 +1,8 @@
 //! What the controller answers brokers: it refuses old epochs, and responds when its records are committed.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use collections::{SortedMap, SortedSet};
 use history::hosts::{HostOf, node_name};
 use protocol::messages::{AllocateProducerIdsRequest, AlterPartitionRequest, BrokerRegistrationRequest};
 use protocol::{NodeId, Offset, TopicPartition, Uuid};
@@ -15,11 +15,11 @@ use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::{Both, Or};
 
 /// The committed states of one thing, by the offsets of their records.
-pub struct Records<T>(BTreeMap<Offset, T>);
+pub struct Records<T>(SortedMap<Offset, T>);
 
 impl<T> Default for Records<T> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self(SortedMap::new())
     }
 }
 
@@ -67,12 +67,12 @@ impl fmt::Display for Partition {
 
 #[derive(Default)]
 pub struct Controller {
-    pub brokers: BTreeMap<NodeId, Records<Broker>>,
-    partitions: BTreeMap<(Uuid, i32), Records<Partition>>,
+    pub brokers: SortedMap<NodeId, Records<Broker>>,
+    partitions: SortedMap<(Uuid, i32), Records<Partition>>,
     /// The epochs that brokers were given.
-    given: BTreeSet<(i32, i64)>,
+    given: SortedSet<(i32, i64)>,
     /// The end of each block of producer ids that was given, by its start.
-    blocks: BTreeMap<i64, i64>,
+    blocks: SortedMap<i64, i64>,
 }
 
 impl Controller {

@@ -1,8 +1,7 @@
 //! A voter stays with its leader for as long as that answers.
 
-use std::collections::BTreeMap;
-
 use check::Reason;
+use collections::SortedMap;
 use history::Seconds;
 use protocol::messages::{
     EndQuorumEpochRequest, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse,
@@ -30,7 +29,7 @@ struct Follower {
 }
 
 #[derive(Default)]
-pub struct Followers(BTreeMap<NodeId, Follower>);
+pub struct Followers(SortedMap<NodeId, Follower>);
 
 impl Followers {
     pub fn entered(&mut self, judge: &Judge<'_>, role: QuorumRole, epoch: LeaderEpoch) -> Ruling {

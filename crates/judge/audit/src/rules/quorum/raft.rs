@@ -1,8 +1,8 @@
 //! The messages of KRaft: old epochs are refused, and nothing is promised before it is durable.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::{SortedMap, StableSort};
 use history::Seconds;
 use protocol::messages::{
     BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchRequest, FetchSnapshotRequest, VoteRequest,
@@ -163,7 +163,7 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Ruling {
 
 /// When each node last read a fetch of each other one.
 #[derive(Default)]
-pub struct Contacts(BTreeMap<(NodeId, NodeId), Time>);
+pub struct Contacts(SortedMap<(NodeId, NodeId), Time>);
 
 impl Contacts {
     pub fn fetched(&mut self, at: NodeId, by: NodeId, now: Time) {
@@ -183,7 +183,7 @@ impl Contacts {
         let last =
             |voter: &NodeId| self.0.get(&(judge.node.id, *voter)).copied().unwrap_or(Time::ZERO).max(counted_since);
         let mut fetches: Vec<Time> = others.map(last).collect();
-        fetches.sort_unstable();
+        fetches.stable_sort();
         let needed = voters.len() / 2 + usize::from(!voters.contains(&judge.node.id));
         let since = *fetches.get(fetches.len().saturating_sub(needed)).or_no_item()?;
         let timeout = judge.limits(Promise::Prompt)?.quorum_fetch * 3 / 2;

@@ -1,9 +1,9 @@
 //! The sessions of brokers: when the controller fences one, and when it lets one shut down.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use check::Reason;
+use collections::SortedMap;
 use history::Seconds;
 use history::hosts::HostOf;
 use protocol::messages::BrokerHeartbeatRequest;
@@ -53,11 +53,11 @@ struct Term {
     /// When it first answered a heartbeat, which shows that the sessions have begun.
     active_since: Option<Time>,
     /// By broker and broker epoch.
-    sessions: BTreeMap<(NodeId, i64), Session>,
+    sessions: SortedMap<(NodeId, i64), Session>,
 }
 
 #[derive(Default)]
-pub struct BrokerSessions(BTreeMap<NodeId, Term>);
+pub struct BrokerSessions(SortedMap<NodeId, Term>);
 
 impl BrokerSessions {
     fn term(&mut self, judge: &Judge<'_>) -> Ruling<&mut Term> {

@@ -1,10 +1,9 @@
 //! At the end of a run the members of a load accept all that they get. Then their group finishes every record.
 
-use std::collections::BTreeMap;
-
 use check::lost::GROUP_CROSSED;
 use check::obstacle::obstacle;
 use check::{Reason, Tally, Violation};
+use collections::SortedMap;
 use history::{QueueDrain, Seconds, UpsetBy};
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Offset, TopicPartition};
@@ -49,7 +48,7 @@ impl<'a> End<'a> {
 
 /// `shares` are the share-partitions of the drained group.
 pub fn judge(end: End<'_>, drain: &QueueDrain, shares: &[(&Key, &Followed)], tally: &mut Tally) {
-    let mut present = BTreeMap::new();
+    let mut present = SortedMap::new();
     for (key, followed) in shares {
         match end.partition(key) {
             _ if end.cluster.deleted.contains(&key.topic_id) => tally.excuse(1, DELETED),
@@ -78,7 +77,7 @@ fn violation(drain: &QueueDrain, claim: &'static str) -> Violation {
 }
 
 /// Each partition that still has a lag needs its own excuse.
-fn judge_lags(end: End<'_>, drain: &QueueDrain, shares: &BTreeMap<TopicPartition, &Followed>, tally: &mut Tally) {
+fn judge_lags(end: End<'_>, drain: &QueueDrain, shares: &SortedMap<TopicPartition, &Followed>, tally: &mut Tally) {
     let awaits_markers = shares.values().any(|it| it.share.terms.values().any(|term| !term.reads_aborted));
     // Which partitions of the coordinators the group needs is not known before they have its records.
     let coordinates = |it: &TopicPartition| {

@@ -1,7 +1,6 @@
 //! All share-partitions that the rules follow.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::Str;
 
 use crate::rules::shares::losses::StateRecords;
@@ -9,7 +8,7 @@ use crate::rules::shares::state::{Key, SharePartition};
 use crate::rules::shares::subject::{Step, Subject};
 
 #[derive(Default)]
-pub struct Shares(pub(super) BTreeMap<Key, Followed>);
+pub struct Shares(pub(super) SortedMap<Key, Followed>);
 
 /// All that is known of one share-partition. A rule changes `share` while its [`Subject`] reads `records`.
 #[derive(Default)]

@@ -1,8 +1,8 @@
 //! Reads ShareFetch and ShareAcknowledge, and gives each of their share-partitions to its rules.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use collections::SortedMap;
 use protocol::messages as m;
 use protocol::run_time::Time;
 use protocol::{ApiKey, ErrorCode, Str, Uuid};
@@ -78,7 +78,7 @@ impl Shares {
         response: &WireMessage,
     ) -> Ruling {
         let asked: &m::ShareAcknowledgeRequest = request.decode().or_undecoded()?;
-        let mut codes = BTreeMap::new();
+        let mut codes = SortedMap::new();
         let response: &m::ShareAcknowledgeResponse = response.decode().or_undecoded()?;
         for topic in &response.responses {
             for part in &topic.partitions {
@@ -95,7 +95,7 @@ impl Shares {
         group: &Str,
         message: &WireMessage,
         error_code: i16,
-        codes: &BTreeMap<(Uuid, i32), i16>,
+        codes: &SortedMap<(Uuid, i32), i16>,
     ) -> Ruling {
         let read_at = message.read_at().or_no_item()?;
         let id = RequestId::of(message);
@@ -128,7 +128,7 @@ impl Shares {
         let request: &m::ShareFetchRequest = message.decode().or_undecoded()?;
         let group = request.group_id.as_ref().or_no_item()?;
         let member = request.member_id.as_ref().or_no_item()?;
-        let mut codes = BTreeMap::new();
+        let mut codes = SortedMap::new();
         let mut is_empty = response.throttle_time_ms == 0;
         for topic in &response.responses {
             for data in &topic.partitions {

@@ -1,8 +1,9 @@
 //! A value for each of many offsets, kept by ranges.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
+
+use collections::SortedMap;
 
 pub type Offsets = Range<i64>;
 
@@ -36,11 +37,11 @@ struct Span<T> {
 
 /// By first offset. Invariant: no span is empty, none overlap, and neighbours have different values.
 #[derive(Clone, PartialEq)]
-pub struct Spans<T>(BTreeMap<i64, Span<T>>);
+pub struct Spans<T>(SortedMap<i64, Span<T>>);
 
 impl<T> Default for Spans<T> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self(SortedMap::new())
     }
 }
 

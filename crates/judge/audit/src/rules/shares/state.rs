@@ -1,10 +1,10 @@
 //! What is known of one partition in one share group: its stored states, its deliveries, and its leaders' locks.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset, Str, Uuid};
 use runtime::WireMessage;
@@ -54,16 +54,16 @@ pub struct SharePartition {
     /// The one that was written last, in whichever log.
     pub last_tombstone: Option<Offset>,
     /// The state epochs that initializations have asked for.
-    pub asked_state_epochs: BTreeSet<i32>,
+    pub asked_state_epochs: SortedSet<i32>,
     /// The leader epochs that reads have named.
-    pub asked_leader_epochs: BTreeSet<i32>,
-    pub terms: BTreeMap<TermId, Term>,
+    pub asked_leader_epochs: SortedSet<i32>,
+    pub terms: SortedMap<TermId, Term>,
     /// The last one of each host.
-    pub leaders: BTreeMap<Arc<str>, Leader>,
+    pub leaders: SortedMap<Arc<str>, Leader>,
     /// The unanswered requests that acknowledge records of it.
-    pub acknowledging: BTreeSet<RequestId>,
+    pub acknowledging: SortedSet<RequestId>,
     /// The hosts and members whose share sessions have it.
-    pub sessions: BTreeSet<(Arc<str>, Str)>,
+    pub sessions: SortedSet<(Arc<str>, Str)>,
 }
 
 impl SharePartition {
@@ -206,7 +206,7 @@ pub struct Leader {
     /// The offset behind the highest one that it has delivered.
     pub end: i64,
     /// The requests with acknowledgements that it has read and not answered.
-    pub requests: BTreeMap<RequestId, Acknowledging>,
+    pub requests: SortedMap<RequestId, Acknowledging>,
     /// The lock time may change while the group works.
     pub longest_lock: Duration,
     /// When it last set or renewed a lock.
@@ -232,7 +232,7 @@ impl Leader {
             loaded_at,
             is_dropped: false,
             deliveries: Spans::default(),
-            requests: BTreeMap::new(),
+            requests: SortedMap::new(),
             longest_lock: Duration::ZERO,
             locked_at: Time::ZERO,
             writes: 0,

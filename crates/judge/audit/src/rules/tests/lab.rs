@@ -1,8 +1,8 @@
 //! Plays the steps of node 1 to the rules.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use collections::SortedSet;
 use protocol::batch::{Batch, BatchBuilder, Codec, ControlRecord};
 use protocol::run_time::MILLISECOND;
 use protocol::{
@@ -160,7 +160,7 @@ impl Lab {
     /// The reasons for which items were set aside.
     pub fn reasons(&self) -> Vec<check::Reason> {
         let tallies = self.dispatcher.tallies.borrow();
-        let reasons = BTreeSet::from_iter(tallies.iter().flat_map(|tally| tally.excused.keys().copied()));
+        let reasons = SortedSet::from_iter(tallies.iter().flat_map(|tally| tally.excused.keys().copied()));
         reasons.into_iter().collect()
     }
 

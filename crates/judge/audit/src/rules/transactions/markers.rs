@@ -1,8 +1,7 @@
 //! What coordinators and the leaders of partitions tell each other: that a partition has joined a transaction, and how
 //! the transaction ends.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use protocol::messages::write_txn_markers_response::WritableTxnMarkerResult;
 use protocol::messages::{
@@ -37,9 +36,9 @@ struct ProducerKey {
 #[derive(Default)]
 pub struct Markers {
     /// When a coordinator last learnt that a marker need not be sent again.
-    done: BTreeMap<ProducerKey, Time>,
+    done: SortedMap<ProducerKey, Time>,
     /// When a leader last learnt that the partition has joined a transaction, by the producer's epoch.
-    joined: BTreeMap<ProducerKey, BTreeMap<i16, Time>>,
+    joined: SortedMap<ProducerKey, SortedMap<i16, Time>>,
 }
 
 fn results(marker: &WritableTxnMarkerResult) -> impl Iterator<Item = (Key, i16)> {

@@ -1,11 +1,11 @@
 //! The states that coordinators have written for each transactional id.
 
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use protocol::messages::TransactionLogValue;
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset, Str, TopicPartition};
@@ -79,7 +79,7 @@ pub struct Transaction {
     pub epoch: i16,
     pub previous_producer: i64,
     pub phase: Phase,
-    pub partitions: BTreeSet<TopicPartition>,
+    pub partitions: SortedSet<TopicPartition>,
     pub timeout: Duration,
     /// Whether each transaction has an epoch of its own (KIP-890).
     pub has_own_epoch: bool,
@@ -157,7 +157,7 @@ pub struct Refusal {
 
 #[derive(Default)]
 pub struct Transactions {
-    pub ids: BTreeMap<Str, TransactionalId>,
+    pub ids: SortedMap<Str, TransactionalId>,
     /// The transactional id of each producer id.
-    pub producers: BTreeMap<i64, Str>,
+    pub producers: SortedMap<i64, Str>,
 }

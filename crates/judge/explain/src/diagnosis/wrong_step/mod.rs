@@ -7,6 +7,7 @@ mod breach;
 mod hints;
 pub mod step;
 
+use collections::StableSort;
 use protocol::run_time::Time;
 use transcript::Moment;
 
@@ -26,7 +27,7 @@ pub fn first(
     let mut steps = breach::steps(run, subject);
     steps.extend(hints::steps(run, subject, group, transaction));
     steps.retain(|step| step.line.at <= until);
-    steps.sort_by_key(|step| step.line.at);
+    steps.stable_sort_by_key(|step| step.line.at);
     let since = subject.times.iter().min().map_or(Time::ZERO, |earliest| *earliest - ROUNDING);
     let earlier = steps.partition_point(|step| time(step.line.at) < since);
     if earlier < steps.len() { Some(steps.swap_remove(earlier)) } else { steps.pop() }

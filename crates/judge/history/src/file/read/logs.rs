@@ -1,5 +1,6 @@
 //! The lines about logs and clocks.
 
+use collections::StableSort;
 use protocol::{LeaderEpoch, NodeId};
 
 use super::state::{Reader, any_partition};
@@ -88,8 +89,8 @@ pub fn wrong_clock(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 /// Gives the lists the orders that checks rely on.
 pub fn order(facts: &mut LogFacts) {
     for facts in facts.partitions.values_mut() {
-        facts.elections.sort_by_key(|election| election.leader_epoch);
-        facts.starts.sort_by_key(|start| (start.offset, start.at_ns));
+        facts.elections.stable_sort_by_key(|election| election.leader_epoch);
+        facts.starts.stable_sort_by_key(|start| (start.offset, start.at_ns));
         for index in (1..facts.starts.len()).rev() {
             // Another replica may have passed this offset earlier.
             let later = facts.starts[index];
@@ -98,10 +99,10 @@ pub fn order(facts: &mut LogFacts) {
                 *start = LogStart { offset: start.offset, ..later };
             }
         }
-        facts.cleanings.sort_unstable();
+        facts.cleanings.stable_sort();
         for index in 1..facts.cleanings.len() {
             facts.cleanings[index].1 = facts.cleanings[index].1.max(facts.cleanings[index - 1].1);
         }
-        facts.deleted.sort_unstable();
+        facts.deleted.stable_sort();
     }
 }

@@ -1,7 +1,8 @@
 //! Puts what was read in the order of time, so that the files of several clients can simply be joined.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+
+use collections::{SortedMap, SortedSet, StableSort};
 
 use super::groups::AS_BEFORE;
 use super::logs;
@@ -51,7 +52,7 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
     }
 
     let mut transactions: Vec<_> = transactions.into_iter().collect();
-    transactions.sort_by_key(|(_, named)| (named.item.began_ns, named.line));
+    transactions.stable_sort_by_key(|(_, named)| (named.item.began_ns, named.line));
     for (name, mut named) in transactions {
         if !named.is_described {
             return Err(ReadError::in_line(named.line, format!("the transaction {name} has no line `transaction`")));
@@ -73,23 +74,23 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
         renumber(value);
     }
     logs::order(facts);
-    history.latest.sort_by_key(|latest| latest.at_ns);
-    history.resets.sort_by_key(|reset| reset.at_ns);
-    history.takeovers.sort_by_key(|takeover| takeover.at_ns);
+    history.latest.stable_sort_by_key(|latest| latest.at_ns);
+    history.resets.stable_sort_by_key(|reset| reset.at_ns);
+    history.takeovers.stable_sort_by_key(|takeover| takeover.at_ns);
     order_steps(&mut history);
     run.seeks = order_reads(&mut history, reads, seeks);
     if end.is_none_or(|end| !end.groups_went_on) {
         history.paused.fill(true);
     }
     for facts in run.group_facts.values_mut() {
-        facts.sizes.sort_by_key(|(at_ns, _)| *at_ns);
+        facts.sizes.stable_sort_by_key(|(at_ns, _)| *at_ns);
         for expiries in facts.expired.values_mut() {
-            expiries.sort_unstable();
+            expiries.stable_sort();
         }
-        facts.removed.sort_unstable();
-        facts.new_coordinators.sort_unstable();
-        facts.sole_coordinator.sort_by_key(|time| time.start);
-        facts.rollbacks.sort_by_key(|rollback| rollback.elected_ns);
+        facts.removed.stable_sort();
+        facts.new_coordinators.stable_sort();
+        facts.sole_coordinator.stable_sort_by_key(|time| time.start);
+        facts.rollbacks.stable_sort_by_key(|rollback| rollback.elected_ns);
     }
     run.history = Cow::Owned(history);
     Ok(run)
@@ -98,7 +99,7 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
 /// Gives each send without a partition the first one of its topic in which its value was found.
 fn place_sends(reader: &mut Reader) {
     let Reader { sends, reads, history: History { partitions, .. }, .. } = reader;
-    let mut unplaced: BTreeMap<Value, usize> =
+    let mut unplaced: SortedMap<Value, usize> =
         reader.unplaced.iter().map(|at| (Value::Of(sends[*at].id), *at)).collect();
     let finals = reader.read_back.iter();
     let finals = finals.flat_map(|((index, _), view)| view.item.records.iter().map(|(_, value)| (*index, *value)));
@@ -112,7 +113,7 @@ fn place_sends(reader: &mut Reader) {
 
 /// Gives each send its index as its id, and the values that nobody sent the numbers after those. Returns the new number
 /// of each value.
-fn number_values(sends: &mut [Send], values: BTreeMap<ValueName, u64>, names: &mut Vec<ValueName>) -> Vec<u64> {
+fn number_values(sends: &mut [Send], values: SortedMap<ValueName, u64>, names: &mut Vec<ValueName>) -> Vec<u64> {
     let mut numbers = vec![None; values.len()];
     for (id, send) in (0..).zip(&mut *sends) {
         numbers[std::mem::replace(&mut send.id, id) as usize] = Some(id);
@@ -127,8 +128,8 @@ fn number_values(sends: &mut [Send], values: BTreeMap<ValueName, u64>, names: &m
 }
 
 fn order_steps(history: &mut History) {
-    history.groups.sort_by_key(|step| step.at_ns);
-    let mut heard: BTreeMap<ClientId, u64> = BTreeMap::new();
+    history.groups.stable_sort_by_key(|step| step.at_ns);
+    let mut heard: SortedMap<ClientId, u64> = SortedMap::new();
     for step in &mut history.groups {
         let last = heard.entry(step.client_id()).or_default();
         if step.heard_ns == AS_BEFORE {
@@ -139,12 +140,12 @@ fn order_steps(history: &mut History) {
 }
 
 /// Gives the history its reads. Returns the indexes of those that follow a seek or an assignment.
-fn order_reads(history: &mut History, reads: Vec<reads::Read>, seeks: Vec<bool>) -> BTreeSet<usize> {
+fn order_reads(history: &mut History, reads: Vec<reads::Read>, seeks: Vec<bool>) -> SortedSet<usize> {
     let mut reads: Vec<_> = reads.into_iter().zip(seeks).collect();
     reads.sort_by_key(|(read, _)| read.at_ns);
     let mut steps = history.groups.iter().peekable();
-    let mut assigned = BTreeSet::new();
-    let mut seeks = BTreeSet::new();
+    let mut assigned = SortedSet::new();
+    let mut seeks = SortedSet::new();
     for (index, (read, is_seek)) in reads.iter().enumerate() {
         while let Some(step) = steps.next_if(|step| step.at_ns <= read.at_ns) {
             if let GroupAct::Assigned { partitions, .. } = &step.what {

@@ -1,7 +1,6 @@
 //! What has been read so far, and the fields that many types of lines have.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::{Str, TopicPartition};
 
 use crate::clients::{History, Transaction};
@@ -23,23 +22,23 @@ pub struct Reader {
     pub has_begun: bool,
     pub end: Option<End>,
     /// The index of each topic's first partition, and the number of its partitions.
-    pub topics: BTreeMap<Str, (u32, u32)>,
-    pub loads: BTreeMap<String, u16>,
-    pub values: BTreeMap<ValueName, u64>,
+    pub topics: SortedMap<Str, (u32, u32)>,
+    pub loads: SortedMap<String, u16>,
+    pub values: SortedMap<ValueName, u64>,
     /// By value: the line of its send, or 0.
     pub sent_in: Vec<u64>,
-    pub keys: BTreeMap<ValueName, u64>,
+    pub keys: SortedMap<ValueName, u64>,
     /// By value: the `order` of its send, or 0.
     pub order: Vec<u64>,
     /// By load: whether its sends have an `order`.
-    pub has_order: BTreeMap<u16, bool>,
+    pub has_order: SortedMap<u16, bool>,
     /// The indexes of the sends that named no partition.
     pub unplaced: Vec<usize>,
     /// By read: whether it follows a seek.
     pub seeks: Vec<bool>,
-    pub transactions: BTreeMap<ValueName, Named<Transaction>>,
+    pub transactions: SortedMap<ValueName, Named<Transaction>>,
     /// By partition, and whether it was read with `read_committed`.
-    pub read_back: BTreeMap<(u32, bool), Named<crate::read_back::PartitionRead>>,
+    pub read_back: SortedMap<(u32, bool), Named<crate::read_back::PartitionRead>>,
     /// The latest time so far.
     pub latest_ns: u64,
 }
@@ -69,7 +68,7 @@ pub fn name(field: Field<'_>) -> Read<ValueName> {
 }
 
 /// The number of a name in the order of their first mention.
-pub fn number_of(names: &mut BTreeMap<ValueName, u64>, field: Field<'_>) -> Read<u64> {
+pub fn number_of(names: &mut SortedMap<ValueName, u64>, field: Field<'_>) -> Read<u64> {
     let next = names.len() as u64;
     Ok(*names.entry(name(field)?).or_insert(next))
 }

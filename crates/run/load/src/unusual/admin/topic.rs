@@ -1,5 +1,6 @@
 //! Creates, grows, describes and deletes a topic, beside requests that must have no effect.
 
+use collections::StableSort;
 use protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::messages::delete_topics_request::DeleteTopicState;
@@ -211,7 +212,7 @@ impl Managed {
             let own = caller.only(response.topics)?;
             caller.expect(own.error_code, &[ErrorCode::None], "a topic cannot be described")?;
             indexes.extend(own.partitions.iter().map(|it| it.partition_index));
-            indexes.sort_unstable();
+            indexes.stable_sort();
         } else {
             let topics = [Topic::unknown().name, name.clone()].map(|name| TopicRequest { name, ..default() });
             let mut request = DescribeTopicPartitionsRequest {

@@ -1,8 +1,8 @@
 //! The requests of a member of the classic protocol. It gives up all its partitions when it joins.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use protocol::messages::consumer_protocol_assignment::TopicPartition as Assigned;
 use protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use protocol::messages::leave_group_request::MemberIdentity;
@@ -170,7 +170,7 @@ impl Member {
     /// left out.
     fn assign(&mut self, joined: &JoinGroupResponse) -> Vec<SyncGroupRequestAssignment> {
         self.life.assigned_by = Some(self.group.counts());
-        let mut parts: BTreeMap<&Str, Partitions> = BTreeMap::new();
+        let mut parts: SortedMap<&Str, Partitions> = SortedMap::new();
         let mut turn = joined.generation_id.unsigned_abs() as usize;
         for (topic, count) in self.group.model(|model| model.partitions.clone()) {
             let wants = |metadata| {

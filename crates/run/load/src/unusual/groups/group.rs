@@ -1,9 +1,9 @@
 //! What the members of one group and its administrator share.
 
-use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use collections::SortedSet;
 use protocol::Str;
 use protocol::run_time::Time;
 use runtime::lock;
@@ -43,7 +43,7 @@ pub struct Subscription {
     pub names: Vec<Str>,
     pub pattern: Option<Str>,
     /// The existing topics that both stand for.
-    pub topics: BTreeSet<Str>,
+    pub topics: SortedSet<Str>,
 }
 
 pub struct Group {
@@ -127,7 +127,7 @@ impl Group {
                 names.push(name);
             }
         }
-        let mut topics: BTreeSet<Str> = names.iter().cloned().collect();
+        let mut topics: SortedSet<Str> = names.iter().cloned().collect();
         names.extend(caller.one_in(6).then(|| Topic::unknown().name));
         let pattern = by_pattern.then(|| {
             let (end, matches) = caller.pick(PATTERNS);

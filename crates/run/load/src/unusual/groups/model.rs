@@ -3,9 +3,10 @@
 //! A member is certain while no deadline can have passed at its coordinator: each began after the member had sent a
 //! request whose response it knows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::{Time, nanos};
 use protocol::{Bytes, Str, TopicPartition};
 use runtime::surprise::Excuse;
@@ -13,7 +14,7 @@ use runtime::surprise::Excuse;
 use crate::unusual::plain::Plain;
 use crate::unusual::verdict::{COMMITTED, IN_MEMORY, PROMPT, Span, Unless, Verdict, demand};
 
-pub type Partitions = BTreeSet<TopicPartition>;
+pub type Partitions = SortedSet<TopicPartition>;
 
 /// What every instance id has in it.
 pub const INSTANCE: &str = "instance";
@@ -54,7 +55,7 @@ pub struct Membership {
     /// Whether it has sent something that may have removed it.
     pub is_doubtful: bool,
     pub due: Option<Removal>,
-    pub topics: BTreeSet<Str>,
+    pub topics: SortedSet<Str>,
     /// Since when the coordinator certainly knows these topics by their names.
     pub subscribed: Option<Time>,
     /// Whether it has the assignment of a former member with its instance id, which may have had other topics.
@@ -87,23 +88,23 @@ impl Membership {
 
 #[derive(Default)]
 pub struct GroupModel {
-    pub members: BTreeMap<Str, Membership>,
+    pub members: SortedMap<Str, Membership>,
     /// The ids that have left or were replaced: the request that proves it, and whether the log has that.
-    gone: BTreeMap<Str, (Span, bool)>,
+    gone: SortedMap<Str, (Span, bool)>,
     /// Of each classic member that has left since the group was settled or empty: when, and its session timeout.
     unwritten: Vec<(Time, Duration)>,
     /// What leaders have given to a member, or to its instance, in a generation.
-    given: BTreeMap<(i32, Str), Vec<Bytes>>,
+    given: SortedMap<(i32, Str), Vec<Bytes>>,
     /// The instance id of each static member that was admitted.
     instances: BTreeMap<Str, Str>,
     /// Whether members of the classic protocol, and of the other one, have come since the group was last deserted.
-    protocols: BTreeSet<bool>,
+    protocols: SortedSet<bool>,
     /// When a member of KIP-848 last came.
     consumer_came: Option<Time>,
     /// How many members are on their way in.
     pub entering: u32,
     /// The number of partitions of each topic, as far as the coordinator certainly knows them.
-    pub partitions: BTreeMap<Str, i32>,
+    pub partitions: SortedMap<Str, i32>,
     /// The last disturbance, and how long its consequences may last.
     disturbed: Time,
     hold: Duration,
@@ -382,7 +383,7 @@ impl GroupModel {
     }
 
     fn is_in_order(&self) -> Verdict {
-        let owned: BTreeMap<&Str, &Partitions> =
+        let owned: SortedMap<&Str, &Partitions> =
             self.members.iter().map(|(id, membership)| (id, &membership.owned)).collect();
         let is_calm = self.members.values().all(|membership| !membership.is_hurried);
         demand(is_calm, "a group goes on rebalancing without a reason", format_args!("no further rebalance"))?;

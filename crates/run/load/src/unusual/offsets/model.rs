@@ -1,7 +1,6 @@
 //! The model of a group's offsets: what a fetch may return after the commits and deletions so far.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::run_time::Time;
 use protocol::{Str, TopicPartition};
 use runtime::surprise::Excuse;
@@ -35,7 +34,7 @@ struct Register {
 }
 
 #[derive(Default)]
-pub struct OffsetModel(BTreeMap<TopicPartition, Register>);
+pub struct OffsetModel(SortedMap<TopicPartition, Register>);
 
 impl OffsetModel {
     fn register(&mut self, partition: &TopicPartition) -> &mut Register {

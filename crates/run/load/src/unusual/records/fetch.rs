@@ -1,7 +1,6 @@
 //! Fetches from any replica, at any offset, with wrong epochs, and in a session that is used wrongly (KIP-227).
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::messages::fetch_request::{FetchPartition, ForgottenTopic};
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
@@ -31,7 +30,7 @@ pub struct Session {
     id: i32,
     epoch: i32,
     uses_ids: bool,
-    wanted: BTreeMap<i32, Wanted>,
+    wanted: SortedMap<i32, Wanted>,
 }
 
 fn request(caller: &mut Caller, topic: &Topic, partitions: Vec<FetchPartition>) -> FetchRequest {

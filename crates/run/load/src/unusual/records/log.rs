@@ -1,8 +1,8 @@
 //! The model of a partition's log: the records that were acknowledged or read, and the bounds of its start and end.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use runtime::surprise::Excuse;
 
@@ -35,9 +35,9 @@ impl fmt::Debug for Known {
 #[derive(Default)]
 pub struct Log {
     /// By offset.
-    known: BTreeMap<i64, Known>,
+    known: SortedMap<i64, Known>,
     /// The numbers of records whose batches were refused.
-    refused: BTreeSet<u64>,
+    refused: SortedSet<u64>,
     /// The end of what is known to be committed.
     pub end: i64,
     /// The start that was acknowledged, and when that was asked for.

@@ -1,7 +1,6 @@
 //! The model of what a producer's transactions have written, and of what a consumer with `read_committed` may see.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use protocol::run_time::Time;
 use runtime::surprise::Excuse;
 
@@ -52,7 +51,7 @@ pub struct TransactionModel {
     /// The number of the last record.
     numbered: u64,
     /// The acknowledged records that have not been read, by partition and offset.
-    unread: BTreeMap<(i32, i64), u64>,
+    unread: SortedMap<(i32, i64), u64>,
 }
 
 impl TransactionModel {

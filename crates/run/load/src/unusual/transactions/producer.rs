@@ -1,8 +1,8 @@
 //! The requests of a transactional producer, under its own identity or under a wrong one.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use collections::{SortedMap, SortedSet};
 use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use protocol::messages::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
 use protocol::messages::{
@@ -31,12 +31,12 @@ pub struct Open {
     /// When its first request was about to be sent.
     pub began: Time,
     /// The partitions that have joined it, each with the sequence number of its next record.
-    pub joined: BTreeMap<i32, i32>,
+    pub joined: SortedMap<i32, i32>,
     pub has_offsets: bool,
     /// The offsets that it will commit.
-    pub offsets: BTreeMap<TopicPartition, Stored>,
+    pub offsets: SortedMap<TopicPartition, Stored>,
     /// The partitions with an acknowledged batch.
-    pub written: BTreeSet<i32>,
+    pub written: SortedSet<i32>,
 }
 
 pub struct Transactor {

@@ -1,9 +1,9 @@
 //! What consumers and administrators see of a producer's transactions.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
+use collections::SortedSet;
 use protocol::batch::{ControlRecord, ControlType};
 use protocol::messages::describe_transactions_response::TransactionState;
 use protocol::messages::fetch_request::FetchPartition;
@@ -26,7 +26,7 @@ struct Description<'a> {
     state: &'a str,
     producer: Identity,
     timeout_ms: i32,
-    partitions: BTreeSet<i32>,
+    partitions: SortedSet<i32>,
 }
 
 /// The short form in which the evidence of a breach shows it.
@@ -67,7 +67,7 @@ impl Transactor {
             self.judge_stable(index, data.last_stable_offset, data.high_watermark)?;
         }
         let mut listed = data.aborted_transactions.unwrap_or_default();
-        let mut aborted = BTreeSet::new();
+        let mut aborted = SortedSet::new();
         for batch in batches::whole(data.records.as_ref())? {
             let producer = batch.header.producer_id;
             let end = batch.header.next_offset().0;

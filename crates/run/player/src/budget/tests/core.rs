@@ -1,5 +1,7 @@
 //! Which cores are drawn, over many draws.
 
+use std::collections::BTreeSet;
+
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 

@@ -1,8 +1,9 @@
 //! Random event sequences against a model of a cluster that really loses data: one partition, a controller that
 //! notices changes late, and changes in flight.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
+use collections::SortedMap;
 use proptest::prelude::*;
 
 use super::*;
@@ -91,7 +92,7 @@ struct ActiveFault {
 
 struct World {
     fixture: BudgetFixture,
-    replicas: BTreeMap<i32, Replica>,
+    replicas: SortedMap<i32, Replica>,
     leader: Option<i32>,
     epoch: i32,
     isr: Vec<i32>,
@@ -104,7 +105,7 @@ struct World {
     leader_isr: Vec<i32>,
     leader_knows: i32,
     request: Option<IsrRequest>,
-    incarnation: BTreeMap<i32, u64>,
+    incarnation: SortedMap<i32, u64>,
     next: u64,
     committed: BTreeSet<u64>,
     faults: Vec<ActiveFault>,

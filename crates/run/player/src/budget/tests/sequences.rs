@@ -1,5 +1,7 @@
 //! Event sequences that simpler budgets get wrong.
 
+use std::collections::BTreeSet;
+
 use super::*;
 
 #[test]

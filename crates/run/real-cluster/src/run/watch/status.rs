@@ -1,9 +1,10 @@
 //! What a watch has seen so far, and the lines in which it says so. Times count from the beginning of the loads.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use check::{Finding, Judgement};
+use collections::{SortedMap, SortedSet, StableSort};
 use history::counted;
 use history::counts::{Histogram, OUTAGE_NS};
 use history::hosts::host_of;
@@ -37,7 +38,7 @@ pub(super) struct Status {
     origin_ms: i64,
     pub cluster: ClusterState,
     /// By topic.
-    pub totals: BTreeMap<String, Totals>,
+    pub totals: SortedMap<String, Totals>,
     /// The figures of the last interval, and its end.
     pub loads: Vec<LoadFigures>,
     pub readers: Vec<ReaderLag>,
@@ -50,10 +51,10 @@ pub(super) struct Status {
     /// How often the checks have judged something.
     pub rounds: u64,
     /// By slug: whether the last round found the check broken.
-    pub last_round: BTreeMap<&'static str, bool>,
+    pub last_round: SortedMap<&'static str, bool>,
     /// By slug: the checks that two rounds in a row have found broken. One round can meet a batch that is being sent
     /// again, or a leader that does not know its high watermark yet.
-    pub broken: BTreeMap<&'static str, Finding>,
+    pub broken: SortedMap<&'static str, Finding>,
 }
 
 impl Status {
@@ -171,11 +172,11 @@ impl Status {
 /// Outages of partitions that overlap.
 struct Together {
     time: Range<u64>,
-    partitions: BTreeSet<String>,
+    partitions: SortedSet<String>,
 }
 
 fn together(mut outages: Vec<Outage>) -> Vec<Together> {
-    outages.sort_by_key(|outage| outage.time.start);
+    outages.stable_sort_by_key(|outage| outage.time.start);
     let mut all: Vec<Together> = Vec::new();
     for Outage { partition, time, .. } in outages {
         match all.last_mut() {
@@ -189,7 +190,7 @@ fn together(mut outages: Vec<Outage>) -> Vec<Together> {
     all
 }
 
-fn named(partitions: &BTreeSet<String>) -> String {
+fn named(partitions: &SortedSet<String>) -> String {
     let first = Vec::from_iter(partitions.iter().take(NAMED).map(String::as_str)).join(", ");
     match partitions.len().saturating_sub(NAMED) {
         0 => first,

@@ -3,9 +3,8 @@
 mod sends;
 mod share;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use audit::event::Stamped;
+use collections::{SortedMap, SortedSet};
 use history::counts::{BINS_IN_SECOND, Counts, Histogram, LoadCounts, PartitionGaps, SpanCounts, slot};
 use protocol::TopicPartition;
 
@@ -31,7 +30,7 @@ pub struct Counted {
     pub measured: Measured,
     pub delivery: Delivery,
     /// On the run's clock.
-    pub gaps: BTreeMap<TopicPartition, Vec<Gap>>,
+    pub gaps: SortedMap<TopicPartition, Vec<Gap>>,
     /// What the generator says of itself: its lateness and its CPU time.
     pub sentence: String,
     /// A measured phase or a ramp that the generator has limited. Its figures are not those of the cluster.
@@ -52,7 +51,7 @@ pub(crate) fn measure_with(
     is_paused: &dyn Fn(&str, &str) -> bool,
 ) -> Counted {
     let gaps = counts.gaps.iter().map(|it| (it.name(), on_clock(counts, &it.gaps)));
-    let gaps: BTreeMap<_, _> = gaps.collect();
+    let gaps: SortedMap<_, _> = gaps.collect();
     let bins = bins(counts, windows, gauges);
     let phases =
         Phases { counts, windows, sums: windows.iter().map(|window| sums(counts, window)).collect(), bins: &bins };
@@ -85,7 +84,7 @@ pub(crate) fn measure_with(
 
 fn fault_rows(
     counts: &Counts,
-    gaps: &BTreeMap<TopicPartition, Vec<Gap>>,
+    gaps: &SortedMap<TopicPartition, Vec<Gap>>,
     windows: &[Window],
     faults: &[FaultSpan],
     is_paused: &dyn Fn(&str, &str) -> bool,
@@ -136,7 +135,7 @@ pub(crate) fn groups(counts: &Counts, milestones: &[Stamped]) -> Vec<GroupRow> {
     let row = |name: &String| {
         let readers = || of_groups().filter(|reader| reader.name == *name);
         let lag = |bin: u64| readers().filter_map(|reader| reader.lag_by_bin.get(bin as usize)).sum();
-        let stalls: BTreeMap<_, _> = readers().flat_map(|it| &it.stalls).map(|it| (it.name(), longest(it))).collect();
+        let stalls: SortedMap<_, _> = readers().flat_map(|it| &it.stalls).map(|it| (it.name(), longest(it))).collect();
         GroupRow {
             group: name.clone(),
             lag: (0..counts.end_ns.div_ceil(BIN_NS)).map(|bin| (counts.origin_ns + bin * BIN_NS, lag(bin))).collect(),
@@ -144,7 +143,7 @@ pub(crate) fn groups(counts: &Counts, milestones: &[Stamped]) -> Vec<GroupRow> {
             stalls: stalls.into_values().collect(),
         }
     };
-    BTreeSet::from_iter(of_groups().map(|reader| &reader.name)).into_iter().map(row).collect()
+    SortedSet::from_iter(of_groups().map(|reader| &reader.name)).into_iter().map(row).collect()
 }
 
 fn on_clock(counts: &Counts, times: &[(u64, u64)]) -> Vec<Gap> {

@@ -1,6 +1,7 @@
 //! Reads the column of times: numbers, Unix times, a spreadsheet's days, dates and times of day.
 
 use chrono::format::{Parsed, StrftimeItems, parse};
+use collections::StableSort;
 
 use super::columns::Columns;
 use super::grid::{Grid, Row};
@@ -77,7 +78,7 @@ pub(super) fn in_order<'a>(
 /// Tools leave out rows without data, and local times skip an hour in spring.
 fn warn_of_gap(rows: &[(u64, &Row)], problems: &mut Problems) {
     let mut steps: Vec<(u64, &Row)> = rows.windows(2).map(|pair| (pair[1].0 - pair[0].0, pair[0].1)).collect();
-    steps.sort_by_key(|(step, _)| *step);
+    steps.stable_sort_by_key(|(step, _)| *step);
     if let Some(&(longest, row)) = steps.last().filter(|(longest, _)| *longest / 5 > steps[(steps.len() - 1) / 2].0) {
         let title = format!("no row follows for {}", show_duration(longest));
         row.mistake(title, "this rate goes on for so long; add a row with 0 if nothing was sent").warning(problems);

@@ -1,14 +1,13 @@
 //! Parses the parts of an Avro schema that determine the binary encoding.
 
-use std::collections::BTreeMap;
-
+use collections::SortedMap;
 use serde_json::Value;
 
 #[derive(Debug)]
 pub(super) struct Schema {
     pub root: Type,
     /// Records, enums and fixed types by full name. Every `Type::Named` has an entry.
-    named: BTreeMap<String, Type>,
+    named: SortedMap<String, Type>,
 }
 
 /// Logical types without a variant, such as `date` and `uuid`, are treated as their underlying types.
@@ -76,7 +75,7 @@ impl Schema {
 
 #[derive(Default)]
 struct Parser {
-    named: BTreeMap<String, Type>,
+    named: SortedMap<String, Type>,
     references: Vec<String>,
 }
 

@@ -1,8 +1,8 @@
 //! Hints at the cleaning that removed what had to stay, or kept what had to go.
 
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use collections::SortedMap;
 use history::{Seconds, SendRef};
 use transcript::{Cleaning, Moment, Written};
 
@@ -77,7 +77,7 @@ pub fn of_coordinator(run: &RunIndex<'_>, focus: &Focus) -> Vec<WrongStep> {
         record.exists_at(at) && record.producer.is_none_or(|(producer, _)| run.commits(producer, place, at))
     };
     let mut hints = Vec::new();
-    let mut by_key: BTreeMap<&[u8], Vec<&Written>> = BTreeMap::new();
+    let mut by_key: SortedMap<&[u8], Vec<&Written>> = SortedMap::new();
     for record in run.written(focus) {
         if !focus.logs.contains(&record.partition) || record.marker.is_some() || record.committed.is_none() {
             continue;

@@ -1,9 +1,9 @@
 //! Hints at batches and markers that came too late for their transaction, and at offsets that get no marker.
 
-use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use audit::TransactionPhase;
+use collections::SortedSet;
 use protocol::TopicPartition;
 use protocol::topics::OFFSETS_TOPIC;
 use runtime::Observation;
@@ -56,7 +56,7 @@ pub fn late_writes(run: &RunIndex<'_>, focus: &Focus) -> Vec<WrongStep> {
 
 fn appends<'a>(run: &RunIndex<'a>, focus: &Focus) -> Vec<Append<'a>> {
     let mut appends = Vec::new();
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for &event in &run.events {
         if let Observation::Appended { partition, base, last, leader_epoch, producer: Some(producer), .. } = &event.what
             && focus.producers.contains(&producer.id)
