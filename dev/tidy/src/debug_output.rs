@@ -11,7 +11,7 @@ const FOLDERS: [&str; 7] = [
     "crates/judge/check/src",
     "crates/judge/explain/src",
     "crates/judge/program-checks/src",
-    "crates/run/load/src/unusual",
+    "crates/run/fuzzer/src",
     "crates/run/report/src",
     "crates/run/sim/src/watch",
 ];
@@ -22,7 +22,7 @@ const OF_MISTAKES: [&str; 6] = ["assert", "assert_eq", "assert_ne", "debug_asser
 /// The ends of the paths of the files that may use it.
 const EXCEPTIONS: [&str; 4] = [
     // It turns such output into plain words.
-    "unusual/plain.rs",
+    "fuzzer/src/plain.rs",
     // A line of a trace has every field of its event.
     "report/src/files.rs",
     // These are tests.

@@ -57,10 +57,12 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("program_checks", &["protocol", "runtime", "history", "check", "scenario", "report", "program_host"]),
     ("program_cases", &["protocol", "scenario", "report", "program_checks"]),
+    ("fuzzer", &["protocol", "security", "runtime", "transport", "client", "history", "scenario", "load"]),
     ("player", &["protocol", "history", "scenario", "load", "report", "audit", "runtime", "world"]),
     (
         "sim",
         &[
+            "fuzzer",
             "security",
             "config",
             "transport",
@@ -155,6 +157,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     (
         "real_cluster",
         &[
+            "fuzzer",
             "audit",
             "check",
             "client",

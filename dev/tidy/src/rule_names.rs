@@ -16,7 +16,7 @@ struct Judges {
 
 const JUDGES: [Judges; 3] = [
     Judges { folders: &["crates/judge/check/src", "crates/judge/audit/src"], word: "claim" },
-    Judges { folders: &["crates/run/load/src/unusual"], word: "claim" },
+    Judges { folders: &["crates/run/fuzzer/src"], word: "claim" },
     // A claim about a program is made of its names and figures.
     Judges { folders: &["crates/judge/program-checks/src"], word: "cure" },
 ];

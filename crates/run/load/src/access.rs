@@ -105,7 +105,7 @@ fn worst<'a>(results: impl Iterator<Item = (i16, &'a Option<Str>)>) -> Option<(i
     results.max_by_key(|(code, _)| *code != 0).map(|(code, message)| (code, message.clone()))
 }
 
-pub(crate) fn acl(right: &Right, allows: bool) -> AclCreation {
+pub fn acl(right: &Right, allows: bool) -> AclCreation {
     let (name, resource_pattern_type) = match right.name.strip_suffix('*') {
         _ if right.name.is_empty() => (CLUSTER, LITERAL),
         None | Some("") => (&*right.name, LITERAL),
@@ -123,11 +123,11 @@ pub(crate) fn acl(right: &Right, allows: bool) -> AclCreation {
     }
 }
 
-pub(crate) fn creation(acls: impl IntoIterator<Item = AclCreation>) -> CreateAclsRequest {
+pub fn creation(acls: impl IntoIterator<Item = AclCreation>) -> CreateAclsRequest {
     CreateAclsRequest { creations: Vec::from_iter(acls), ..Default::default() }
 }
 
-pub(crate) fn deletion(acl: AclCreation) -> DeleteAclsRequest {
+pub fn deletion(acl: AclCreation) -> DeleteAclsRequest {
     let filters = vec![DeleteAclsFilter {
         resource_type_filter: acl.resource_type,
         resource_name_filter: Some(acl.resource_name),
@@ -142,7 +142,7 @@ pub(crate) fn deletion(acl: AclCreation) -> DeleteAclsRequest {
 }
 
 /// A part of the entity without a name is the default. A key without a value is removed.
-pub(crate) fn quota(
+pub fn quota(
     entity: &[(&str, Option<&str>)],
     values: impl IntoIterator<Item = (Key, Option<f64>)>,
 ) -> AlterClientQuotasRequest {

@@ -8,7 +8,7 @@ use crate::record::Recorder;
 const TURNS: u32 = 3;
 
 #[derive(Default)]
-pub(crate) struct Renaming {
+pub struct Renaming {
     turns: u32,
 }
 

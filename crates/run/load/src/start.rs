@@ -27,7 +27,7 @@ use crate::record::Recorder;
 use crate::records::{Compression, Records};
 use crate::transactor::Transacting;
 use crate::worker::Worker;
-use crate::{config, echo, ends, schedule, unusual};
+use crate::{config, echo, ends, schedule};
 
 /// The host of the admin client at the beginning and of the consumer that reads everything at the end.
 pub const READER: &str = "reader";
@@ -170,6 +170,8 @@ pub struct Loads<'a> {
     pub of_phases: &'a Curve,
     /// The random stream of a name.
     pub stream: &'a dyn Fn(&str) -> ChaCha8Rng,
+    /// Starts a client of an `unusual` load. The crate `fuzzer` has this function, and depends on this crate.
+    pub start_fuzzer: fn(&Env, &Scenario, &Recorder, ClientId, ClientConfig, ChaCha8Rng),
 }
 
 impl Loads<'_> {
@@ -236,7 +238,7 @@ impl Loads<'_> {
                 match &load.work {
                     Work::Unusual { .. } => {
                         let rng = self.rng(&client, "acts");
-                        unusual::start(&client.env, scenario, self.recorder, id, client.config, rng);
+                        (self.start_fuzzer)(&client.env, scenario, self.recorder, id, client.config, rng);
                     }
                     Work::Produce(produce) => self.start_producer(hosts, client, produce, records),
                     Work::Consume { group: Some(group), .. } => {

@@ -51,7 +51,7 @@ impl Recorder {
         self.with(|state| state.ended_at)
     }
 
-    pub(crate) fn is_ended(&self) -> bool {
+    pub fn is_ended(&self) -> bool {
         self.ended_at().is_some()
     }
 

@@ -17,7 +17,7 @@ pub struct JudgedResponses {
 }
 
 impl Recorder {
-    pub(crate) fn note_response(&self, load: u16, client: &Str, surprise: Option<Arc<Surprise>>) {
+    pub fn note_response(&self, load: u16, client: &Str, surprise: Option<Arc<Surprise>>) {
         self.with(|state| {
             *state.judged_responses.entry(load).or_default() += 1;
             if let Some(surprise) = surprise {
@@ -32,7 +32,7 @@ impl Recorder {
     }
 
     /// Whether the brokers have the limits of docs/broker-details.md, which Kafka lacks.
-    pub(crate) fn has_own_limits(&self) -> bool {
+    pub fn has_own_limits(&self) -> bool {
         self.with(|state| !state.has_other_brokers)
     }
 

@@ -16,7 +16,7 @@ impl Recorder {
 
     /// The process of a transactional client starts, whose sends count for the load `writes_as`. What its last process
     /// has sent will get no response.
-    pub(crate) fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at: Time) {
+    pub fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at: Time) {
         self.with(|state| {
             state.transacting.insert(ClientId::new(load, client));
             if !state.in_transactions.contains(&writes_as) {
@@ -37,7 +37,7 @@ impl Recorder {
     }
 
     /// A transactional client has ended its last transaction.
-    pub(crate) fn transactor_finished(&self, load: u16, client: u16) {
+    pub fn transactor_finished(&self, load: u16, client: u16) {
         self.with(|state| state.transacting.remove(&ClientId::new(load, client)));
     }
 

@@ -268,6 +268,7 @@ impl RealCluster<'_> {
             origin,
             of_phases: &self.timeline.rate(),
             stream: &stream,
+            start_fuzzer: fuzzer::start,
         };
         // The clients run on other threads, and may begin before the first phase does.
         if let Some(first) = self.plan.phases.first() {

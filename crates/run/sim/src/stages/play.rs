@@ -91,6 +91,7 @@ impl Stage<'_> {
                     origin,
                     of_phases,
                     stream: &|name| world.rng(name),
+                    start_fuzzer: fuzzer::start,
                 };
                 loads.start_echo(hosts);
                 loads.start(hosts);

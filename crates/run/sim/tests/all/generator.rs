@@ -65,6 +65,7 @@ fn play(loads: &'static str) -> Played {
             origin,
             of_phases: &curve,
             stream: &|name| env.rng(name),
+            start_fuzzer: fuzzer::start,
         };
         let generator = Generator::start(&env, loads);
         for rate in [500, 1_000] {
