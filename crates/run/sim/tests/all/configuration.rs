@@ -55,6 +55,11 @@ fn timestamps_are_judged_by_the_type_in_force() {
 }
 
 #[test]
+fn a_negative_interval_turns_periodic_checkpoints_off() {
+    passes(&["replica.high.watermark.checkpoint.interval.ms=-1"], "work-done");
+}
+
+#[test]
 fn topics_inherit_retention_and_compaction() {
     let soon = ["log.roll.ms=500", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=100"];
     for set in ["log.retention.ms=1000", "log.retention.bytes=500", "log.cleanup.policy=compact"] {

@@ -60,6 +60,12 @@ impl<'a> Settings<'a> {
         millis(self.number(name, default_ms))
     }
 
+    /// The period of a recurring task. With a negative value the task does not recur.
+    pub fn period(&self, name: &str, default_ms: i64) -> Duration {
+        let ms = self.number(name, default_ms);
+        millis(if ms < 0 { LONGEST_MS } else { ms })
+    }
+
     pub fn is_on(&self, name: &str, default: bool) -> bool {
         self.text(name).map_or(default, |text| text.eq_ignore_ascii_case("true"))
     }

@@ -45,7 +45,7 @@ fn missing(file: &str, log: &Log<'_>, restored: Offset) -> Option<Offset> {
 }
 
 pub fn write(node: &Node<'_>) {
-    let of_high_watermarks = node.settings.time("replica.high.watermark.checkpoint.interval.ms", 5_000);
+    let of_high_watermarks = node.settings.period("replica.high.watermark.checkpoint.interval.ms", 5_000);
     let of_logs = node.settings.time("log.flush.offset.checkpoint.interval.ms", 60_000);
     let begin_at = node.tasks_begin_at();
     let names: Vec<_> = node.logs.values().map(name).collect();
