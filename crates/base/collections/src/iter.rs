@@ -10,8 +10,8 @@ pub(crate) struct Walk<Outer, Inner> {
     front: Inner,
     middle: Outer,
     back: Inner,
-    /// The number of entries left in a walk over a whole map. A range does not count its entries, and has zero here.
-    left: usize,
+    /// The number of entries left. A range does not count its entries.
+    left: Option<usize>,
 }
 
 pub(crate) type Shared<'a, K, V> = Walk<slice::Iter<'a, Vec<(K, V)>>, slice::Iter<'a, (K, V)>>;
@@ -24,11 +24,11 @@ where
     Inner: DoubleEndedIterator + Default,
 {
     pub fn whole(blocks: Outer, len: usize) -> Self {
-        Self { front: Inner::default(), middle: blocks, back: Inner::default(), left: len }
+        Self { front: Inner::default(), middle: blocks, back: Inner::default(), left: Some(len) }
     }
 
     fn next(&mut self) -> Option<Inner::Item> {
-        self.left = self.left.saturating_sub(1);
+        count_down(&mut self.left);
         match self.front.next() {
             None => self.enter_next_block(),
             entry => entry,
@@ -44,7 +44,7 @@ where
     }
 
     fn next_back(&mut self) -> Option<Inner::Item> {
-        self.left = self.left.saturating_sub(1);
+        count_down(&mut self.left);
         if let Some(entry) = self.back.next_back() {
             return Some(entry);
         }
@@ -52,6 +52,13 @@ where
         let Some(block) = self.middle.next_back() else { return self.front.next_back() };
         self.back = block.into_iter();
         self.back.next_back()
+    }
+}
+
+#[inline]
+fn count_down(left: &mut Option<usize>) {
+    if let Some(left @ 1..) = left {
+        *left -= 1;
     }
 }
 
@@ -107,8 +114,9 @@ macro_rules! iterator {
                 }
             }
 
+            // `join_all` chooses its polling order by the upper bound, so traces depend on it.
             fn size_hint(&self) -> (usize, Option<usize>) {
-                (self.0.left, None)
+                (self.0.left.unwrap_or(0), self.0.left)
             }
 
             fn last(mut self) -> Option<$item> {

@@ -96,6 +96,10 @@ fn apply(operation: Operation, ours: &mut SortedMap<u16, u8>, theirs: &mut BTree
 fn assert_same(ours: &SortedMap<u16, u8>, theirs: &BTreeMap<u16, u8>) {
     assert_eq!(ours.len(), theirs.len());
     assert!(ours.iter().eq(theirs));
+    let mut entries = ours.iter();
+    let mut expected = theirs.iter();
+    assert_eq!((entries.next(), entries.next_back()), (expected.next(), expected.next_back()));
+    assert_eq!(entries.size_hint(), expected.size_hint());
     assert_eq!(ours.first_key_value(), theirs.first_key_value());
     assert_eq!(ours.last_key_value(), theirs.last_key_value());
     assert!(ours.blocks.list.len() <= 1 || !ours.blocks.list.iter().any(Vec::is_empty));
