@@ -332,7 +332,10 @@ fn reader(scope: &Scope, out: &mut String) {
             _ => writeln!(out, "            {statement}"),
         };
     }
-    if flexible != When::Never {
+    if flexible != When::Never && scope.tagged().is_empty() {
+        let read = "d.only_unknown_tags(&mut out.unknown_tagged_fields)?;";
+        let _ = writeln!(out, "            if f {{ d.at(\"{}.tags\"); {read} }}", scope.owner.name);
+    } else if flexible != When::Never {
         let _ = writeln!(out, "            if f {{\n                d.at(\"{}.tags\");", scope.owner.name);
         let _ = writeln!(
             out,

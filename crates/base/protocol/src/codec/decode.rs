@@ -412,8 +412,8 @@ impl Decoder {
 
     /// An array.
     pub fn array<T>(&mut self, flexible: bool, element: impl FnMut(&mut Self) -> Read<T>) -> Read<Vec<T>> {
-        let value = self.nullable_array(flexible, true, element)?;
-        self.never_null(value)
+        let count = self.array_length(flexible, false, size_of::<T>())?;
+        self.elements(count.unwrap_or(0), element)
     }
 
     /// An array or null. An element has at least one byte, so a count above the number of remaining bytes is an error
@@ -422,21 +422,32 @@ impl Decoder {
         &mut self,
         flexible: bool,
         nullable: bool,
-        mut element: impl FnMut(&mut Self) -> Read<T>,
+        element: impl FnMut(&mut Self) -> Read<T>,
     ) -> Read<Option<Vec<T>>> {
+        let Some(count) = self.array_length(flexible, nullable, size_of::<T>())? else { return Ok(None) };
+        self.elements(count, element).map(Some)
+    }
+
+    /// The part of reading an array that need not be compiled for each of the hundreds of element types.
+    #[inline(never)]
+    fn array_length(&mut self, flexible: bool, nullable: bool, element_size: usize) -> Read<Option<usize>> {
         let Some(count) = self.length(flexible, false)? else { return self.or_null(None, nullable) };
-        self.afford::<T>(count)?;
-        let mut out = Vec::with_capacity(count.min(affordable::<T>(self.remaining())));
+        self.afford(count, element_size)?;
+        Ok(Some(count))
+    }
+
+    fn elements<T>(&mut self, count: usize, mut element: impl FnMut(&mut Self) -> Read<T>) -> Read<Vec<T>> {
+        let mut out = Vec::with_capacity(count.min(affordable(self.remaining(), size_of::<T>())));
         for _ in 0..count {
             out.push(element(self)?);
         }
-        Ok(Some(out))
+        Ok(out)
     }
 
     #[inline]
-    fn afford<T>(&mut self, count: usize) -> Read<()> {
+    fn afford(&mut self, count: usize, element_size: usize) -> Read<()> {
         self.tally.entries += count;
-        match self.memory.checked_sub(count.saturating_mul(size_of::<T>())) {
+        match self.memory.checked_sub(count.saturating_mul(element_size)) {
             Some(left) if self.tally.entries <= self.tally.entries_max => self.memory = left,
             _ => return Err(self.error(DecodeProblem::Memory)),
         }
@@ -482,9 +493,19 @@ impl Decoder {
         if self.position() == end { Ok(()) } else { Err(self.error(DecodeProblem::TagSize)) }
     }
 
+    /// Reads the tagged fields of a struct whose schema defines none.
+    #[inline(never)]
+    pub(crate) fn only_unknown_tags(&mut self, fields: &mut Vec<RawTaggedField>) -> Read<()> {
+        for _ in 0..self.tag_count()? {
+            let (tag, end) = self.tag()?;
+            fields.push(self.unknown_tag(tag, end)?);
+        }
+        Ok(())
+    }
+
     /// Keeps an unknown tagged field unchanged.
     pub fn unknown_tag(&mut self, tag: u32, end: usize) -> Read<RawTaggedField> {
-        self.afford::<RawTaggedField>(1)?;
+        self.afford(1, size_of::<RawTaggedField>())?;
         let data = self.piece(end - self.position())?;
         Ok(RawTaggedField { tag, data })
     }
@@ -492,8 +513,9 @@ impl Decoder {
 
 /// For how many elements memory is reserved before any is read. A wrong count can cost as much memory as the bytes that
 /// came with it, or one page.
-fn affordable<T>(remaining: usize) -> usize {
-    remaining.max(4096) / size_of::<T>().max(1)
+#[inline]
+fn affordable(remaining: usize, element_size: usize) -> usize {
+    remaining.max(4096) / element_size.max(1)
 }
 
 /// The most memory that the elements of all arrays in `len` bytes may take. Kafka's own messages take less than eight
@@ -521,8 +543,8 @@ mod tests {
     #[test]
     fn counts_allocate_at_most_their_bytes_or_a_page() {
         for remaining in [0, 20, 5000, 100 << 20] {
-            assert!(affordable::<[u8; 300]>(remaining) * 300 <= remaining.max(4096));
-            assert!(affordable::<()>(remaining) <= remaining.max(4096));
+            assert!(affordable(remaining, 300) * 300 <= remaining.max(4096));
+            assert!(affordable(remaining, 0) <= remaining.max(4096));
         }
     }
 

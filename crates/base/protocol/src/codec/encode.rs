@@ -196,7 +196,7 @@ impl Encoder {
     }
 
     /// A length, a count, or null.
-    #[inline]
+    #[inline(never)]
     fn length(&mut self, flexible: bool, short_form: bool, length: Option<usize>) -> Written {
         let limit = if short_form { STRING_BYTES_MAX } else { i32::MAX as usize - 1 };
         if let Some(length) = length.filter(|length| *length > limit) {
@@ -321,6 +321,7 @@ impl Encoder {
     }
 
     /// How many tagged fields follow.
+    #[inline(never)]
     pub fn tag_count(&mut self, count: usize) {
         self.uvarint(count as u32);
     }
@@ -334,6 +335,12 @@ impl Encoder {
         let outer = self.field;
         write(self)?;
         self.field = outer;
+        self.finish_tagged(at)
+    }
+
+    /// Fills in the size of the tagged field that begins at `at`.
+    #[inline(never)]
+    fn finish_tagged(&mut self, at: usize) -> Written {
         let size = self.len() - at;
         match self.buffer.len().checked_sub(size + 1) {
             Some(place) if size < 0x80 => self.buffer[place] = size as u8,

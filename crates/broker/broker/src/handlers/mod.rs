@@ -49,9 +49,14 @@ const READ_COMMITTED: i8 = 1;
 pub(crate) fn read<R: Request>(context: &RequestContext, frame: &RequestFrame) -> Option<R> {
     let read = frame.decode::<R>(context.api_version);
     if let Err(error) = &read {
-        tracing::warn!(api = %context.api_key, version = context.api_version, peer = %context.peer, %error, "request cannot be read");
+        warn_of_unreadable(context, error);
     }
     read.ok()
+}
+
+#[cold]
+fn warn_of_unreadable(context: &RequestContext, error: &dyn std::fmt::Display) {
+    tracing::warn!(api = %context.api_key, version = context.api_version, peer = %context.peer, %error, "request cannot be read");
 }
 
 /// What the handlers that ask shards work with. Clones are cheap.

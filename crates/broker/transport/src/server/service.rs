@@ -139,6 +139,15 @@ pub fn response_body(
     version: i16,
     write: impl Fn(&mut Encoder) -> Result<(), EncodeError>,
 ) -> Option<Chunks> {
+    encode_response(api, version, &write)
+}
+
+/// Not generic, so that it is compiled once instead of for each API.
+fn encode_response(
+    api: ApiKey,
+    version: i16,
+    write: &dyn Fn(&mut Encoder) -> Result<(), EncodeError>,
+) -> Option<Chunks> {
     let mut out = Encoder::for_frame();
     let mut written = write(&mut out);
     if let Err(EncodeError::TooLong { .. }) = written {
