@@ -14,8 +14,11 @@ pub const ONE_MACHINE: &str = r#"hardware.hosts={ local = ["all"] }"#;
 /// A warning if the brokers of this build are slower than those that users run.
 pub fn slow_build() -> Option<String> {
     let profile = computer::program::build().profile;
-    (!["release", "dist"].contains(&&*profile))
-        .then(|| format!("this is a `{profile}` build; the brokers of a release build are much faster"))
+    is_slow(&profile).then(|| format!("this is a `{profile}` build; the brokers of a release build are much faster"))
+}
+
+fn is_slow(profile: &str) -> bool {
+    !["release", "dist", "guided"].contains(&profile)
 }
 
 /// A new folder, which is removed with everything in it.
@@ -33,4 +36,10 @@ impl Drop for Scratch {
     fn drop(&mut self) {
         drop(std::fs::remove_dir_all(&self.0));
     }
+}
+
+#[test]
+fn the_build_of_the_packages_is_not_called_slow() {
+    assert!(!is_slow("guided"));
+    assert!(is_slow("quick"));
 }
