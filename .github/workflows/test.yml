@@ -21,7 +21,7 @@ jobs:
     # On two cores, a gate with every slow step takes nearly as long as `--all`.
     timeout-minutes: ${{ contains(fromJSON('["push", "pull_request"]'), github.event_name) && 75 || 120 }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The step `api` reads the commits of the releases.
           fetch-depth: 0
