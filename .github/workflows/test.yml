@@ -28,4 +28,8 @@ jobs:
       - uses: Swatinem/rust-cache@v2
         with:
           cache-on-failure: true
+      # Provides cargo-deny, actionlint, shellcheck and mdBook without compiling them.
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
       - run: .ci/run ${{ !contains(fromJSON('["push", "pull_request"]'), github.event_name) && '--all' || '' }}
