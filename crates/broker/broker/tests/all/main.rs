@@ -8,6 +8,8 @@ mod memory;
 mod metadata_plane;
 mod old_versions;
 mod one_shard;
+#[path = "../../../../server/tests/all/common/ports.rs"]
+mod ports;
 mod properties;
 mod quick;
 mod records;

@@ -4,7 +4,6 @@
 //! sockets are closed, and the page cache remains. The timeouts are short, but no test asserts a time: acknowledged
 //! records must exist, and the cluster must recover.
 
-use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -14,6 +13,8 @@ use client::{Acks, Admin, ClientConfig, Consumer, ConsumerEvent, NewTopic, Outco
 use protocol::{Bytes, NodeId, Offset, Str, TopicPartition};
 use runtime::{Address, Env, os};
 use tokio::sync::oneshot;
+
+use crate::ports::free_ports;
 
 const FAST: &[(&str, &str)] = &[
     ("broker.heartbeat.interval.ms", "300"),
@@ -56,8 +57,7 @@ struct Cluster {
 
 impl Cluster {
     fn start() -> Self {
-        let ports = free_ports(6);
-        let ports = ports.chunks(2).map(|pair| (pair[0], pair[1])).collect();
+        let ports = (0..3).map(|_| (free_ports(1), free_ports(1))).collect();
         let root = tempfile::tempdir().expect("a temporary directory");
         let mut cluster = Self { root, ports, nodes: (0..3).map(|_| None).collect() };
         for id in 1..=3 {
@@ -116,13 +116,6 @@ impl Cluster {
 
 fn index(id: NodeId) -> usize {
     usize::try_from(id.0 - 1).expect("ids count from one")
-}
-
-#[expect(clippy::disallowed_types, reason = "asks the system for ports that are free")]
-fn free_ports(count: usize) -> Vec<u16> {
-    let taken: Vec<_> =
-        (0..count).map(|_| std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port")).collect();
-    taken.iter().map(|listener| listener.local_addr().expect("an address").port()).collect()
 }
 
 fn serve(root: PathBuf, config: Config, requested: oneshot::Receiver<Ask>) {

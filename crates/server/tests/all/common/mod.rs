@@ -2,29 +2,16 @@
 
 #![allow(dead_code, reason = "each test file uses a part")]
 
+mod ports;
+
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 
 use client::{Admin, ClientConfig, NewTopic};
 use runtime::{Address, Env, os};
 
-/// The first of `count` consecutive free ports whose controller ports are free as well.
-#[expect(clippy::disallowed_types, reason = "asks the system for ports that are free")]
-pub fn free_ports(count: u16) -> u16 {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let free = |port| std::net::TcpListener::bind(("127.0.0.1", port)).is_ok();
-    for _ in 0..500 {
-        let offset = NEXT.fetch_add(count, Ordering::Relaxed);
-        // The operating system assigns ports from 32,768 on to outgoing connections.
-        let base = 15_000 + (std::process::id() as u16 % 700) * 10 + offset;
-        if (base..base + count).all(|port| free(port) && free(port + 10_000)) {
-            return base;
-        }
-    }
-    panic!("no free ports");
-}
+pub use ports::free_ports;
 
 /// A running `wavetank-broker`, started as a user starts it.
 pub struct Program {

@@ -3,11 +3,12 @@
 #![expect(clippy::disallowed_types, reason = "tests talk to the program")]
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 
+use crate::cli::ports::free_ports;
 use crate::cli::support::{Workdir, folder};
 use crate::cli::text;
 
@@ -195,7 +196,7 @@ expect = { safety = "all" }"#;
 
 #[test]
 fn a_broker_listens_where_it_is_told_also_in_the_next_process() {
-    let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let address = SocketAddr::from(([127, 0, 0, 1], free_ports(1)));
     let options = format!("--brokers 1 --set topics.orders.replicas=1 --listen {address}");
     for _ in 0..2 {
         let mut served = Served::start(&options);

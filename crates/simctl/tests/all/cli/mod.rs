@@ -11,6 +11,8 @@ mod judge;
 mod limits;
 mod nights;
 mod plots;
+#[path = "../../../../server/tests/all/common/ports.rs"]
+mod ports;
 mod programs;
 mod real_faults;
 mod reports;

@@ -4,6 +4,7 @@
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use super::ports::free_ports;
 use super::support::{Workdir, words};
 
 pub(super) fn scenario(brokers: u32, more: &str) -> String {
@@ -65,8 +66,8 @@ pub(super) fn foreign(workdir: &Workdir) -> (Process, String) {
 
 /// The same with a further line of properties.
 pub(super) fn foreign_with(workdir: &Workdir, more: &str) -> (Process, String) {
-    let free = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
-    let [port, controller] = free.map(|listener| listener.local_addr().unwrap().port());
+    let port = free_ports(2);
+    let controller = port + 1;
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
     let others =
         format!("controller.quorum.voters=7@127.0.0.1:{controller}\nnode.id=7\nprocess.roles=broker,controller");

@@ -1,7 +1,6 @@
 //! The broker under test.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use broker::{Broker, Config, Release};
@@ -18,6 +17,7 @@ use runtime::{Address, Env};
 
 use super::raw::Raw;
 use super::{Frame, PATIENCE, decode_response};
+use crate::ports::free_ports;
 
 /// A node on its own ports, and the means to stop it.
 pub struct Node {
@@ -26,12 +26,8 @@ pub struct Node {
 }
 
 impl Node {
-    #[expect(clippy::disallowed_types, reason = "asks the system for ports that are free")]
     pub async fn start(env: &Env) -> Self {
-        let taken: Vec<_> =
-            (0..2).map(|_| std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port")).collect();
-        let ports: Vec<u16> = taken.iter().map(|it| it.local_addr().expect("an address").port()).collect();
-        drop(taken);
+        let ports = [free_ports(1), free_ports(1)];
         let listeners = format!("PLAINTEXT://127.0.0.1:{},CONTROLLER://127.0.0.1:{}", ports[0], ports[1]);
         let voters = format!("1@127.0.0.1:{}", ports[1]);
         let config = Config::from_properties([
