@@ -7,16 +7,13 @@ mod mounted;
 
 use std::collections::BTreeSet;
 use std::io::Write as _;
-use std::time::Duration;
 
-use crate::common::{Program, free_ports};
-use client::{Admin, ClientConfig, Consumer, ConsumerEvent, NewTopic, Outcome, Producer, ProducerRecord, Start};
+use crate::common::{PATIENCE, Program, create, free_ports, patient_client};
+use client::{ClientConfig, Consumer, ConsumerEvent, NewTopic, Outcome, Producer, ProducerRecord, Start};
 use mounted::Mounted;
 use protocol::{Bytes, TopicPartition};
 use runtime::{Address, Env, os};
 
-/// The longest time that any step may take, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
 const TOPIC: &str = "orders";
 /// The size of each record.
 const BYTES: usize = 50_000;
@@ -32,10 +29,7 @@ struct Client {
 impl Client {
     async fn new(env: Env, port: u16) -> Self {
         let server = Address::new("127.0.0.1", port);
-        let admin = Admin::new(&env, ClientConfig::fast("admin", vec![server.clone()]));
-        let created = admin.create_topics(&[NewTopic::new(TOPIC, 1, 1)]).await;
-        assert!(created.values().all(Result::is_ok), "{created:?}");
-        admin.wait_for_leaders(&[TOPIC.into()]).await.expect("a leader");
+        create(&env, &server, NewTopic::new(TOPIC, 1, 1)).await;
         Self { env, server, next: 0, acknowledged: BTreeSet::new() }
     }
 
@@ -67,7 +61,7 @@ impl Client {
     /// Checks that every acknowledged record can be read.
     async fn check(&self) {
         let partition = [(TopicPartition::new(TOPIC, 0), Start::Earliest)];
-        let config = ClientConfig::fast("reader", vec![self.server.clone()]);
+        let config = patient_client("reader", vec![self.server.clone()]);
         let mut consumer = Consumer::new(&self.env, config, partition);
         let mut missing = self.acknowledged.clone();
         let reading = async {
@@ -142,7 +136,12 @@ fn a_failing_disk_stops_the_broker_without_losing_records() {
     program.until_ready();
     os::run(dir.path().join("client"), None, async |env| {
         let mut client = Client::new(env, port).await;
-        client.produce_until(false).await;
+        // A record can also time out on a slow machine, before the file has reached the limit.
+        let deadline = client.env.now().mono + PATIENCE;
+        while program.child.try_wait().expect("a status").is_none() {
+            assert!(client.env.now().mono < deadline, "the broker has not stopped");
+            client.produce_until(false).await;
+        }
         let (status, errors) = program.end();
         assert_eq!(status.code(), Some(1), "{errors}");
         let reported =

@@ -4,8 +4,8 @@
 
 use std::io::{Read as _, Write as _};
 
-use crate::common::{Program, create, free_ports};
-use client::{ClientConfig, NewTopic, Outcome, Producer, ProducerRecord};
+use crate::common::{Program, create, free_ports, patient_client};
+use client::{NewTopic, Outcome, Producer, ProducerRecord};
 use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -207,7 +207,7 @@ fn connections_leave_descriptors_for_files() {
 
         let topic =
             CreatableTopic { name: "files".into(), num_partitions: 4, replication_factor: 1, ..Default::default() };
-        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
+        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 90_000, ..Default::default() };
         let made = first.send(request).await.expect("an answer");
         assert_eq!(made.topics[0].error_code, 0, "{made:?}");
         // The files of the log are open once the node returns its end offset.
@@ -236,7 +236,7 @@ fn a_client_that_never_reads_holds_two_responses() {
     os::run(".", None, |env| async move {
         let server = Address::new("127.0.0.1", victim.port);
         create(&env, &server, NewTopic::new("much", 1, 1)).await;
-        let producer = Producer::new(&env, ClientConfig::fast("writer", vec![server]));
+        let producer = Producer::new(&env, patient_client("writer", vec![server]));
         for _ in 0..RECORDS {
             let record = ProducerRecord::new("much", Bytes::from(vec![7; 1_000_000])).to(0);
             assert!(matches!(producer.send(record).await.outcome, Outcome::Ok { .. }));

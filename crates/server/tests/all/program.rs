@@ -3,19 +3,15 @@
 use std::io::Read as _;
 use std::time::Duration;
 
-use crate::common::{Program, create, free_ports};
-use client::{ClientConfig, Consumer, ConsumerEvent, NewTopic, Outcome, Producer, ProducerRecord, Start};
+use crate::common::{PATIENCE, Program, create, free_ports, patient_client};
+use client::{Consumer, ConsumerEvent, NewTopic, Outcome, Producer, ProducerRecord, Start};
 use protocol::{Bytes, TopicPartition};
 use runtime::{Address, Env, os};
 
-/// The longest time that any step may take, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
 const TOPIC: &str = "orders";
 
 async fn produce(env: &Env, server: &Address, topic: &str, from: u32, count: u32) {
-    let mut config = ClientConfig::fast("writer", vec![server.clone()]);
-    config.set("delivery.timeout.ms", "90000").expect("a client property");
-    let producer = Producer::new(env, config);
+    let producer = Producer::new(env, patient_client("writer", vec![server.clone()]));
     for number in from..from + count {
         let value = Bytes::from(number.to_be_bytes().to_vec());
         let outcome = producer.send(ProducerRecord::new(topic, value).to(0)).await.outcome;
@@ -26,7 +22,7 @@ async fn produce(env: &Env, server: &Address, topic: &str, from: u32, count: u32
 /// Reads `count` records from the first partition of the topic. They contain the numbers from 0 on.
 async fn check(env: &Env, server: &Address, topic: &str, count: u32) {
     let partition = [(TopicPartition::new(topic, 0), Start::Earliest)];
-    let mut consumer = Consumer::new(env, ClientConfig::fast("reader", vec![server.clone()]), partition);
+    let mut consumer = Consumer::new(env, patient_client("reader", vec![server.clone()]), partition);
     let mut seen = 0_u32;
     let reading = async {
         while seen < count {

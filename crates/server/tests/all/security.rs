@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::{ClientConfig, NewTopic, Outcome, Producer, ProducerRecord};
+use client::{NewTopic, Outcome, Producer, ProducerRecord};
 use protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use protocol::messages::create_acls_request::AclCreation;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -15,7 +15,7 @@ use runtime::credentials::Peer;
 use runtime::{Address, Env, os};
 use transport::client::{ClientOptions, Connection};
 
-use crate::common::{Program, create, free_ports};
+use crate::common::{Program, create, free_ports, patient_client};
 
 const PASSWORD: &str = "tulip";
 
@@ -44,7 +44,7 @@ impl Secure {
         let credentials = server::client_credentials(&self.dir.path().join("data/client.properties"));
         env.set_credentials(Peer::Broker, credentials.expect("a good file").expect("it is secure"));
         create(env, &self.address, NewTopic::new("hidden", 1, 1)).await;
-        let producer = Producer::new(env, ClientConfig::fast("writer", vec![self.address.clone()]));
+        let producer = Producer::new(env, patient_client("writer", vec![self.address.clone()]));
         let sent = producer.send(ProducerRecord::new("hidden", Bytes::from(vec![7; 14_000])).to(0)).await;
         assert!(matches!(sent.outcome, Outcome::Ok { .. }));
         Connection::open(env, self.address.clone(), &ClientOptions::new("admin")).await.expect("a login")

@@ -199,7 +199,11 @@ fn a_cluster_survives_the_end_of_its_leaders() {
     os::run(client.path(), None, |env| async move {
         let mut cluster = Cluster::start();
         let servers = cluster.servers();
-        let admin = Admin::new(&env, ClientConfig::fast("admin", servers.clone()));
+        let mut config = ClientConfig::fast("admin", servers.clone());
+        // A CreateTopics request that timed out would be repeated, and fail because the topic exists.
+        config.request_timeout = PATIENCE / 3;
+        config.default_api_timeout = PATIENCE;
+        let admin = Admin::new(&env, config);
         let forming = async {
             while admin.describe_cluster().await.map_or(0, |cluster| cluster.brokers.len()) < 3 {
                 env.sleep(Duration::from_millis(100)).await;

@@ -210,11 +210,19 @@ let most = Arc::new(AtomicUsize::new(0)); let now = Arc::new(AtomicUsize::new(0)
     async fn only_idle_connections_are_closed(env) {
         let idle = Duration::from_millis(800);
         let server = start(&env, |config| config.idle_max = idle, echo).await;
+        let mut last_active = env.now().mono;
         let mut peer = Raw::connect(&env, server.local()).await;
         for id in 0..10 {
             env.sleep(idle / 8).await;
+            let sent = env.now().mono;
             peer.write(metadata(id, "a")).await;
-            assert_eq!(peer.correlation().await, Some(id));
+            let response = peer.correlation().await;
+            if response.is_none() && matches!(env, runtime::Env::Os(_)) && env.now().mono.since(last_active) >= idle {
+                // The machine stalled for so long that the connection really was idle.
+                return;
+            }
+            assert_eq!(response, Some(id));
+            last_active = sent;
         }
         assert_eq!(peer.correlation().await, None);
     }

@@ -7,6 +7,7 @@ mod ports;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+use std::time::Duration;
 
 use client::{Admin, ClientConfig, NewTopic};
 use runtime::{Address, Env, os};
@@ -73,8 +74,23 @@ impl Drop for Program {
     }
 }
 
+/// The longest time that any step may take, even on a busy machine.
+pub const PATIENCE: Duration = Duration::from_secs(90);
+
+/// A client with short backoffs and long timeouts. After a timeout it would repeat its request, which duplicates a
+/// record or fails with `TOPIC_ALREADY_EXISTS`.
+pub fn patient_client(name: &'static str, servers: Vec<Address>) -> ClientConfig {
+    ClientConfig {
+        connection_setup_timeout: PATIENCE / 3,
+        request_timeout: PATIENCE / 3,
+        default_api_timeout: PATIENCE,
+        delivery_timeout: PATIENCE,
+        ..ClientConfig::fast(name, servers)
+    }
+}
+
 pub async fn create(env: &Env, server: &Address, topic: NewTopic) {
-    let admin = Admin::new(env, ClientConfig::fast("admin", vec![server.clone()]));
+    let admin = Admin::new(env, patient_client("admin", vec![server.clone()]));
     let name = topic.name.clone();
     let made = admin.create_topics(&[topic]).await;
     assert!(made.values().all(Result::is_ok), "{made:?}");

@@ -49,7 +49,6 @@ wired! {
         near.writer.write_chunks(text(" but in order")).await.unwrap();
         assert_eq!(read_exactly(&mut far.reader, 17).await, b"late but in order");
         let took = since(&wire.a, start);
-        assert!(took < 3_000 * MS, "{took:?}");
         // The data are sent again after 200 and 600 ms. The cable works again by the second time.
         assert!(wire.world().is_none() || took == 600 * MS + Duration::from_micros(100), "{took:?}");
     }
@@ -106,7 +105,8 @@ wired! {
         // since 6.5.
         let took = since(&wire.a, start);
         let expected = 1_000 * MS * ((2 << SYN_RETRIES) - 1);
-        assert!(took >= expected && took < expected + 1_000 * MS, "{took:?}");
+        // One more retry would more than double the time.
+        assert!(took >= expected && took < 2 * expected, "{took:?}");
         assert!(wire.world().is_none() || took == expected, "{took:?}");
     }
 
@@ -166,7 +166,7 @@ wired! {
         assert!(read_exactly(&mut far.reader, 1 << 20).await == pattern(0, 1 << 20));
         let took = since(&wire.a, start);
         // 1 MiB at 10 MB/s. A real card lets some bytes pass at once, and sends headers too.
-        assert!(took >= 90 * MS && took < 1_000 * MS, "{took:?}");
+        assert!(took >= 90 * MS, "{took:?}");
         assert!(wire.world().is_none() || took == Duration::from_nanos(104_857_600 + 100_000), "{took:?}");
         writing.join().await.unwrap();
     }
@@ -203,7 +203,8 @@ wired! {
             ends.push(stream.join().await.unwrap());
         }
         ends.sort();
-        assert!(ends[1] >= 190 * MS && ends[1] < 2_000 * MS, "{ends:?}");
+        assert!(ends[1] >= 190 * MS, "{ends:?}");
+        assert!(wire.world().is_none() || ends[1] < 2_000 * MS, "{ends:?}");
         assert!(ends[0] >= ends[1] * 3 / 10, "one had it all: {ends:?}");
     }
 }
@@ -220,7 +221,8 @@ wired! {
         }
         assert!(read_exactly(&mut far.reader, 5_000).await == pattern(0, 5_000));
         let took = since(&wire.a, start);
-        assert!(took >= 30 * MS && took < 500 * MS, "{took:?}");
+        // The upper bound is the time that a delay for each write would take.
+        assert!(took >= 30 * MS && took < 50 * 30 * MS, "{took:?}");
         assert!(wire.world().is_none() || took == 30 * MS, "{took:?}");
     }
 

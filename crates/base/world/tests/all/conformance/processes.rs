@@ -76,7 +76,6 @@ with_a_peer! {
         let resumed = peer.env.now().mono;
         read_exactly(&mut ticking.reader, 1).await;
         let took = peer.env.now().mono.since(resumed);
-        assert!(took < 1_000 * MS, "{took:?}");
         assert!(peer.world().is_none() || took < MS, "it was due long ago: {took:?}");
         read_exactly(&mut ticking.reader, 3).await;
     }

@@ -134,8 +134,15 @@ both! {
     }
 
     async fn a_sleep_wakes_who_asked_last(arm) {
-        let mut sleep = Box::pin(arm.a.sleep(MS * 5));
-        assert!(sleep.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        let sleep = loop {
+            let start = arm.a.now().mono;
+            let mut sleep = Box::pin(arm.a.sleep(MS * 5));
+            if sleep.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
+                break sleep;
+            }
+            // The thread was descheduled before the first poll.
+            assert!(arm.a.now().mono >= start + MS * 5, "the sleep ended early");
+        };
         arm.a.spawn("other", sleep).join().await.unwrap();
     }
 
@@ -192,20 +199,28 @@ both! {
         let dropped = counter();
         let guard = Counts(Arc::clone(&dropped));
         let seen = Arc::clone(&ran);
-        let env = arm.a.clone();
+        let (gate, mut opened) = inbox::<()>(1);
         let task = arm.a.spawn("task", async move {
             let _guard = guard;
-            env.sleep(MS * 20).await;
+            assert_eq!(opened.recv().await, None);
             seen.fetch_add(1, Ordering::SeqCst);
         });
         task.abort();
         assert_eq!(task.join().await, None);
-        arm.a.sleep(MS * 30).await;
+        drop(gate);
+        while dropped.load(Ordering::SeqCst) == 0 {
+            arm.a.sleep(MS).await;
+        }
         assert_eq!((ran.load(Ordering::SeqCst), dropped.load(Ordering::SeqCst)), (0, 1));
     }
 
     async fn aborting_an_ended_task_does_nothing(arm) {
-        let task = arm.a.spawn("task", async { 1 });
+        let (post, mut ran) = inbox(1);
+        let task = arm.a.spawn("task", async move {
+            post.post(());
+            1
+        });
+        assert_eq!(ran.recv().await, Some(()));
         arm.a.sleep(MS).await;
         task.abort();
         assert_eq!(task.join().await, Some(1));

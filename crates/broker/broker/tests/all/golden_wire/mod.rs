@@ -33,7 +33,7 @@ use runtime::{Env, os};
 use shape::{Printed, Shape};
 
 /// The longest time to wait for a response.
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(90);
 
 #[expect(clippy::disallowed_methods, reason = "tests find and read their inputs")]
 fn recorded() -> Vec<(String, Vec<Frame>)> {

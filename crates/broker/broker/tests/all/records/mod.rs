@@ -279,6 +279,9 @@ session.session_id = 17; session.session_epoch = 3;
         assert_eq!(produce(&connection, 0, 1, &batch("old")).await.error_code, 0);
         let parked = connection.send(&fetch_request(0, 1, 60_000));
         env.sleep(Duration::from_millis(20)).await;
+        // A round trip through the same partition makes the wait longer when the broker is slow.
+        let other = Connection::open(&env, cluster.address(1), &options()).await.unwrap();
+        assert_eq!(fetch(&other, 0, 1, 0).await.error_code, 0);
         cluster.delete_topic();
         assert_eq!(parked.await.unwrap().responses[0].partitions[0].error_code, 6, "the partition went under the fetch");
         assert_eq!(fetch(&connection, 0, 0, 0).await.error_code, 100);
