@@ -125,11 +125,11 @@ fn a_closing_terminal_stops_the_broker_unless_nohup() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let listen = format!("127.0.0.1:{}", free_ports(1));
     let hang_up = |program: &Program| {
-        let pid = program.child.id().to_string();
-        assert!(std::process::Command::new("kill").args(["-HUP", &pid]).status().expect("a shell").success());
+        let kill = format!("kill -HUP {}", program.child.id());
+        assert!(std::process::Command::new("sh").args(["-c", &kill]).status().expect("a shell").success());
     };
-    // The process that runs the tests may ignore the signal.
-    let afresh = r#"exec env --default-signal=HUP "$0" "$@""#;
+    // The process that runs the tests may ignore the signal. Only GNU `env` can restore the default action.
+    let afresh = r#"env --default-signal=HUP true 2>/dev/null && exec env --default-signal=HUP "$0" "$@""#;
     let mut program = Program::start_after(afresh, dir.path(), &["--listen", &listen]);
     program.until_ready();
     hang_up(&program);

@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use crate::cli::support::Workdir;
+use crate::cli::support::{Workdir, require};
 use crate::cli::text;
 
 /// Runs the tasks that the file `tasks` lists, or refuses the job if there are none.
@@ -64,6 +64,7 @@ fn script(workdir: &Workdir, command: &str, code: i32, words: &str) {
 #[test]
 #[cfg(target_os = "linux")]
 fn slurm_never_passes_on_the_results_of_an_earlier_job() {
+    require("bash", "Bash 4.4 or later");
     let workdir = workdir_with("sbatch", SBATCH);
     let sweep = "sweep-slurm 2 night echo --seeds 2";
     workdir.write("tasks", "1 2");
@@ -76,8 +77,8 @@ fn slurm_never_passes_on_the_results_of_an_earlier_job() {
 }
 
 #[test]
-#[ignore = "needs Python; .ci/run runs it"]
 fn kubernetes_ends_at_a_failed_job_and_with_the_code_of_the_merge() {
+    require("python3", "Python 3");
     let workdir = workdir_with("kubectl", KUBECTL);
     let sweep = "sweep-kubernetes --image image --claim volume --run night -- echo --seeds 2";
     workdir.write("night", "Failed");
@@ -93,6 +94,7 @@ fn kubernetes_ends_at_a_failed_job_and_with_the_code_of_the_merge() {
 #[test]
 #[cfg(target_os = "linux")]
 fn slurm_shares_a_load_among_its_tasks() {
+    require("bash", "Bash 4.4 or later");
     let workdir = workdir_with("sbatch", SBATCH);
     add_program(&workdir, "srun", SRUN);
     let (_broker, on) = super::targets::foreign(&workdir);

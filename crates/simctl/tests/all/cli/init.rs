@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::support::{Workdir, words};
-use super::targets::{GROUP, Process, foreign, scenario, wait_until};
+use super::support::{Workdir, wait_until, words};
+use super::targets::{GROUP, Process, foreign, scenario};
 
 /// The folders of the broker's partitions.
 fn logs(workdir: &Workdir) -> BTreeSet<String> {

@@ -429,7 +429,6 @@ fn help_teaches_by_examples() {
 
 #[test]
 #[cfg(unix)]
-#[expect(clippy::disallowed_methods, reason = "waits for another process")]
 fn an_interrupted_sweep_exits_with_130() {
     for signal in ["-INT", "-TERM"] {
         let out = tempfile::tempdir().unwrap();
@@ -437,11 +436,8 @@ fn an_interrupted_sweep_exits_with_130() {
         command.current_dir(repository()).args(["run", "scenarios/echo.toml", "--seed", "1..100000", "--out"]);
         command.arg(out.path()).stdout(std::process::Stdio::piped()).stderr(std::process::Stdio::piped());
         let child = command.spawn().expect("the program was built");
-        while !out.path().join("echo").exists() {
-            std::thread::sleep(std::time::Duration::from_millis(5));
-        }
-        let kill = Command::new("kill").args([signal, &child.id().to_string()]).status().expect("kill is there");
-        assert!(kill.success());
+        support::wait_until(|| out.path().join("echo").exists());
+        support::send_signal(&child, signal);
         let output = child.wait_with_output().unwrap();
         assert_eq!(output.status.code(), Some(130), "{signal}");
         let stdout = text(&output.stdout);

@@ -1,8 +1,10 @@
-//! An empty folder in which a test runs the program.
+//! An empty folder in which a test runs the program, and helpers for other processes.
 
-#![expect(clippy::disallowed_methods, reason = "tests read and write the program's files")]
+#![expect(clippy::disallowed_methods, reason = "tests read and write the program's files, and wait for processes")]
 
 use std::path::PathBuf;
+use std::process::{Child, Command};
+use std::time::Duration;
 
 use crate::cli::{elsewhere, text};
 
@@ -50,4 +52,28 @@ pub fn folder(printed: &str) -> &str {
 /// A text with one blank between its words.
 pub fn words(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Fails the test unless `program` is on the `PATH`. `package` is what the reader should install.
+#[track_caller]
+pub fn require(program: &str, package: &str) {
+    let lookup = Command::new("sh").args(["-c", &format!("command -v {program}")]).output().expect("a shell");
+    assert!(lookup.status.success(), "this test needs `{program}` on the PATH: install {package}");
+}
+
+/// Sends a signal, such as `-TERM`. Uses the shell's built-in command, because minimal systems have no `kill` program.
+pub fn send_signal(child: &Child, signal: &str) {
+    let kill = format!("kill {signal} {}", child.id());
+    assert!(Command::new("sh").args(["-c", &kill]).status().expect("a shell").success(), "{kill}");
+}
+
+/// Polls a condition. The limit of five minutes only keeps a broken test from blocking all others.
+#[track_caller]
+#[expect(clippy::disallowed_types, reason = "waits in real time")]
+pub fn wait_until(holds: impl Fn() -> bool) {
+    let start = std::time::Instant::now();
+    while !holds() {
+        assert!(start.elapsed() < Duration::from_secs(300), "the condition was not met within five minutes");
+        std::thread::sleep(Duration::from_millis(20));
+    }
 }

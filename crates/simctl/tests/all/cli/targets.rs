@@ -2,10 +2,9 @@
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "these tests use real processes")]
 
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use super::ports::free_ports;
-use super::support::{Workdir, words};
+use super::support::{Workdir, send_signal, wait_until, words};
 
 pub(super) fn scenario(brokers: u32, more: &str) -> String {
     format!(
@@ -38,7 +37,7 @@ impl Process {
     }
 
     pub fn signal(&self, name: &str) {
-        assert!(Command::new("kill").args([name, &self.0.id().to_string()]).status().unwrap().success());
+        send_signal(&self.0, name);
     }
 }
 
@@ -46,17 +45,6 @@ impl Drop for Process {
     fn drop(&mut self) {
         drop(self.0.kill().and_then(|()| self.0.wait()));
     }
-}
-
-/// The bound of five minutes only keeps a broken test from stopping all others.
-pub(super) fn wait_until(holds: impl Fn() -> bool) {
-    for _ in 0..15_000 {
-        if holds() {
-            return;
-        }
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    panic!("what the test waits for has not happened");
 }
 
 /// A broker, and the option that names it.

@@ -3,8 +3,8 @@
 
 use std::io::{Read, Write};
 
-use super::support::Workdir;
-use super::targets::{GROUP, Process, SHORT, foreign, foreign_with, scenario, wait_until};
+use super::support::{Workdir, wait_until};
+use super::targets::{GROUP, Process, SHORT, foreign, foreign_with, scenario};
 
 /// Starts a watch, and waits until records are acknowledged and checked.
 fn watch(workdir: &Workdir, on: &str) -> Process {

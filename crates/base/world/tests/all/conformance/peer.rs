@@ -149,7 +149,7 @@ impl Peer {
     fn signal(&self, signal: &str) {
         if let Kind::Os { child, .. } = &self.kind {
             let id = child.lock().expect("one thread").id().to_string();
-            let status = Command::new("kill").args([signal, &id]).status().expect("kill(1)");
+            let status = Command::new("sh").args(["-c", &format!("kill {signal} {id}")]).status().expect("a shell");
             assert!(status.success(), "kill {signal} {id}");
         }
     }

@@ -1,10 +1,9 @@
 //! Commands that cannot run, and programs that misbehave.
 
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use super::workdir;
-use crate::cli::support::{Workdir, folder};
+use crate::cli::support::{Workdir, folder, require, send_signal, wait_until};
 
 /// A folder whose scenario does not end while a test waits.
 fn endless(program: &str) -> Workdir {
@@ -91,22 +90,13 @@ fn what_no_api_allows_is_named() {
     }
 }
 
-/// Waits until this is so, for a minute at most.
-#[track_caller]
-fn until(is_so: impl Fn() -> bool) {
-    let has_come = (0..1_200).any(|_| {
-        std::thread::sleep(Duration::from_millis(50));
-        is_so()
-    });
-    assert!(has_come);
-}
-
 #[test]
 #[cfg(target_os = "linux")]
 fn no_process_outlives_simctl() {
     const FAMILY: &str = "setsid sh -c 'sleep 600 & echo $! >>pids; echo $$ >>pids; wait' &
         (sleep 600 & echo $! >>pids)
         echo $$ >>pids; exec python3 client.py write";
+    require("setsid", "util-linux");
     // Without `--jobs` a busy machine starts no second run.
     let two_runs = &["--seeds=2", "--jobs=2"][..];
     for (signal, options, count) in [("-KILL", &[][..], 4), ("-KILL", two_runs, 8), ("-INT", &[], 4)] {
@@ -115,10 +105,10 @@ fn no_process_outlives_simctl() {
         let mut simctl = Command::new(env!("CARGO_BIN_EXE_simctl"));
         simctl.current_dir(workdir.path("")).args(["test", "s.toml"]).args(options).args(["--", "sh", "-c", FAMILY]);
         let mut simctl = simctl.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        until(|| workdir.read("pids").lines().count() == count);
-        assert!(Command::new("sh").args(["-c", &format!("kill {signal} {}", simctl.id())]).status().unwrap().success());
+        wait_until(|| workdir.read("pids").lines().count() == count);
+        send_signal(&simctl, signal);
         let code = simctl.wait().unwrap().code();
-        until(|| workdir.read("pids").lines().all(|pid| !std::path::Path::new("/proc").join(pid).exists()));
+        wait_until(|| workdir.read("pids").lines().all(|pid| !std::path::Path::new("/proc").join(pid).exists()));
         if signal == "-INT" {
             assert_eq!(code, Some(130));
             assert!(workdir.read("results/runs/latest/summary.txt").contains("interrupted"));

@@ -1,18 +1,19 @@
 //! `simctl test` with real processes: verdicts, journals, many runs and shrinking.
 
-#![expect(clippy::disallowed_methods, reason = "tests read and write the program's files, and wait for processes")]
+#![expect(clippy::disallowed_methods, reason = "tests read and write the program's files")]
 
 mod bad_input;
 
 use std::collections::BTreeSet;
 
-use crate::cli::support::{Workdir, folder};
+use crate::cli::support::{Workdir, folder, require};
 use crate::cli::{elsewhere, text};
 
 const LOST: &str = r#"{ at = "0s", lost_message = "Produce answers b1 -> app-1" }"#;
 
 /// A folder with `client.py`, and with `s.toml`: one broker, these keys of `[program.app]`, and these faults.
 fn workdir(program: &str, faults: &str) -> Workdir {
+    require("python3", "Python 3");
     let workdir = Workdir::new();
     workdir.write("client.py", include_str!("client.py"));
     let scenario = format!(
