@@ -45,9 +45,14 @@ fn holds(scenario: &str, seed: &str) {
 
 /// Like [`finds`], in a scenario that is changed and has no objectives. `breach` is a check with its claim.
 fn finds_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
-    let [right, wrong] =
-        [None, Some(plant)].map(|plant| run_with(scenario, "1", plant, &[sets, &["expect.slo=[]"]].concat()));
+    let right = run_with(scenario, "1", None, &[sets, &["expect.slo=[]"]].concat());
     assert_eq!(right.status.code(), Some(0), "{scenario}: {}", String::from_utf8_lossy(&right.stdout));
+    breaks_with(plant, scenario, sets, breach);
+}
+
+/// Like [`finds_with`], without the run that has no bug.
+fn breaks_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
+    let wrong = run_with(scenario, "1", Some(plant), &[sets, &["expect.slo=[]"]].concat());
     assert!(broken(&wrong).iter().any(|line| line == breach), "{scenario} with {plant} breaks {:?}", broken(&wrong));
 }
 
@@ -57,7 +62,7 @@ fn wrong_epochs_in_the_state_of_share_groups_are_found() {
     let breach = "share-replay — the stored leader epoch changed without a read that raises it";
     finds_with("share_write_sets_epoch", "queue", &sets, breach);
     let breach = "share-start — an altered start offset was not stored with a new state epoch";
-    finds_with("share_reset_same_epoch", "queue", &sets, breach);
+    breaks_with("share_reset_same_epoch", "queue", &sets, breach);
 }
 
 #[test]

@@ -17,6 +17,13 @@ expect = {}
     workdir
 }
 
+/// The same scenario at a fifth of the rate. `whatif` runs every case twice, and its cost grows with the record count.
+fn low_rate_workdir() -> Workdir {
+    let workdir = workdir();
+    workdir.write("small.toml", &workdir.read("small.toml").replace("100/s", "20/s"));
+    workdir
+}
+
 /// The cells of a figure in the table of all cases or scenarios.
 fn row(workdir: &Workdir, printed: &str, case: &str, figure: &str) -> Vec<String> {
     let table = workdir.read(&format!("{}/all.figures.csv", folder(printed)));
@@ -152,7 +159,7 @@ fn pauses_of_nodes_make_a_tail_and_errors_make_a_range() {
 
 #[test]
 fn whatif_has_kafkas_conduct_unless_one_is_named() {
-    let workdir = workdir();
+    let workdir = low_rate_workdir();
     let ask = |file: &str| {
         words(&workdir.run(&format!("whatif {file} --set broker.session.timeout.ms=3000 --seeds 1"), 0, ""))
     };
@@ -181,8 +188,11 @@ fn sweeps_and_their_comparison_say_whose_conduct_they_have() {
 
 #[test]
 fn whatif_shows_what_a_setting_loses() {
-    let printed =
-        workdir().run("whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1", 0, "");
+    let printed = low_rate_workdir().run(
+        "whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1",
+        0,
+        "",
+    );
     let loss = "records are lost in \"last in-sync replica loses power\": none before the change and ";
     assert!(words(&printed).contains(loss), "{printed}");
     assert!(words(&printed).contains("records are lost on both sides in \"power cut\""), "{printed}");
@@ -190,12 +200,16 @@ fn whatif_shows_what_a_setting_loses() {
 
 #[test]
 fn whatif_says_if_no_case_made_a_setting_act() {
-    workdir().run("whatif small.toml --set log.retention.hours=100 --seeds 1", 0, "No case made this setting act");
+    low_rate_workdir().run(
+        "whatif small.toml --set log.retention.hours=100 --seeds 1",
+        0,
+        "No case made this setting act",
+    );
 }
 
 #[test]
 fn whatif_shows_how_long_a_stuck_follower_stops_writes() {
-    let workdir = workdir();
+    let workdir = low_rate_workdir();
     let printed = workdir.run("whatif small.toml --set replica.lag.time.max.ms=6000 --seeds 1", 0, "");
     let outage = row(&workdir, &printed, "stuck follower", "outage");
     let [before, after] = [0, 1].map(|side| outage[side].parse::<f64>().unwrap() / 1e6);
@@ -205,7 +219,7 @@ fn whatif_shows_how_long_a_stuck_follower_stops_writes() {
 
 #[test]
 fn whatif_shows_both_sides_of_unclean_elections_with_two_replicas_in_sync() {
-    let workdir = workdir();
+    let workdir = low_rate_workdir();
     let printed = workdir.run("whatif small.toml --set unclean.leader.election.enable=true --seeds 1", 0, "");
     let [lost, outage] = ["lost", "outage"].map(|figure| row(&workdir, &printed, "unclean election possible", figure));
     assert_eq!([&lost[0], &lost[VERDICT], &outage[VERDICT]], ["0", "WORSE", "better"], "{printed}");

@@ -6,11 +6,11 @@ fn workdir() -> Workdir {
     let workdir = Workdir::new();
     let text = r#"schema = 2
 name = "clicks"
-about = "A dashboard reads 1,200 records a second."
+about = "A dashboard reads 240 records a second."
 cluster = { brokers = 3, timers = "fast" }
 topics.clicks = { partitions = 6, replicas = 3 }
-load.web = { produce = "clicks", rate = "1200/s", record = "100B", partitioner = "round-robin" }
-load.dashboard = { consume = "clicks", group = "dash", process = "2ms" }
+load.web = { produce = "clicks", rate = "240/s", record = "100B", partitioner = "round-robin" }
+load.dashboard = { consume = "clicks", group = "dash", process = "10ms" }
 timeline.phases = [{ name = "warmup", for = "3s", measure = false }, { name = "steady", for = "4s" }]
 expect.slo = ["e2e.p99 <= 500ms"]
 "#;
@@ -30,7 +30,7 @@ expect.slo = ["lag <= 1000"]
 }
 
 #[test]
-fn three_consumers_take_1200_records_a_second_at_2_ms_each() {
+fn three_consumers_take_240_records_a_second_at_10_ms_each() {
     let workdir = workdir();
     let printed = workdir.run("size clicks.toml --seeds 2", 0, "\n3 CONSUMERS\n");
     for claim in [
@@ -68,8 +68,8 @@ fn partitions_are_sized_for_the_consumers_that_there_are() {
 
 #[test]
 fn a_broker_that_is_down_takes_one_more() {
-    // A broker checks 1,000 records a second as their leader, so 1,200 need two brokers that are up.
-    let command = "size clicks.toml --of brokers --seeds 1 --set hardware.cpu.check=1ms/record \
+    // A broker checks 200 records a second as their leader, so 240 need two brokers that are up.
+    let command = "size clicks.toml --of brokers --seeds 1 --set hardware.cpu.check=5ms/record \
                    --set hardware.cpu.cores=1 --set topics.clicks.replicas=2 --set cluster.controllers=1 \
                    --set load.dashboard.process=10us";
     let printed = words(&workdir().run(&format!("{command} --broker-down"), 0, "\n3 BROKERS\n"));
