@@ -439,6 +439,7 @@ pub const PROBES: &[Probe] = &[
         "a protocol fuzzer joined a generation that may have begun with its earlier JoinGroup",
     ),
     probe("superseded_broker_restarted", "a broker stopped after its duplicate had ended, and was restarted"),
+    probe("full_group_refused_former_member", "a full consumer group rejected the heartbeat of a former member"),
 ];
 
 static COUNTERS: LazyLock<[Counter; PROBES.len()]> =

@@ -64,13 +64,10 @@ impl Plan {
         }
     }
 
-    /// Runs each seed that the head names, or the own one if it names none. Returns what is not as it should be.
+    /// Runs each seed that the head names. Returns what is not as it should be.
     fn flaws(&self) -> Vec<String> {
         let claims = self.claims();
-        let mut seeds: BTreeSet<u64> = claims.iter().map(|claim| claim.seed).collect();
-        if seeds.is_empty() {
-            seeds.insert(self.seed);
-        }
+        let seeds: BTreeSet<u64> = claims.iter().map(|claim| claim.seed).collect();
         let path = self.path.display();
         let mut flaws = Vec::new();
         for seed in seeds {
@@ -126,6 +123,14 @@ fn every_kept_plan_passes_and_shows_what_it_is_kept_for() {
     });
     let flaws = flaws.into_inner().unwrap();
     assert!(flaws.is_empty(), "{}", flaws.join("\n"));
+}
+
+/// A change of the broker changes traces. A plan that only has to pass can then miss its bug unnoticed.
+#[test]
+fn every_plan_has_an_assertion() {
+    for plan in plans("tests/plans") {
+        assert!(!plan.claims().is_empty(), "{} needs `# reaches:`, `# uses:` or `# finds:`", plan.path.display());
+    }
 }
 
 #[test]

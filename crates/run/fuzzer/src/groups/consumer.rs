@@ -19,7 +19,11 @@ pub const PAUSES: i32 = -2;
 
 /// A group that is full says so to whoever is no member, before it looks at the epoch.
 fn meaning(code: ErrorCode, epoch: i32) -> ErrorCode {
-    if code == ErrorCode::GroupMaxSizeReached && epoch > 0 { ErrorCode::UnknownMemberId } else { code }
+    if code == ErrorCode::GroupMaxSizeReached && epoch > 0 {
+        instrument::sometimes!("full_group_refused_former_member");
+        return ErrorCode::UnknownMemberId;
+    }
+    code
 }
 
 impl Member {
