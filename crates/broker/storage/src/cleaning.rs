@@ -147,7 +147,7 @@ struct Output {
 
 enum Stage {
     /// The keys of the dirty part are being noted.
-    Indexing(Indexing),
+    Indexing(Box<Indexing>),
     /// Segments are being written.
     Filtering(Box<Filter>),
 }
@@ -190,7 +190,7 @@ impl Cleaning {
             reading: first.unwrap_or(plan.sources.len())..plan.sources.len(),
             plan,
             how,
-            stage: Some(Stage::Indexing(indexing)),
+            stage: Some(Stage::Indexing(Box::new(indexing))),
             scan: None,
             read_end: Offset::NONE,
             read_epoch: LeaderEpoch::NONE,
@@ -221,7 +221,7 @@ impl Cleaning {
                         }
                     };
                     if !fits {
-                        self.begin_filtering(indexing);
+                        self.begin_filtering(*indexing);
                         return Ok(CleaningStep::Worked(self.bytes_read - (slice - self.how.slice_bytes)));
                     }
                 }

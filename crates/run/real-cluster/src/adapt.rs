@@ -178,7 +178,6 @@ fn names_voters(plan: &Scenario) -> bool {
 #[cfg(test)]
 mod tests {
 
-    use collections::SortedMap;
     use protocol::NodeId;
     use scenario::timers;
 
@@ -199,7 +198,7 @@ expect = {}"#;
             cluster_id: String::new(),
             nodes: vec![Node::new("b1".to_owned(), NodeId(1), None)],
             voters: Vec::new(),
-            racks: SortedMap::new(),
+            racks: BTreeMap::new(),
             properties,
             topics: Vec::new(),
             versions: transport::ApiRanges::stable(),

@@ -401,7 +401,7 @@ mod tests {
     #[test]
     fn the_log_cannot_name_a_voter_without_directory() {
         let voters = [1, 2].map(|id| Voter { id: NodeId(id), address: Address::new("c", 9093) }).to_vec();
-        let directories = SortedMap::from([(NodeId(1), Uuid::from_halves(7, 1)), (NodeId(2), Uuid::ZERO)]);
+        let directories = BTreeMap::from([(NodeId(1), Uuid::from_halves(7, 1)), (NodeId(2), Uuid::ZERO)]);
         assert_eq!(Voters::InFiles(voters).named(&directories, "CONTROLLER"), Err(NodeId(2)));
     }
 }

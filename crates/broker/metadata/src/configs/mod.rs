@@ -382,12 +382,13 @@ pub fn effective<'a>(key: &str, own: &'a Configs, inherited: Inherited<'a>) -> O
 
 #[cfg(test)]
 mod tests {
+
     use collections::SortedMap;
 
     use super::*;
 
     fn judge(name: &str, value: &str) -> Result<Configs, ConfigProblem> {
-        let inherited = Inherited { broker: None, cluster: None, file: &SortedMap::new() };
+        let inherited = Inherited { broker: None, cluster: None, file: &BTreeMap::new() };
         check(&[(Str::from(name), Some(Str::from(value)))], inherited)
     }
 
@@ -457,9 +458,9 @@ mod tests {
 
     #[test]
     fn effective_values_are_checked_together() {
-        let lag = SortedMap::from([(Str::from("log.cleaner.min.compaction.lag.ms"), Str::from("500"))]);
+        let lag = BTreeMap::from([(Str::from("log.cleaner.min.compaction.lag.ms"), Str::from("500"))]);
         let set = [(Str::from("max.compaction.lag.ms"), Some(Str::from("100")))];
-        let nothing = SortedMap::new();
+        let nothing = BTreeMap::new();
         let none = Inherited { broker: None, cluster: None, file: &nothing };
         for inherited in [Inherited { file: &lag, ..none }, Inherited { cluster: Some(&lag), ..none }] {
             assert!(matches!(check(&set, inherited), Err(ConfigProblem::Conflict { .. })));

@@ -1,6 +1,7 @@
 //! Both checkers find each breach, and accept what Kafka allows.
 
-use collections::SortedMap;
+use std::collections::BTreeMap;
+
 use history::{PartitionRead, SendOutcome, Value};
 use protocol::batch::ControlRecord;
 use protocol::messages::EndTxnMarker;
@@ -139,7 +140,7 @@ fn copy(memory: &mut Memory) {
 }
 
 fn empty_disk(node: i32) -> HostDisk {
-    HostDisk { host: format!("b{node}").into(), node: NodeId(node), files: SortedMap::new(), damage: Vec::new() }
+    HostDisk { host: format!("b{node}").into(), node: NodeId(node), files: BTreeMap::new(), damage: Vec::new() }
 }
 
 #[test]

@@ -157,6 +157,8 @@ fn taken_by(election: &DoubtfulElection, run: &Run<'_>, partition: &TopicPartiti
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use history::sample::{self, orders};
     use protocol::Uuid;
     use report::gauges::PartitionState;
@@ -181,7 +183,7 @@ expect = {}"#;
         let mut settings = Settings::default();
         let values = shown.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
         settings.shown.insert("orders".to_owned(), values.collect());
-        settings.note_unknown(&plan, &SortedMap::from([("log.retention.bytes".to_owned(), "-1".to_owned())]));
+        settings.note_unknown(&plan, &BTreeMap::from([("log.retention.bytes".to_owned(), "-1".to_owned())]));
         let mut view = ClusterView::default();
         for (epoch, isr) in (0..).zip(isrs) {
             let state = PartitionState {

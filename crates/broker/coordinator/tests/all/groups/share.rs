@@ -1,8 +1,8 @@
 //! Share groups. The tests end the jobs that a broker would carry out.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use collections::SortedMap;
 use coordinator::share_groups::{Answer, Failures, Job, Operation, Partitions, Request, Response, Work, assign};
 use coordinator::{AnyEffect, AnyInput, AnyResponse, Caller, Config, Event, Token};
 use proptest::prelude::*;
@@ -115,7 +115,7 @@ fn offsets_change_in_an_empty_group_one_job_at_a_time() {
     let alter = || Operation::AlterOffsets([(partition(0), 7), (partition(9), 7)].into());
     for state_epoch in [2, 3] {
         let job = ask(host, alter()).job.unwrap();
-        assert_eq!(job.parts, BTreeMap::from([(partition(0), Work::Initialize { state_epoch, start_offset: 7 })]));
+        assert_eq!(job.parts, SortedMap::from([(partition(0), Work::Initialize { state_epoch, start_offset: 7 })]));
         assert_eq!(error(ask(host, Operation::Delete)), ErrorCode::CoordinatorLoadInProgress);
         end(host, &job);
     }
@@ -153,6 +153,7 @@ proptest! {
         previous in prop::collection::vec(prop::collection::btree_set((0..12).prop_map(partition), 0..6), 1..16),
     ) {
         let partitions: Partitions = (0..count).map(partition).collect();
+        let previous = Vec::from_iter(previous.into_iter().map(Partitions::from_iter));
         let assigned = assign(&partitions, &Vec::from_iter(&previous));
         let sharing = previous.len().div_ceil(partitions.len());
         for id in &partitions {

@@ -1,6 +1,6 @@
 //! Deletion of records, the preferred replica of a consumer, and the view of a follower for debugging.
 
-use collections::SortedMap;
+use std::collections::BTreeMap;
 
 use super::*;
 
@@ -66,7 +66,7 @@ fn deletions_wait_for_a_fenced_broker_only_while_it_is_in_sync() {
         story.delete(7, None);
         story.fetch_from(2, 4);
         let fenced = BrokerState { fenced: true, ..broker(3) };
-        let brokers = SortedMap::from([(NodeId(1), broker(1)), (NodeId(2), broker(2)), (NodeId(3), fenced)]);
+        let brokers = BTreeMap::from([(NodeId(1), broker(1)), (NodeId(2), broker(2)), (NodeId(3), fenced)]);
         story.step(Event::Brokers(Arc::new(brokers)));
         assert_eq!(story.took(), []);
         assert_eq!(story.metadata(leader, leader_epoch, 9, &isr).took(), [fired(7, end)]);

@@ -5,7 +5,6 @@ mod outdated;
 mod refusals;
 mod stable;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! C-EPOCH finds each breach, and reports no sound log.
 
-use collections::SortedMap;
+use std::collections::BTreeMap;
 
 use super::*;
 use crate::disk::producers::Producers;
@@ -150,7 +150,7 @@ const BATCHES: [(i64, i32); 4] = [(0, 1), (5, 1), (10, 3), (15, 4)];
 
 /// The verdict on a file with this recovery point, before a start or at the end.
 fn file(text: &str, point: i64, at_end: bool) -> Option<String> {
-    let mut files = SortedMap::new();
+    let mut files = BTreeMap::new();
     files.insert("orders-0/leader-epoch-checkpoint".to_owned(), Chunks::from(text.as_bytes().to_vec()));
     let points = format!("0\n2\nother-topic 0 99\norders 0 {point}\n");
     files.insert("recovery-point-offset-checkpoint".to_owned(), Chunks::from(points.into_bytes()));
