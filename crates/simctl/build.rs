@@ -76,8 +76,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         println!("cargo:rerun-if-changed={log}");
     }
 
-    // The other profiles have other functions, or a profile of their own.
-    if profile == "release" && std::env::var("CARGO_CFG_TARGET_OS")? == "linux" {
+    // Other optimization levels have other functions, and the guided build orders its code by its own training.
+    if std::env::var("OPT_LEVEL")? == "2" && profile != "guided" && std::env::var("CARGO_CFG_TARGET_OS")? == "linux" {
         let script = out.join("hot-functions.ld");
         std::fs::write(&script, linker_script(include_str!("hot-functions.txt")))?;
         if is_taken_by_linker(&script, &out)? {

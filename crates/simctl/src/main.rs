@@ -4,11 +4,11 @@ mod allocator;
 
 use std::process::ExitCode;
 
+use wavetank_simctl::{COMMIT, PROFILE, SCENARIOS};
+
 #[global_allocator]
 static ALLOCATOR: allocator::MiMalloc = allocator::MiMalloc;
 
-const SCENARIOS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/shipped.rs"));
-
 fn main() -> ExitCode {
-    cli::main(env!("WAVETANK_COMMIT"), env!("WAVETANK_PROFILE"), SCENARIOS)
+    cli::main(COMMIT, PROFILE, SCENARIOS)
 }

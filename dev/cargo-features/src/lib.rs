@@ -1,5 +1,5 @@
-//! A dev-dependency of every crate, without code: its manifest asks for each feature that any crate's tests need.
+//! A crate without code, whose manifest fixes the features of shared libraries.
 //!
-//! Cargo gives a library the features that the chosen packages ask for. Without this crate, `cargo test -p NAME` and
-//! `cargo test --workspace` would each build their own copy of everything. Programs do not depend on it, so a released
-//! broker has no planted bugs.
+//! Cargo gives a library the features that the selected packages ask for. simctl and the tests of every crate depend on
+//! this crate, so tests run with the features of the shipped program, and `cargo test -p NAME`, `cargo test` and
+//! `cargo test --workspace` share one build. `wavetank-broker` does not depend on it, and so has no injected bugs.
