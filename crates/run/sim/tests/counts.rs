@@ -16,7 +16,7 @@ const REQUEST: Counts = Counts { allocations: 137.5, polls: 30.8, events: 13.1, 
 const RECORD: Counts = Counts { allocations: 2.87, polls: 1.32, events: 1.13, peak_bytes: 1_136.0 };
 
 /// The mean of [`PLANS`].
-const SEED: Counts = Counts { allocations: 521_400.0, polls: 50_300.0, events: 31_660.0, peak_bytes: 9_819_000.0 };
+const SEED: Counts = Counts { allocations: 549_900.0, polls: 51_000.0, events: 32_120.0, peak_bytes: 9_680_000.0 };
 
 /// Plans that `swarm` has drawn, with their seeds. Unlike its seeds, they stay when it changes.
 const PLANS: [(u64, &str); 5] = [
