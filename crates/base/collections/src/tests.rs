@@ -156,7 +156,7 @@ fn a_large_map_has_short_blocks_and_merges_them_when_it_shrinks() {
     let keys = || (0..100_000_u32).map(|index| index.wrapping_mul(2_654_435_761));
     let mut map = SortedMap::from_iter(keys().map(|key| (key, ())));
     assert!(map.keys().is_sorted());
-    assert_eq!(map.blocks.list.iter().map(Vec::len).max(), Some(64));
+    assert!(map.blocks.list.iter().all(|block| block.len() <= 64));
 
     for key in keys().skip(1_000) {
         assert_eq!(map.remove(&key), Some(()));

@@ -51,7 +51,7 @@ fn a_wrong_command_line_is_refused_without_its_secrets() {
     for words in
         ["ssl.key.password=tulip", "--set ssl.key.password tulip", "--set a.secret = tulip", "--log-format pwd=tulip"]
     {
-        let output = Command::new(env!("CARGO_BIN_EXE_wavetank-broker")).args(words.split(' ')).output().unwrap();
+        let output = Command::new(crate::common::broker_program()).args(words.split(' ')).output().unwrap();
         let reported = String::from_utf8_lossy(&output.stderr);
         assert!(
             output.status.code() == Some(2) && reported.contains("[hidden]") && !reported.contains("tulip"),

@@ -22,13 +22,13 @@ pub struct Program {
 
 impl Program {
     pub fn start(dir: &Path, arguments: &[&str]) -> Self {
-        Self::run(Command::new(env!("CARGO_BIN_EXE_wavetank-broker")), dir, arguments)
+        Self::run(Command::new(broker_program()), dir, arguments)
     }
 
     /// Starts the program in a shell, after the commands `first`.
     pub fn start_after(first: &str, dir: &Path, arguments: &[&str]) -> Self {
         let mut shell = Command::new("sh");
-        shell.args(["-c", &format!("{first}; exec \"$0\" \"$@\""), env!("CARGO_BIN_EXE_wavetank-broker")]);
+        shell.args(["-c", &format!("{first}; exec \"$0\" \"$@\"")]).arg(broker_program());
         Self::run(shell, dir, arguments)
     }
 
@@ -95,4 +95,10 @@ pub async fn create(env: &Env, server: &Address, topic: NewTopic) {
     let made = admin.create_topics(&[topic]).await;
     assert!(made.values().all(Result::is_ok), "{made:?}");
     admin.wait_for_leaders(&[name]).await.expect("leaders");
+}
+
+/// Cargo's variable for this path has a hyphen in its name, so the shell that runs `.cargo/rustc-wrapper` may drop it.
+pub fn broker_program() -> std::path::PathBuf {
+    let test = std::env::current_exe().expect("the test has a path");
+    test.parent().expect("the test is in `deps`").with_file_name("wavetank-broker")
 }

@@ -344,11 +344,15 @@ impl Cluster {
     /// The image of a broker that has read everything that is committed.
     fn image(&self) -> Image {
         let mut image = Image::new();
-        for offset in 0..self.high_watermark.0 {
-            image = match &self.log[offset as usize] {
-                Some(record) => image.apply(Offset(offset), LeaderEpoch(0), std::slice::from_ref(record)).0,
-                None => image.advance(Offset(offset), LeaderEpoch(0)),
+        let mut base = 0;
+        for &end in self.ends.iter().filter(|end| **end as i64 <= self.high_watermark.0) {
+            let records = Vec::from_iter(self.log[base..end].iter().flatten().cloned());
+            image = if records.is_empty() {
+                image.advance(Offset(base as i64), LeaderEpoch(0))
+            } else {
+                image.apply(Offset(base as i64), LeaderEpoch(0), &records).0
             };
+            base = end;
         }
         image
     }

@@ -182,11 +182,11 @@ impl RawDisk for MemDisk {
 /// The bytes that a stream would send.
 pub fn sent(records: Chunks) -> Vec<u8> {
     let (pieces, files) = records.into_runs();
-    let mut bytes: Vec<u8> = pieces.into_iter().flatten().collect();
+    let mut bytes = Vec::from_iter(pieces).concat();
     for (part, pieces) in files {
         let file = part.file.downcast::<Vec<u8>>().expect("a part that this disk gave");
         bytes.extend_from_slice(&file[part.at as usize..][..part.len]);
-        bytes.extend(pieces.into_iter().flatten());
+        bytes.extend(Vec::from_iter(pieces).concat());
     }
     bytes
 }

@@ -409,8 +409,9 @@ impl Model {
             let end = pair[1].min(point);
             let expected: Vec<u8> = (self.batches.iter())
                 .filter(|batch| batch.base >= pair[0] && batch.last < end)
-                .flat_map(|batch| batch.bytes.iter().copied())
-                .collect();
+                .map(|batch| &batch.bytes[..])
+                .collect::<Vec<_>>()
+                .concat();
             assert!(durable.starts_with(&expected), "{path} is not durable below {end}, the recovery point is {point}");
         }
     }

@@ -150,7 +150,7 @@ impl Model {
         assert_eq!(log.recovery_point().0, end);
         assert_eq!(log.log_start_offset().0, first, "no checkpoint names another start");
         let bytes = self.driver.read_all(random, Offset(first), 500);
-        assert_eq!(bytes, seen.iter().flat_map(|batch| batch.bytes.iter().copied()).collect::<Vec<_>>());
+        assert_eq!(bytes, seen.iter().map(|batch| &batch.bytes[..]).collect::<Vec<_>>().concat());
 
         if begun_anew {
             self.forgotten.clear();
