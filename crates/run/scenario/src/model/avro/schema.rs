@@ -47,6 +47,8 @@ pub(crate) enum SchemaError {
     Attribute { key: &'static str, object: String },
     #[error("unknown type `{0}`")]
     UnknownType(String),
+    #[error("`{0}` needs an object of its own: write \"type\": {{\"type\": \"{0}\", ...}}")]
+    BareComplexType(String),
     #[error("type `{0}` is defined twice")]
     DuplicateType(String),
 }
@@ -58,7 +60,12 @@ impl Schema {
 
         for name in parser.references {
             if !parser.named.contains_key(&name) {
-                return Err(SchemaError::UnknownType(name));
+                return Err(match name.rsplit('.').next() {
+                    Some(kind @ ("array" | "enum" | "fixed" | "map" | "record")) => {
+                        SchemaError::BareComplexType(kind.to_owned())
+                    }
+                    _ => SchemaError::UnknownType(name),
+                });
             }
         }
         Ok(Self { root, named: parser.named })

@@ -78,6 +78,7 @@ fn invalid_schemas_are_rejected() {
     let fixed = json!({"type": "fixed", "name": "a.F", "size": 1});
 
     assert_eq!(error(json!([fixed, "F"])), "unknown type `F`");
+    assert!(error(json!([fixed, "array"])).starts_with("`array` needs an object of its own"));
     assert_eq!(error(json!([fixed, fixed])), "type `a.F` is defined twice");
     assert_eq!(error(json!({"type": "array"})), r#"`items` is missing or invalid in {"type":"array"}"#);
 }
