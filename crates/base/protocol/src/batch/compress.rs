@@ -1,8 +1,8 @@
-//! The four codecs as streams over a rope, all in pure Rust.
+//! The four codecs as streams over a rope.
 //!
 //! The compressed forms that are written are those of Kafka's Java clients. The forms that are read are those of any
 //! client: gzip with any header, snappy in xerial blocks or raw, any standard lz4 frame of independent blocks, any zstd
-//! frame. zstd data are compressed at the fastest level, the only one that the encoder has.
+//! frame.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 
@@ -183,7 +183,7 @@ pub fn compress(codec: Codec, bytes: &Chunks) -> Result<Bytes, BatchError> {
     Ok(out.into())
 }
 
-/// Compresses a stream. With zstd, an error of `input` or `out` is a panic.
+/// Compresses a stream.
 pub(super) fn compress_into(codec: Codec, input: impl BufRead, mut out: impl Write) -> io::Result<()> {
     use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
     match codec {
@@ -200,7 +200,7 @@ pub(super) fn compress_into(codec: Codec, input: impl BufRead, mut out: impl Wri
             pour(input, &mut out)?;
             out.finish()?;
         }
-        Codec::Zstd => ruzstd::encoding::compress(input, out, ruzstd::encoding::CompressionLevel::Fastest),
+        Codec::Zstd => zstd::compress(input, out)?,
     }
     Ok(())
 }

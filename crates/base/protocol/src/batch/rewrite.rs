@@ -2,7 +2,6 @@
 //!
 //! The records flow from the decoder to the encoder. Besides the state of these, only the new batch is in memory.
 
-use std::cell::Cell;
 use std::io::{self, BufRead, BufReader, Read, Write};
 
 use super::codec::Codec;
@@ -54,9 +53,7 @@ impl<'a> Rewrite<'a> {
 
     pub(super) fn apply(self, batch: &Batch) -> Result<Batch, BatchError> {
         let codec = self.header.codec()?;
-        let is_full = Cell::new(false);
-        let mut output =
-            Output { bytes: vec![0; HEADER_SIZE], size_max: self.size_max.min(SIZE_MAX), is_full: &is_full };
+        let mut output = Output { bytes: vec![0; HEADER_SIZE], size_max: self.size_max.min(SIZE_MAX) };
         let mut records = Rewritten {
             rewrite: self,
             old: batch.header,
@@ -65,15 +62,10 @@ impl<'a> Rewrite<'a> {
             rest: 0,
             count: 0,
             newest: None,
-            error: None,
-            is_full: &is_full,
         };
         // Plain records need little room if they are few, as most are.
         let room = if batch.header.codec() == Ok(Codec::None) { batch.bytes.len().min(32 << 10) } else { 32 << 10 };
         compress_into(codec, BufReader::with_capacity(room, &mut records), &mut output).map_err(failed(codec))?;
-        if let Some(error) = records.error.or_else(|| is_full.get().then_some(BatchError::Full)) {
-            return Err(error);
-        }
         let mut header = BatchHeader { count: records.count, ..records.rewrite.header };
         if let Some(newest) = records.newest
             && header.timestamp_type() == TimestampType::CreateTime
@@ -85,20 +77,18 @@ impl<'a> Rewrite<'a> {
     }
 }
 
-/// The new batch. Neither it nor [`Rewritten`] returns an error, because the encoder of zstd would panic.
-struct Output<'a> {
+/// The new batch.
+struct Output {
     bytes: Vec<u8>,
     size_max: usize,
-    is_full: &'a Cell<bool>,
 }
 
-impl Write for Output<'_> {
+impl Write for Output {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.bytes.len() + bytes.len() > self.size_max {
-            self.is_full.set(true);
-        } else {
-            self.bytes.extend_from_slice(bytes);
+            return Err(io::Error::other(BatchError::Full));
         }
+        self.bytes.extend_from_slice(bytes);
         Ok(bytes.len())
     }
 
@@ -107,8 +97,8 @@ impl Write for Output<'_> {
     }
 }
 
-/// The new records as plain bytes. They end early after an error, and when the new batch is full.
-struct Rewritten<'a, 'b> {
+/// The new records as plain bytes.
+struct Rewritten<'a> {
     rewrite: Rewrite<'a>,
     old: BatchHeader,
     input: Walker<Box<dyn BufRead>>,
@@ -117,11 +107,9 @@ struct Rewritten<'a, 'b> {
     rest: u64,
     count: i32,
     newest: Option<Timestamp>,
-    error: Option<BatchError>,
-    is_full: &'b Cell<bool>,
 }
 
-impl Rewritten<'_, '_> {
+impl Rewritten<'_> {
     /// Goes to the next record that stays; `false` if there is none.
     fn next_record(&mut self) -> Result<bool, BatchError> {
         while self.input.index < self.old.count {
@@ -171,14 +159,8 @@ impl Rewritten<'_, '_> {
     }
 }
 
-impl Read for Rewritten<'_, '_> {
+impl Read for Rewritten<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        if self.error.is_some() || self.is_full.get() {
-            return Ok(0);
-        }
-        Ok(self.fill(into).unwrap_or_else(|error| {
-            self.error = Some(error);
-            0
-        }))
+        self.fill(into).map_err(io::Error::other)
     }
 }

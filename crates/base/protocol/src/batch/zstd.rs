@@ -1,10 +1,11 @@
-//! Reads zstd frames (RFC 8878) in limited memory.
+//! Writes zstd frames (RFC 8878) with libzstd, and reads them in limited memory.
 //!
 //! A decoder keeps a window of its output, whose size the frame's header demands. Encoders state the window of their
 //! level however little they write, so a large one is no reason to refuse a frame. It is decoded with a smaller window
-//! instead, and fails only if its data do refer further back.
+//! instead, and fails only if its data do refer further back. That relies on ruzstd, which checks every reference
+//! against the output that it still holds.
 
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 
 use ruzstd::decoding::{FrameDecoder, StreamingDecoder};
 
@@ -16,6 +17,20 @@ use crate::chunks::Chunks;
 const WINDOW_MAX: u64 = 128 << 20;
 /// The most output of one block.
 const BLOCK_MAX: u64 = 128 << 10;
+/// The default of `compression.zstd.level`.
+const LEVEL: i32 = 3;
+
+/// Compresses a stream into one frame.
+pub(super) fn compress(mut input: impl Read, mut out: impl Write) -> io::Result<()> {
+    let mut first_block = Vec::new();
+    (&mut input).take(BLOCK_MAX).read_to_end(&mut first_block)?;
+
+    // libzstd sets up megabytes of tables for a stream of unknown size, and most batches are far smaller.
+    if (first_block.len() as u64) < BLOCK_MAX {
+        return out.write_all(&zstd::bulk::compress(&first_block, LEVEL)?);
+    }
+    zstd::stream::copy_encode(first_block.chain(input), out, LEVEL)
+}
 
 struct Header {
     /// Its first bytes, which may reach beyond it.

@@ -242,6 +242,22 @@ fn assigning_offsets_shares_records_and_keeps_the_checksum() {
 }
 
 #[test]
+fn zstd_shrinks_random_letters_to_their_entropy() {
+    let mut state = 1_u64;
+    let mut draw_letter = || {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        b'A' + ((state >> 33) % 26) as u8
+    };
+    // Less than one block, exactly one, and several.
+    for size in [2_000, 128 << 10, 500_000] {
+        let letters: Vec<u8> = (0..size).map(|_| draw_letter()).collect();
+        let compressed = protocol::batch::compress(Codec::Zstd, &letters.clone().into()).expect("compresses");
+        assert!(compressed.len() * 100 < size * 63, "{size} bytes became {}", compressed.len());
+        assert_eq!(protocol::batch::decompress(Codec::Zstd, &compressed.into(), 1 << 20), Ok(letters.into()));
+    }
+}
+
+#[test]
 fn a_wrong_maximum_timestamp_is_corrected() {
     for codec in CODECS {
         let batch = sample(codec, 5);
