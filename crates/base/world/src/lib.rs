@@ -49,6 +49,7 @@ pub use crate::{
     disk::{
         device::Damage,
         glob::Glob,
+        image::DiskImage,
         loss::{FileLoss, Lose, PowerLoss},
         profile::DiskProfile,
         trouble::Which,

@@ -12,7 +12,27 @@ pub const UNASSIGNED: Uuid = Uuid::from_halves(0, 1);
 /// The replica is in some directory that is offline.
 pub const LOST: Uuid = Uuid::from_halves(0, 2);
 
+/// The first half of the ids that [`mark_missing`] returns.
+const MISSING: [u8; 8] = *b"\0missing";
+
+/// The id of a replica whose log is missing from `directory`. It keeps the second half of that id, so that a broker
+/// recognizes the directory when it returns. To Kafka it is an unknown directory, and therefore offline.
+pub fn mark_missing(mut directory: Uuid) -> Uuid {
+    directory.0[..MISSING.len()].copy_from_slice(&MISSING);
+    directory
+}
+
+/// Whether this id is a result of [`mark_missing`].
+pub fn is_missing(directory: Uuid) -> bool {
+    directory.0.starts_with(&MISSING)
+}
+
 impl PartitionRegistration {
+    /// Whether the log of a broker's replica is marked as missing.
+    pub fn is_missing_on(&self, node: NodeId) -> bool {
+        self.directory_of(node).is_some_and(is_missing)
+    }
+
     /// The directory of a broker's replica; `None` if the broker has no replica.
     pub fn directory_of(&self, node: NodeId) -> Option<Uuid> {
         self.directories.get(self.replicas.iter().position(|replica| *replica == node)?).copied()
@@ -33,9 +53,16 @@ impl BrokerRegistration {
             && !self.log_dirs.contains(&directory)
     }
 
+    /// Whether it has a directory that is not among these.
+    pub(crate) fn has_directory_outside(&self, directories: &[Uuid]) -> bool {
+        self.log_dirs.iter().any(|own| !directories.contains(own))
+    }
+
     /// Whether this broker's replica of a partition is in an offline directory.
     pub fn has_offline(&self, partition: &PartitionRegistration) -> bool {
-        partition.directory_of(self.id).is_some_and(|it| it == LOST || self.reports_directories() && self.lacks(it))
+        partition
+            .directory_of(self.id)
+            .is_some_and(|it| it == LOST || is_missing(it) || self.reports_directories() && self.lacks(it))
     }
 
     /// Whether none of its directories takes new replicas.

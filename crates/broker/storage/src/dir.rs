@@ -137,6 +137,7 @@ pub struct LogDir {
     checksums: Arc<IndexChecksums>,
     futures: Arc<Vec<FoundFuture>>,
     own_files: Arc<OwnFiles>,
+    had_checkpoint: bool,
 }
 
 /// Where the files are that Kafka does not have: in the directory of the metadata log, where Kafka removes them.
@@ -153,21 +154,15 @@ impl LogDir {
     /// A malformed checkpoint counts as empty, with a note, because the logs contain nearly all of it too.
     pub async fn open(disk: Disk) -> Result<(Self, Startup), OpenError> {
         let own_files = OwnFiles { disk: disk.clone(), claim: CLAIM.to_owned(), checksums: INDEX_CHECKSUMS.to_owned() };
-        let mut dir = Self { disk, checksums: Arc::default(), futures: Arc::default(), own_files: Arc::new(own_files) };
-        let clean = dir.take_clean().await?;
-        let properties = match dir.text(META_PROPERTIES).await? {
-            None => None,
-            Some(text) => Some(text.parse::<MetaProperties>().map_err(|why| {
-                let why = describe_damage(&text, why.to_string());
-                malformed(
-                    META_PROPERTIES,
-                    format!(
-                        "{why}\n  write it anew with the lines `version=1`, `node.id=` and this node's id, `cluster.id=` and what the other \
-                         nodes have there; the only node of a cluster may take any"
-                    ),
-                )
-            })?),
+        let mut dir = Self {
+            disk,
+            checksums: Arc::default(),
+            futures: Arc::default(),
+            own_files: Arc::new(own_files),
+            had_checkpoint: false,
         };
+        let clean = dir.take_clean().await?;
+        let properties = Self::read_properties(&dir.disk).await?;
         let mut notes = Vec::new();
         let recovery_points = dir.lenient(Checkpoint::RecoveryPoint, &mut notes).await?;
         let log_starts = dir.lenient(Checkpoint::LogStart, &mut notes).await?;
@@ -180,6 +175,7 @@ impl LogDir {
         let mut partitions = Vec::new();
         let mut to_delete = Vec::new();
         for entry in dir.disk.list("").await.map_err(|error| DiskError::new("list", "", None, error))? {
+            dir.had_checkpoint |= entry.name == Checkpoint::Replication.file();
             let kind = if entry.is_dir { DirKind::parse(&entry.name) } else { None };
             match kind {
                 Some(DirKind::Partition(partition)) => {
@@ -211,6 +207,26 @@ impl LogDir {
             notes,
         };
         Ok((dir, startup))
+    }
+
+    /// Reads `meta.properties` without changing anything. `None` if the directory is not formatted.
+    pub async fn read_properties(disk: &Disk) -> Result<Option<MetaProperties>, OpenError> {
+        let Some(text) = read_text(disk, META_PROPERTIES).await? else { return Ok(None) };
+        text.parse::<MetaProperties>().map(Some).map_err(|why| {
+            let why = describe_damage(&text, why.to_string());
+            malformed(
+                META_PROPERTIES,
+                format!(
+                    "{why}\n  write it anew with the lines `version=1`, `node.id=` and this node's id, `cluster.id=` and what the other \
+                     nodes have there; the only node of a cluster may take any"
+                ),
+            )
+        })
+    }
+
+    /// Whether the directory had [`Checkpoint::Replication`] when it was opened.
+    pub const fn had_checkpoint(&self) -> bool {
+        self.had_checkpoint
     }
 
     /// For a directory without the metadata log: keeps its own files beside those of `home`, under its `id`.

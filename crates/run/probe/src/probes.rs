@@ -168,6 +168,10 @@ pub const PROBES: &[Probe] = &[
     probe("move_retired", "the original of a future log is retired, and the future log is not renamed yet"),
     probe("move_done", "a replica went on in another log directory"),
     probe("future_promoted", "a start gave a future log the name of its partition"),
+    probe("missing_log_offline", "a replica stayed offline because its log was missing at startup"),
+    probe("missing_log_loss_accepted", "an unclean election restarted a partition whose logs were all missing"),
+    probe("standby_elected", "a former in-sync replica was elected because the log of the last one was missing"),
+    probe("empty_voter_abstained", "a controller with an empty metadata log took no part in an election"),
     probe("log_broken", "the disk failed a log, which takes no further requests"),
     // Clients.
     probe("producer_retried", "a producer sent a batch again"),

@@ -14,6 +14,7 @@ pub(crate) mod event;
 mod file;
 pub(crate) mod glob;
 mod handle;
+pub(crate) mod image;
 pub(crate) mod loss;
 mod names;
 mod operation;

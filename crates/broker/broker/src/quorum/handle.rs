@@ -19,6 +19,7 @@ use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 use super::change::{Change, ChangeOrder};
 use super::committed::ProposalId;
 use super::message::{ChangeProposal, Message, NameVotersError, Replied};
+use super::origin::Origin;
 use super::voters::{Entry, Voters};
 use super::wire::Identity;
 use super::wire::describe::describe_refused;
@@ -50,6 +51,7 @@ pub struct Handle {
     pub(super) post: Post<Message>,
     pub(super) status: Arc<Mutex<Status>>,
     pub(super) identity: Arc<Identity>,
+    pub(super) origin: Arc<Mutex<Origin>>,
 }
 
 impl fmt::Debug for Handle {
@@ -62,6 +64,11 @@ impl Handle {
     /// The present epoch, leader and offsets.
     pub fn status(&self) -> Status {
         *lock(&self.status)
+    }
+
+    /// Tells the quorum that this node has logs of partitions, even if its metadata log is empty.
+    pub(crate) fn note_cluster_exists(&self) {
+        lock(&self.origin).cluster_exists = true;
     }
 
     /// The level of the feature `kraft.version`. From 1 on, the metadata log names the voters.
@@ -166,6 +173,9 @@ impl Handle {
             }
             ApiKey::Fetch => {
                 let Ok(request) = frame.decode::<FetchRequest>(version) else { return ServiceResponse::CLOSE };
+                if request.unknown_tagged_fields.iter().any(|field| lock(&self.origin).contradicts(field)) {
+                    return context.respond(&Identity::fetch_error(ErrorCode::InconsistentClusterId));
+                }
                 match self.identity.read_fetch_request(&request) {
                     Ok(request) => self.submit(context, Request::Fetch(request)),
                     Err(error) => context.respond(&Identity::fetch_error(error)),

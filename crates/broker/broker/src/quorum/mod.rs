@@ -11,6 +11,7 @@
 //! | `open`, `survey`, `election` | what the disk contains at the start |
 //! | `driver/` | the task: events into the machine, effects out, in order |
 //! | `feed` | passes committed batches on |
+//! | `origin` | guards against controllers with empty disks |
 //! | `peers` | connections to the voters |
 //! | `records`, `committed` | batches of the metadata log |
 //! | `snapshots`, `writer` | snapshots in Kafka's format |
@@ -26,6 +27,7 @@ mod handle;
 pub mod host;
 mod message;
 mod open;
+mod origin;
 mod peers;
 mod records;
 mod released;

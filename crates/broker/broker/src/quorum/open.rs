@@ -16,6 +16,7 @@ use super::feed::Feed;
 use super::handle::{Ended, Handle, Status};
 use super::host::{HostCallback, ImageCallback};
 use super::message::Message;
+use super::origin::Origin;
 use super::peers::Peers;
 use super::survey::{Unknown, check_snapshot, survey};
 use super::voters::{Electorate, History, Voters, initial};
@@ -171,7 +172,8 @@ pub async fn open(
         from = from.max(last.plus(1));
         state = Some(whole.state);
     }
-    has_level |= survey(&mut log, &mut inbox, from, &mut voters).await.map_err(unknown)?;
+    let mut origin = Origin::default();
+    has_level |= survey(&mut log, &mut inbox, from, &mut voters, &mut origin).await.map_err(unknown)?;
     let formatted = if has_level || !config.is_controller { None } else { formatted(log_dir).await? };
     let own = VoterKey { id: config.node_id, directory };
     if config.is_controller
@@ -197,7 +199,12 @@ pub async fn open(
     });
     let status =
         Status { epoch: election.unwrap_or(Election::NONE).epoch, leader: None, high_watermark: None, log_end: end };
-    let handle = Handle { post: post.clone(), status: Arc::new(Mutex::new(status)), identity: Arc::clone(&identity) };
+    let handle = Handle {
+        post: post.clone(),
+        status: Arc::new(Mutex::new(status)),
+        identity: Arc::clone(&identity),
+        origin: Arc::new(Mutex::new(origin)),
+    };
     Ok(Opened {
         env: env.clone(),
         conduct: config.conduct(),
@@ -256,8 +263,14 @@ impl Opened {
         let start = if self.is_controller { Quorum::of_controller } else { Quorum::new };
         let machine = start(self.config, self.restored, random, env.now(), &mut out);
         let machine = if self.conduct.is_kafka() { machine.like_kafka() } else { machine };
-        let peers =
-            Peers::new(&env, (*self.identity).clone(), self.post.clone(), self.identity.request_timeout, backoff);
+        let peers = Peers::new(
+            &env,
+            (*self.identity).clone(),
+            Arc::clone(&self.handle.origin),
+            self.post.clone(),
+            self.identity.request_timeout,
+            backoff,
+        );
         let driver = Driver::new(Start {
             env: env.clone(),
             machine,
@@ -269,6 +282,7 @@ impl Opened {
             inbox: self.inbox,
             post: self.post,
             status: self.handle.status,
+            origin: self.handle.origin,
             feed: Feed::new(host, image, self.state),
             snapshots: self.snapshot_store,
             patience,

@@ -1,6 +1,7 @@
 //! The connections to other controllers: one for each, made with the first request. Responses go to the inbox of the
 //! quorum.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use collections::SortedMap;
@@ -8,10 +9,11 @@ use instrument::{Timer, TimerKind};
 use protocol::NodeId;
 use raft::{Correlation, Failure, Request, Response};
 use runtime::credentials::Peer;
-use runtime::{Address, Env, Post};
+use runtime::{Address, Env, Post, lock};
 use transport::client::{Channel, ChannelOptions, ChannelTimers, ClientOptions, RpcError};
 
 use super::message::Message;
+use super::origin::Origin;
 use super::wire::{Identity, learn_endpoints};
 
 const REQUEST: Timer =
@@ -24,6 +26,7 @@ const TIMERS: ChannelTimers =
 pub struct Peers {
     env: Env,
     identity: Identity,
+    origin: Arc<Mutex<Origin>>,
     post: Post<Message>,
     options: ChannelOptions,
     /// The connections, each with its address.
@@ -35,6 +38,7 @@ impl Peers {
     pub fn new(
         env: &Env,
         identity: Identity,
+        origin: Arc<Mutex<Origin>>,
         post: Post<Message>,
         request_timeout: Duration,
         backoff: Duration,
@@ -45,7 +49,7 @@ impl Peers {
             ..ClientOptions::new(format!("raft-client-{}", identity.node))
         };
         let options = ChannelOptions { connection, backoff, backoff_max: backoff * 10 };
-        Self { env: env.clone(), identity, post, options, channels: SortedMap::new() }
+        Self { env: env.clone(), identity, origin, post, options, channels: SortedMap::new() }
     }
 
     /// The connection to a node, if its address is known.
@@ -88,8 +92,11 @@ impl Peers {
                     on_response(&post, correlation, outcome, |response| Identity::read_end_response(&response));
                 });
             }
-            Request::Fetch(request) => {
-                let request = self.identity.fetch_request(&request);
+            Request::Fetch(fetch) => {
+                let mut request = self.identity.fetch_request(&fetch);
+                if fetch.high_watermark.is_none() {
+                    request.unknown_tagged_fields = lock(&self.origin).field().into_iter().collect();
+                }
                 let voters = self.identity.voters.clone();
                 channel.submit(request, move |outcome| {
                     on_response(&post, correlation, outcome, |response| {

@@ -11,6 +11,7 @@ use runtime::Inbox;
 use storage::{DiskError, Log, LogError, LogEvent, ReadData, Reading};
 
 use super::message::Message;
+use super::origin::Origin;
 use super::voters::{History, in_batch};
 
 /// How many bytes of the log are read at once.
@@ -81,6 +82,7 @@ pub async fn survey(
     inbox: &mut Inbox<Message>,
     mut from: Offset,
     history: &mut History,
+    origin: &mut Origin,
 ) -> Result<bool, Unknown> {
     let end = log.log_end_offset();
     let mut has_level = false;
@@ -99,6 +101,9 @@ pub async fn survey(
             if base < from {
                 continue;
             }
+            if base == Offset::ZERO {
+                origin.first_batch = Some(batch.header.crc);
+            }
             if batch.header.is_control() {
                 check_kraft_version(&batch)?;
                 let named = in_batch(&batch).map_err(|error| unreadable(error.to_string()))?;
@@ -107,6 +112,8 @@ pub async fn survey(
                 }
                 continue;
             }
+            // A controller writes records only after the first batch of its epoch is committed.
+            origin.is_committed = true;
             for record in batch.records().map_err(|error| unreadable(error.to_string()))? {
                 let record = record.map_err(|error| unreadable(error.to_string()))?;
                 let record = check_record(record.offset, record.value.unwrap_or_default())?;

@@ -22,7 +22,7 @@ use crate::image::ImageChanged;
 
 impl Shard {
     pub fn image_changed(&mut self, changed: &ImageChanged) {
-        if self.stopping.is_some() {
+        if self.stopping.is_some() || self.image.is_none() && self.refuse_missing_leader(&changed.image) {
             return;
         }
         let image = Arc::clone(&changed.image);
@@ -163,6 +163,9 @@ impl Shard {
             return;
         }
         match self.slots.get_mut(&id) {
+            _ if self.placement.missing.contains(&id) => {
+                self.update_missing(id, TopicPartition::new(topic.clone(), id.partition), registration);
+            }
             Some(Slot::Open(hosted, _))
                 if instrument::planted!(leaderless_state_ignored)
                     && registration.leader.is_none()
@@ -423,6 +426,7 @@ impl Shard {
         let name = TopicPartition::new(topic.clone(), id.partition);
         let Some(slot) = self.slots.remove(&id) else { return };
         self.placement.offline.remove(&id);
+        self.placement.missing.remove(&id);
         self.placement.wishes.remove(&id);
         self.cancel_move(id);
         match slot {

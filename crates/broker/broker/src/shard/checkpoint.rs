@@ -53,6 +53,8 @@ pub enum Report {
     Gone(TopicPartition, oneshot::Sender<()>),
     /// A log is about to move here. The writer responds if its offsets are durable.
     Adopt(Ends, oneshot::Sender<()>),
+    /// Write the high watermarks even if there are none.
+    InUse,
     /// Write everything, then respond. A full disk is then a failure, since no later attempt follows.
     Stop(oneshot::Sender<()>),
 }
@@ -160,6 +162,7 @@ impl Writer {
                         self.take(ends);
                         adopted.push(done);
                     }
+                    Report::InUse => self.changed[0] = true,
                     Report::Stop(done) => {
                         is_last = true;
                         waiting.push(done);

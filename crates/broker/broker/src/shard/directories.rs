@@ -14,6 +14,7 @@ use tokio::sync::{Semaphore, oneshot};
 
 use super::mail::{Mail, ShardPost};
 use crate::controller_link;
+use crate::quorum::METADATA_TOPIC;
 
 /// Called with the reason when this broker cannot continue.
 pub type FatalCallback = Arc<dyn Fn(String) + Send + Sync>;
@@ -32,6 +33,23 @@ pub struct Directory {
     pub name: String,
     pub id: Uuid,
     pub storage: Storage,
+}
+
+impl Directory {
+    /// Whether it got its id at this start.
+    pub fn has_new_id(&self) -> bool {
+        self.storage.startup.properties.as_ref().is_none_or(|found| found.directory_id.is_none())
+    }
+
+    /// Whether it had the log of a partition at the start.
+    pub fn had_logs(&self) -> bool {
+        self.storage.startup.partitions.iter().any(|log| log.partition.topic != METADATA_TOPIC)
+    }
+
+    /// Whether no broker has served with it yet, so that it may be the empty mount point of another disk.
+    pub fn is_unused(&self) -> bool {
+        !self.storage.dir.had_checkpoint() && !self.had_logs()
+    }
 }
 
 /// Where a replica is.
@@ -204,6 +222,11 @@ impl Directories {
         let cost = Duration::from_secs_f64((bytes as f64 / rate.max(1) as f64).min(1.0));
         state.throttled_until = state.throttled_until.max(now) + cost;
         state.throttled_until
+    }
+
+    /// Whether there is a controller that can learn of directories.
+    pub fn can_assign(&self, image: &Image) -> bool {
+        self.link.is_some() && image.version().has_directories()
     }
 
     /// Tells the controller the directory of a replica.

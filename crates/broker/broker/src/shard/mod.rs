@@ -10,6 +10,7 @@
 //! | `task` | the loop of a shard |
 //! | `assignment` | partitions that the metadata assigns to this broker or takes from it |
 //! | `directories`, `placement` | the log directories, their failures, and which one has a replica |
+//! | `missing` | replicas whose log is gone at startup |
 //! | `moves`, `mover` | replicas on their way to another log directory |
 //! | `admission`, `stopping`, `allowance` | when logs open and close: a few at a time, within the limit of open files |
 //! | `dispatch`, `describe` | requests on the way to their partition |
@@ -47,6 +48,7 @@ mod hold;
 mod keeping;
 mod mail;
 mod message;
+mod missing;
 mod mover;
 mod moves;
 mod opening;

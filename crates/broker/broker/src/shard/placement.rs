@@ -5,7 +5,7 @@ use std::sync::Arc;
 use collections::{SortedMap, SortedSet};
 use log::copies::{CopyKind, ReplicaCopy, Unseen, choose};
 use metadata::Image;
-use metadata::directory::{LOST, MIGRATING, UNASSIGNED};
+use metadata::directory::{LOST, MIGRATING, UNASSIGNED, mark_missing};
 use protocol::{TopicIdPartition, TopicPartition, Uuid};
 use replication::Event;
 use runtime::Fact;
@@ -23,7 +23,20 @@ struct Found {
     directory: usize,
     dir: String,
     topic_id: Option<Uuid>,
+    /// Whether it has records but no topic id.
+    is_nameless: bool,
     kind: CopyKind,
+}
+
+/// What a start has found of a replica.
+enum Choice {
+    Log {
+        directory: usize,
+        kind: CopyKind,
+    },
+    NoLog,
+    /// The replica is offline, or has a log without a topic id, which the sweep examines.
+    Undecided,
 }
 
 impl Shard {
@@ -37,12 +50,21 @@ impl Shard {
                 if owner(&topic.name, *partition, self.count) == self.index {
                     let name = TopicPartition::new(topic.name.clone(), *partition);
                     let copies = all.remove(&name).unwrap_or_default();
-                    self.choose_copy(
-                        TopicIdPartition { topic_id: topic.id, partition: *partition },
-                        &name,
-                        assigned,
-                        copies,
-                    );
+                    let id = TopicIdPartition { topic_id: topic.id, partition: *partition };
+                    let is_missing = match self.choose_copy(id, &name, assigned, copies) {
+                        Choice::NoLog => self.may_have_had_log(&name, assigned),
+                        // An only replica can make no other one truncate.
+                        Choice::Log { directory, kind } => {
+                            registration.replicas.len() > 1 && self.may_be_outdated(directory, kind, assigned)
+                        }
+                        Choice::Undecided => false,
+                    };
+                    if is_missing
+                        && self.ctx.directories.can_assign(image)
+                        && !instrument::planted!(unmounted_disk_leads)
+                    {
+                        self.placement.missing.insert(id);
+                    }
                 }
             }
         }
@@ -57,13 +79,20 @@ impl Shard {
         let mut all: SortedMap<TopicPartition, Vec<Found>> = SortedMap::new();
         for (directory, opened) in directories.iter().enumerate() {
             for log in &opened.storage.startup.partitions {
-                let found = Found { directory, dir: log.dir.clone(), topic_id: log.topic_id, kind: CopyKind::Current };
+                let found = Found {
+                    directory,
+                    dir: log.dir.clone(),
+                    topic_id: log.topic_id,
+                    is_nameless: log.is_nameless,
+                    kind: CopyKind::Current,
+                };
                 all.entry(log.partition.clone()).or_default().push(found);
             }
             for future in opened.storage.dir.futures() {
                 let kind =
                     if retired.contains(&future.retired_original()) { CopyKind::Complete } else { CopyKind::Future };
-                let found = Found { directory, dir: future.dir.clone(), topic_id: future.topic_id, kind };
+                let found =
+                    Found { directory, dir: future.dir.clone(), topic_id: future.topic_id, is_nameless: false, kind };
                 all.entry(future.partition.clone()).or_default().push(found);
             }
         }
@@ -74,9 +103,15 @@ impl Shard {
         all
     }
 
-    fn choose_copy(&mut self, id: TopicIdPartition, name: &TopicPartition, assigned: Uuid, copies: Vec<Found>) {
+    fn choose_copy(
+        &mut self,
+        id: TopicIdPartition,
+        name: &TopicPartition,
+        assigned: Uuid,
+        copies: Vec<Found>,
+    ) -> Choice {
         let directories = Arc::clone(&self.ctx.directories);
-        let index = directories.with_id(assigned);
+        let index = directories.all.iter().position(|it| assigned == it.id || assigned == mark_missing(it.id));
         let unseen = if directories.unopened == 0 {
             Unseen::Nothing
         } else if index.is_some() || [MIGRATING, UNASSIGNED, LOST].contains(&assigned) {
@@ -88,15 +123,19 @@ impl Shard {
         // The metadata forget the directory of a future log when its replica goes offline.
         let is_assigned = |it: &Found| Some(it.directory) == index || assigned == LOST && it.kind == CopyKind::Future;
         let candidates: Vec<_> = own.iter().map(|it| ReplicaCopy::new(it.kind, is_assigned(it))).collect();
+        let has_nameless = rest.iter().any(|it| it.is_nameless);
+        let mut choice = if has_nameless && index.is_some() { Choice::Undecided } else { Choice::NoLog };
         let futures = match choose(&candidates, unseen) {
             Err(why) => {
                 tracing::error!(partition = %name, "offline, the other partitions are served: {why}");
-                return self.take_offline(id, name);
+                self.take_offline(id, name);
+                return Choice::Undecided;
             }
             // A part of a copy may be all that is left of the replica.
             Ok(None) => Disposal::Stray,
             Ok(Some(chosen)) => {
                 let chosen = own.remove(chosen);
+                choice = Choice::Log { directory: chosen.directory, kind: chosen.kind };
                 self.place(name, chosen.directory);
                 if chosen.kind != CopyKind::Current {
                     self.placement.promotions.insert(name.clone(), chosen.dir);
@@ -109,6 +148,7 @@ impl Shard {
         };
         rest.append(&mut own);
         self.dispose_of(name, rest, futures);
+        choice
     }
 
     /// Takes copies out of service. If the name has no place, one log gets it, and the sweep examines that log.
@@ -147,7 +187,7 @@ impl Shard {
     }
 
     pub fn report_place(&self, id: TopicIdPartition, name: &TopicPartition, directory: usize) {
-        if self.ctx.directories.are_several {
+        if self.ctx.env.observed() {
             let directory = self.ctx.directories.all[directory].name.clone();
             self.ctx.env.report(Fact::ReplicaPlaced { partition: name.clone(), topic_id: id.topic_id, directory });
         }
@@ -171,6 +211,7 @@ impl Shard {
         let is_known = image.version().has_directories();
         let is_forgotten = instrument::planted!(failed_move_stays_assigned) && index.is_some();
         let wanted = match (self.slots.get(&id), self.placement.moves.get_mut(&id)) {
+            _ if self.placement.missing.contains(&id) => mark_missing(assigned),
             _ if self.placement.offline.contains(&id) => {
                 let passes_for_online = match index {
                     Some(index) => !directories.is_offline(index),

@@ -136,6 +136,8 @@ pub struct Placement {
     pub moves: SortedMap<TopicIdPartition, ReplicaMove>,
     /// The replicas that are offline because of a directory.
     pub offline: SortedSet<TopicIdPartition>,
+    /// The replicas whose log is missing, until they may be opened.
+    pub missing: SortedSet<TopicIdPartition>,
 }
 
 pub struct ReplicaMove {

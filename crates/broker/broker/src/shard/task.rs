@@ -314,7 +314,8 @@ impl Shard {
     fn maybe_ready(&mut self) {
         let opening = |slot: &Slot| matches!(slot, Slot::Opening { .. });
         let may_be = self.unready.is_some() && self.image.is_some() && self.admission.is_idle();
-        if !may_be || self.stopping.is_some() || self.slots.values().any(opening) {
+        if !may_be || self.stopping.is_some() || self.slots.values().any(opening) || !self.are_missing_replicas_marked()
+        {
             return;
         }
         if let Some(unready) = self.unready.take()
@@ -322,6 +323,7 @@ impl Shard {
         {
             let clean = self.ctx.directories.all.iter().all(|it| it.storage.startup.clean.is_some());
             tracing::info!(clean, "all logs are open");
+            self.mark_directories_used();
             self.ctx.lifecycle.ready();
         }
     }

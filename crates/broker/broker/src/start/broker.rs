@@ -24,7 +24,7 @@ use crate::file_budget::FileBudget;
 use crate::handlers::configs::names_idle_values;
 use crate::image::{self, ImageCell};
 use crate::service::Common;
-use crate::shard::Shards;
+use crate::shard::{Directory, Shards};
 use crate::vitals::Watcher;
 use crate::{controller, controller_link, quorum};
 
@@ -95,6 +95,9 @@ impl Broker {
         let mut opened = quorum::open(&env, &config, &dir, &properties).await?;
         reserve.restore().await;
         let quorum = opened.handle();
+        if for_replicas.iter().any(Directory::had_logs) {
+            quorum.note_cluster_exists();
+        }
         // A broker applies no image that is older than its own registration.
         let cell = if config.is_broker { ImageCell::held_back() } else { ImageCell::new() };
         let client_quotas = ClientQuotas::new(&env, &config, cell.clone());

@@ -10,7 +10,7 @@ use storage::{DiskError, LogDir, OpenError, Startup};
 
 use super::error::StartError;
 use super::identity::{Identity, IdentityError};
-use crate::quorum::METADATA_TOPIC;
+use super::ownership;
 use crate::shard::{Directory, Shards, Storage, announce_offline};
 
 /// The directories of a node that starts.
@@ -26,20 +26,11 @@ pub struct Opened {
 /// Opens all directories, and formats the new ones. `home_disk` is for the metadata log.
 pub async fn open(env: &Env, config: &Config, home_disk: Disk) -> Result<Opened, StartError> {
     let layout = config.layout();
-    for name in layout.all().skip(1) {
-        // A second metadata log would begin empty, and its node would forget its votes.
-        let dir = format!("{METADATA_TOPIC}-0");
-        if env.disk(name).list(&dir).await.is_ok() {
-            let why = format!(
-                "the metadata log is expected in {}\n  set `metadata.log.dir={name}`, or move the log there",
-                layout.for_metadata
-            );
-            return Err(OpenError::Malformed { path: format!("{name}/{dir}"), why }.into());
-        }
-    }
+    let cluster_id = ownership::check(env, config).await?;
+
     let (home, startup) = LogDir::open(home_disk).await?;
-    warn_of_notes(&layout.for_metadata, &startup);
-    let identity = Identity::of(env, config, &home, &startup).await?;
+    log_findings(&layout.for_metadata, &startup);
+    let identity = Identity::of(env, &Config { cluster_id, ..config.clone() }, &home, &startup).await?;
     let storage = Storage { dir: home.clone(), startup: Arc::new(startup) };
     let mut opened = Opened { home, identity, for_replicas: Vec::new() };
     if !config.is_broker {
@@ -52,10 +43,10 @@ pub async fn open(env: &Env, config: &Config, home_disk: Disk) -> Result<Opened,
             continue;
         }
         match opened.open_further(env, &name).await {
-            Ok((mut dir, mut startup)) => {
-                let id = opened.check_id(&name, &startup)?;
+            Ok(Further { mut dir, mut startup, id }) => {
+                opened.check_id(&name, id)?;
                 dir.keep_own_files_in(&opened.home, id, &mut startup).await?;
-                warn_of_notes(&name, &startup);
+                log_findings(&name, &startup);
                 opened.for_replicas.push(Directory { name, id, storage: Storage { dir, startup: Arc::new(startup) } });
             }
             Err(StartError::LogDir(OpenError::Disk(error)) | StartError::Identity(IdentityError::Disk(error))) => {
@@ -74,31 +65,39 @@ pub async fn open(env: &Env, config: &Config, home_disk: Disk) -> Result<Opened,
     }
 }
 
+/// A directory without the metadata log.
+struct Further {
+    dir: LogDir,
+    startup: Startup,
+    id: Uuid,
+}
+
 impl Opened {
-    /// Opens a directory without the metadata log. Its properties have an id afterwards.
-    async fn open_further(&self, env: &Env, name: &str) -> Result<(LogDir, Startup), StartError> {
-        let (dir, mut startup) = LogDir::open(env.disk(name)).await?;
+    /// Opens a directory without the metadata log, and gives it an id if it has none.
+    async fn open_further(&self, env: &Env, name: &str) -> Result<Further, StartError> {
+        let (dir, startup) = LogDir::open(env.disk(name)).await?;
         let mut rng = env.rng(&format!("identity/{name}"));
         let fresh = || Uuid::from_halves(rng.next_u64(), rng.next_u64());
         let Identity { node_id, cluster_id, .. } = &self.identity;
         let identity = Identity::settle(*node_id, Some(cluster_id), None, &dir, &startup, fresh).await?;
-        startup.properties = Some(identity.properties());
         // After a crash, the names of the logs that were found may not be durable yet.
         dir.sync_names().await.map_err(OpenError::Disk)?;
-        Ok((dir, startup))
+        Ok(Further { dir, startup, id: identity.directory_id })
     }
 
-    fn check_id(&self, name: &str, startup: &Startup) -> Result<Uuid, OpenError> {
-        let id = startup.properties.as_ref().and_then(|it| it.directory_id).expect("it is formatted");
+    fn check_id(&self, name: &str, id: Uuid) -> Result<(), OpenError> {
         if id == self.identity.directory_id || self.for_replicas.iter().any(|other| other.id == id) {
             let why = format!("another directory of this node has directory.id={id}, too: is one a copy or a link?");
             return Err(OpenError::Malformed { path: format!("{name}/meta.properties"), why });
         }
-        Ok(id)
+        Ok(())
     }
 }
 
-fn warn_of_notes(directory: &str, startup: &Startup) {
+fn log_findings(directory: &str, startup: &Startup) {
+    if startup.properties.is_none() {
+        tracing::info!(directory, "formatting a new log directory");
+    }
     for note in &startup.notes {
         tracing::warn!(directory, "{note}");
     }

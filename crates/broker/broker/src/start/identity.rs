@@ -30,6 +30,17 @@ pub enum IdentityError {
     Disk(#[from] DiskError),
 }
 
+impl IdentityError {
+    /// Why a directory with these properties is not one of the node `own` of this cluster.
+    pub(super) fn of(found: &MetaProperties, own: NodeId, cluster_id: Option<&Str>) -> Option<Self> {
+        if found.node_id != own {
+            return Some(Self::OtherNode { found: found.node_id, own });
+        }
+        let own = cluster_id.filter(|own| ***own != *found.cluster_id)?;
+        Some(Self::OtherCluster { found: found.cluster_id.clone(), own: own.clone() })
+    }
+}
+
 /// The identity of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Identity {
@@ -61,15 +72,10 @@ impl Identity {
         mut fresh: impl FnMut() -> Uuid,
     ) -> Result<Self, IdentityError> {
         let found = startup.properties.as_ref();
-        if let Some(found) = found.filter(|found| found.node_id != own) {
-            return Err(IdentityError::OtherNode { found: found.node_id, own });
+        if let Some(error) = found.and_then(|found| IdentityError::of(found, own, cluster_id)) {
+            return Err(error);
         }
         let formatted = found.map(|found| Str::from(found.cluster_id.as_str()));
-        if let (Some(found), Some(own)) = (&formatted, cluster_id)
-            && found != own
-        {
-            return Err(IdentityError::OtherCluster { found: found.to_string(), own: own.clone() });
-        }
         let cluster_id = formatted.or_else(|| cluster_id.cloned());
         let cluster_id = cluster_id.unwrap_or_else(|| Str::from(fresh().to_string()));
         // Directories that Kafka formatted before 3.7 have no id.

@@ -6,6 +6,7 @@ mod directories;
 mod error;
 mod identity;
 mod listeners;
+mod ownership;
 mod reserve;
 mod subscribers;
 

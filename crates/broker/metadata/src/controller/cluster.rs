@@ -76,7 +76,10 @@ impl Work<'_> {
             && !instrument::planted!(quick_bounce_unnoticed)
         {
             instrument::sometimes!("broker_duplicate_refused");
-            self.active.sessions.get_mut(&id).expect("it has a session").is_waited_for = true;
+            let session = self.active.sessions.get_mut(&id).expect("it has a session");
+            session.is_waited_for = true;
+            session.has_lost_directory =
+                known.has_directory_outside(&request.log_dirs) && !instrument::planted!(unmounted_disk_leads);
             return Err(ErrorCode::DuplicateBrokerRegistration);
         }
         if self.state.version().has_directories() {
@@ -92,7 +95,7 @@ impl Work<'_> {
         // (KAFKA-16952).
         let again = known.is_some();
         let had_several = known.as_ref().is_some_and(|known| known.log_dirs.len() > 1);
-        let same = known.filter(|known| {
+        let same = known.clone().filter(|known| {
             known.incarnation == request.incarnation_id && !instrument::planted!(repeated_registration_is_new)
         });
         match (again, &same) {
@@ -145,6 +148,9 @@ impl Work<'_> {
             ..Default::default()
         };
         self.push(record.into());
+        if let Some(previous) = known.filter(|known| known.epoch != epoch) {
+            self.mark_replaced_directories(&previous);
+        }
         // At later levels a heartbeat tells that the broker reports its directories, before it is unfenced.
         if had_several && !self.state.version().has_cordoned_directories() {
             self.take_out_offline_replicas(id);
@@ -334,7 +340,9 @@ impl Work<'_> {
     /// Fences one broker whose session has expired, and returns whether there was one. Each is fenced by an operation
     /// of its own, which sees the result of the one before (KAFKA-13173).
     pub(super) fn fence_one_expired(&mut self) -> bool {
-        let Some(id) = self.expired().next() else { return false };
+        // The broker that is fenced last remains the last in-sync replica, so it should be one that has its logs.
+        let has_lost_directory = |id: &NodeId| self.active.sessions.get(id).is_some_and(|it| it.has_lost_directory);
+        let Some(id) = self.expired().find(has_lost_directory).or_else(|| self.expired().next()) else { return false };
         instrument::sometimes!("broker_session_expired");
         if let Some(session) = self.active.sessions.get(&id) {
             SESSION.ran_out_for(id.0, self.now.mono.since(session.contact));

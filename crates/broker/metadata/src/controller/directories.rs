@@ -6,7 +6,7 @@ use protocol::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsRespon
 use protocol::{ErrorCode, NodeId, TopicIdPartition, Uuid};
 
 use super::Work;
-use crate::directory::LOST;
+use crate::directory::{LOST, is_missing};
 
 impl Work<'_> {
     pub(super) fn assign_directories(&mut self, request: &AssignReplicasToDirsRequest) -> AssignReplicasToDirsResponse {
@@ -39,7 +39,7 @@ impl Work<'_> {
     }
 
     /// Notes the directory of a replica. In an offline one it leaves the ISR; in an online one it may lead.
-    fn assign_directory(&mut self, node: NodeId, id: TopicIdPartition, directory: Uuid) -> ErrorCode {
+    pub(super) fn assign_directory(&mut self, node: NodeId, id: TopicIdPartition, directory: Uuid) -> ErrorCode {
         if !self.state.topics.contains_key(&id.topic_id) {
             return ErrorCode::UnknownTopicId;
         }
@@ -48,14 +48,18 @@ impl Work<'_> {
             return ErrorCode::NotLeaderOrFollower;
         };
         let broker = self.state.brokers.get(&node).expect("a registered broker");
-        let is_offline = directory == LOST || broker.lacks(directory);
+        let is_offline = directory == LOST || is_missing(directory) || broker.lacks(directory);
         let acceptable = |replica| {
             if replica == node { broker.is_active() && !is_offline } else { self.state.can_lead(replica, partition) }
         };
         let mut change = self.change_of(id, partition, &acceptable);
-        // Of such a broker, an id that it has not registered would pass for that of a replaced disk.
-        let directory = if is_offline && !broker.reports_directories() { LOST } else { directory };
         change.assignment.replicas[index] = (node, directory);
+        if is_missing(directory) {
+            change.unclean = node;
+        } else if is_offline && !broker.reports_directories() {
+            // Of such a broker, an id that it has not registered would pass for that of a replaced disk.
+            change.assignment.replicas[index] = (node, LOST);
+        }
         if is_offline {
             change.target_isr.retain(|member| *member != node);
         }

@@ -18,6 +18,7 @@ use protocol::{NodeId, TopicIdPartition};
 use super::Work;
 use super::assignment::Assignment;
 use crate::configs;
+use crate::directory::is_missing;
 use crate::partition::{LeaderRecovery, PartitionRegistration, ids};
 use crate::resource::ConfigResource;
 
@@ -46,6 +47,8 @@ pub(super) struct PartitionChange<'a> {
     pub(super) unclean: NodeId,
     /// The number of in-sync replicas that a record needs to be committed; `None` if eligible leader replicas are off.
     pub(super) min_isr: Option<usize>,
+    /// The replicas that may take the place of a [missing](super::missing) one.
+    pub(super) standbys: Vec<NodeId>,
     /// See [`MetadataVersion::raises_epoch_when_isr_shrinks`](crate::MetadataVersion::raises_epoch_when_isr_shrinks).
     pub(super) shrinking_raises_epoch: bool,
 }
@@ -88,6 +91,12 @@ impl PartitionChange<'_> {
             instrument::sometimes!("last_known_leader_elected");
             return (last, true);
         }
+        if self.waits_for_missing_replica(candidates)
+            && let Some(standby) = replicas.clone().find(|id| self.standbys.contains(id) && (self.acceptable)(*id))
+        {
+            instrument::sometimes!("standby_elected");
+            return (standby, true);
+        }
         if self.election == Election::Unclean
             && let Some(leader) = replicas.find(|id| (self.acceptable)(*id))
         {
@@ -95,6 +104,15 @@ impl PartitionChange<'_> {
             return (leader, true);
         }
         (NodeId::NONE, false)
+    }
+
+    /// Whether the logs of all replicas that Kafka's rules could elect are missing.
+    fn waits_for_missing_replica(&self, candidates: &[NodeId]) -> bool {
+        let lists = [candidates, &self.partition.last_known_elr, &self.partition.isr];
+        let Some(awaited) = lists.into_iter().find(|list| !list.is_empty()) else { return false };
+        awaited
+            .iter()
+            .all(|node| self.assignment.replicas.iter().any(|(id, directory)| id == node && is_missing(*directory)))
     }
 
     /// The record, if anything changes. It names a leader, which raises the leader epoch, only if the leader changes or
@@ -181,6 +199,7 @@ impl Work<'_> {
         let inherited = self.state.inherited(&self.config.topic_defaults);
         let value = |key| Some(configs::set(key, own.map(AsRef::as_ref), inherited)?.0.trim());
         let unclean = value("unclean.leader.election.enable").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        let wanted: usize = value(configs::MIN_ISR).and_then(|value| value.parse().ok()).unwrap_or(1);
         PartitionChange {
             id,
             partition,
@@ -192,9 +211,9 @@ impl Work<'_> {
             unclean: NodeId::NONE,
             min_isr: self.state.has_elr().then(|| {
                 let first = self.state.partitions.get(&TopicIdPartition { partition: 0, ..id });
-                let wanted = value(configs::MIN_ISR).and_then(|value| value.parse().ok()).unwrap_or(1);
                 first.map_or(wanted, |first| wanted.min(first.replicas.len()))
             }),
+            standbys: if wanted > 1 { self.state.standbys_of(id).to_vec() } else { Vec::new() },
             shrinking_raises_epoch: self.state.version().raises_epoch_when_isr_shrinks(),
         }
     }
@@ -317,6 +336,7 @@ mod tests {
             acceptable: &|id| active.contains(&id.0),
             unclean,
             min_isr,
+            standbys: Vec::new(),
             shrinking_raises_epoch: false,
         };
         let record = change.build();

@@ -7,6 +7,7 @@ use protocol::{ErrorCode, Str, TopicIdPartition, Uuid};
 use super::elections::{Election, PartitionChange};
 use super::request::RefuseRequest;
 use super::{BATCH_RECORDS_MAX, Work};
+use crate::directory::UNASSIGNED;
 
 impl Work<'_> {
     pub(super) fn elect_leaders(&mut self, request: &ElectLeadersRequest) -> ElectLeadersResponse {
@@ -71,8 +72,16 @@ impl Work<'_> {
         if is_good {
             return Err((ErrorCode::ElectionNotNeeded, "the partition has the leader that is wanted"));
         }
-        let acceptable = |node| self.state.can_lead(node, partition);
-        let change = PartitionChange { election, ..self.change_of(id, partition, &acceptable) };
+
+        // Only this request accepts the loss of all copies; `unclean.leader.election.enable` does not.
+        let empty = self.choose_empty_leader(partition).filter(|_| election == Election::Unclean);
+        let acceptable =
+            |node| self.state.can_lead(node, partition) || empty.is_some_and(|it| partition.replicas[it] == node);
+        let mut change = PartitionChange { election, ..self.change_of(id, partition, &acceptable) };
+        if let Some(index) = empty {
+            change.assignment.replicas[index].1 = UNASSIGNED;
+        }
+
         let record = change.build().ok_or(failure)?;
         if self.active.batch.len() == BATCH_RECORDS_MAX {
             return Err((ErrorCode::PolicyViolation, "too many elections in one request"));

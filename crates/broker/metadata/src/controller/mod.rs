@@ -13,7 +13,7 @@
 //! | `room`, `replica_limit` | the limits of brokers for their replicas |
 //! | `alter_partition` | changes of the ISR, which leaders ask for |
 //! | `reassignment`, `assignment` | partitions that move to other replicas |
-//! | `directories` | the log directories of brokers and replicas |
+//! | `directories`, `missing` | the log directories of brokers and replicas; replicas that have lost their log |
 //! | `producer_ids` | blocks of producer ids |
 //! | `elections`, `leaders` | the leaders of partitions when brokers come and go; ElectLeaders |
 //! | `bootstrap`, `features` | the first records of a cluster; changes of its features' levels |
@@ -35,6 +35,7 @@ mod elections;
 mod event;
 pub mod features;
 mod leaders;
+mod missing;
 mod partitions;
 mod placement;
 mod producer_ids;

@@ -24,11 +24,21 @@ pub(super) struct Session {
     pub(super) limit: Option<ReplicaLimit>,
     /// Whether the registration of another process was refused because of it.
     pub(super) is_waited_for: bool,
+    /// Whether that process lacks one of the registered log directories.
+    pub(super) has_lost_directory: bool,
 }
 
 impl Session {
     pub(super) const fn new(epoch: BrokerEpoch, contact: Monotonic) -> Self {
-        Self { epoch, contact, metadata_offset: Offset::NONE, shutdown_offset: None, limit: None, is_waited_for: false }
+        Self {
+            epoch,
+            contact,
+            metadata_offset: Offset::NONE,
+            shutdown_offset: None,
+            limit: None,
+            is_waited_for: false,
+            has_lost_directory: false,
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use protocol::{MetadataRecord as Record, NodeId, Offset, Str, TopicIdPartition, 
 use timeline::{TimelineMap, TimelineValue};
 
 use crate::broker::{BrokerRegistration, ControllerRegistration};
-use crate::configs::Inherited;
+use crate::configs::{Inherited, MIN_ISR};
 use crate::digest::Digest;
 use crate::feature::{ELR_VERSION, KRAFT_VERSION, METADATA_VERSION};
 use crate::kept::Subject;
@@ -26,6 +26,9 @@ pub(super) struct State {
     pub(super) ids: TimelineMap<Str, Uuid>,
     /// Invariant: every topic id is in `topics`.
     pub(super) partitions: TimelineMap<TopicIdPartition, Arc<PartitionRegistration>>,
+    /// The [standbys](super::missing) of partitions. They follow from the changes of the ISR and are in no snapshot, so
+    /// after a restart some may be unknown.
+    standbys: TimelineMap<TopicIdPartition, Vec<NodeId>>,
     pub(super) configs: TimelineMap<ConfigResource, Arc<Configs>>,
     pub(super) features: TimelineMap<Str, i16>,
     /// ACLs, quotas and users.
@@ -52,6 +55,7 @@ impl State {
             topics: TimelineMap::new(),
             ids: TimelineMap::new(),
             partitions: TimelineMap::new(),
+            standbys: TimelineMap::new(),
             configs: TimelineMap::new(),
             features: TimelineMap::new(),
             kept: TimelineMap::new(),
@@ -89,6 +93,7 @@ impl State {
             self.topics.commit(offset);
             self.ids.commit(offset);
             self.partitions.commit(offset);
+            self.standbys.commit(offset);
             self.configs.commit(offset);
             self.features.commit(offset);
             self.kept.commit(offset);
@@ -107,6 +112,7 @@ impl State {
         self.topics.revert(to);
         self.ids.revert(to);
         self.partitions.revert(to);
+        self.standbys.revert(to);
         self.configs.revert(to);
         self.features.revert(to);
         self.kept.revert(to);
@@ -194,8 +200,9 @@ impl State {
             Record::PartitionChange(record) => {
                 let id = TopicIdPartition { topic_id: record.topic_id, partition: record.partition_id };
                 let old = self.partitions.get(&id);
-                let new =
-                    old.unwrap_or_else(|| panic!("offset {offset}: change of an unknown partition")).changed(record);
+                let old = Arc::clone(old.unwrap_or_else(|| panic!("offset {offset}: change of an unknown partition")));
+                let new = old.changed(record);
+                self.update_standbys(offset, id, &old, &new);
                 self.partitions.insert(offset, id, Arc::new(new));
             }
             Record::ClearElr(record) => {
@@ -216,6 +223,7 @@ impl State {
                 let name = name.unwrap_or_else(|| panic!("offset {offset}: removal of the unknown topic {id}"));
                 for partition in self.partitions_of(id) {
                     self.partitions.remove(offset, partition);
+                    self.standbys.remove(offset, partition);
                 }
                 self.topics.remove(offset, id);
                 self.configs.remove(offset, ConfigResource::topic(name.clone()));
@@ -224,6 +232,9 @@ impl State {
             Record::Config(record) => {
                 let Some(kind) = ResourceKind::from_code(record.resource_type) else { return };
                 let resource = ConfigResource { kind, name: record.resource_name.detached() };
+                if *record.name == *MIN_ISR {
+                    self.forget_standbys(offset, &resource);
+                }
                 let mut configs =
                     self.configs.get(&resource).map(|configs| Configs::clone(configs)).unwrap_or_default();
                 match &record.value {
@@ -257,6 +268,50 @@ impl State {
                 Some((subject, None)) => self.kept.remove(offset, subject),
                 None => {}
             },
+        }
+    }
+
+    pub(super) fn standbys_of(&self, id: TopicIdPartition) -> &[NodeId] {
+        self.standbys.get(&id).map_or(&[], Vec::as_slice)
+    }
+
+    fn update_standbys(
+        &mut self,
+        offset: Offset,
+        id: TopicIdPartition,
+        old: &PartitionRegistration,
+        new: &PartitionRegistration,
+    ) {
+        let was_complete =
+            |node: &NodeId| old.isr.contains(node) || old.elr.contains(node) || self.standbys_of(id).contains(node);
+        let has_leader = !new.leader.is_none();
+
+        let mut standbys = Vec::new();
+        if new.isr.len() <= 1 && (!has_leader || was_complete(&new.leader)) {
+            for node in &new.replicas {
+                // A missing replica starts again from an empty log as soon as there is a leader.
+                let is_recreated = has_leader && new.is_missing_on(*node);
+                if was_complete(node) && !new.isr.contains(node) && !is_recreated {
+                    standbys.push(*node);
+                }
+            }
+        }
+
+        if !standbys.is_empty() {
+            self.standbys.insert(offset, id, standbys);
+        } else if self.standbys.contains_key(&id) {
+            self.standbys.remove(offset, id);
+        }
+    }
+
+    /// Under its former `min.insync.replicas`, a leader may have committed records without the standbys.
+    fn forget_standbys(&mut self, offset: Offset, changed: &ConfigResource) {
+        let mut partitions: Vec<_> = self.standbys.iter().map(|(id, _)| *id).collect();
+        if changed.kind == ResourceKind::Topic {
+            partitions.retain(|id| self.ids.get(&changed.name) == Some(&id.topic_id));
+        }
+        for id in partitions {
+            self.standbys.remove(offset, id);
         }
     }
 

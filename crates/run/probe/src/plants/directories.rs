@@ -9,6 +9,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "a broker that starts with an offline directory makes the replicas of that directory anew in another",
     },
     Plant {
+        name: "unmounted_disk_leads",
+        source: "this broker",
+        about: "a broker whose disk is not mounted creates empty replicas, leads with them, and truncates its followers",
+    },
+    Plant {
         name: "failed_move_stays_assigned",
         source: "KAFKA-16297",
         about: "the controller keeps the new directory of a replica although its move has failed",

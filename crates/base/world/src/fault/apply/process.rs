@@ -102,18 +102,14 @@ impl Inner {
         for device in self.host_mut(on).devices.values_mut() {
             device.wipe();
         }
-        let read =
-            |(name, device): (&Arc<str>, &Device)| (Arc::clone(name), device.contents(|_| true), device.damage());
+        let read = |(name, device): (&Arc<str>, &Device)| (Arc::clone(name), device.image());
         let disks: Vec<_> = self.host(of).devices.iter().map(read).collect();
         let now = self.now;
-        for (name, files, damage) in disks {
+        for (name, image) in disks {
             let profile = self.host(of).devices[&name].profile;
             let device = self.device_mut(on, &name);
             device.profile = profile;
-            for (path, content) in files {
-                device.put(now, &path, content);
-            }
-            device.copy_damage(damage);
+            device.restore(now, image);
         }
         self.faults.hit(id);
         let cause = Cause(self.begin(Some(on), Kind::Wiped, 1));

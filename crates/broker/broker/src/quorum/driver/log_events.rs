@@ -3,7 +3,7 @@
 use instrument::Scale;
 use protocol::{Chunks, Offset};
 use raft::Event;
-use runtime::Observation;
+use runtime::{Observation, lock};
 use storage::{LogError, LogEvent, Reading, Ticket};
 
 use super::room::{RETRY, RoomIsComing};
@@ -31,6 +31,9 @@ impl Driver {
                     let last = batch.last;
                     let epoch = batch.epoch;
                     let crc = batch.crc;
+                    if base == Offset::ZERO {
+                        lock(&self.origin).first_batch = Some(crc);
+                    }
                     self.env.observe(Observation::QuorumAppended { base, last, epoch, crc });
                 }
                 let generation = self.writing.remove(&ticket).expect("only the quorum appends");
@@ -47,6 +50,7 @@ impl Driver {
             }
             LogEvent::Truncated { ticket: Some(ticket), end, .. } if self.resetting == Some(ticket) => {
                 self.resetting = None;
+                lock(&self.origin).first_batch = None;
                 self.env.observe(Observation::QuorumReset { start: end });
             }
             LogEvent::Truncated { end, .. } => self.env.observe(Observation::QuorumTruncated { end }),

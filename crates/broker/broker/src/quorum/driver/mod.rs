@@ -7,10 +7,12 @@
 //! | `log_events` | what the metadata log reports |
 //! | `changes` | what observers, the host and the holders of handles hear |
 //! | `voters` | changes of the voters |
+//! | `abstention` | a voter with an empty log stays out of elections |
 //! | `room` | what happens while the disk is full or does not respond |
 //! | `snapshots` | snapshots as files, and the start of the log |
 //! | `state` | the fields that all of them work with |
 
+mod abstention;
 mod changes;
 mod effects;
 mod log_events;

@@ -16,8 +16,10 @@ use crate::quorum::change::ChangeReply;
 use crate::quorum::feed::Feed;
 use crate::quorum::handle::{Ended, Status};
 use crate::quorum::message::{ChangeProposal, Message, Replied};
+use crate::quorum::origin::Origin;
 use crate::quorum::peers::Peers;
 use crate::quorum::voters::{Electorate, History};
+use crate::throttle::Throttle;
 
 /// What is needed to start a driver.
 pub struct Start {
@@ -34,6 +36,7 @@ pub struct Start {
     /// Posts to that inbox.
     pub post: Post<Message>,
     pub status: Arc<Mutex<Status>>,
+    pub origin: Arc<Mutex<Origin>>,
     pub feed: Feed,
     pub snapshots: SnapshotStore,
     /// The longest time that a leader waits for its disk.
@@ -58,6 +61,7 @@ pub struct Driver {
     /// The next events for the machine.
     pub events: VecDeque<Event>,
     pub status: Arc<Mutex<Status>>,
+    pub origin: Arc<Mutex<Origin>>,
     pub feed: Feed,
     /// The pending read of committed batches.
     pub feeding: Option<Ticket>,
@@ -82,6 +86,7 @@ pub struct Driver {
     pub proposed_change: Option<Box<ChangeProposal>>,
     /// The offset of a change that is not committed, and who waits for it.
     pub awaited_change: Option<(Offset, ChangeReply)>,
+    pub abstention_warning: Throttle,
     pub seen: Option<View>,
     pub stopping: Vec<oneshot::Sender<()>>,
     pub ended: Option<Ended>,
@@ -116,6 +121,8 @@ impl Driver {
             resetting: None,
             proposed_change: None,
             awaited_change: None,
+            origin: start.origin,
+            abstention_warning: Throttle::default(),
             seen: None,
             stopping: Vec::new(),
             ended: None,

@@ -108,6 +108,7 @@ impl Driver {
     }
 
     pub async fn step(&mut self, event: Event) {
+        let Some(event) = self.abstain_if_empty(event) else { return };
         if matches!(event, Event::Voters { .. }) {
             self.report_voters();
         }

@@ -424,6 +424,10 @@ fn partition_of<P>(
     partition: Result<P, ErrorCode>,
     error_code: impl Fn(&P) -> i16,
 ) -> Result<(P, Option<raft::ErrorCode>), Failure> {
+    if top == ErrorCode::InconsistentClusterId.code() {
+        tracing::warn!("a controller has another `cluster.id`, or a metadata log that was started on an empty disk");
+        return Err(Failure::Disconnected);
+    }
     if top != 0 {
         tracing::warn!(error = top, "a node of the quorum refuses a request");
         return Err(Failure::Disconnected);

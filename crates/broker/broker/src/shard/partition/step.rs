@@ -5,7 +5,7 @@
 //! machine and the new one, so that no change can be forgotten.
 
 use protocol::{ErrorCode, NodeId, Offset};
-use replication::{AlterPartition, Effect, Event, Role};
+use replication::{AlterPartition, Effect, Event, Role, View};
 use runtime::{EffectPoint, Fact, Observation, Work, effect};
 use storage::AppendError;
 
@@ -85,6 +85,7 @@ impl HostedPartition {
             ctx.env.observe(Observation::Truncating { partition: self.name.clone(), to: Offset::ZERO });
         }
         if view != self.view {
+            self.log_truncation(&view);
             let before = std::mem::replace(&mut self.view, view);
             if before.leader_epoch != self.view.leader_epoch {
                 self.mistrusted = false;
@@ -117,6 +118,17 @@ impl HostedPartition {
             }
         }
         ctx.effects = effects;
+    }
+
+    fn log_truncation(&self, after: &View) {
+        let View { log_end_offset: from, high_watermark, .. } = self.view;
+        let to = after.log_end_offset;
+        if to < high_watermark {
+            tracing::warn!(partition = %self.name, %from, %to, %high_watermark, "truncating below the high watermark");
+        } else if to < from {
+            // After a crash the high watermark is that of the last checkpoint, so these may be committed records too.
+            tracing::info!(partition = %self.name, %from, %to, "truncating to match the leader");
+        }
     }
 
     pub fn carry_out(&mut self, ctx: &mut Context, effect: Effect, incoming: &mut Option<Incoming>) {

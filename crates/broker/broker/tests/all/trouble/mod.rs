@@ -3,6 +3,7 @@
 mod coordinators;
 mod directories;
 mod metadata;
+mod mistakes;
 mod moving;
 mod partitions;
 mod reads;

@@ -58,7 +58,12 @@ impl Deref for Rig {
 }
 
 fn config(id: i32, settings: &[(&str, &str)]) -> Config {
-    let (roles, more) = if id == 1 { ("broker,controller", ",CONTROLLER://b1:9093") } else { ("broker", "") };
+    let is_voter = id == 1
+        || settings
+            .iter()
+            .any(|(name, voters)| *name == "controller.quorum.voters" && voters.contains(&format!("{id}@b{id}")));
+    let (roles, more) =
+        if is_voter { ("broker,controller", format!(",CONTROLLER://b{id}:9093")) } else { ("broker", String::new()) };
     let node = id.to_string();
     let listeners = format!("PLAINTEXT://b{id}:9092{more}");
     let own = [("node.id", &*node), ("process.roles", roles), ("listeners", &*listeners)];

@@ -1,0 +1,52 @@
+//! Copies of whole disks, for operators who restore a backup or exchange a drive.
+
+use std::collections::BTreeMap;
+
+use protocol::Chunks;
+
+use crate::disk::device::{Damage, Device};
+use crate::ids::HostId;
+use crate::world::World;
+
+/// The content of a disk. The default is an empty one.
+#[derive(Clone, Default, Debug)]
+pub struct DiskImage {
+    /// By path.
+    pub files: BTreeMap<String, Chunks>,
+    damage: Vec<Damage>,
+}
+
+impl Device {
+    pub fn image(&self) -> DiskImage {
+        DiskImage { files: self.contents(|_| true), damage: self.damage() }
+    }
+
+    /// Replaces the content, durably and regardless of the disk's faults.
+    pub fn restore(&mut self, now: u64, image: DiskImage) {
+        let troubles = std::mem::take(&mut self.troubles);
+        let capacity = self.capacity.take();
+        self.wipe();
+        for (path, content) in image.files {
+            self.put(now, &path, content);
+        }
+        self.copy_damage(image.damage);
+        self.troubles = troubles;
+        self.capacity = capacity;
+    }
+}
+
+impl World {
+    /// Copies a disk, including what is not durable yet.
+    pub fn copy_disk(&self, host: HostId, device: &str) -> DiskImage {
+        self.with(|inner| inner.device_mut(host, device).image())
+    }
+
+    /// Replaces the content of a disk whose host has no process.
+    pub fn restore_disk(&self, host: HostId, device: &str, image: DiskImage) {
+        assert!(!self.is_running(host), "a process uses the disk");
+        self.with(|inner| {
+            let now = inner.now;
+            inner.device_mut(host, device).restore(now, image);
+        });
+    }
+}

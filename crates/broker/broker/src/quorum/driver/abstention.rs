@@ -1,0 +1,51 @@
+//! Keeps a voter that has lost its log out of elections: see [`Origin`](crate::quorum::origin::Origin).
+
+use protocol::Offset;
+use raft::{ErrorCode, Event, Failure, Header, Request, Response, VoteResponse};
+use runtime::lock;
+
+use super::state::Driver;
+
+impl Driver {
+    /// Refuses a request for this node's vote, or discards a vote for it. Returns what the machine is to get.
+    pub fn abstain_if_empty(&mut self, mut event: Event) -> Option<Event> {
+        if self.log.log_end_offset() > Offset::ZERO {
+            return Some(event);
+        }
+        let epoch = self.machine.view().epoch;
+        let own = self.voters.own_key().id;
+        if !lock(&self.origin).observe(&event, own, epoch) {
+            return Some(event);
+        }
+
+        match &mut event {
+            // This node led before it lost its log. The others will elect a successor.
+            Event::Response { result, .. } if result.as_ref().is_ok_and(|it| it.header().leader == Some(own)) => {
+                *result = Err(Failure::Disconnected);
+            }
+            Event::Request { from, request: Request::Vote(_) } => {
+                self.report_abstention();
+                let header = Header { error: Some(ErrorCode::BrokerNotAvailable), epoch, leader: None };
+                self.reply(*from, Response::Vote(VoteResponse { header, granted: false }));
+                return None;
+            }
+            Event::Response { result: Ok(Response::Vote(vote)), .. } if vote.granted => {
+                self.report_abstention();
+                vote.granted = false;
+            }
+            _ => {}
+        }
+        Some(event)
+    }
+
+    fn report_abstention(&mut self) {
+        instrument::sometimes!("empty_voter_abstained");
+        if self.abstention_warning.allows(self.env.mono()) {
+            tracing::warn!(
+                "the metadata log is empty although the cluster exists, so this controller does not vote until it has \
+                 copied the log from a leader. Is its disk mounted?\n  if a majority of the controllers has lost its \
+                 log for good, stop them and copy the folder __cluster_metadata-0 from the node with the newest one"
+            );
+        }
+    }
+}

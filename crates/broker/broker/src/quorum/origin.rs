@@ -1,0 +1,60 @@
+//! Keeps controllers with empty disks from replacing the metadata of an existing cluster.
+//!
+//! A node formats an empty directory, so a disk that is not mounted looks like a first start. There are two guards:
+//!
+//! - A voter with an empty log takes no part in elections once it has evidence that the cluster exists. It could
+//!   otherwise elect a log that lacks committed records.
+//! - A majority of such voters may have started a new log before they had any evidence. Epochs and offsets cannot tell
+//!   two logs apart, so a restarted node names the checksum of its first batch in its fetches, and a node with another
+//!   first batch refuses them. A node that has a snapshot or a high watermark already refuses to truncate below it.
+
+use protocol::codec::RawTaggedField;
+use protocol::{LeaderEpoch, NodeId, Offset};
+use raft::{Event, Request};
+
+/// The tag of the checksum in a Fetch request. Kafka ignores it.
+const TAG: u32 = 16_000;
+
+/// A first election leaves at most this many control records before anything is committed.
+const FIRST_RECORDS: Offset = Offset(3);
+
+/// What a node knows about the beginning of its cluster.
+#[derive(Default, Debug)]
+pub struct Origin {
+    /// The checksum of the batch at offset 0, if this process has read or written it.
+    pub first_batch: Option<u32>,
+    /// Whether that batch was committed when the process started.
+    pub is_committed: bool,
+    /// Whether the cluster is known to have committed metadata.
+    pub cluster_exists: bool,
+}
+
+impl Origin {
+    /// Looks for evidence in an event of the node `own`, which has an empty log and is in `epoch`. Returns whether the
+    /// cluster is known to exist.
+    pub fn observe(&mut self, event: &Event, own: NodeId, epoch: LeaderEpoch) -> bool {
+        self.cluster_exists |= match event {
+            Event::Request { request: Request::Vote(vote), .. } => vote.last_offset > FIRST_RECORDS,
+            Event::Request { request: Request::Fetch(fetch), .. } => fetch.offset > FIRST_RECORDS,
+            // Its sender was elected without this node.
+            Event::Request { request: Request::End(end), .. } => end.epoch > epoch,
+            // This node has forgotten that it was elected.
+            Event::Response { result: Ok(response), .. } => {
+                response.header().leader == Some(own) && response.header().epoch > epoch
+            }
+            _ => false,
+        };
+        self.cluster_exists
+    }
+
+    /// The field for this node's fetches.
+    pub fn field(&self) -> Option<RawTaggedField> {
+        let checksum = self.first_batch.filter(|_| self.is_committed)?;
+        Some(RawTaggedField { tag: TAG, data: checksum.to_be_bytes().to_vec().into() })
+    }
+
+    /// Whether this field of a fetch names another first batch than this node has.
+    pub fn contradicts(&self, field: &RawTaggedField) -> bool {
+        field.tag == TAG && self.first_batch.is_some_and(|own| field.data[..] != own.to_be_bytes())
+    }
+}
