@@ -5,13 +5,14 @@ use std::time::Duration;
 use check::{Check, Excused, Judgement, Violation};
 use collections::SortedMap;
 use history::{LogFacts, Run};
-use protocol::Str;
 use protocol::run_time::nanos;
+use protocol::{NodeId, Str};
 
 use crate::borders::Border;
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
 use crate::survey::Survey;
+use crate::takeovers::DiskChange;
 
 /// How often a user was held up.
 #[derive(Clone, Default, Debug)]
@@ -51,6 +52,17 @@ pub trait Checker: Send {
     /// A process is about to start on a host. `disk` is what its disk holds at this moment.
     fn before_start(&mut self, disk: &HostDisk) {
         let _ = disk;
+    }
+
+    /// The next [`DiskReplaced`](runtime::Observation::DiskReplaced) of a node is no wipe: some of its disks may stay,
+    /// and a former content may return.
+    fn before_disk_change(&mut self, node: NodeId, change: DiskChange) {
+        let _ = (node, change);
+    }
+
+    /// Whether it judges only metadata logs. It is then not told of a replaced disk that has none.
+    fn judges_only_quorum(&self) -> bool {
+        false
     }
 
     /// A node is about to delete the beginning of its metadata log, or has a new snapshot, which lets it delete older

@@ -54,6 +54,7 @@ pub use program_records::ProgramRecords;
 pub use released::Today;
 pub use rules::{Limits, Policy, TransactionPhase};
 pub use run_end::{HostDisk, RunEnd};
+pub use takeovers::DiskChange;
 
 use crate::groups::witness::Shared;
 use crate::of_clients::{Acknowledged, OfClients};

@@ -44,6 +44,8 @@ pub enum Held {
 /// What has happened to a log's bytes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Harm {
+    /// Its directory was exchanged for one with another id. The broker can see that, so it excuses no election.
+    OtherDirectory,
     /// The power failed, or the disk was replaced.
     Crash,
     /// A fault has changed or dropped bytes that had been written.
@@ -284,6 +286,8 @@ impl Replica {
 pub struct Shadow {
     replicas: ByPartition<SortedMap<NodeId, Replica>>,
     sizes: ByPartition<BatchSizes>,
+    /// Whether the next replacement of a disk does [`Harm::OtherDirectory`].
+    pub(crate) is_next_disk_other: bool,
 }
 
 impl Shadow {
@@ -370,8 +374,9 @@ impl Shadow {
             event.what,
             Observation::DiskReplaced | Observation::ProcessEnded { how: ProcessEnd::PowerLost, .. }
         ) {
+            let harm = if std::mem::take(&mut self.is_next_disk_other) { Harm::OtherDirectory } else { Harm::Crash };
             for (_, replica) in self.of_node(node) {
-                replica.harm = replica.harm.max(Some(Harm::Crash));
+                replica.harm = replica.harm.max(Some(harm));
             }
         }
         match &event.what {

@@ -60,7 +60,7 @@ pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code
 pub use effective::Effective;
 pub use fault::{
     Action, At, Awaited, BrokerConfig, ClientAction, ClockAction, Content, Details, DirectoryFault, DiskAction,
-    ELR_FEATURE, FaultLine, ForcedError, Heal, Implementation, MessageTerm, NetworkAction, ProcessAction,
+    ELR_FEATURE, FaultLine, ForcedError, Heal, Implementation, MessageTerm, Mistake, NetworkAction, ProcessAction,
     SecurityFault, Slower, Target, TopicAction, TopicOrder, Trigger, TriggerEvent, Until, Upgrade, VoterFault,
     VoterOrder, can_retry, forced_errors, is_here as fault_is_here, words as fault_words,
 };

@@ -100,6 +100,12 @@ impl Program for Brokers {
         env.spawn_detached("main", main(env.clone(), config, security, process, Arc::clone(&self.failures)));
     }
 
+    fn set_log_dirs(&mut self, host: &str, directories: &[String]) {
+        if let Some((config, _)) = self.configs.get_mut(host) {
+            config.log_dir = directories.join(",");
+        }
+    }
+
     fn stop(&mut self, host: &str) {
         if let Some(process) = self.processes.get(host) {
             process.stop.notify_one();

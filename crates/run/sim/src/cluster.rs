@@ -80,6 +80,9 @@ pub trait Program {
     /// A process of `host` has started.
     fn start(&mut self, host: &str, env: Env);
 
+    /// The next processes of `host` have these entries in `log.dirs`.
+    fn set_log_dirs(&mut self, _host: &str, _directories: &[String]) {}
+
     /// Asks the process of `host` to stop cleanly.
     fn stop(&mut self, host: &str);
 
@@ -311,6 +314,14 @@ impl SimulatedCluster {
         let world = &self.world;
         let id = *self.twins.entry(name).or_insert_with_key(|name| world.add_host(name));
         (!self.world.is_running(id)).then_some(id)
+    }
+
+    /// Gives a host the scenario's `log.dirs`, without this entry.
+    pub(crate) fn drop_directory(&mut self, scenario: &Scenario, host: &str, dropped: Option<&str>) {
+        let mut layout = layout(scenario, host);
+        layout.for_replicas.retain(|directory| Some(directory.as_str()) != dropped);
+        self.program.set_log_dirs(host, &layout.for_replicas);
+        self.node_disks.set_layout(self.nodes[host], layout);
     }
 
     /// Asks a process to stop cleanly.

@@ -331,6 +331,11 @@ fn a_replica_that_is_made_anew_beside_a_dead_disk_is_found() {
 }
 
 #[test]
+fn an_empty_leader_on_an_unmounted_disk_is_found() {
+    breaks("unmounted_disk_leads", "regressions/unmounted-disk", "1", "leader-complete");
+}
+
+#[test]
 fn a_dead_disk_that_stays_unreported_is_found() {
     let breach = "work-done — a broker neither reports a failed log directory nor ends";
     finds_among_directories(

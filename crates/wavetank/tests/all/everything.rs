@@ -45,7 +45,7 @@ fn every_fault_of_the_manual_begins() {
         let sets: &[&str] = match word {
             "add_voter" => &["cluster.config.'wavetank.world.voters'=2"],
             "remove_voter" | "replace_voter" => &["cluster.config.'wavetank.world.voters'=3"],
-            "fail_disk" | "move_replicas" => &["cluster.config.'log.dirs'='/disk1,/disk2'"],
+            "fail_disk" | "move_replicas" | "bad_start" => &["cluster.config.'log.dirs'='/disk1,/disk2'"],
             _ => &[],
         };
         let scenario = Scenario::parse(SCENARIO, sets).unwrap_or_else(|error| panic!("{error}"));

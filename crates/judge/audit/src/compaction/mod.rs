@@ -38,7 +38,7 @@ use crate::event::{self, Stamped};
 use crate::groups::log::batch_records;
 use crate::known::{self, Offset0};
 use crate::run_end::{HostDisk, RunEnd};
-use crate::takeovers::Takeovers;
+use crate::takeovers::{DiskChange, Takeovers};
 use cleanings::Cleanings;
 use leftovers::{Leftover, leftovers};
 use markers::Markers;
@@ -284,6 +284,10 @@ impl Checker for KeepsLast {
 
     fn follows_records(&self) -> bool {
         true
+    }
+
+    fn before_disk_change(&mut self, node: NodeId, _: DiskChange) {
+        self.0.lock().takeovers.note_disk_change(node);
     }
 
     fn before_start(&mut self, disk: &HostDisk) {

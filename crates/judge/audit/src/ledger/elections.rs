@@ -119,7 +119,9 @@ impl Ledger {
         };
         let has_lost = self.setup.keep == Keep::Nothing
             && replica.differs_from.unwrap_or(end) < owed
-            && replica.lost.is_some_and(|lost| owed <= lost.to && (lost.harm == Harm::Damage || may_vanish()));
+            && replica.lost.is_some_and(|lost| {
+                owed <= lost.to && (lost.harm == Harm::Damage || lost.harm == Harm::Crash && may_vanish())
+            });
         // The original of a twin may go on to lead, or to confirm records to the former leader. What is committed in
         // that way is lost with its disk.
         let mut others = self.shadow.replicas(partition)?.values();

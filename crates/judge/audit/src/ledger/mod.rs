@@ -32,7 +32,7 @@ use crate::crashes::Crashes;
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::known::Offset0;
 use crate::shadow::{HeldBatch, Shadow};
-use crate::takeovers::Takeovers;
+use crate::takeovers::{DiskChange, Takeovers};
 pub(crate) use borders::{Elected, Election};
 pub(crate) use log::{BatchId, CommittedIsr, Contradiction, FirstAppend, Log};
 
@@ -77,6 +77,11 @@ pub(crate) enum Change {
 }
 
 impl Ledger {
+    pub fn note_disk_change(&mut self, node: NodeId, change: DiskChange) {
+        self.takeovers.note_disk_change(node);
+        self.shadow.is_next_disk_other = change == DiskChange::OtherId;
+    }
+
     pub fn observe(&mut self, event: &Stamped) -> Change {
         let mut change = Change::None;
         if self.takeovers.observe(event) {

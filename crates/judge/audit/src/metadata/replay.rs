@@ -394,7 +394,12 @@ impl MetadataBroker {
             LOST => true,
             _ => has_several && !self.directories().contains(&id),
         });
-        !self.fenced && !self.leaving && !is_offline
+        !self.fenced && !self.leaving && !is_offline && !self.has_lost(partition)
+    }
+
+    /// Whether the log of its replica is marked as missing, by a directory id with a reserved beginning.
+    pub fn has_lost(&self, partition: &MetadataPartition) -> bool {
+        self.directory_of(partition).is_some_and(|id| id.0.starts_with(b"\0missing"))
     }
 }
 

@@ -25,6 +25,7 @@ use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::RunEnd;
 use crate::survey::Survey;
+use crate::takeovers::DiskChange;
 use debts::{Debtor, Debts};
 use model::cluster::Cluster;
 use model::directory::directories;
@@ -47,6 +48,10 @@ impl Checker for WorkDone {
 
     fn follows_records(&self) -> bool {
         true
+    }
+
+    fn before_disk_change(&mut self, _: protocol::NodeId, _: DiskChange) {
+        self.cluster.keeps_damage = true;
     }
 
     fn observe(&mut self, event: &Stamped) {

@@ -7,8 +7,9 @@ use check::Reason;
 use collections::SortedMap;
 use history::topics::name_of;
 use protocol::run_time::Time;
-use protocol::{NodeId, Offset, TopicPartition};
+use protocol::{NodeId, Offset, TopicPartition, Uuid};
 
+use crate::metadata::replay::MetadataPartition;
 use crate::owed::debts::{Debtor, Parties, mixed};
 use crate::owed::model::batches::Batches;
 use crate::owed::model::cluster::{Cluster, directory_of};
@@ -89,6 +90,16 @@ impl<'a> Log<'a> {
 }
 
 impl<'a> Node<'a> {
+    /// Whether it may keep a replica offline because it has lost a disk. It must create the log once the replica is
+    /// marked as missing and the partition has a leader.
+    pub fn awaits_missing_log(&self, key: (Uuid, i32), state: &MetadataPartition) -> bool {
+        let process = self.process;
+        let is_marked = self.cluster.metadata.state.brokers.get(&process.node.0).is_some_and(|it| it.has_lost(state));
+        self.cluster.replaced.contains(&process.node)
+            && process.disks.offline_replicas.contains(&key)
+            && if is_marked { state.leader < 0 } else { process.running.is_none() }
+    }
+
     pub fn new(
         cluster: &'a Cluster,
         process: &'a Process,

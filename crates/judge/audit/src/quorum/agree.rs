@@ -88,6 +88,10 @@ impl Checker for LogsEqual {
         "C-RAFT-MATCH"
     }
 
+    fn judges_only_quorum(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, event: &Stamped) {
         if let Observation::QuorumTruncated { end } = event.what {
             let known = self.shadow.node(event.node).map_or(Offset::NONE, |log| log.high_watermark);

@@ -99,6 +99,10 @@ impl Checker for Durable {
         "C-RAFT-DUR"
     }
 
+    fn judges_only_quorum(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, event: &Stamped) {
         if !self.shadow.observe(event) {
             return;

@@ -108,6 +108,10 @@ impl Checker for OneLeader {
         "C-RAFT-ELECT"
     }
 
+    fn judges_only_quorum(&self) -> bool {
+        true
+    }
+
     /// Forgets the votes of a node whose disk lied or has corrupt sectors: no voter can remember what its disk has
     /// lost, and the fault budget ensures that a majority does. Two leaders in one epoch are found all the same.
     fn before_start(&mut self, disk: &HostDisk) {

@@ -65,6 +65,10 @@ impl Checker for TrueHighWatermark {
         "C-RAFT-HW"
     }
 
+    fn judges_only_quorum(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, event: &Stamped) {
         if let Observation::QuorumState { role, epoch, .. } = event.what {
             self.leads.insert(event.node, (role == QuorumRole::Leader).then_some(epoch));

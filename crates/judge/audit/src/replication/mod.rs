@@ -19,14 +19,15 @@ use std::sync::Arc;
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::{LogFacts, Setup};
-use protocol::TopicPartition;
 use protocol::run_time::Time;
+use protocol::{NodeId, TopicPartition};
 use runtime::{Fact, SpinGuard, SpinLock};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::ledger;
 use crate::run_end::{HostDisk, RunEnd};
+use crate::takeovers::DiskChange;
 use memory::Memory;
 
 #[cfg(test)]
@@ -108,6 +109,12 @@ impl Checker for PromiseChecker {
             Promise::Latest => "C-HWMONO",
             Promise::LogStart => "C-START",
             Promise::NoDuplicate => "C-DUP",
+        }
+    }
+
+    fn before_disk_change(&mut self, node: NodeId, change: DiskChange) {
+        if self.feeds() {
+            self.ledger.lock().note_disk_change(node, change);
         }
     }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use history::hosts::node_id;
 use protocol::NodeId;
-use scenario::{Action, ClockAction, Cluster, DiskAction, NetworkAction, ProcessAction};
+use scenario::{Action, ClockAction, Cluster, DirectoryFault, DiskAction, NetworkAction, ProcessAction};
 use world::Lose;
 
 /// What happens to the data of a node.
@@ -160,6 +160,14 @@ impl Impact {
                 grey(&mut impact);
                 away(&mut impact);
                 later(&mut impact);
+            }
+            // The process is killed again when the fault ends. No voter loses its metadata log to this fault.
+            Action::Directory(DirectoryFault::BadStart(_, mistake)) => {
+                ended(&mut impact);
+                later(&mut impact);
+                if mistake.changes_data() {
+                    on(&mut impact, Harm::DropsPages);
+                }
             }
             Action::Directory(_) => {}
             Action::Clock(action) => match action {

@@ -4,7 +4,7 @@
 use collections::SortedMap;
 use history::{Seconds, counted};
 use protocol::ApiKey;
-use scenario::{Owed, Statistic};
+use scenario::{Conduct, Owed, Statistic};
 
 use crate::decision::MISSING_SHOWN;
 use crate::format::{count, duration};
@@ -24,6 +24,7 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
         warnings.push(format!("the code of the injected bug {plant} never ran, so this run says nothing about it"));
     }
     warnings.extend(result.delivery.applications.iter().flat_map(loops::of));
+    warnings.extend(safer_than_kafka(result));
     warnings.extend(unserved(result));
     warnings.extend(of_idle(result));
     warnings.extend(left_out(result));
@@ -56,6 +57,15 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
     }
     warnings.extend(result.measured.groups.iter().filter_map(|group| open_stall(result, group)));
     warnings
+}
+
+/// The compatibility mode does not switch off the protection against empty leaders.
+fn safer_than_kafka(result: &RunResult) -> Option<String> {
+    let is_kafka = result.whose.as_ref()?.conduct == Conduct::Kafka.word();
+    let has_acted = result.sometimes.iter().any(|(probe, hits)| probe == "missing_log_offline" && *hits > 0);
+    let warning = "a replica without its log was kept from leading. Apache Kafka refuses to start on an unformatted \
+                   disk; on a formatted one it may elect that replica and lose the partition's records";
+    (is_kafka && has_acted).then(|| warning.to_owned())
 }
 
 /// The missing work that the verdict does not name, and how a scenario says that it is intended.

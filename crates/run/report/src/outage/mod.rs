@@ -422,8 +422,8 @@ impl<'a> RunPast<'a> {
         };
         let runs = self.processes.get(host).and_then(|list| list.iter().rfind(|(since, _)| *since <= at));
         if runs.is_none_or(|(_, runs)| !runs) {
-            let fault =
-                by(&["kill", "stop", "power_off", "wipe", "replace_voter", "crash_at", "roll"]).or_else(|| by(&[]));
+            let fault = by(&["kill", "stop", "power_off", "wipe", "replace_voter", "crash_at", "roll", "bad_start"])
+                .or_else(|| by(&[]));
             return Some(fault.map_or("down".to_owned(), |(_, span)| format!("down ({})", span.label)));
         }
         if let Some((_, span)) = by(&["pause", "hang"]) {

@@ -118,6 +118,7 @@ const fn may_lose_data(action: &Action) -> bool {
         Action::Process(action) => {
             matches!(action, ProcessAction::PowerOff { .. } | ProcessAction::Wipe(_) | ProcessAction::Twin(_))
         }
+        Action::Directory(crate::fault::DirectoryFault::BadStart(_, mistake)) => mistake.changes_data(),
         Action::Voters(fault) => matches!(fault.order, crate::fault::VoterOrder::Replace),
         Action::Disk(action) => matches!(
             action,

@@ -144,6 +144,9 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
             lines.add_steps(at, chains::of_directories(&targets, &mut of_directories));
         }
     }
+    if chaos.chains > 0 && chaos.menu.iter().any(|(word, _)| *word == ChaosWord::BadStart) {
+        lines.add_steps(0, chains::of_bad_start(&targets, &mut dice("bad-start")));
+    }
     let mut at = 0u64;
     // When the last fault so far begins, and the times at which there is room for a further chain.
     let mut last = 0;

@@ -72,6 +72,7 @@ impl ChaosWord {
             Self::ReplaceVoter => voters::draw(VoterOrder::Replace, targets, dice)?,
             Self::FailDisk => directories::failure(targets.with_directories(dice)?, dice),
             Self::MoveReplicas => directories::moving(targets.with_directories(dice)?, dice),
+            Self::BadStart => directories::bad_start(targets, dice),
             Self::AlterConfig => configs::draw(targets, dice)?,
             Self::ForceError => errors::draw(targets, dice)?,
             Self::Upgrade => {

@@ -48,6 +48,7 @@ pub(super) struct Targets {
 pub(super) struct BrokerDirectories {
     pub host: String,
     pub directories: Vec<String>,
+    pub for_metadata: String,
 }
 
 pub(super) struct DrawnPartition {
@@ -77,9 +78,10 @@ impl Targets {
         let ms = |name| timers::number(scenario, name).unsigned_abs().saturating_mul(MS);
         let mut with_directories = Vec::new();
         for host in scenario.cluster.broker_hosts() {
-            let directories = node::layout(scenario, &host).for_replicas;
+            let config::directories::Layout { for_replicas: directories, for_metadata, .. } =
+                node::layout(scenario, &host);
             if directories.len() > 1 {
-                with_directories.push(BrokerDirectories { host, directories });
+                with_directories.push(BrokerDirectories { host, directories, for_metadata });
             }
         }
         Self {

@@ -97,7 +97,7 @@ pub(super) fn read(
     source: &Source,
 ) -> Details {
     let mut details = Details::default();
-    if disk::WORDS.contains(&word) || [directory::FAIL, directory::MOVE].contains(&word) {
+    if disk::WORDS.contains(&word) || [directory::FAIL, directory::MOVE, directory::BAD_START].contains(&word) {
         details.dir = fields.text("dir", problems).map(|dir| Spanned::new(dir.value.to_owned(), dir.span));
     }
     match word {

@@ -37,7 +37,7 @@ pub use clock::ClockAction;
 pub use content::Content;
 pub(crate) use content::WITH_PARTITIONS;
 pub use details::{Details, Implementation};
-pub use directory::DirectoryFault;
+pub use directory::{DirectoryFault, Mistake};
 pub use disk::{DiskAction, Slower};
 pub(crate) use error_codes::Senders;
 pub use error_codes::{can_retry, forced_errors};
@@ -55,8 +55,8 @@ pub use upgrade::{ELR_FEATURE, Upgrade};
 pub use voters::{VoterFault, VoterOrder};
 
 /// Words of `faults` that are not in the world's vocabulary. `heal` ends faults, `run` is not supported by this
-/// version, `rest` is for the clients of loads, and the last two are made of other faults and of requests.
-const BESIDES: &[&str] = &["heal", "run", "rest", directory::FAIL, directory::MOVE];
+/// version, `rest` is for the clients of loads, and the last three are made of other faults and of requests.
+const BESIDES: &[&str] = &["heal", "run", "rest", directory::FAIL, directory::MOVE, directory::BAD_START];
 
 /// Every word that a line of `faults` may have, in the order of the vocabulary, including unsupported ones.
 pub fn words() -> impl Iterator<Item = &'static str> {
@@ -78,7 +78,7 @@ fn reader_of(word: &str) -> Option<Reader> {
         _ if disk::WORDS.contains(&word) => {
             |word, keys, problems, source| disk::read(word, keys, problems, source).map(Action::Disk)
         }
-        directory::FAIL | directory::MOVE => {
+        directory::FAIL | directory::MOVE | directory::BAD_START => {
             |word, keys, problems, source| directory::read(word, keys, problems, source).map(Action::Directory)
         }
         _ if clock::WORDS.contains(&word) => {
@@ -369,7 +369,7 @@ impl Action {
             Self::Network(action) => action.has_length(),
             Self::Process(action) => action.has_length(),
             Self::Disk(action) => action.has_length(),
-            Self::Directory(fault) => fault.is_failure(),
+            Self::Directory(fault) => !fault.is_move(),
             Self::Clock(action) => action.has_length(),
             Self::Topic(action) => action.has_length(),
             Self::Client(action) => action.has_length(),
@@ -385,6 +385,7 @@ impl Action {
             Self::Network(action) => action.arguments(),
             Self::Process(action) => action.arguments(),
             Self::Disk(action) => action.arguments(),
+            Self::Directory(DirectoryFault::BadStart(_, mistake)) => vec![format!("mistake = \"{}\"", mistake.word())],
             Self::Directory(_) => Vec::new(),
             Self::Clock(action) => action.arguments(),
             Self::Topic(action) => action.arguments(),

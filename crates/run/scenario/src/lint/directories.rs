@@ -3,14 +3,32 @@
 use collections::SortedSet;
 
 use crate::diagnostic::{Spanned, Suggest, code};
-use crate::fault::{Action, DirectoryFault, FaultLine, Target};
+use crate::fault::{Action, DirectoryFault, FaultLine, Mistake, Target};
 use crate::lint::context::Lint;
 use crate::node;
 use crate::term::NodeTerm;
 
 impl Lint<'_> {
+    /// Whether a fault is for all directories of its node, or names one that has a metadata log.
+    pub(super) fn hits_metadata_log(&self, fault: &FaultLine) -> bool {
+        let Some(dir) = &fault.details.dir else { return true };
+        self.scenario
+            .cluster
+            .broker_hosts()
+            .iter()
+            .any(|host| node::layout(self.scenario, host).for_metadata == dir.value)
+    }
+
     pub(super) fn directories(&mut self, fault: &FaultLine) {
         let is_move = matches!(fault.action, Action::Directory(DirectoryFault::Move(_)));
+        if matches!(fault.action, Action::Directory(DirectoryFault::BadStart(_, Mistake::Dropped)))
+            && self.hits_metadata_log(fault)
+        {
+            self.problems
+                .error(code::NOT_TOGETHER, fault.span.clone(), "the directory of the metadata log cannot be dropped")
+                .label("name another entry of `log.dirs` with `dir`");
+            return;
+        }
         if !is_move && fault.details.dir.is_none() {
             return;
         }

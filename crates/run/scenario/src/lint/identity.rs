@@ -3,7 +3,7 @@
 use history::Keep;
 
 use crate::diagnostic::{Suggest, code};
-use crate::fault::{Action, FaultLine, ProcessAction};
+use crate::fault::{Action, DirectoryFault, FaultLine, ProcessAction};
 use crate::lint::context::{self, Lint};
 use crate::term::NodeTerm;
 
@@ -44,6 +44,14 @@ impl Lint<'_> {
                 (
                     "loses its disk",
                     "a voter that forgets its vote may vote twice in an epoch, and one that forgets its log may elect a node that lacks it",
+                )
+            }
+            Action::Directory(DirectoryFault::BadStart(_, mistake))
+                if mistake.changes_data() && self.hits_metadata_log(fault) =>
+            {
+                (
+                    "gets an old metadata log back",
+                    "such a voter may vote twice in an epoch; with `dir` the fault can spare that log",
                 )
             }
             _ => return,

@@ -115,6 +115,7 @@ words! {
     ForceError = "force_error";
     FailDisk = "fail_disk";
     MoveReplicas = "move_replicas";
+    BadStart = "bad_start";
     ExpireCertificate = "expire_certificate";
     ChangePassword = "change_password";
     Revoke = "revoke";
@@ -174,7 +175,8 @@ impl ChaosWord {
                 DiskAction::ZeroTail(_) => Self::ZeroTail,
             },
             Action::Directory(fault) if fault.is_failure() => Self::FailDisk,
-            Action::Directory(_) => Self::MoveReplicas,
+            Action::Directory(fault) if fault.is_move() => Self::MoveReplicas,
+            Action::Directory(_) => Self::BadStart,
             Action::Clock(action) => match action {
                 ClockAction::Offset { .. } => Self::ClockOffset,
                 ClockAction::Drift { .. } => Self::ClockDrift,

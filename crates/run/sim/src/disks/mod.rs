@@ -68,6 +68,10 @@ impl NodeDisks {
         }
     }
 
+    pub fn set_layout(&self, host: HostId, layout: Layout) {
+        self.change(host, |broker| broker.layout = layout);
+    }
+
     pub fn follow(&self, host: HostId, fact: &Fact) {
         match fact {
             Fact::DiskRefused { .. } => self.change(host, |broker| broker.is_repaired &= !broker.offline.is_empty()),

@@ -150,6 +150,15 @@ impl StuckFacts<'_> {
                 (StuckClass::RottenData, format!("{who} {} holds corrupt bytes", corrupt.join(", ")))
             });
         }
+        let is_missing = |id: &NodeId| self.watch.missing.contains(partition, *id);
+        if let Some(id) = isr.iter().find(|id| is_missing(id))
+            && isr.iter().all(|id| is_missing(id) || !self.acts(*id))
+        {
+            return Some((
+                StuckClass::NoEligibleLeader,
+                format!("last in-sync replica: {} has lost its log", host_of(*id)),
+            ));
+        }
         let lost = |id: &NodeId| !self.acts(*id) || self.is_corrupt(*id) || budget.is_damaged(partition, *id);
         if isr.is_empty() || !isr.iter().all(lost) {
             return None;

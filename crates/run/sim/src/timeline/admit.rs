@@ -40,7 +40,7 @@ impl Driver<'_> {
 
     fn moves_damage(&self, line: &FaultLine, hosts: &[String]) -> bool {
         let is_sound = |node| self.with_watch(|watch| watch.budget.is_sound(node) && !watch.processes.has_damage(node));
-        matches!(&line.action, Action::Directory(fault) if !fault.is_failure())
+        matches!(&line.action, Action::Directory(fault) if fault.is_move())
             && !hosts.iter().all(|host| is_sound(node_id(host)))
     }
 

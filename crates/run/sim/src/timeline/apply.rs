@@ -8,8 +8,8 @@ use runtime::Observation;
 use scenario::hardware::disk_of;
 use scenario::node::{CONTROLLER_PORT, PORT};
 use scenario::{
-    Action, ClientAction, ClockAction, DiskAction, FaultLine, ForcedError, LinkTerm, MessageTerm, NetworkAction,
-    ProcessAction, Sides, Slower,
+    Action, ClientAction, ClockAction, DirectoryFault, DiskAction, FaultLine, ForcedError, LinkTerm, MessageTerm,
+    NetworkAction, ProcessAction, Sides, Slower,
 };
 use world::{
     AnyFault, ClockFault, DiskFault, Drive, ForceError, Glob, Link, MessageKind, Messages, NetworkFault, ProcessFault,
@@ -38,6 +38,7 @@ impl Driver<'_> {
             Action::Process(action) => self.process(action, line, hosts, index, &mut down),
             Action::Disk(action) => self.disk(action, line, hosts),
             Action::Directory(fault) if fault.is_failure() => self.dead_disk(line, hosts),
+            Action::Directory(DirectoryFault::BadStart(_, mistake)) => self.make_mistake(index, line, *mistake, hosts),
             Action::Directory(_) => {
                 self.move_replicas(index, line, hosts);
                 Vec::new()

@@ -51,9 +51,10 @@ impl Driver<'_> {
     /// Freezes the running hosts outside the core, then heals the core. Returns the state of the other hosts.
     pub fn heal_core(&mut self, core: &SortedSet<String>, rng: &mut impl Rng) -> Vec<(String, &'static str)> {
         let rest: Vec<String> = self.cluster.names().filter(|host| !core.contains(*host)).cloned().collect();
-        // A twin would take the id of a frozen node, which would exit after everything is healed.
+        // A twin would take the id of a frozen node, which would exit after everything is healed. The end of a bad
+        // start would restart one.
         for index in 0..self.timeline.faults.len() {
-            if self.timeline.faults[index].span.kind == "twin" {
+            if ["twin", "bad_start"].contains(&self.timeline.faults[index].span.kind.as_str()) {
                 faults::end(self, index);
             }
         }

@@ -4,6 +4,7 @@
 
 mod admit;
 mod apply;
+mod bad_start;
 mod cases;
 mod commands;
 mod directories;

@@ -9,7 +9,8 @@ use collections::{SortedMap, SortedSet};
 use history::ClientId;
 use protocol::NodeId;
 use protocol::run_time::Time;
-use world::FaultId;
+use scenario::Mistake;
+use world::{DiskImage, FaultId};
 
 use crate::watch::Resource;
 
@@ -32,6 +33,7 @@ pub(super) struct ProcessFaults {
     pub(super) rolls: Vec<Roll>,
     pub(super) armed: Vec<Armed>,
     pub(super) twins: Vec<Twin>,
+    pub(super) bad_starts: Vec<BadStart>,
     /// The hosts whose process has outlived its twin. It gives up if it learns that the twin had taken its id.
     pub(super) outlived: Vec<String>,
 }
@@ -77,6 +79,15 @@ pub(super) struct Armed {
     pub(super) restart_after: Option<Duration>,
     /// Since when the host is down.
     pub(super) down: Option<Time>,
+}
+
+/// A host that runs with an operator's mistake.
+pub(super) struct BadStart {
+    pub(super) index: usize,
+    pub(super) host: String,
+    pub(super) mistake: Mistake,
+    /// The directories that it concerns, each with its content at the beginning of the fault.
+    pub(super) saved: Vec<(String, DiskImage)>,
 }
 
 /// A second process with the id of a host.
@@ -142,6 +153,8 @@ pub(super) enum JobKind {
     Move(load::directories::Moves),
     /// To this level.
     Upgrade(i16),
+    /// An unclean election in this partition.
+    AcceptLoss(i32),
     AddVoter,
     RemoveVoter,
     Access(load::access::Change),

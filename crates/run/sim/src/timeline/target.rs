@@ -10,7 +10,7 @@ use report::ResourceRow;
 use report::measure::Window;
 use report::meters::{LinkMeters, Meters};
 use runtime::{Observation, lock};
-use scenario::{Action, Phase};
+use scenario::{Action, DirectoryFault, Phase};
 
 use crate::overload::Busy;
 use crate::timeline::driver::Driver;
@@ -56,6 +56,9 @@ impl<'a> Target<'a> for Driver<'a> {
         let Fault { index, line, hosts, sides, involved, .. } = *fault;
         let action = line.action.at_worst();
         let impact = Impact::of_action(&action, hosts, sides, &self.scenario.cluster);
+        if matches!(action, Action::Directory(DirectoryFault::BadStart(..))) {
+            self.admit_bad_start(hosts)?;
+        }
         if line.within_budget {
             self.admit(line, hosts, &impact)?;
         }
@@ -90,6 +93,7 @@ impl<'a> Target<'a> for Driver<'a> {
     fn after_begin(&mut self, index: usize) {
         self.update_resting();
         self.processes_begin(index);
+        self.start_with_mistake(index);
         self.security_changed(index);
         self.topics_go_on();
     }
@@ -97,6 +101,7 @@ impl<'a> Target<'a> for Driver<'a> {
     fn end(&mut self, index: usize) {
         self.update_resting();
         self.processes_end(index);
+        self.undo_mistake(index);
         self.topics_end(index);
         self.security_changed(index);
         for id in &self.applied[index].ids {
@@ -226,6 +231,7 @@ impl Driver<'_> {
     pub fn report_progress(&mut self) {
         self.reap_failed();
         self.restore_properties();
+        self.accept_losses();
         let now = self.now();
         (self.progress)(now);
     }

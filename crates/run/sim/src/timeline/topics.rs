@@ -208,6 +208,7 @@ impl Driver<'_> {
             JobKind::Alter(changes) => vec![TopicRequest::Alter(changes.clone())],
             JobKind::AlterBrokers(node, changes) => vec![TopicRequest::AlterBrokers(*node, changes.clone())],
             JobKind::DeleteRecords(leave) => vec![TopicRequest::DeleteRecords(partitions(), *leave)],
+            JobKind::AcceptLoss(partition) => vec![TopicRequest::ElectUnclean(vec![*partition])],
             JobKind::Move(moves) => vec![TopicRequest::Move(moves.clone())],
             JobKind::Elect { unclean: false } => vec![TopicRequest::Elect(partitions())],
             JobKind::Elect { unclean: true } => vec![TopicRequest::ElectUnclean(partitions())],

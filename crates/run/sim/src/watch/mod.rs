@@ -4,6 +4,7 @@
 mod changes;
 mod cluster;
 mod logs;
+mod missing;
 mod processes;
 mod properties;
 mod registrations;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 
 use audit::event::{Stamped, StampedFact, is_milestone, is_of_records, offline_note, partition_of};
 use audit::topics::{PresentEvent, Topics};
-use audit::{Checker, Crashes, HostDisk};
+use audit::{Checker, Crashes, DiskChange, HostDisk};
 use collections::SortedMap;
 use history::hosts::twin_of;
 use protocol::run_time::Time;
@@ -38,6 +39,7 @@ use crate::twins::{Origin, Twins};
 use changes::Changes;
 use cluster::ClusterState;
 use logs::LogEnds;
+use missing::MissingReplicas;
 use player::budget::Budget;
 use processes::Processes;
 use properties::Properties;
@@ -69,9 +71,12 @@ pub struct Watch {
     pub cluster: ClusterState,
     pub processes: Processes,
     pub ends: LogEnds,
+    pub(crate) missing: MissingReplicas,
     pub(crate) changes: Changes,
     pub(crate) properties: Properties,
     twins: Twins,
+    /// Whether the next replacement of a disk leaves the metadata log of its node in place.
+    keeps_metadata_log: bool,
     pub(crate) surveyor: Surveyor,
     pub(crate) disks: NodeDisks,
     pub removals: Removals,
@@ -116,9 +121,11 @@ impl Watch {
             cluster: ClusterState::default(),
             processes: Processes::default(),
             ends: LogEnds::default(),
+            missing: MissingReplicas::default(),
             changes: Changes::default(),
             properties: Properties::default(),
             twins: Twins::default(),
+            keeps_metadata_log: false,
             surveyor: Surveyor::default(),
             disks: NodeDisks::default(),
             removals: Removals::default(),
@@ -150,6 +157,14 @@ impl Watch {
             // The host of a twin has no id of its own.
             let node = self.twins.node_on(&disk.host, disk.node);
             self.node_starts(&HostDisk { node, ..disk.clone() });
+        }
+    }
+
+    pub(crate) fn before_disk_change(&mut self, node: NodeId, change: DiskChange, keeps_metadata_log: bool) {
+        self.keeps_metadata_log = keeps_metadata_log;
+        self.processes.keeps_damage = true;
+        for checker in &mut self.checkers {
+            checker.before_disk_change(node, change);
         }
     }
 
@@ -245,8 +260,13 @@ impl Watch {
             return;
         }
         self.fallen.observe(event);
+        let spares_quorum =
+            matches!(event.what, Observation::DiskReplaced) && std::mem::take(&mut self.keeps_metadata_log);
         for index in &self.following_events {
-            self.checkers[*index].observe(event);
+            let checker = &mut self.checkers[*index];
+            if !(spares_quorum && checker.judges_only_quorum()) {
+                checker.observe(event);
+            }
         }
     }
 
@@ -353,6 +373,9 @@ impl Watch {
             self.disks.follow(fact.host, &stamped.what);
             self.properties.fact(&stamped.what);
             self.follow_directories(&stamped);
+            if self.missing.observe_fact(&stamped) {
+                self.processes.note_missing_log(&stamped.host);
+            }
             self.topics.rename_fact(&mut stamped);
             if let Some(changing) = &mut self.budget.changing_voters {
                 changing.observe_fact(&stamped);
@@ -420,6 +443,7 @@ impl Watch {
         }
         self.processes.registrations.observe(event);
         self.follow_process(event);
+        self.missing.observe(event);
         for (kind, node) in changes {
             self.hit(kind, partition_of(&event.what), node, at);
         }

@@ -30,6 +30,8 @@ struct ProcessLife {
     failing: bool,
     /// The disk was full.
     full: bool,
+    /// It has found a log missing after the loss of a disk, and has not been unfenced since.
+    lacks_log: bool,
     /// The process has given up.
     given_up: bool,
     /// The process has begun to take part in the quorum.
@@ -52,6 +54,10 @@ pub struct Processes {
     pub registrations: Registrations,
     /// Whether a running broker may end because its disk is full, as Kafka's does.
     pub ends_when_full: bool,
+    /// Nodes with a directory of another node or cluster, which must refuse to start.
+    pub(crate) misconfigured: SortedSet<NodeId>,
+    /// Whether the next replacement leaves damaged disks in place, or may bring them back.
+    pub(super) keeps_damage: bool,
     faults_in_force: usize,
     /// When the last fault ended.
     calm_since: Option<Time>,
@@ -101,6 +107,10 @@ impl Processes {
         self.lives.get(host_of(node).as_str()).is_some_and(|life| life.full && life.given_up)
     }
 
+    pub(super) fn note_missing_log(&mut self, host: &Arc<str>) {
+        self.lives.entry(Arc::clone(host)).or_default().lacks_log = true;
+    }
+
     fn life(&mut self, event: &Stamped) -> &mut ProcessLife {
         self.lives.entry(Arc::clone(&event.host)).or_default()
     }
@@ -111,9 +121,10 @@ impl Processes {
         let at_ns = event.at_ns;
         match &event.what {
             Observation::QuorumOpened { .. } => self.life(event).started = true,
-            Observation::DiskReplaced if is_original(event) => {
+            Observation::DiskReplaced if is_original(event) && !std::mem::take(&mut self.keeps_damage) => {
                 self.damaged.remove(&event.node);
             }
+            Observation::BrokerRunning { .. } => self.life(event).lacks_log = false,
             Observation::ProcessEnded { how: ProcessEnd::Panicked, why } => {
                 self.crashes.push(Crash { at_ns, host: event.host.to_string(), message: format!("panicked: {why}") });
             }
@@ -171,6 +182,9 @@ impl Processes {
     /// Whether the world did to the disk what the process gives as its reason.
     fn disk_explains(&self, event: &Stamped, why: &str) -> bool {
         let Some(life) = self.lives.get(&event.host) else { return false };
+        if life.lacks_log || self.misconfigured.contains(&event.node) && !life.started {
+            return true;
+        }
         if why.to_lowercase().contains("no space left") {
             // Only at a start may space be missing, unless the conduct is Kafka's.
             return life.full && (self.ends_when_full || !life.started);

@@ -174,7 +174,7 @@ fn every_fault_word_works_as_a_command() {
             "expire_certificate" => "security.protocol = 'SSL'",
             "change_password" => "security.mechanism = 'SCRAM-SHA-256'",
             "revoke" => "security.acls = ['needed']",
-            "fail_disk" | "move_replicas" => "cluster.config.'log.dirs' = '/disk1,/disk2'",
+            "fail_disk" | "move_replicas" | "bad_start" => "cluster.config.'log.dirs' = '/disk1,/disk2'",
             "add_voter" => "cluster.config.'wavetank.world.voters' = 2",
             "remove_voter" | "replace_voter" => "cluster.config.'wavetank.world.voters' = 3",
             _ => "",

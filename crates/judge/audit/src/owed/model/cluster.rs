@@ -8,7 +8,7 @@ use history::hosts::partition_of;
 use history::topics::{name_of, named};
 use protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use protocol::run_time::Time;
-use protocol::{ApiKey, ErrorCode, Offset, Str, TopicPartition, Uuid};
+use protocol::{ApiKey, ErrorCode, NodeId, Offset, Str, TopicPartition, Uuid};
 use runtime::{Fact, Hindrance, Observation, WireMessage};
 
 use crate::damage::DamagedFile;
@@ -34,6 +34,10 @@ pub struct Cluster {
     /// The name that checkers use for each topic.
     pub topics: SortedMap<Uuid, Str>,
     pub stopwatches: Stopwatches,
+    /// The nodes that have had a disk replaced.
+    pub replaced: SortedSet<NodeId>,
+    /// Whether the next replacement leaves damaged disks in place, or may bring them back.
+    pub keeps_damage: bool,
     /// By host: the directories of logs, and the checkpoints, with damaged bytes that a process may have read. It may
     /// keep what it has read of them, so this lasts until the log is removed or the disk replaced.
     damaged: SortedMap<Arc<str>, SortedSet<String>>,
@@ -153,7 +157,12 @@ impl Cluster {
                 }
             }
             Observation::ProcessStarted | Observation::ProcessEnded { .. } => drop(self.processes.remove(host)),
-            Observation::DiskReplaced => drop(self.damaged.remove(host)),
+            Observation::DiskReplaced => {
+                self.replaced.insert(event.node);
+                if !std::mem::take(&mut self.keeps_damage) {
+                    self.damaged.remove(host);
+                }
+            }
             Observation::DiskFault { path, error: false, .. } => self.damage(host, path),
             Observation::DiskFault { path, error: true, .. } => {
                 self.failed(host, &directory_with(path), event.at() + RETRY);

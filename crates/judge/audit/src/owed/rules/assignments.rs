@@ -28,6 +28,9 @@ pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>
         {
             continue;
         }
+        if node.awaits_missing_log((*topic_id, partition.partition), state) {
+            continue;
+        }
         let role = if state.leader == id { ReplicaRole::Leader } else { ReplicaRole::Follower };
         let log = logs.get(&(*topic_id, partition.partition));
         if log.is_some_and(|log| log.is_current() && log.replica.role == role) {

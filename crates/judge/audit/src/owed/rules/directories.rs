@@ -122,6 +122,9 @@ impl Broker<'_> {
         let node = self.node;
         let id = node.process.node.0;
         let key = (*topic_id, partition.partition);
+        if node.awaits_missing_log(key, state) {
+            return;
+        }
         let name = directory_of(partition);
         let mut holders: Vec<_> =
             node.host.directories.iter().filter(|it| it.logs.get(&name) == Some(topic_id)).collect();

@@ -1,11 +1,12 @@
-//! Chains for brokers with several log directories.
+//! Chains around log directories.
 
 use protocol::ApiKey;
 
 use super::chain::{Chain, messages};
-use crate::chaos::directories::{failure, moving};
-use crate::chaos::drawn::{DrawnFault, MS, S, lasting};
-use crate::fault::{NetworkAction, Trigger};
+use crate::chaos::directories::{bad_start, failure, moving};
+use crate::chaos::drawn::{DrawnFault, MS, S, lasting, returning};
+use crate::chaos::targets::placeless;
+use crate::fault::{NetworkAction, ProcessAction, Target, Trigger};
 use crate::reach::ReachKind;
 use crate::term::NodeTerm;
 
@@ -38,5 +39,23 @@ pub fn dead_disk(chain: &mut Chain<'_>) -> Option<()> {
         let of = messages(&[ApiKey::BrokerHeartbeat], false, host, NodeTerm::Controller);
         chain.push(None, lasting(NetworkAction::LostMessage { of, nth: None }, 4 * S));
     }
+    Some(())
+}
+
+/// All brokers are killed, so that the one with the mistake may be the last leader of some partitions.
+pub fn bad_start_after_outage(chain: &mut Chain<'_>) -> Option<()> {
+    let mut mistake = bad_start(chain.targets, chain.dice);
+    mistake.lasts = Some(chain.dice.log(4 * S, 8 * S));
+    let Target::Hosts([victim]) = mistake.action.target() else { return None };
+    let others =
+        chain.targets.all_brokers().into_iter().filter(|host| *host != victim.value).map(placeless).collect::<Vec<_>>();
+
+    if !others.is_empty() {
+        let down = chain.dice.log(600 * MS, 2 * S);
+        chain.push(None, returning(ProcessAction::Kill(others), down));
+    }
+    // The session of the victim mostly ends last.
+    chain.pass(20 * MS, 600 * MS);
+    chain.push(None, mistake);
     Some(())
 }

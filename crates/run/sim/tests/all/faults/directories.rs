@@ -15,3 +15,14 @@ fn a_dead_disk_of_a_follower_holds_up_only_kafkas_leader() {
     let causes = kafka.0.outages[0].causes.join("; ");
     assert!(causes.contains("its log directory on b") && causes.contains("(fail_disk)"), "{causes}");
 }
+
+#[test]
+fn no_bad_start_of_one_broker_loses_a_record() {
+    for (mistake, refusals) in
+        [("unmounted", 0), ("dropped", 0), ("old_copy", 0), ("read_only", 0), ("other_node", 1), ("other_cluster", 1)]
+    {
+        let fault = format!(r#"at = "storm", bad_start = "b2", mistake = "{mistake}", dir = "/a", for = "4s""#);
+        let run = with_config(DISKS, &[&fault], &[], 6, 1);
+        assert_eq!(run.0.stops.len(), refusals, "{mistake}: {:?}", run.0.stops);
+    }
+}

@@ -1,0 +1,142 @@
+//! The fault `bad_start`, and the operator who gives up the logs of a lost disk.
+
+use audit::DiskChange;
+use history::Keep;
+use history::hosts::node_id;
+use player::{SkipReason, faults};
+use runtime::Observation;
+use scenario::node::layout;
+use scenario::{FaultLine, Mistake};
+use world::{AnyFault, DiskFault, DiskImage, Drive, Stop, Which};
+
+use crate::timeline::driver::Driver;
+use crate::timeline::state::{BadStart, Job, JobKind};
+
+const META_PROPERTIES: &str = "meta.properties";
+
+impl Driver<'_> {
+    /// A second mistake would save the disks of the first, and put them back after that one has ended.
+    pub(super) fn admit_bad_start(&self, hosts: &[String]) -> Result<(), SkipReason> {
+        match self.processes.bad_starts.iter().find(|bad| hosts.contains(&bad.host)) {
+            Some(bad) => Err(SkipReason { reason: "concurrent", why: format!("{} has a bad start already", bad.host) }),
+            None => Ok(()),
+        }
+    }
+
+    /// Kills the hosts and makes the mistake. Returns the faults that the world adds to it.
+    pub(super) fn make_mistake(
+        &mut self,
+        index: usize,
+        line: &FaultLine,
+        mistake: Mistake,
+        hosts: &[String],
+    ) -> Vec<AnyFault> {
+        let mut faults = Vec::new();
+        for host in hosts {
+            let Some(id) = self.cluster.id(host) else { continue };
+            let what = format!("{} {host}: {}", line.action.word(), mistake.word());
+            self.world.observe(None, Observation::FaultBegan { label: line.label.clone(), what });
+            self.world.stop(id, Stop::Kill);
+
+            let dir = line.details.dir.as_ref().map(|dir| dir.value.as_str());
+            let mut saved = Vec::new();
+            for device in layout(self.scenario, host).all().filter(|device| dir.is_none_or(|dir| dir == *device)) {
+                let image = self.world.copy_disk(id, device);
+                match mistake {
+                    Mistake::Unmounted | Mistake::Dropped => self.world.restore_disk(id, device, DiskImage::default()),
+                    Mistake::OtherNode => self.world.restore_disk(id, device, with_other(image.clone(), "node.id=")),
+                    Mistake::OtherCluster => {
+                        self.world.restore_disk(id, device, with_other(image.clone(), "cluster.id="))
+                    }
+                    Mistake::ReadOnly => {
+                        let disk = Drive { host: id, device: Some(device.clone()) };
+                        faults.push(DiskFault::WriteError { disk, which: Which::Share(1_000_000) }.into());
+                    }
+                    _ => {}
+                }
+                saved.push((device.clone(), image));
+            }
+
+            if mistake == Mistake::Dropped {
+                self.cluster.drop_directory(self.scenario, host, dir);
+            }
+            if mistake.is_refused() {
+                self.with_watch(|watch| watch.processes.misconfigured.insert(node_id(host)));
+            }
+            let bad = BadStart { index, host: host.clone(), mistake, saved };
+            self.announce_disk_change(&bad);
+            self.processes.bad_starts.push(bad);
+        }
+        faults
+    }
+
+    /// Starts the hosts of a fault that has just begun, unless another one keeps them down.
+    pub(super) fn start_with_mistake(&mut self, index: usize) {
+        let of_fault = self.processes.bad_starts.iter().filter(|bad| bad.index == index);
+        let hosts: Vec<String> = of_fault.map(|bad| bad.host.clone()).collect();
+        self.timeline.faults[index].span.hits += hosts.len() as u64;
+        faults::start_again(self, &hosts);
+    }
+
+    /// Kills the hosts of a fault that ends, and gives them their saved disks. The player starts them again.
+    pub(super) fn undo_mistake(&mut self, index: usize) {
+        let ended: Vec<BadStart> = self.processes.bad_starts.extract_if(.., |bad| bad.index == index).collect();
+        for bad in ended {
+            let BadStart { host, mistake, saved, .. } = &bad;
+            let id = self.cluster.id(host).expect("a host of the cluster");
+            let label = self.timeline.faults[index].span.label.clone();
+            self.world.observe(None, Observation::FaultEnded { label });
+            self.world.stop(id, Stop::Kill);
+
+            for (device, image) in saved {
+                if mistake.changes_data() {
+                    self.world.restore_disk(id, device, image.clone());
+                } else if mistake.is_refused()
+                    && let Some(properties) = image.files.get(META_PROPERTIES)
+                {
+                    // Whatever a process has done to the other files stays, for the checks to see.
+                    let mut present = self.world.copy_disk(id, device);
+                    present.files.insert(META_PROPERTIES.to_owned(), properties.clone());
+                    self.world.restore_disk(id, device, present);
+                }
+            }
+
+            self.cluster.drop_directory(self.scenario, host, None);
+            self.with_watch(|watch| watch.processes.misconfigured.remove(&node_id(host)));
+            self.announce_disk_change(&bad);
+            self.timeline.faults[index].down.push(bad.host);
+        }
+    }
+
+    fn announce_disk_change(&self, BadStart { host, mistake, saved, .. }: &BadStart) {
+        if mistake.changes_data() {
+            let for_metadata = layout(self.scenario, host).for_metadata;
+            let keeps_metadata_log = saved.iter().all(|(device, _)| *device != for_metadata);
+            let change = if *mistake == Mistake::OldCopy { DiskChange::SameId } else { DiskChange::OtherId };
+            self.with_watch(|watch| watch.before_disk_change(node_id(host), change, keeps_metadata_log));
+            self.world.observe(self.cluster.id(host), Observation::DiskReplaced);
+        }
+    }
+
+    /// If losses are allowed, requests an unclean election for each partition whose last copy will not return.
+    pub(super) fn accept_losses(&mut self) {
+        if self.scenario.expect.keep != Keep::Nothing || !self.processes.bad_starts.is_empty() {
+            return;
+        }
+        for partition in self.with_watch(|watch| watch.missing.lost_partitions(&watch.cluster, &watch.budget)) {
+            if !self.busy_topics().contains(&*partition.topic) {
+                let order = JobKind::AcceptLoss(partition.partition);
+                self.topics.jobs.push(Job { index: None, topic: partition.topic.to_string(), order, begun: None });
+            }
+            self.topics_go_on();
+        }
+    }
+}
+
+/// The same disk with another value of this key in its `meta.properties`.
+fn with_other(mut image: DiskImage, key: &str) -> DiskImage {
+    if let Some(file) = image.files.get_mut(META_PROPERTIES) {
+        *file = String::from_utf8_lossy(&file.to_vec()).replace(key, &format!("{key}9")).into_bytes().into();
+    }
+    image
+}
