@@ -37,10 +37,12 @@ pub(crate) enum LogFile {
 impl DamagedFile {
     /// A file that will be renamed counts as the one that it becomes.
     pub(crate) fn at(path: &str) -> Self {
+        if path.ends_with(".deleted") {
+            return Self::Unused;
+        }
         let Some((_, name)) = path.rsplit_once('/') else { return Self::BesideLogs };
         let Some(partition) = partition_of_file(path) else { return Self::Unused };
         let file = match (base_offset(path), name.split('.').nth(1)) {
-            _ if name.ends_with(".deleted") => return Self::Unused,
             (Some(base), Some("log")) => LogFile::Segment(base),
             (Some(base), Some("index" | "timeindex" | "txnindex")) => LogFile::Index(base),
             (Some(_), Some("snapshot")) => LogFile::Producers,
@@ -86,6 +88,7 @@ mod tests {
             ("orders-0/leader-epoch-checkpoint", [true, false]),
             ("replication-offset-checkpoint", [true, false]),
             ("orders-0/07.log.deleted", [false, false]),
+            ("reserve-00.deleted", [false, false]),
             ("orders-0.1f-delete/07.log", [false, false]),
             ("orders-1/07.log", [false, false]),
         ] {

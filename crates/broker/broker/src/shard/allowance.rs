@@ -22,11 +22,12 @@ pub struct Allowance {
     pub at_once: usize,
     /// The number of logs that are as a crash has left them.
     pub unrecovered: Arc<AtomicUsize>,
-    is_disk_full: Arc<AtomicBool>,
+    /// A flag for each log directory, by its index.
+    is_disk_full: Arc<[Arc<AtomicBool>]>,
 }
 
 impl Allowance {
-    pub fn new(budget: FileBudget, room: &Arc<Semaphore>, shards: usize, is_disk_full: Arc<AtomicBool>) -> Self {
+    pub fn new(budget: FileBudget, room: &Arc<Semaphore>, shards: usize, is_disk_full: Arc<[Arc<AtomicBool>]>) -> Self {
         Self {
             room: Arc::clone(room),
             descriptors: Descriptors::new(budget.segments, budget.at_once),
@@ -47,8 +48,8 @@ impl Allowance {
         Arc::clone(&self.room).try_acquire_owned().ok()
     }
 
-    /// The time until files that are out of use are deleted: `configured`, or none while the disk is full.
-    pub fn delete_delay(&self, configured: Duration) -> Duration {
-        if self.is_disk_full.load(Ordering::Relaxed) { Duration::ZERO } else { configured }
+    /// The time until files that are out of use are deleted: `configured`, or none while their log directory is full.
+    pub fn delete_delay(&self, directory: usize, configured: Duration) -> Duration {
+        if self.is_disk_full[directory].load(Ordering::Relaxed) { Duration::ZERO } else { configured }
     }
 }

@@ -387,7 +387,8 @@ impl Shard {
     pub fn delete_later(&self, directory: usize, dir: String) {
         let log_dir = self.ctx.directories.dir(directory).clone();
         let allowance = self.ctx.allowance.clone();
-        let deletion = delete_after(self.ctx.env.clone(), log_dir, dir, self.delete_delay(), allowance);
+        let delay = allowance.delete_delay(directory, self.delete_delay());
+        let deletion = delete_after(self.ctx.env.clone(), log_dir, dir, delay, allowance);
         self.ctx.env.spawn_detached("remove-deleted", deletion);
     }
 

@@ -87,17 +87,18 @@ impl Shards {
             id: Uuid::ZERO,
             storage: settings.storage.clone(),
         };
-        Self::start_within(settings, vec![only], None, &room, Arc::default())
+        Self::start_within(settings, vec![only], None, &room, Arc::new([Arc::default()]))
     }
 
-    /// Like [`start`](Self::start). Each log takes a descriptor from `room`, and files are deleted without delay while
-    /// `is_disk_full` is set. The logs are in `directories`, about which `link` tells the controller.
+    /// Like [`start`](Self::start). Each log takes a descriptor from `room`. The logs are in `directories`, about
+    /// which `link` tells the controller. `is_disk_full` has a flag for each: while it is set, files in that directory
+    /// are deleted without delay.
     pub(crate) fn start_within(
         settings: Settings<impl Lifecycle>,
         directories: Vec<Directory>,
         link: Option<controller_link::Handle>,
         room: &Arc<Semaphore>,
-        is_disk_full: Arc<AtomicBool>,
+        is_disk_full: Arc<[Arc<AtomicBool>]>,
     ) -> Self {
         let Settings { env, node, config, lifecycle, fatal, transactions, .. } = settings;
         let lifecycle: Arc<dyn Lifecycle> = Arc::new(lifecycle);

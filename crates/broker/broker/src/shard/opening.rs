@@ -152,7 +152,7 @@ impl Removal {
             post.post(ShardMessage::Removed { name, error });
             let delay = match disposal {
                 Disposal::Stray => return,
-                Disposal::After(delay) => delay,
+                Disposal::After(delay) => allowance.delete_delay(directory, delay),
                 Disposal::Now => Duration::ZERO,
             };
             if let Ok(Some(renamed)) = renamed {
@@ -167,7 +167,7 @@ pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duratio
     if instrument::planted!(deleted_directory_stays) {
         return;
     }
-    env.sleep(allowance.delete_delay(delay)).await;
+    env.sleep(delay).await;
     let _turn = allowance.removals.acquire().await;
     if let Err(error) = log_dir.remove(&dir).await {
         tracing::warn!(%dir, %error, "a directory that is out of service was not removed");

@@ -16,7 +16,7 @@ use super::builder::Builder;
 use super::directories;
 use super::error::{StartError, StopError};
 use super::listeners::{Quotas, Signal, signal_when_unfenced};
-use super::reserve::Reserve;
+use super::reserve::Reserves;
 use super::subscribers::{names_directories, names_idle_features, names_single_replicas, unless_superseded};
 use crate::access::{ClientQuotas, stores};
 use crate::door::Checks;
@@ -46,7 +46,7 @@ pub struct Broker {
     /// `broker.session.timeout.ms`.
     session: Duration,
     image: ImageCell,
-    reserve: Reserve,
+    reserves: Reserves,
     serves: Vec<Server>,
     config: Arc<Config>,
     quorum: quorum::Handle,
@@ -88,12 +88,13 @@ impl Broker {
         let config = Arc::new(config);
         let release = Arc::new(release);
         let node = config.node_id;
-        let reserve = Reserve::open(&env, &config, env.disk(&config.layout().for_metadata)).await;
+        let mut reserves = Reserves::default();
         let directories::Opened { home: dir, identity, for_replicas } =
-            directories::open(&env, &config, reserve.disk()).await?;
+            directories::open(&env, &config, &mut reserves).await?;
+        reserves.adopt(&config, &for_replicas).await;
         let properties = identity.properties();
         let mut opened = quorum::open(&env, &config, &dir, &properties).await?;
-        reserve.restore().await;
+        reserves.restore().await;
         let quorum = opened.handle();
         if for_replicas.iter().any(Directory::had_logs) {
             quorum.note_cluster_exists();
@@ -117,7 +118,7 @@ impl Broker {
         let (fatal, failed) = inbox(usize::MAX);
         let room = FileBudget::of(&config).room();
         let quotas = Quotas::new(&config, &room);
-        let parts = Builder { env: &env, config: &config, fatal, quotas, room, reserve: &reserve };
+        let parts = Builder { env: &env, config: &config, fatal, quotas, room, reserves: &reserves };
 
         let broker = if config.is_broker {
             Some(parts.broker(&release, identity, for_replicas, quorum.clone(), cell.clone()))
@@ -183,7 +184,7 @@ impl Broker {
             hands_over: config.controlled_shutdown_enable,
             session: Config::ms(config.numbers.broker_session_timeout_ms),
             image: common.image,
-            reserve,
+            reserves,
             serves,
             config,
             quorum,
@@ -252,7 +253,7 @@ impl Broker {
 
     /// Stops in good order: hands over leadership, closes the logs, and marks the log directories as clean.
     pub async fn try_stop(mut self) -> Result<(), StopError> {
-        self.reserve.stopping();
+        self.reserves.stopping();
         let failure = match self.failure.take() {
             None => self.hand_over().await,
             known => known,

@@ -12,7 +12,7 @@ use super::directories::previous_epoch;
 use super::error::StartError;
 use super::identity::Identity;
 use super::listeners::{Quotas, Unopened};
-use super::reserve::Reserve;
+use super::reserve::Reserves;
 use crate::door::Door;
 use crate::guard::Role;
 use crate::handlers::HandlerContext;
@@ -31,7 +31,7 @@ pub struct Builder<'a> {
     pub fatal: Post<String>,
     /// The descriptors that replicas and connections share.
     pub room: Arc<Semaphore>,
-    pub reserve: &'a Reserve,
+    pub reserves: &'a Reserves,
     pub quotas: Quotas,
 }
 
@@ -69,7 +69,8 @@ impl Builder<'_> {
             transactions: release.has_transactions(),
         };
         let link = Some(lifecycle.clone());
-        (lifecycle, Shards::start_within(settings, directories, link, &self.room, self.reserve.shortage()))
+        let is_full = directories.iter().map(|directory| self.reserves.shortage(&directory.name)).collect();
+        (lifecycle, Shards::start_within(settings, directories, link, &self.room, is_full))
     }
 
     pub fn controller(
@@ -80,7 +81,7 @@ impl Builder<'_> {
     ) -> Result<(quorum::HostCallback, Vec<Unopened>), StartError> {
         let (controller, host) = controller::start_with(self.env, self.config, common.cluster_id.clone(), found);
         controller.attach(quorum.clone());
-        controller.stay_idle_while(self.reserve.shortage());
+        controller.stay_idle_while(self.reserves.shortage(&self.config.layout().for_metadata));
         self.config.controller_listener().ok_or(StartError::NoListener { role: "controller" })?;
         let rpc = controller::rpc::Rpc {
             env: self.env.clone(),

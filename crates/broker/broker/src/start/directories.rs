@@ -11,6 +11,7 @@ use storage::{DiskError, LogDir, OpenError, Startup};
 use super::error::StartError;
 use super::identity::{Identity, IdentityError};
 use super::ownership;
+use super::reserve::Reserves;
 use crate::shard::{Directory, Shards, Storage, announce_offline};
 
 /// The directories of a node that starts.
@@ -23,12 +24,12 @@ pub struct Opened {
     pub for_replicas: Vec<Directory>,
 }
 
-/// Opens all directories, and formats the new ones. `home_disk` is for the metadata log.
-pub async fn open(env: &Env, config: &Config, home_disk: Disk) -> Result<Opened, StartError> {
+/// Opens all directories, and formats the new ones.
+pub async fn open(env: &Env, config: &Config, reserves: &mut Reserves) -> Result<Opened, StartError> {
     let layout = config.layout();
     let cluster_id = ownership::check(env, config).await?;
 
-    let (home, startup) = LogDir::open(home_disk).await?;
+    let (home, startup) = LogDir::open(reserves.open(env, config, &layout.for_metadata).await).await?;
     log_findings(&layout.for_metadata, &startup);
     let identity = Identity::of(env, &Config { cluster_id, ..config.clone() }, &home, &startup).await?;
     let storage = Storage { dir: home.clone(), startup: Arc::new(startup) };
@@ -42,7 +43,7 @@ pub async fn open(env: &Env, config: &Config, home_disk: Disk) -> Result<Opened,
             opened.for_replicas.push(Directory { name, id: opened.identity.directory_id, storage: storage.clone() });
             continue;
         }
-        match opened.open_further(env, &name).await {
+        match opened.open_further(env, &name, reserves.open(env, config, &name).await).await {
             Ok(Further { mut dir, mut startup, id }) => {
                 opened.check_id(&name, id)?;
                 dir.keep_own_files_in(&opened.home, id, &mut startup).await?;
@@ -74,8 +75,8 @@ struct Further {
 
 impl Opened {
     /// Opens a directory without the metadata log, and gives it an id if it has none.
-    async fn open_further(&self, env: &Env, name: &str) -> Result<Further, StartError> {
-        let (dir, startup) = LogDir::open(env.disk(name)).await?;
+    async fn open_further(&self, env: &Env, name: &str, disk: Disk) -> Result<Further, StartError> {
+        let (dir, startup) = LogDir::open(disk).await?;
         let mut rng = env.rng(&format!("identity/{name}"));
         let fresh = || Uuid::from_halves(rng.next_u64(), rng.next_u64());
         let Identity { node_id, cluster_id, .. } = &self.identity;

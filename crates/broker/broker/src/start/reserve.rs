@@ -1,11 +1,13 @@
-//! [`Reserve`]: room that a node keeps on its disk, so that it can start, stop and make room when the disk is full.
+//! [`Reserves`]: space that a node keeps in each directory, so that it can start, stop and make room on a full disk.
 //!
 //! A node cannot start without writing: it votes, registers, and begins a leader epoch in each partition. Deleting a
 //! topic and retention write before they free anything, too. So the node keeps some files of filler, and removes one
 //! after the other when such a write finds no blocks or no inodes. Until it has made them again it takes no records and
 //! no new partitions, which would use up what was freed.
 //!
-//! The files lie in the directory of the metadata log, and their names end with `.deleted`, so Kafka removes them.
+//! The metadata directory has its files inside the metadata log's folder, where Kafka removes them because their names
+//! end with `.deleted`. Any other log directory has them at its top level: Kafka ignores an unknown file there, but
+//! refuses to start with an unknown folder.
 
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
@@ -14,6 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
 use bytes::Bytes;
+use collections::SortedMap;
 use config::Config;
 use protocol::{Chunks, FilePart, Monotonic};
 use rand::Rng as _;
@@ -22,7 +25,7 @@ use storage::{INDEX_CHECKSUMS, NoRoomToSpare};
 use tokio::sync::oneshot;
 
 use crate::quorum::{METADATA_TOPIC, RoomIsComing};
-use crate::shard::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::shard::{Directory, OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::throttle::Throttle;
 
 /// The number of files.
@@ -34,9 +37,63 @@ const BLOCK: u64 = 4_096;
 /// The time between two attempts to restore the reserve.
 const RESTORE: Duration = Duration::from_secs(1);
 
-/// The reserve of a log directory.
-pub struct Reserve {
+/// The reserves of a node, by the configured name of their directory.
+#[derive(Default)]
+pub struct Reserves(SortedMap<String, Reserve>);
+
+impl Reserves {
+    /// Returns the disk of a directory, whose writes draw on its reserve. This only reads the directory, which may turn
+    /// out to belong to another node.
+    pub async fn open(&mut self, env: &Env, config: &Config, directory: &str) -> Disk {
+        let reserve = Reserve::open(env, config, directory).await;
+        let disk = reserve.disk.clone();
+        self.0.insert(directory.to_owned(), reserve);
+        disk
+    }
+
+    /// Keeps only the reserves of the directories that the node has accepted as its own, and removes their stale files.
+    pub async fn adopt(&mut self, config: &Config, for_replicas: &[Directory]) {
+        let for_metadata = config.layout().for_metadata;
+        self.0.retain(|name, _| *name == for_metadata || for_replicas.iter().any(|it| it.name == *name));
+
+        for reserve in self.0.values_mut() {
+            for path in std::mem::take(&mut reserve.stale) {
+                drop(reserve.disk.remove(&path).await);
+            }
+        }
+    }
+
+    /// Creates the missing files, now or as soon as there is room. The folder of the metadata log must exist.
+    pub async fn restore(&self) {
+        for reserve in self.0.values() {
+            if let Some(keeper) = &reserve.keeper {
+                let (done, restored) = oneshot::channel();
+                keeper.post(Message::Restore(done));
+                drop(restored.await);
+            }
+        }
+    }
+
+    /// A flag that is set while an adopted directory is full and uses its reserve.
+    pub fn shortage(&self, directory: &str) -> Arc<AtomicBool> {
+        let reserve = self.0.get(directory).expect("every directory is opened through its reserve");
+        Arc::clone(&reserve.state.is_short)
+    }
+
+    /// From now on partitions get no room from a reserve for indexes and producer snapshots, and at most half of it
+    /// for their other files.
+    pub fn stopping(&self) {
+        for reserve in self.0.values() {
+            reserve.state.is_stopping.store(true, Relaxed);
+        }
+    }
+}
+
+/// The reserve of one directory.
+struct Reserve {
     disk: Disk,
+    /// The paths of reserve files that have the wrong size.
+    stale: Vec<String>,
     state: Arc<State>,
     /// `None` if the node keeps no reserve.
     keeper: Option<Post<Message>>,
@@ -63,19 +120,23 @@ enum Message {
 }
 
 impl Reserve {
-    /// Finds the reserve that the last process has left on `disk`.
-    pub async fn open(env: &Env, config: &Config, disk: Disk) -> Self {
+    /// Finds the reserve that the last process has left in `directory`.
+    async fn open(env: &Env, config: &Config, directory: &str) -> Self {
+        let disk = env.disk(directory);
         let is_real = disk.0.root().is_some();
         let state = Arc::<State>::default();
         let bytes = config.disk_reserve_bytes().or(is_real.then_some(DEFAULT_BYTES));
         // Kafka ends when an append fails, so a reserve would end the node while its disk has room.
         let bytes = match bytes {
             Some(bytes) if !config.conduct().is_kafka() || instrument::planted!(reserve_ends_broker) => bytes,
-            _ => return Self { disk, state, keeper: None },
+            _ => return Self { disk, stale: Vec::new(), state, keeper: None },
         };
         let bytes = bytes.min(disk.space().await.map_or(0, |space| space.total / 16));
         let piece = (bytes / PIECES as u64).next_multiple_of(BLOCK);
+        let has_metadata = directory == config.layout().for_metadata;
         let mut keeper = Keeper {
+            directory: directory.to_owned(),
+            folder: if has_metadata { format!("{METADATA_TOPIC}-0") } else { String::new() },
             env: env.clone(),
             disk: disk.clone(),
             state: Arc::clone(&state),
@@ -84,39 +145,14 @@ impl Reserve {
             restore_at: Monotonic::NEVER,
             warning: Throttle::default(),
         };
-        keeper.survey().await;
+        let stale = keeper.survey().await;
         if piece == 0 {
-            return Self { disk, state, keeper: None };
+            return Self { disk, stale, state, keeper: None };
         }
         let (post, inbox) = inbox(usize::MAX);
         env.spawn_detached("disk-reserve", keeper.run(inbox));
         let guarded = Guarded { disk, state: Arc::clone(&state), keeper: post.clone() };
-        Self { disk: Disk(Arc::new(guarded)), state, keeper: Some(post) }
-    }
-
-    /// The disk, whose operations draw on the reserve.
-    pub fn disk(&self) -> Disk {
-        self.disk.clone()
-    }
-
-    /// Makes the files that are missing, now or as soon as there is room. The directory of the metadata log must exist.
-    pub async fn restore(&self) {
-        if let Some(keeper) = &self.keeper {
-            let (done, restored) = oneshot::channel();
-            keeper.post(Message::Restore(done));
-            drop(restored.await);
-        }
-    }
-
-    /// A flag that is set while the node lives on its reserve.
-    pub fn shortage(&self) -> Arc<AtomicBool> {
-        Arc::clone(&self.state.is_short)
-    }
-
-    /// From now on partitions get no room from the reserve for indexes and producer snapshots, and at most half of it
-    /// for their other files.
-    pub fn stopping(&self) {
-        self.state.is_stopping.store(true, Relaxed);
+        Self { disk: Disk(Arc::new(guarded)), stale, state, keeper: Some(post) }
     }
 }
 
@@ -243,6 +279,10 @@ impl RawDisk for Guarded {
 
 /// The task that removes and makes the files.
 struct Keeper {
+    /// The configured name of the directory.
+    directory: String,
+    /// The folder of the files within the directory; empty for its top level.
+    folder: String,
     env: Env,
     disk: Disk,
     state: Arc<State>,
@@ -255,17 +295,23 @@ struct Keeper {
 }
 
 impl Keeper {
-    /// Finds the files. Those of another size are removed.
-    async fn survey(&mut self) {
-        let entries = self.disk.list(&format!("{METADATA_TOPIC}-0")).await.unwrap_or_default();
+    fn path(&self, number: usize) -> String {
+        if self.folder.is_empty() { name(number) } else { format!("{}/{}", self.folder, name(number)) }
+    }
+
+    /// Finds the files, and returns the paths of those with the wrong size.
+    async fn survey(&mut self) -> Vec<String> {
+        let entries = self.disk.list(&self.folder).await.unwrap_or_default();
+        let mut stale = Vec::new();
         for number in 0..PIECES {
             match entries.iter().find(|entry| entry.name == name(number)) {
                 Some(entry) if entry.len == self.piece && self.piece > 0 => self.held.push(number),
-                Some(_) => drop(self.disk.remove(&path(number)).await),
+                Some(_) => stale.push(self.path(number)),
                 None => {}
             }
         }
         self.state.pieces.store(self.held.len(), Relaxed);
+        stale
     }
 
     async fn run(mut self, mut inbox: Inbox<Message>) {
@@ -305,8 +351,8 @@ impl Keeper {
         self.state.is_short.store(true, Relaxed);
         // If these fail, the operation finds no room, and fails or draws again. Some file systems free the blocks of a
         // file only when its removal is durable.
-        drop(self.disk.remove(&path(number)).await);
-        drop(self.disk.sync_dir(&format!("{METADATA_TOPIC}-0")).await);
+        drop(self.disk.remove(&self.path(number)).await);
+        drop(self.disk.sync_dir(&self.folder).await);
         self.state.pieces.store(self.held.len(), Relaxed);
         self.restore_at = self.restore_at.min(self.env.mono() + RESTORE);
         self.warn();
@@ -324,10 +370,12 @@ impl Keeper {
         let was_drawn = self.state.is_drawn.swap(is_drawn, Relaxed);
         self.restore_at = if is_drawn { self.env.mono() + RESTORE } else { Monotonic::NEVER };
         match made {
-            Ok(()) if was_drawn => tracing::info!("the disk has room again"),
+            Ok(()) if was_drawn => tracing::info!(directory = self.directory, "the disk has room again"),
             Ok(()) => {}
             Err(_) if is_drawn => self.warn(),
-            Err(error) => tracing::warn!(%error, "the reserve for a full disk cannot be written"),
+            Err(error) => {
+                tracing::warn!(directory = self.directory, %error, "the reserve for a full disk cannot be written")
+            }
         }
     }
 
@@ -340,7 +388,7 @@ impl Keeper {
         self.env.rng("disk-reserve").fill_bytes(&mut filler);
         let filler = Bytes::from(filler);
         for number in missing {
-            let file = self.disk.open(&path(*number), OpenMode::Truncate).await?;
+            let file = self.disk.open(&self.path(*number), OpenMode::Truncate).await?;
             self.disk.write_at(&file, 0, Chunks::from(filler.clone())).await?;
             self.held.push(*number);
         }
@@ -350,6 +398,7 @@ impl Keeper {
     fn warn(&mut self) {
         if self.warning.allows(self.env.mono()) {
             tracing::warn!(
+                directory = self.directory,
                 reserve_bytes_left = self.held.len() as u64 * self.piece,
                 "the disk is full: reads go on, records and new partitions are refused; delete a topic, shorten \
                  retention, or make room on the disk"
@@ -381,10 +430,6 @@ fn is_of(path: &str, topic: &str) -> bool {
 
 fn name(number: usize) -> String {
     format!("reserve-{number:02}.deleted")
-}
-
-fn path(number: usize) -> String {
-    format!("{METADATA_TOPIC}-0/{}", name(number))
 }
 
 fn is_full<T>(result: &io::Result<T>) -> bool {

@@ -18,6 +18,19 @@ use crate::quick::QUICK;
 
 const RESERVE: (&str, &str) = ("wavetank.disk.reserve.bytes", "1048576");
 
+/// The directory `data`, which the tests fill, with the metadata log and as a second disk.
+struct Layout {
+    properties: &'static [(&'static str, &'static str)],
+    last_reserve_file: &'static str,
+}
+
+const ONE_DISK: Layout =
+    Layout { properties: &[RESERVE], last_reserve_file: "__cluster_metadata-0/reserve-31.deleted" };
+const SECOND_DISK: Layout = Layout {
+    properties: &[RESERVE, ("log.dirs", "first,data"), ("cordoned.log.dirs", "first")],
+    last_reserve_file: "reserve-31.deleted",
+};
+
 type Stopped = Result<(), StopError>;
 
 /// A node of a cluster whose only voter is node 1.
@@ -184,8 +197,17 @@ async fn with_records(world: &World, more: &[(&str, &str)]) -> Filled {
 
 #[test]
 fn a_node_starts_and_stops_on_a_full_disk_again_and_again() {
+    restart_on_a_full_disk(&ONE_DISK);
+}
+
+#[test]
+fn a_node_starts_and_stops_on_a_full_second_disk() {
+    restart_on_a_full_disk(&SECOND_DISK);
+}
+
+fn restart_on_a_full_disk(layout: &'static Layout) {
     World::run(1, |world| async move {
-        let Filled { mut node, client, .. } = with_records(&world, &[RESERVE]).await;
+        let Filled { mut node, client, .. } = with_records(&world, layout.properties).await;
         for is_killed in [true, true, false, true, false, false] {
             node.fill_disk();
             if is_killed {
@@ -241,9 +263,9 @@ fn without_a_reserve_a_stop_on_a_full_disk_fails_and_the_start_waits_for_room() 
 
 #[test]
 fn deleting_a_topic_or_retention_makes_room_on_a_full_disk() {
-    for deletes in [true, false] {
+    for (layout, deletes) in [(ONE_DISK, true), (ONE_DISK, false), (SECOND_DISK, true), (SECOND_DISK, false)] {
         World::run(1, |world| async move {
-            let Filled { mut node, client, large } = with_records(&world, &[RESERVE]).await;
+            let Filled { mut node, client, large } = with_records(&world, layout.properties).await;
             node.kill();
             node.fill_disk();
             assert!(node.start().await);
@@ -256,7 +278,37 @@ fn deleting_a_topic_or_retention_makes_room_on_a_full_disk() {
             // Much less than `log.segment.delete.delay.ms`.
             world.sleep(Duration::from_secs(5)).await;
             assert_eq!(client.produce("small", 8, 10).await, 8, "deletes: {deletes}");
-            assert!(node.has("__cluster_metadata-0/reserve-31.deleted"), "the reserve is whole again");
+            assert!(node.has(layout.last_reserve_file), "the reserve is whole again");
+        });
+    }
+}
+
+#[test]
+fn a_full_disk_does_not_affect_the_other_disks() {
+    World::run(1, |world| async move {
+        let Filled { mut node, client, .. } = with_records(&world, &[RESERVE, ("log.dirs", "first,data")]).await;
+        node.kill();
+        node.fill_disk();
+        assert!(node.start().await);
+        client.read("small", 8, 8).await;
+        assert_eq!(client.produce("small", 8, 10).await, 4);
+    });
+}
+
+#[test]
+fn the_reserve_of_another_node_is_left_alone() {
+    for layout in [ONE_DISK, SECOND_DISK] {
+        World::run(1, |world| async move {
+            let Filled { node, .. } = with_records(&world, layout.properties).await;
+            node.kill();
+            let before = world.files(node.host, "data");
+            assert!(before.contains_key(layout.last_reserve_file));
+
+            // With another size, a node replaces all files of its own reserve.
+            let log_dirs = if node.config.layout().for_metadata == "data" { "data" } else { "own,data" };
+            let other = Node::new(&world, 2, usize::MAX, &[(RESERVE.0, "131072"), ("log.dirs", log_dirs)]);
+            assert!(Broker::start(world.start(node.host), other.config, Release::current()).await.is_err());
+            assert!(world.files(node.host, "data") == before, "the directory has changed");
         });
     }
 }

@@ -48,7 +48,8 @@ impl HostedPartition {
             }
             LogEvent::Trimmed { .. } if instrument::planted!(deleted_segment_stays) => {}
             LogEvent::Trimmed { files } => {
-                remove_files(&ctx.env, &self.place.disk, files, ctx.allowance.delete_delay(self.upkeep.delete_delay));
+                let delay = ctx.allowance.delete_delay(self.place.directory, self.upkeep.delete_delay);
+                remove_files(&ctx.env, &self.place.disk, files, delay);
             }
             LogEvent::Flushed { end, .. } => {
                 if end >= self.log.log_end_offset() {
@@ -90,6 +91,9 @@ impl HostedPartition {
             }
             LogEvent::EpochStored { ticket, epoch, .. } => {
                 self.tickets.remove(&ticket);
+                if std::mem::take(&mut self.has_warned_of_full_disk) {
+                    tracing::info!(partition = %self.name, "the disk has room for the leader epoch checkpoint again");
+                }
                 if self.cleaning.waits_for_checkpoint() {
                     self.unassigned = self.unassigned.max(Some(epoch));
                 } else {
@@ -136,7 +140,18 @@ impl HostedPartition {
                 self.starved = true;
                 self.later(Event::AppendFailed { from });
             }
-            Some(Purpose::Epoch(epoch)) => self.unassigned = Some(epoch),
+            Some(Purpose::Epoch(epoch)) => {
+                self.unassigned = Some(epoch);
+                if matches!(error, LogError::Disk(error) if error.is_full()) && !self.has_warned_of_full_disk {
+                    self.has_warned_of_full_disk = true;
+                    tracing::warn!(
+                        partition = %self.name,
+                        directory = ctx.directories.all[self.place.directory].name,
+                        "the partition is not served, because the disk has no room for its leader epoch checkpoint; \
+                         make room on the disk, move a replica away, or delete a topic"
+                    );
+                }
+            }
             Some(Purpose::Read(read)) => read.failed(
                 ctx,
                 match error {

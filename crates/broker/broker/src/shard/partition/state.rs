@@ -47,6 +47,8 @@ pub struct HostedPartition {
     pub behind_cut: VecDeque<(Effect, Option<Incoming>)>,
     /// An epoch that the log could not store because the disk was full, or that waits for the cleaner's checkpoint.
     pub unassigned: Option<LeaderEpoch>,
+    /// Whether the failure to store that epoch was logged. The attempt is repeated twice a second.
+    pub has_warned_of_full_disk: bool,
     /// When the log repeats what has failed for lack of room.
     pub retry_at: Option<Monotonic>,
     /// Events for the machine, each with the records that it brings.
@@ -121,6 +123,7 @@ impl HostedPartition {
             append_error: None,
             behind_cut: VecDeque::new(),
             unassigned: None,
+            has_warned_of_full_disk: false,
             retry_at: None,
             events: VecDeque::new(),
             timer: None,
