@@ -1,4 +1,9 @@
 //! Throttles of replication (KIP-73). All bytes of the listed replicas count, but only those outside the ISR wait.
+//!
+//! A throttle must never delay a follower for which the high watermark waits, because producers would wait with it.
+//! That includes a follower that is about to join the ISR. So both sides use the same test: a follower lags if the
+//! records of a fetch response end below the high watermark. Then the leader stops waiting for it, and either side may
+//! throttle it until it catches up.
 
 use std::sync::{Arc, Mutex};
 
@@ -6,7 +11,7 @@ use collections::SortedSet;
 use config::Config;
 use config::values::BrokerValues;
 use metadata::{Image, ResourceKind};
-use protocol::{Monotonic, TopicIdPartition};
+use protocol::{Monotonic, TopicIdPartition, Uuid};
 use runtime::lock;
 use security::quota::{Rate, Window};
 
@@ -22,6 +27,8 @@ pub struct ReplicationThrottle {
     rate: f64,
     /// Empty without a rate.
     pub listed: SortedSet<TopicIdPartition>,
+    /// The topics that list replicas of any broker. Another broker may have a rate although this one has none.
+    pub topics: SortedSet<Uuid>,
 }
 
 impl ReplicationThrottle {
@@ -32,23 +39,32 @@ impl ReplicationThrottle {
             used: Arc::default(),
             rate: 0.0,
             listed: SortedSet::new(),
+            topics: SortedSet::new(),
         }
     }
 
     pub fn configure(&mut self, image: &Image, config: &Config) {
         self.listed.clear();
+        self.topics.clear();
+
         // As in Kafka, this name has no effect in a file.
         let name = format!("{}.replication.throttled.rate", self.side);
         let values = BrokerValues::new(image, config);
         let set = [values.own, values.cluster].into_iter().flatten().find_map(|it| it.get(name.as_str()));
         let rate = set.map(|it| &**it).or(config.given.get(Config::THROTTLED_RATE).map(String::as_str));
-        let Some(rate) = rate.and_then(|it| it.trim().parse().ok()).filter(|rate: &i64| *rate < i64::MAX) else {
-            return;
-        };
-        self.rate = rate as f64;
+        let rate = rate.and_then(|it| it.trim().parse().ok()).filter(|rate: &i64| *rate < i64::MAX);
+        self.rate = rate.unwrap_or(i64::MAX) as f64;
+
         let key = format!("{}.replication.throttled.replicas", self.side);
         for (resource, values) in image.all_configs().iter().filter(|(it, _)| it.kind == ResourceKind::Topic) {
             let Some((topic, list)) = image.topic_named(&resource.name).zip(values.get(key.as_str())) else { continue };
+            if !list.trim().is_empty() {
+                self.topics.insert(topic.id);
+            }
+            if rate.is_none() {
+                continue;
+            }
+
             let pairs = list.split(',').filter_map(|pair| pair.trim().split_once(':'));
             let own = pairs.filter(|(_, node)| node.parse() == Ok(config.node_id.0)).filter_map(|it| it.0.parse().ok());
             let with_topic = |partition| TopicIdPartition { topic_id: topic.id, partition };

@@ -30,6 +30,8 @@ pub(super) struct Leader {
     /// The committed ISR and the replica that is being added. Invariant: a superset of the committed ISR.
     maximal_isr: Arc<[NodeId]>,
     next_isr_check: Monotonic,
+    /// Whether the next tick must compute the high watermark again.
+    is_high_watermark_stale: bool,
 }
 
 /// The steps at the beginning of an epoch. Requests are only served after the last one.
@@ -80,6 +82,7 @@ impl Leader {
             pending: None,
             maximal_isr: Arc::clone(&replica.isr),
             next_isr_check: now.mono + replica.config.lag_time_max / 2,
+            is_high_watermark_stale: false,
         };
         leader.log_moved(replica, now, out);
         leader
@@ -117,6 +120,9 @@ impl Leader {
             ALTER_AGAIN.ran_out(ALTER_RETRY);
             pending.retry_at = None;
             out.push(Effect::AlterPartition(pending.request.clone()));
+        }
+        if std::mem::take(&mut self.is_high_watermark_stale) {
+            self.maybe_increment_high_watermark(replica, now, out);
         }
         if self.next_isr_check <= now.mono {
             ISR_CHECK.ran_out(replica.config.lag_time_max / 2);
@@ -239,6 +245,20 @@ impl Leader {
         if let Some(follower) = self.followers.get_mut(&id) {
             follower.broker_epoch = None;
         }
+    }
+
+    pub(super) fn may_wait_for(&self, replica: &Replica, now: Now, id: NodeId) -> bool {
+        self.maximal_isr.contains(&id)
+            || self.followers.get(&id).is_some_and(|follower| Self::is_in_sync(follower, replica, now))
+    }
+
+    pub(super) fn stop_waiting_for(&mut self, id: NodeId) -> bool {
+        if !self.maximal_isr.contains(&id)
+            && let Some(follower) = self.followers.get_mut(&id)
+        {
+            self.is_high_watermark_stale |= follower.caught_up.take().is_some();
+        }
+        self.is_high_watermark_stale
     }
 
     /// Notes the last time of a fetch that changed nothing. It is reported only when something else changes.

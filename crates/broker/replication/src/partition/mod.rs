@@ -194,6 +194,20 @@ impl Partition {
         leader.followers.get(&id)?.log_end_offset
     }
 
+    /// Whether this leader's high watermark may wait for a follower: it is in the ISR, or is about to join it because
+    /// it has recently caught up.
+    pub fn may_wait_for(&self, now: Now, id: NodeId) -> bool {
+        let RoleState::Leader(leader) = &self.role else { return false };
+        leader.may_wait_for(&self.replica, now, id)
+    }
+
+    /// Lets the high watermark pass a follower outside the ISR until that follower catches up again. Returns whether
+    /// an [`Event::Tick`] must follow, which advances the high watermark.
+    pub fn stop_waiting_for(&mut self, id: NodeId) -> bool {
+        let RoleState::Leader(leader) = &mut self.role else { return false };
+        leader.stop_waiting_for(id)
+    }
+
     pub fn view(&self) -> View {
         let replica = &self.replica;
         let mut view = View {

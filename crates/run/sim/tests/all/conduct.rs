@@ -180,11 +180,47 @@ fn a_new_replica_is_copied_at_the_throttled_rate() {
             r#"timeline.phases=[{ name = "fill", for = "1s" }, { name = "copy", for = "3s", pause = ["writers"] }]"#,
             r#"timeline.faults=[{ at = "copy", reassign = "orders", replicas = 2 }]"#,
         ];
-        let copied = |result: &RunResult| {
-            let rows = result.usage.resources.iter().filter(|row| row.phase == "copy" && row.resource == "nic-in");
-            rows.map(|row| row.bytes).max().expect("a NIC")
-        };
-        let bytes = both(&sets, copied);
+        let bytes = both(&sets, |result| most_received(result, "copy"));
         assert!(bytes.iter().all(|it| it.abs_diff(expected) < 100_000), "{leader:?}, {follower:?}: {bytes:?}");
     }
+}
+
+#[test]
+fn producers_do_not_wait_for_a_throttled_follower() {
+    // The follower returns within `replica.lag.time.max.ms`. It catches up with `orders` at once, but needs 20 s
+    // for `archive`. Both topics have a producer meanwhile.
+    for (leader, follower) in [("*", ""), ("", "*"), ("*", "*")] {
+        let lists = format!(
+            r#"{{ "leader.replication.throttled.replicas" = "{leader}", {} = "{follower}" }}"#,
+            r#""follower.replication.throttled.replicas""#,
+        );
+        let sets = [
+            "cluster.brokers=2",
+            "cluster.config.wavetank.replication.throttled.rate=100000",
+            "cluster.config.replication.quota.window.num=3",
+            "cluster.config.replica.fetch.max.bytes=100000",
+            "cluster.config.replica.lag.time.max.ms=30000",
+            "hardware.nic.mbit_s=1000",
+            &format!("topics.orders={{ partitions = 3, replicas = 2, config = {lists} }}"),
+            &format!("topics.archive={{ partitions = 2, replicas = 2, config = {lists} }}"),
+            r#"load.filler={ produce = "archive", rate = "steps(0s: 50/s of 40kB, 1s: 10/s of 100B)" }"#,
+            "load.filler.partitioner=round-robin",
+            r#"timeline.phases=[{ name = "fill", for = "2s" }, { name = "away", for = "4s" },
+                { name = "back", for = "7s" }]"#,
+            r#"timeline.faults=[{ at = "away", wipe = "b2", restart_after = "4s" }]"#,
+        ];
+        let result = played("kafka", &sets);
+
+        let slowest = result.measured.phases.iter().filter(|row| row.phase == "back").map(|row| row.latency.max_us);
+        let slowest_us = slowest.max().expect("two producers");
+        assert!(slowest_us < 100_000, "{leader:?}, {follower:?}: {slowest_us} us");
+        let bytes = most_received(&result, "back");
+        assert!((600_000..1_200_000).contains(&bytes), "{leader:?}, {follower:?}: {bytes} bytes");
+    }
+}
+
+/// The bytes that the busiest NIC has received in a phase.
+fn most_received(result: &RunResult, phase: &str) -> u64 {
+    let rows = result.usage.resources.iter().filter(|row| row.phase == phase && row.resource == "nic-in");
+    rows.map(|row| row.bytes).max().expect("a NIC")
 }

@@ -103,14 +103,19 @@ impl Shard {
         AnyBatches::new(records.clone()).any(|it| matches!(it, Ok(AnyBatch::Now(batch)) if batch.bytes.len() > max))
     }
 
-    /// If a response has exceeded the rate, the listed replicas outside the ISR rest.
+    /// If a response has exceeded the rate, the listed replicas that lag rest. The ISR alone does not tell which do,
+    /// because a follower learns late that it has joined.
     fn throttle(&mut self, from: NodeId) {
         let throttle = &self.ctx.follower_throttle;
         let Some(until) = throttle.exceeded_until(self.ctx.now.mono) else { return };
-        let (Some(source), Some(image)) = (self.sources.get_mut(&from), &self.image) else { return };
-        let lags = |id: &&TopicIdPartition| image.partition(**id).is_some_and(|it| !it.isr.contains(&self.ctx.node));
-        for partition in throttle.listed.iter().filter(lags) {
-            source.fetcher.throttle(*partition, self.ctx.now.mono, until);
+        let Some(source) = self.sources.get_mut(&from) else { return };
+        for partition in &throttle.listed {
+            if let Some(Slot::Open(hosted, _)) = self.slots.get(partition)
+                && hosted.lags
+                && !hosted.view.isr.contains(&self.ctx.node)
+            {
+                source.fetcher.throttle(*partition, self.ctx.now.mono, until);
+            }
         }
     }
 

@@ -45,7 +45,10 @@ impl HostedPartition {
             Ok(Reading::Pending(ticket)) => (max_bytes.max(1), self.await_read(fetch, part, data, limit, ticket)),
             Ok(Reading::Ready(read)) => {
                 let bytes = read.records.len();
-                self.served(ctx, &read, part.from.replica.is_none(), data.high_watermark);
+                self.served(ctx, &read, part.from.replica, data.high_watermark);
+                if self.release_lagging(ctx, &read, part.from.replica, data.high_watermark) {
+                    self.run(ctx, Event::Tick);
+                }
                 data.aborted = part.from.read_committed.then(|| self.aborted(offset, &read));
                 data.filled(read, limit, part.max_bytes);
                 (bytes, self.finish_read(ctx, fetch, part, data, kind))
@@ -122,13 +125,16 @@ impl HostedPartition {
                     data.preferred = preferred;
                     return None;
                 }
-                if offset < limit && self.is_throttled(ctx, part.from.replica) {
-                    ctx.env
-                        .report(Fact::FollowerThrottled { partition: self.name.clone(), follower: part.from.replica });
-                    // Nothing wakes the request for this partition. It is read again when the wait is over.
-                    data.read.end = FetchEnd::Waits;
+                let follower = part.from.replica;
+                if offset < limit && self.is_throttled(ctx, follower) {
+                    // This very fetch may show that the follower has caught up.
                     self.count_follower(ctx, fetch, part);
-                    return None;
+                    if self.is_throttled(ctx, follower) {
+                        ctx.env.report(Fact::FollowerThrottled { partition: self.name.clone(), follower });
+                        // Nothing wakes the request for this partition. It is read again when the wait is over.
+                        data.read.end = FetchEnd::Waits;
+                        return None;
+                    }
                 }
                 Some((limit, watch_kind(kind)))
             }
@@ -138,8 +144,19 @@ impl HostedPartition {
     fn is_throttled(&self, ctx: &Context, replica: NodeId) -> bool {
         let is_listed = !replica.is_none() && ctx.leader_throttle.listed.contains(&self.id);
         is_listed
-            && (!self.view.isr.contains(&replica) || instrument::planted!(throttle_holds_isr))
+            && (!self.machine.may_wait_for(ctx.now, replica) || instrument::planted!(throttle_holds_isr))
             && ctx.leader_throttle.exceeded_until(ctx.now.mono).is_some()
+    }
+
+    /// Stops waiting for a follower that still lags after `read` and that either side may throttle from now on. Returns
+    /// whether the machine needs a tick.
+    pub fn release_lagging(&mut self, ctx: &Context, read: &ReadData, replica: NodeId, high_watermark: Offset) -> bool {
+        if replica.is_none() || read.end >= high_watermark {
+            return false;
+        }
+        let may_be_throttled =
+            ctx.leader_throttle.listed.contains(&self.id) || ctx.follower_throttle.topics.contains(&self.id.topic_id);
+        may_be_throttled && self.machine.stop_waiting_for(replica)
     }
 
     /// Keeps `data` until the disk has completed the read. Returns whether the request needs a watch.
@@ -155,7 +172,7 @@ impl HostedPartition {
         data.watched = watched;
         let read = ReadWait {
             data,
-            consumer: part.from.replica.is_none(),
+            replica: part.from.replica,
             committed_from: part.from.read_committed.then_some(part.from.offset),
             limit,
             max_bytes: part.max_bytes,
@@ -208,10 +225,10 @@ impl HostedPartition {
     }
 
     /// Counts bytes sent to consumers and followers. Observers learn of those sent to consumers.
-    pub fn served(&mut self, ctx: &Context, read: &ReadData, consumer: bool, high_watermark: Offset) {
+    pub fn served(&mut self, ctx: &Context, read: &ReadData, replica: NodeId, high_watermark: Offset) {
         ctx.env.charge_for(Work::Read, 0, read.records.len());
         let bytes = read.records.len() as u64;
-        if !consumer {
+        if !replica.is_none() {
             self.traffic.replication_bytes_out += bytes;
             ctx.leader_throttle.add(ctx.now.mono, self.id, read.records.len());
             return;

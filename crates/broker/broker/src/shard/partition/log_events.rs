@@ -59,7 +59,10 @@ impl HostedPartition {
             }
             LogEvent::Read { ticket, data } => match self.tickets.remove(&ticket) {
                 Some(Purpose::Read(read)) => {
-                    self.served(ctx, &data, read.consumer, read.data.high_watermark);
+                    self.served(ctx, &data, read.replica, read.data.high_watermark);
+                    if self.release_lagging(ctx, &data, read.replica, read.data.high_watermark) {
+                        self.later(Event::Tick);
+                    }
                     let aborted = read.committed_from.map(|from| self.aborted(from, &data));
                     read.done(ctx, data, aborted);
                 }

@@ -43,6 +43,8 @@ pub struct HostedPartition {
     pub parked_sessions: Vec<ParkedSession>,
     /// The error if the log refused an append of the current step.
     pub append_error: Option<ErrorCode>,
+    /// Whether the last fetch response left this follower below the leader's high watermark, or there was none yet.
+    pub lags: bool,
     /// Effects that wait until the log has been truncated.
     pub behind_cut: VecDeque<(Effect, Option<Incoming>)>,
     /// An epoch that the log could not store because the disk was full, or that waits for the cleaner's checkpoint.
@@ -121,6 +123,7 @@ impl HostedPartition {
             cuts: SortedSet::new(),
             parked_sessions: Vec::new(),
             append_error: None,
+            lags: true,
             behind_cut: VecDeque::new(),
             unassigned: None,
             has_warned_of_full_disk: false,

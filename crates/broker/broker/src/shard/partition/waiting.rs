@@ -85,8 +85,8 @@ pub enum Purpose {
 /// A read for a fetch that is waiting for the disk.
 pub struct ReadWait {
     pub data: PartData,
-    /// Whether the records are for a consumer.
-    pub consumer: bool,
+    /// The follower that reads; [`NodeId::NONE`] for a consumer.
+    pub replica: NodeId,
     /// The offset that was asked for, if the consumer needs the aborted transactions.
     pub committed_from: Option<Offset>,
     pub limit: Offset,
