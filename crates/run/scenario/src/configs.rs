@@ -13,7 +13,24 @@ pub(super) fn properties(fields: &mut Fields<'_>, of: PropertyOf, problems: &mut
     }
 }
 
+/// The properties that a fault sets on running brokers.
+pub(super) fn dynamic_properties(fields: &mut Fields<'_>, problems: &mut Problems) -> BTreeMap<String, String> {
+    match fields.table("config", problems) {
+        Some((_, entries)) => read_checked(entries, PropertyOf::Node, &property::check_dynamic, problems),
+        None => BTreeMap::new(),
+    }
+}
+
 pub(super) fn read_properties(entries: &[Entry], of: PropertyOf, problems: &mut Problems) -> BTreeMap<String, String> {
+    read_checked(entries, of, &|name, value| property::check(of, name, value), problems)
+}
+
+fn read_checked(
+    entries: &[Entry],
+    of: PropertyOf,
+    check: &dyn Fn(&str, &str) -> Result<(), PropertyProblem>,
+    problems: &mut Problems,
+) -> BTreeMap<String, String> {
     let mut out = BTreeMap::new();
     for entry in entries {
         let (name, value) = match (entry.node.value.as_property(), &entry.node.value) {
@@ -35,7 +52,7 @@ pub(super) fn read_properties(entries: &[Entry], of: PropertyOf, problems: &mut 
                 continue;
             }
         };
-        match property::check(of, name, &value) {
+        match check(name, &value) {
             Ok(()) => {
                 out.insert(name.clone(), value);
             }

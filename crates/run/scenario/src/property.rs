@@ -113,6 +113,20 @@ fn wants(is_valid: bool, wanted: String) -> Result<(), PropertyProblem> {
     if is_valid { Ok(()) } else { Err(PropertyProblem::Value(wanted)) }
 }
 
+/// Whether a property is one of Kafka's two rates of throttled replicas. They act only if set on a running broker.
+pub(super) fn is_throttled_rate(name: &str) -> bool {
+    matches!(name, "leader.replication.throttled.rate" | "follower.replication.throttled.rate")
+}
+
+/// Like [`check`], for a change of a running broker.
+pub(super) fn check_dynamic(name: &str, value: &str) -> Result<(), PropertyProblem> {
+    if is_throttled_rate(name) {
+        let is_valid = value.trim().parse::<i64>().is_ok_and(|rate| rate > 0);
+        return wants(is_valid, "a number of bytes a second, above 0".to_owned());
+    }
+    check(PropertyOf::Node, name, value)
+}
+
 /// Whether `name = value` may be set.
 pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), PropertyProblem> {
     if of == PropertyOf::Node && OURS.contains(&name) {
@@ -135,6 +149,11 @@ pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), Prope
         }
         if name == ALLOWS_UNLISTED {
             return wants(value.trim().to_lowercase().parse::<bool>().is_ok(), "true or false".to_owned());
+        }
+        if is_throttled_rate(name) {
+            let own = config::Config::THROTTLED_RATE;
+            let why = format!("as in Kafka, only a running broker takes it: use `alter_config`, or set `{own}`");
+            return Err(PropertyProblem::Idle(why));
         }
         if is_of_security_table(name) {
             return Err(PropertyProblem::Idle(SECURITY_TABLE.to_owned()));

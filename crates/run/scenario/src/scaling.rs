@@ -4,8 +4,6 @@
 //! so that the headers of batches and requests keep their small share of the bytes. What is counted in records or in
 //! bytes shrinks with them, so queues fill and drain in their real times.
 
-use std::collections::BTreeMap;
-
 use world::Quantiles;
 
 use crate::effective::Effective;
@@ -14,6 +12,7 @@ use crate::model::content::Values;
 use crate::model::handling::{SlowRecord, ThreadOrder};
 use crate::model::shape::{PhaseRate, RateSource, Rise};
 use crate::model::{Arrivals, Load, Phase, Scenario, Work};
+use crate::property::is_throttled_rate;
 use crate::timers::client_of;
 
 /// The records of the busiest load grow up to this size.
@@ -73,6 +72,11 @@ impl Scenario {
         }
         for topic in &mut small.topics {
             scaling.properties(&mut topic.config);
+        }
+        for fault in &mut small.faults {
+            if let Action::BrokerConfig(change) = &mut fault.action {
+                scaling.properties(change.config.iter_mut().filter(|(name, _)| is_throttled_rate(name)));
+            }
         }
         scaling.bandwidths(&mut small);
         small
@@ -239,7 +243,7 @@ impl Scaling {
     }
 
     /// Those of a node or of a topic. A value that means "no limit" stays.
-    fn properties(&self, config: &mut BTreeMap<String, String>) {
+    fn properties<'a>(&self, config: impl IntoIterator<Item = (&'a String, &'a mut String)>) {
         for (name, value) in config {
             let Ok(real) = value.trim().parse::<u64>() else { continue };
             if real >= i64::MAX.cast_unsigned() {
@@ -249,7 +253,9 @@ impl Scaling {
                 "retention.bytes" | "log.retention.bytes" | "replica.fetch.min.bytes" => self.bytes(real),
                 "segment.bytes" | "log.segment.bytes" => self.bytes(real).max(SEGMENT_MIN).min(real),
                 "flush.messages" | "log.flush.interval.messages" => self.records(real),
-                "wavetank.replication.throttled.rate" => self.bytes(real.saturating_mul(self.factors.brokers)),
+                _ if name == config::Config::THROTTLED_RATE || is_throttled_rate(name) => {
+                    self.bytes(real.saturating_mul(self.factors.brokers))
+                }
                 _ => continue,
             };
             *value = small.to_string();

@@ -7,7 +7,7 @@ use config::inheritance;
 use crate::configs;
 use crate::diagnostic::{Problems, Spanned, code};
 use crate::document::Fields;
-use crate::property::PropertyOf;
+use crate::property::is_throttled_rate;
 
 /// Topics take the same word.
 pub(super) const WORD: &str = "alter_config";
@@ -47,6 +47,7 @@ pub(super) fn named(fields: &mut Fields<'_>, problems: &mut Problems) -> Option<
 fn may_change(name: &str) -> bool {
     match inheritance::heir(name) {
         Some(key) => inheritance::sources(key).first() == Some(&name),
+        None if is_throttled_rate(name) => true,
         None => name.starts_with("log.cleaner.") && name != "log.cleaner.enable",
     }
 }
@@ -56,12 +57,15 @@ pub(super) fn read(
     fields: &mut Fields<'_>,
     problems: &mut Problems,
 ) -> Option<BrokerConfig> {
-    let config = configs::properties(fields, PropertyOf::Node, problems);
+    let config = configs::dynamic_properties(fields, problems);
     let config = fields.require("config", (!config.is_empty()).then_some(config), problems)?;
     if let Some(name) = config.keys().find(|name| !may_change(name)) {
         let help = match inheritance::overriding(name).first() {
             Some(first) if may_change(first) => format!("take `{first}`"),
-            _ => "it changes what topics inherit, and the properties of the cleaner".to_owned(),
+            _ if name == config::Config::THROTTLED_RATE => {
+                "take `leader.replication.throttled.rate` and `follower.replication.throttled.rate`".to_owned()
+            }
+            _ => "it changes what topics inherit, the properties of the cleaner, and replication throttles".to_owned(),
         };
         let title = format!("`{WORD}` cannot change `{name}` of a broker");
         problems.error(code::UNKNOWN_PROPERTY, host.span, title).label(help);

@@ -219,6 +219,27 @@ fn producers_do_not_wait_for_a_throttled_follower() {
     }
 }
 
+#[test]
+fn a_fault_sets_a_throttle_by_kafkas_name() {
+    for side in ["leader", "follower"] {
+        let config = format!(r#"{{ "{side}.replication.throttled.rate" = 300000 }}"#);
+        let throttle = format!(r#"{{ at = "fill", alter_config = "broker(default)", config = {config} }}"#);
+        let sets = [
+            "cluster.brokers=2",
+            "cluster.config.replica.fetch.max.bytes=50000",
+            "cluster.config.replica.fetch.wait.max.ms=50",
+            "hardware.nic.mbit_s=1000",
+            "topics.orders.replicas=1",
+            &format!(r#"topics.orders.config.{side}.replication.throttled.replicas="*""#),
+            "load.writers.record=40KiB",
+            r#"timeline.phases=[{ name = "fill", for = "1s" }, { name = "copy", for = "3s", pause = ["writers"] }]"#,
+            &format!(r#"timeline.faults=[{throttle}, {{ at = "copy", reassign = "orders", replicas = 2 }}]"#),
+        ];
+        let bytes = most_received(&played("kafka", &sets), "copy");
+        assert!(bytes.abs_diff(900_000) < 100_000, "{side}: {bytes}");
+    }
+}
+
 /// The bytes that the busiest NIC has received in a phase.
 fn most_received(result: &RunResult, phase: &str) -> u64 {
     let rows = result.usage.resources.iter().filter(|row| row.phase == phase && row.resource == "nic-in");
