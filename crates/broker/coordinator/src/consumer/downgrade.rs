@@ -8,6 +8,7 @@ use protocol::{Bytes, Monotonic, Str};
 use super::current::Current;
 use super::group::Group;
 use super::groups::Groups;
+use super::target::targeted;
 use super::upgrade::target;
 use crate::classic::embedded::written;
 use crate::classic::{self, CONSUMER, Phase, milliseconds};
@@ -23,14 +24,21 @@ impl Group {
         members > 0 && classic == members && is_allowed && has_protocol()
     }
 
-    /// A classic member, with what it owns. By its target, a partition that it has yet to give up would seem free.
+    /// A classic member with its target assignment, as in Kafka, except that a partition stays with the member that
+    /// has yet to revoke it. Otherwise another upgrade could give that partition a second owner.
     fn to_classic(&self, core: &Core, id: &Str) -> classic::Member {
         let member = self.member(core, id).expect("the index has present members");
         let known = member.classic_member_metadata.as_ref().expect("only classic members are left");
         let protocols: Vec<(Str, Bytes)> =
             known.supported_protocols.iter().map(|it| (it.name.clone(), it.metadata.clone())).collect();
-        let Current { assigned: mut owned, revoking, .. } = self.current(core, id);
+        let Current { assigned: mut owned, revoking, epoch, .. } = self.current(core, id);
         owned.extend(revoking);
+        for partition in targeted(core.state.targets.get(&self.key(id))) {
+            if self.index.is_free(&partition) {
+                owned.insert(partition, epoch);
+            }
+        }
+
         let topics = target(&owned).topic_partitions.into_iter().filter_map(|topic| {
             let name = core.image.topic(topic.topic_id)?.name.clone();
             Some(TopicPartition { topic: name, partitions: topic.partitions, ..Default::default() })

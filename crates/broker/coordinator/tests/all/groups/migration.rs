@@ -190,6 +190,74 @@ fn a_group_becomes_classic_when_its_last_new_consumer_leaves() {
     assert_eq!(host.group_state(), "");
 }
 
+/// The partitions that DescribeGroups shows for a member.
+fn described(host: &mut Host, member: &Classic) -> Vec<i32> {
+    let Response::Describe(group) = host.call(Request::Describe("g".into())) else { panic!("no description") };
+    let mut shown = Classic::new();
+    shown.take(&group.members.iter().find(|it| it.member_id == member.id).expect("a member").member_assignment);
+    shown.owned
+}
+
+#[test]
+fn a_downgraded_group_describes_the_target_assignment_of_a_member_that_owned_nothing() {
+    enum Exit {
+        Leaves,
+        IsRemoved,
+        SessionExpires,
+        DoesNotRevoke,
+    }
+
+    for exit in [Exit::Leaves, Exit::IsRemoved, Exit::SessionExpires, Exit::DoesNotRevoke] {
+        let mut host = Host::new(Config::default());
+        let mut new = Client::new("new", &["t0"]);
+        host.settle(&mut [&mut new]);
+        host.pass(SECOND);
+        let mut old = Classic::new();
+        old.join(&mut host);
+        assert!(old.owned.is_empty());
+
+        for _ in 0..400 {
+            match exit {
+                Exit::Leaves => {
+                    host.heartbeat(ConsumerGroupHeartbeatRequest { member_epoch: -1, ..new.request() });
+                }
+                Exit::IsRemoved => {
+                    let members = vec![MemberIdentity { member_id: new.id.clone(), ..Default::default() }];
+                    host.call(Request::Leave { group: "g".into(), members });
+                }
+                Exit::SessionExpires => {}
+                Exit::DoesNotRevoke => {
+                    host.heartbeat(new.request());
+                }
+            }
+            host.pass(SECOND);
+            if host.beat(&old.id, old.generation) == ErrorCode::RebalanceInProgress {
+                break;
+            }
+        }
+
+        let partitions = described(&mut host, &old);
+        assert_eq!(partitions.len(), 2);
+        host.fail_over();
+        assert_eq!(described(&mut host, &old), partitions);
+    }
+}
+
+#[test]
+fn a_downgrade_leaves_a_partition_with_the_member_that_has_not_revoked_it() {
+    let mut host = Host::new(Config::default());
+    let owner = classic_group(&mut host);
+    let mut new = Client::new("new", &["t0"]);
+    host.round(&mut new);
+    host.pass(2 * SECOND);
+    let mut waiting = Classic::new();
+    waiting.join(&mut host);
+
+    host.heartbeat(ConsumerGroupHeartbeatRequest { member_epoch: -1, ..new.request() });
+    assert_eq!(described(&mut host, &owner), [0, 1, 2, 3]);
+    assert!(described(&mut host, &waiting).is_empty());
+}
+
 #[test]
 fn a_static_member_may_change_its_protocol_both_ways() {
     let mut host = Host::new(Config::default());
