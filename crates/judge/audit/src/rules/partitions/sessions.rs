@@ -130,10 +130,18 @@ struct Entry {
     known: Option<(Offset, Offset)>,
     /// The number of the last response that had the partition.
     answered: u64,
+    wait: Wait,
+}
+
+/// The wait of a partition for its turn to get records.
+#[derive(Default)]
+struct Wait {
     /// How many responses in a row had records of others, but none of those that this partition has.
     passed_over: usize,
     /// For how many of these the leader had throttled the partition.
     throttled: usize,
+    /// The largest size of the session meanwhile. Partitions that had their turn may have been forgotten since.
+    partitions: usize,
 }
 
 #[derive(Default)]
@@ -240,7 +248,7 @@ impl Session {
         for (key, part) in request.parts() {
             let asked = Asked::of(part);
             let entry = self.entries.entry(Key { name: key.name.detached(), ..key });
-            entry.or_insert(Entry { asked, known: None, answered: 0, passed_over: 0, throttled: 0 }).asked = asked;
+            entry.or_insert(Entry { asked, known: None, answered: 0, wait: Wait::default() }).asked = asked;
         }
         if self.responses > 1 {
             for topic in &request.forgotten_topics_data {
@@ -260,8 +268,7 @@ impl Session {
             entry.known =
                 (data.error_code == 0).then_some((Offset(data.high_watermark), Offset(data.log_start_offset)));
             if size(data) > 0 || data.error_code != 0 {
-                entry.passed_over = 0;
-                entry.throttled = 0;
+                entry.wait = Wait::default();
             }
             fetched.answered.push(Answered { key, asked: entry.asked, data });
         }
@@ -288,20 +295,21 @@ impl Session {
             let reads_beyond = |offset| reader.has_records_since(replica, just_before, offset, -1) == Some(just_before);
             let waits = reads_beyond(replica.last_possible_gap(offset));
             let throttled = if waits { reader.throttled(replica, x.read_at) } else { None };
+            let wait = &mut entry.wait;
             if waits && has_records {
-                entry.passed_over += 1;
-                entry.throttled += usize::from(throttled.is_some());
+                wait.partitions = wait.partitions.max(partitions);
+                wait.passed_over += 1;
+                wait.throttled += usize::from(throttled.is_some());
             } else if throttled.is_none() {
-                entry.passed_over = 0;
-                entry.throttled = 0;
+                *wait = Wait::default();
             }
-            let most = 2 * partitions + 2;
+            let most = 2 * wait.partitions + 2;
             judge.require_unless(
                 Promise::Session,
-                !has_records || entry.passed_over <= most,
-                (entry.passed_over - entry.throttled <= most).then_some(THROTTLED),
+                !has_records || wait.passed_over <= most,
+                (wait.passed_over - wait.throttled <= most).then_some(THROTTLED),
                 "a partition of a fetch session starves while others get records",
-                format_args!("{} responses had nothing of offset {offset}", entry.passed_over),
+                format_args!("{} responses had nothing of offset {offset}", wait.passed_over),
             );
             if entry.answered == self.responses {
                 continue;

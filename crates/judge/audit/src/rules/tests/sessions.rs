@@ -103,6 +103,28 @@ fn a_session_reports_the_changes_of_its_partitions() {
     });
 }
 
+/// A follower with a full disk forgets each partition as soon as it has got records for it.
+#[test]
+fn forgotten_partitions_still_count_for_the_wait_of_another_one() {
+    rule("a partition of a fetch session starves while others get records", |lab, wrong| {
+        begin(lab);
+        let mut first = crowded_out(1);
+        let other = &mut first.request.topics[1];
+        let topic_id = other.topic_id;
+        other.partitions.extend([1, 2].map(|partition| m!(fetch_request::FetchPartition { partition })));
+        first.play(lab);
+
+        let mut second = crowded_out(2);
+        let partitions = vec![1, 2];
+        second.request.forgotten_topics_data.push(m!(fetch_request::ForgottenTopic { topic_id, partitions }));
+        second.play(lab);
+
+        for epoch in 3..=pick(wrong, 11, 10) {
+            crowded_out(epoch).play(lab);
+        }
+    });
+}
+
 /// A Fetch of session 5 at offset 0, in which only another topic gets records.
 fn crowded_out(epoch: i32) -> Fetch {
     let mut fetch = Fetch::new(|asked, _| asked.fetch_offset = 0);
