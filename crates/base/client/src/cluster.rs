@@ -113,13 +113,14 @@ impl Cluster {
     }
 
     /// The nodes to ask for anything that every broker knows: first connected brokers, then other brokers, then
-    /// bootstrap servers. Each group begins at a random place.
+    /// bootstrap servers. Each group begins at a random place. A broker whose last connection attempt timed out comes
+    /// after the other brokers, because asking it is likely to cost another timeout.
     pub fn anybody(&self) -> Vec<Channel> {
         self.with(|state| {
             let nodes: Vec<NodeId> = state.metadata.brokers.keys().copied().collect();
             let mut brokers: Vec<Channel> = nodes.into_iter().filter_map(|node| self.channel_in(state, node)).collect();
             rotate(&mut brokers, &mut state.random);
-            brokers.stable_sort_by_key(|channel| !channel.connected());
+            brokers.stable_sort_by_key(|channel| (!channel.connected(), channel.timed_out_at()));
             let mut bootstrap = state.bootstrap.clone();
             rotate(&mut bootstrap, &mut state.random);
             bootstrap.retain(|server| brokers.iter().all(|broker| broker.address() != server.address()));

@@ -65,6 +65,8 @@ struct State {
     task: Option<Waker>,
     /// Whether any handle is left.
     open: bool,
+    /// See [`Channel::timed_out_at`].
+    timed_out_at: Option<Monotonic>,
 }
 
 type Shared = Arc<Mutex<State>>;
@@ -106,8 +108,14 @@ impl Channel {
         options: ChannelOptions,
         timers: &'static ChannelTimers,
     ) -> Self {
-        let state =
-            State { address: address.clone(), connection: None, waiting: VecDeque::new(), task: None, open: true };
+        let state = State {
+            address: address.clone(),
+            connection: None,
+            waiting: VecDeque::new(),
+            task: None,
+            open: true,
+            timed_out_at: None,
+        };
         let shared = Arc::new(Mutex::new(state));
         let reconnect = Reconnect {
             peer,
@@ -229,6 +237,11 @@ impl Channel {
         with(self.shared(), |state| state.connection.as_ref().is_some_and(|connection| !connection.closed()))
     }
 
+    /// When the last attempt to connect timed out; `None` if it had another outcome, or if there was no attempt.
+    pub fn timed_out_at(&self) -> Option<Monotonic> {
+        with(self.shared(), |state| state.timed_out_at)
+    }
+
     fn shared(&self) -> &Shared {
         let Handle(shared) = &*self.0;
         shared
@@ -283,13 +296,15 @@ impl Reconnect {
             let outcome =
                 Connection::open_timed(&self.env, address.clone(), &self.options.connection, credentials, self.timers)
                     .await;
-            self.not_before = self.env.mono() + self.rest(outcome.is_ok());
+            let now = self.env.mono();
+            self.not_before = now + self.rest(outcome.is_ok());
             let callbacks: Vec<_> = with(&shared, |state| {
                 if state.address != address && outcome.is_ok() {
                     return Vec::new();
                 }
                 let jobs = std::mem::take(&mut state.waiting);
                 state.connection = outcome.as_ref().ok().cloned();
+                state.timed_out_at = outcome.as_ref().is_err_and(RpcError::is_timeout).then_some(now);
                 jobs.into_iter().filter_map(|job| job(outcome.as_ref().map_err(Clone::clone))).collect()
             });
             drop(outcome);
