@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use protocol::{Offset, Timestamp};
+use protocol::batch::checksum;
+use protocol::{Chunks, Offset, Timestamp};
 
 use super::producer::{ProducerState, SequenceSpan, Window, sequence_before};
 use super::snapshot::{ProducerSnapshot, SnapshotEntry};
@@ -50,6 +51,31 @@ impl Rebuild {
             self.aborted.push(aborted);
         }
         true
+    }
+
+    /// Like [`Rebuild::take`], for a batch whose CRC has not been checked. `bytes` begin with the batch, and must hold
+    /// all of it if it [may open a transaction](Rebuild::may_open_transaction).
+    ///
+    /// A damaged batch opens no transaction. Its producer id or its flags may be wrong, and then no marker would ever
+    /// end that transaction. No reader gets the records of such a batch, so they need no isolation.
+    pub fn take_unverified(&mut self, mut span: BatchSpan, bytes: &Chunks) -> bool {
+        if self.may_open_transaction(&span)
+            && span.crc != checksum(&bytes.slice(0, bytes.len().min(span.size as usize)))
+            && !instrument::planted!(damaged_batch_opens_transaction)
+            && let Some(producer) = &mut span.producer
+        {
+            producer.is_transactional = false;
+        }
+        self.take(&span)
+    }
+
+    /// Whether the next batch may be the first of a transaction that the snapshot does not cover.
+    pub fn may_open_transaction(&self, span: &BatchSpan) -> bool {
+        let Some(producer) = span.producer.filter(|it| it.is_transactional && !it.is_control) else { return false };
+        match &self.snapshot {
+            Some((at, _)) => *at <= span.base,
+            None => self.states.get(producer.id).is_none_or(|known| known.transaction_start.is_none()),
+        }
     }
 
     /// Takes the aborted transactions whose markers were read since the last call. Transactions with markers before the

@@ -90,9 +90,9 @@ impl Loader<'_> {
             let path = segment.path(self.dir);
             let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(failed("open", &path))?;
             let mut scan = Scan::new(self.disk, &file, position, segment.size);
-            // A damaged batch below the recovery point does not matter here. A reader of it gets an error.
+            // A damaged batch below the recovery point stays in the log. A reader of it gets an error.
             while let Some(Ok(batch)) = scan.next().await.map_err(failed("read", &path))?
-                && rebuild.take(&batch.span)
+                && rebuild.take_unverified(batch.span, &batch.bytes)
             {
                 taken += 1;
             }

@@ -133,12 +133,16 @@ impl Log {
                 while rebuilding.rest.len() >= HEADER_SIZE {
                     let span = peek(&rebuilding.rest, u64::MAX).ok().flatten();
                     let here = rebuilding.rest.len();
-                    if !exhausted && span.is_some_and(|span| span.is_marker() && span.size as usize > here) {
-                        // The whole marker must be read.
+                    if !exhausted
+                        && let Some(span) = &span
+                        && span.size as usize > here
+                        && (span.is_marker() || rebuild.may_open_transaction(span))
+                    {
+                        // The whole batch must be read.
                         break;
                     }
                     let span = span.map(|span| span.with_marker(&rebuilding.rest));
-                    let Some(span) = span.filter(|span| rebuild.take(span)) else {
+                    let Some(span) = span.filter(|span| rebuild.take_unverified(*span, &rebuilding.rest)) else {
                         // The batch was damaged after it was written. A reader of it gets an error.
                         rebuilding.rest = Chunks::new();
                         rebuilding.position = u64::MAX;

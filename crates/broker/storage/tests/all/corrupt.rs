@@ -4,6 +4,7 @@ use crate::support::Random;
 use crate::support::batch;
 use crate::support::disk::{MemDisk, sent};
 use crate::support::driver::{DIR, Driver};
+use protocol::batch::{BatchBuilder, Codec};
 use protocol::{LeaderEpoch, Offset};
 use storage::{LogConfig, OpenHow};
 
@@ -196,6 +197,40 @@ fn a_damaged_length_neither_cuts_nor_ages_a_finished_segment() {
     assert_eq!(driver.recovery.cut, None);
     assert!(driver.read(random, Offset(1), Offset(3), 1 << 20, true).is_err(), "it is no gap");
     assert_eq!(driver.log.expired(Offset(3), timestamp), None);
+}
+
+/// No coordinator knows such a transaction, so it would hold the last stable offset forever.
+#[test]
+fn a_damaged_batch_opens_no_transaction() {
+    const ATTRIBUTES: usize = 22;
+    const TRANSACTIONAL: u8 = 0x10;
+    const PRODUCER_ID: usize = 50;
+    let batch_of = |base: i64, producer: i64, is_transactional: bool| {
+        let mut builder = BatchBuilder::new(Codec::None).at(Offset(base), LeaderEpoch(0)).producer(producer, 0, 0);
+        if is_transactional {
+            builder = builder.transactional();
+        }
+        // The batch is larger than one read.
+        builder.append(support::NOW, None, Some(vec![7; 300_000].into()), &[]);
+        builder.build().expect("a batch").bytes.to_vec()
+    };
+    let mut batches = [batch_of(0, 1, true), batch_of(1, 1, true), batch_of(2, 2, false), batch_of(3, 1, true)];
+    batches[1][PRODUCER_ID] ^= 64;
+    batches[2][ATTRIBUTES] ^= TRANSACTIONAL;
+
+    let disk = MemDisk::default();
+    let random = &mut Random::new(1);
+    disk.put(&format!("{DIR}/{:020}.log", 0), &batches.concat());
+    disk.put(&format!("{DIR}/{:020}.log", 4), &[]);
+    let how = OpenHow { clean: true, recovery_point: Offset(4), ..OpenHow::UNKNOWN };
+    let mut driver = Driver::open(&disk, random, &LogConfig::default(), how);
+    assert_eq!(driver.log.log_end_offset(), Offset(4));
+    assert_eq!(support::transactions::reported_by(&driver.log).open, [(1, 0)].into(), "after a start");
+
+    driver.log.truncate(Offset(3));
+    driver.settle(random);
+    assert_eq!(driver.log.log_end_offset(), Offset(3));
+    assert_eq!(support::transactions::reported_by(&driver.log).open, [(1, 0)].into(), "after a truncation");
 }
 
 #[test]

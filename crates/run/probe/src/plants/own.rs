@@ -164,6 +164,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "a start that builds a time index again also replaces a sound index of aborted transactions",
     },
     Plant {
+        name: "damaged_batch_opens_transaction",
+        source: "this broker, seed 63100553",
+        about: "a batch with a damaged producer id opens a transaction when the producer state is rebuilt",
+    },
+    Plant {
         name: "pending_deletion_hides_offsets",
         source: "this broker, seed 9700222",
         about: "a fetch of all offsets of a group leaves out those whose deletion is not committed yet",
