@@ -12,6 +12,9 @@ use scenario::Scenario;
 /// The longest time that a run waits for a recovery. With timeouts that allow more, it ends when the cluster is whole.
 pub const RECOVERY_MAX: Duration = Duration::from_secs(3_600);
 
+/// How long the members of groups need to notice that they are to stop.
+const NOTICE_TIME: Duration = Duration::from_millis(500);
+
 /// A cluster whose phases are over.
 #[expect(async_fn_in_trait, reason = "a run ends on one thread")]
 pub trait Ending {
@@ -117,13 +120,17 @@ pub async fn end<C: Ending>(
     if has_groups {
         if plan.loads.iter().any(|load| load.options.shape.handling.works()) {
             cluster.recorder().stop_work(cluster.now().0);
-            // Members need a moment to notice.
-            cluster.wait_until(cluster.now() + Duration::from_millis(500)).await?;
+            cluster.wait_until(cluster.now() + NOTICE_TIME).await?;
         }
         cluster.await_groups().await?;
         cluster.recorder().end_groups();
     }
     let groups_ended = cluster.now();
+    if has_groups && !cluster.recorder().are_groups_whole(groups_ended.0) {
+        // The history only samples heartbeats, so a member with a short session may seem to have lost it. Each member
+        // records its last heartbeat when it notices the end.
+        cluster.wait_until(groups_ended + NOTICE_TIME).await?;
+    }
     cluster.stop_clients();
     let groups = if has_groups { cluster.describe_groups().await } else { Vec::new() };
 

@@ -60,6 +60,11 @@ fn a_negative_interval_turns_periodic_checkpoints_off() {
 }
 
 #[test]
+fn a_session_that_is_barely_longer_than_the_heartbeat_interval_is_not_taken_for_expired() {
+    passes(&["group.consumer.session.timeout.ms=331"], "rebalance-ends");
+}
+
+#[test]
 fn topics_inherit_retention_and_compaction() {
     let soon = ["log.roll.ms=500", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=100"];
     for set in ["log.retention.ms=1000", "log.retention.bytes=500", "log.cleanup.policy=compact"] {
