@@ -7,6 +7,7 @@ use clap::Args;
 use history::Run;
 use history::file::{ReadError, read};
 use report::{Judged, count};
+use server::input::{self, JOURNAL_MAX, Limited};
 use server::paths::typed;
 
 use crate::shared::terminal::Terminal;
@@ -52,9 +53,12 @@ pub fn judge(arguments: &JudgeArguments, terminal: &mut Terminal) -> io::Result<
     Ok(judged.verdict.exit_code())
 }
 
-#[expect(clippy::disallowed_types, reason = "the command line reads its own files")]
 fn open(path: &Path) -> Result<Run<'static>, ReadError> {
-    if path == Path::new("-") { read(io::stdin().lock()) } else { read(BufReader::new(std::fs::File::open(path)?)) }
+    if path == Path::new("-") {
+        read(BufReader::new(Limited::new(io::stdin(), JOURNAL_MAX)))
+    } else {
+        read(BufReader::new(input::open(path, JOURNAL_MAX)?))
+    }
 }
 
 /// How much the history has, so that its writer can see that nothing is missing.

@@ -16,6 +16,8 @@ mod check;
 mod cluster;
 mod console;
 pub mod http;
+#[doc(hidden)]
+pub mod input;
 mod logging;
 pub mod metrics;
 mod node;

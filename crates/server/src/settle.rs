@@ -17,6 +17,7 @@ use runtime::{Address, os};
 
 use crate::arguments::Arguments;
 use crate::check::{PropertyUse, check_property, is_needed};
+use crate::input;
 use crate::problems::{Problems, Source};
 use crate::properties::java::spelt;
 use crate::properties::placeholders::Providers;
@@ -94,13 +95,10 @@ pub(crate) fn advertised_address(arguments: &Arguments) -> Result<Option<Address
         .and_then(|(_, rest)| Address::parse(rest.trim())))
 }
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the configuration file is read before there is a process that has a seam"
-)]
 fn file(arguments: &Arguments) -> Result<Option<File>, FileError> {
     let Some(path) = &arguments.config else { return Ok(None) };
-    let bytes = std::fs::read(path).map_err(|error| FileError::Read { path: path.clone(), error })?;
+    let bytes =
+        input::read(path, input::SETTINGS_MAX).map_err(|error| FileError::Read { path: path.clone(), error })?;
     let decoded = decode_text(&bytes).map_err(|error| FileError::NotText { path: path.clone(), error })?;
     Ok(Some((path.display().to_string(), decoded)))
 }

@@ -3,23 +3,18 @@
 use std::path::Path;
 
 use scenario::{Files, Problems, Setting, Source, Spanned, code};
+use server::input;
 use server::properties::placeholders::{Providers, is_of_providers};
-
-/// The largest file that a scenario may name.
-const BYTES_MAX: u64 = 64 << 20;
 
 /// The files beside a scenario, or else in the current folder.
 pub struct Beside<'a>(pub &'a Path);
 
 impl Files for Beside<'_> {
-    #[expect(clippy::disallowed_methods, reason = "a scenario is read before its world begins")]
     fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
         let found = [self.0.with_file_name(name), name.into()].into_iter().find(|path| path.is_file());
         let path = found.ok_or("there is no such file beside the scenario or in the current folder")?;
-        if path.metadata().is_ok_and(|known| known.len() > BYTES_MAX) {
-            return Err("it is larger than 64 MiB".to_owned());
-        }
-        Ok((path.display().to_string(), std::fs::read(&path).map_err(|error| error.to_string())?))
+        let bytes = input::read(&path, input::SCENARIO_MAX).map_err(|error| error.to_string())?;
+        Ok((path.display().to_string(), bytes))
     }
 
     fn settings(&self, source: &Source, problems: &mut Problems) -> Vec<Setting> {

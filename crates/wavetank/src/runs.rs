@@ -7,6 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use report::measure::PhaseRow;
 use report::{Build, CheckOutcome, Crash, RunResult, Style, Verdict};
 use scenario::Reading;
+use server::input;
 use sim::{Extras, Options, RunError};
 
 use crate::beside::Beside;
@@ -33,10 +34,9 @@ impl Scenario {
     ///
     /// # Errors
     /// [`Error::File`], or [`Error::Scenario`] with all mistakes.
-    #[expect(clippy::disallowed_methods, reason = "a scenario is read before its world begins")]
     pub fn read(path: impl AsRef<Path>, sets: &[&str]) -> Result<Self, Error> {
         let path = path.as_ref();
-        Self::of(path, &std::fs::read(path).map_err(Error::of_file(path))?, sets)
+        Self::of(path, &input::read(path, input::SCENARIO_MAX).map_err(Error::of_file(path))?, sets)
     }
 
     /// Like [`Self::read`], for a text. The files that it names are in the current folder.

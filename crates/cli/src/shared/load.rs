@@ -8,6 +8,7 @@ use computer::shipped;
 use report::shell_word;
 use scenario::{Files, Reading, Rejection, code};
 use search::night::known::is_known_path;
+use server::input;
 use wavetank::Beside;
 
 /// Reads a scenario from a file or from the program, for a command that runs it without programs.
@@ -36,7 +37,6 @@ pub fn load_again(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection
 
 type Read = fn(&str, &[u8], &[String], Option<&dyn Files>) -> Result<Reading, Box<Rejection>>;
 
-#[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]
 fn load_with(read: Read, path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
     let file = shipped::file(path);
     let path = file.as_deref().unwrap_or(path);
@@ -54,7 +54,7 @@ fn load_with(read: Read, path: &Path, sets: &[String]) -> Result<Reading, Box<Re
         let inside = format!("give its files: {}", path.join("*.toml").display());
         return Err(Rejection::unreadable(&name, "this is a folder, not a scenario", Some(inside)));
     }
-    let bytes = std::fs::read(path).map_err(|error| match error.kind() {
+    let bytes = input::read(path, input::SCENARIO_MAX).map_err(|error| match error.kind() {
         ErrorKind::NotFound => {
             let stem = |name: &'static str| name.rsplit('/').next().unwrap_or(name);
             let known: Vec<&str> = shipped::names().map(stem).collect();

@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use report::{RunResult, options_mark};
+use server::input;
 
 /// Checks before the run that reports can be written.
 #[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
@@ -110,9 +111,13 @@ pub struct ReadError {
 }
 
 /// Reads a file of a report.
-#[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]
 pub fn read(path: &Path) -> Result<String, ReadError> {
-    let bytes = std::fs::read(path).map_err(|error| ReadError { path: path.to_owned(), error })?;
+    read_at_most(path, input::REPORT_MAX)
+}
+
+/// Like [`read`], with another size limit.
+pub fn read_at_most(path: &Path, limit: u64) -> Result<String, ReadError> {
+    let bytes = input::read(path, limit).map_err(|error| ReadError { path: path.to_owned(), error })?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 

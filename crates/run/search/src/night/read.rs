@@ -8,6 +8,7 @@ use collections::StableSort;
 use problem::{Place, Problem, Severity, Text, most_like};
 use report::rules::{Rule, broad_checks};
 use report::{Fingerprint, Mark};
+use server::input;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -36,9 +37,8 @@ pub fn read_day(text: &str) -> Option<NaiveDate> {
     text.parse().ok()
 }
 
-#[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]
 pub fn read(file: &Path, today: NaiveDate) -> Reading {
-    let title = match std::fs::read(file).map(|bytes| problem::decode_text(&bytes)) {
+    let title = match input::read(file, input::SETTINGS_MAX).map(|bytes| problem::decode_text(&bytes)) {
         Ok(Ok(decoded)) => return parse(file, decoded.text, today),
         Ok(Err(error)) => error.to_string(),
         Err(error) => format!("failed to read the known alarms: {error}"),

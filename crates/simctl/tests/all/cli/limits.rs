@@ -1,4 +1,4 @@
-//! The estimate of a run, and its limits.
+//! The estimate of a run, and the limits of runs and input files.
 
 use crate::cli::support::Workdir;
 
@@ -77,4 +77,26 @@ fn a_run_that_ends_early_has_its_recovery_judged() {
     workdir.run("run large.toml --seed 1 --set timeline.early_end=true", 0, "PASS");
     let result = workdir.json("results/runs/latest/result.json");
     assert!(result["checks"].as_array().unwrap().iter().any(|it| it["id"] == "C-LIVE" && it["outcome"] == "held"));
+}
+
+#[test]
+#[expect(clippy::disallowed_types, reason = "the test makes a sparse file")]
+fn huge_and_endless_files_are_refused() {
+    let workdir = workdir_with(SCENARIO);
+    workdir.write("none.known.toml", "");
+    std::fs::File::create(workdir.path("huge.json")).unwrap().set_len(17 << 30).unwrap();
+
+    for (command, limit) in [
+        ("check /dev/zero", "64 MiB"),
+        ("run huge.json", "64 MiB"),
+        ("run large.toml --set load.writers.rate=file:huge.json", "64 MiB"),
+        ("sweep large.toml --seeds 1 --known /dev/zero", "4 MiB"),
+        ("sweep large.toml --seeds 1 --known none.known.toml --nights /dev/zero", "64 MiB"),
+        ("serve --config /dev/zero", "4 MiB"),
+        ("plot huge.json", "1 GiB"),
+        ("report merge huge.json", "16 GiB"),
+        ("judge huge.json", "16 GiB"),
+    ] {
+        workdir.run(command, 2, &format!("is larger than {limit}"));
+    }
 }
