@@ -193,7 +193,7 @@ impl Problems {
         self.list.stable_sort_by_key(|problem| span(problem).map_or((0, 0), |span| (1 + span.start, span.end)));
     }
 
-    /// All problems as text with at most 100 columns, except for the user's own lines. `styled` adds terminal
+    /// The problems as text with at most 100 columns, except for the user's own lines. `styled` adds terminal
     /// colours.
     pub fn render(&self, source: &Source, styled: bool) -> String {
         let of_problem = |problem: &Problem| match problem.place.as_ref().and_then(|place| place.span.clone()) {
@@ -202,9 +202,29 @@ impl Problems {
             }
             _ => problem::render([problem], &[Text { path: &source.path, text: &source.text }], styled),
         };
-        self.list.iter().map(of_problem).collect()
+
+        // Errors and warnings are counted separately, so that many warnings cannot hide an error.
+        let mut errors = 0;
+        let mut warnings = 0;
+        let mut text = String::new();
+        for problem in &self.list {
+            let count = if problem.severity == Severity::Error { &mut errors } else { &mut warnings };
+            *count += 1;
+            if *count <= SHOWN_MAX {
+                text.push_str(&of_problem(problem));
+            }
+        }
+        for (count, kind) in [(errors, "errors"), (warnings, "warnings")] {
+            if count > SHOWN_MAX {
+                text.push_str(&format!("note: only the first {SHOWN_MAX} {kind} are shown\n"));
+            }
+        }
+        text
     }
 }
+
+/// The most errors, and the most warnings, that are rendered. Each takes a pass over the whole file.
+pub(crate) const SHOWN_MAX: usize = 50;
 
 /// Renders a problem of the command line at its option, which is no line of the file.
 fn render_at_option(problem: &Problem, span: Range<usize>, source: &Source, styled: bool) -> String {

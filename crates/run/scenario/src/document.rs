@@ -9,7 +9,7 @@ use problem::{Decoded, toml_error};
 use toml::de::{DeTable, DeValue};
 
 use crate::asked::{Asked, Expected, Listener};
-use crate::diagnostic::{Problem, Problems, Source, Spanned, Suggest, code};
+use crate::diagnostic::{Problem, Problems, SHOWN_MAX, Source, Spanned, Suggest, code};
 use crate::units::{self, ParseError};
 
 /// A value with its place.
@@ -77,7 +77,8 @@ pub fn parse(source: &Source, problems: &mut Problems) -> Vec<Entry> {
 /// Parses a text that begins at `offset` of the source.
 pub fn parse_piece(text: &str, offset: usize, problems: &mut Problems) -> Vec<Entry> {
     let (table, errors) = DeTable::parse_recoverable(text);
-    for error in errors {
+    // One more error than is shown lets the rendered text say that there are more.
+    for error in errors.into_iter().take(SHOWN_MAX + 1) {
         let span = error.span().unwrap_or(0..0);
         let (title, hint) = toml_error(text, span.start, error.message());
         problems.error(code::SYNTAX, span.start + offset..span.end + offset, title).notes.extend(hint);

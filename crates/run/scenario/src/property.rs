@@ -32,6 +32,9 @@ pub(super) const FIRST_VOTERS: &str = "wavetank.world.voters";
 /// Properties that have an effect only if `log.dirs` has several entries.
 pub(super) const OF_DIRECTORIES: [&str; 3] = [LOG_DIRS, METADATA_DIR, CORDONED];
 
+/// The most entries of `log.dirs`. Each is a simulated disk, and a node compares its directories in pairs.
+const LOG_DIRS_MAX: usize = 256;
+
 /// The properties of security and quotas that a scenario sets as numbers, each with its range.
 const OF_SECURITY: &[(&str, std::ops::RangeInclusive<u64>)] = &[
     ("connections.max.reauth.ms", 0..=u64::MAX / 2),
@@ -142,6 +145,9 @@ pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), Prope
         if let Some((_, range)) = OF_SECURITY.iter().find(|(known, _)| *known == name) {
             let is_valid = value.trim().parse().is_ok_and(|value| range.contains(&value));
             return wants(is_valid, format!("a whole number from {} to {}", range.start(), range.end()));
+        }
+        if OF_DIRECTORIES.contains(&name) && value.split(',').count() > LOG_DIRS_MAX {
+            return Err(PropertyProblem::Value(format!("at most {LOG_DIRS_MAX} directories, one for each disk")));
         }
         if OF_SOCKETS.contains(&name) {
             let is_valid = value.trim().parse::<i32>().is_ok_and(|bytes| bytes >= -1);

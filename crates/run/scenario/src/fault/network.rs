@@ -211,7 +211,7 @@ pub(super) fn read(
             NetworkAction::Loss { link: fields.read(name, problems, source, term::link)?, share: share? }
         }
         "flap" => {
-            let every = positive(name, "every", fields, problems, source);
+            let every = flap_period(fields, problems, source);
             NetworkAction::Flap { link: fields.read(name, problems, source, term::link)?, every: every? }
         }
         "delay_messages" => {
@@ -265,6 +265,20 @@ fn messages(
         return None;
     }
     Some((of, nth.or(if fields.has("for") { None } else { Some(1) })))
+}
+
+/// Reads `every` of a `flap`. Each change of the link is an event, so a run with a tiny period would not end.
+fn flap_period(fields: &mut Fields<'_>, problems: &mut Problems, source: &Source) -> Option<u64> {
+    const PERIOD_MIN: u64 = 100_000;
+
+    let period = positive("flap", "every", fields, problems, source)?;
+    if period < PERIOD_MIN {
+        problems
+            .error(code::OUT_OF_RANGE, fields.place_of("every")?, "`every` of the fault `flap` is too short")
+            .label(format!("at least {}; to drop single packets, use `loss`", show_duration(PERIOD_MIN)));
+        return None;
+    }
+    Some(period)
 }
 
 /// Reads a duration that is required and not 0.

@@ -7,6 +7,7 @@ mod content;
 mod context;
 mod handling;
 pub(super) mod hardware;
+mod limits;
 mod load;
 mod program;
 mod queue;
@@ -38,6 +39,10 @@ const SCHEMA: i64 = 2;
 
 /// Reads the whole document. Returns `None` only if something essential is missing, which is then reported.
 pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> Option<Scenario> {
+    if !limits::check(root, problems) {
+        return None;
+    }
+
     let mut cx = Context { problems, source };
     let start = source.text.len().min(1);
     let mut top = Fields::new("a scenario", 0..start, root);

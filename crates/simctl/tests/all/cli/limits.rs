@@ -100,3 +100,35 @@ fn huge_and_endless_files_are_refused() {
         workdir.run(command, 2, &format!("is larger than {limit}"));
     }
 }
+
+/// Joins `count` copies of a text, each with its number in the place of `#`.
+fn numbered(text: &str, count: usize, separator: &str) -> String {
+    (0..count).map(|number| text.replace('#', &number.to_string())).collect::<Vec<_>>().join(separator)
+}
+
+#[test]
+fn tiny_periods_and_huge_lists_are_refused_with_position_and_advice() {
+    let faults = |list: &str| format!("{SCENARIO}timeline.faults = [{list}]");
+    let flap = |every: &str| faults(&format!(r#"{{ at = "1s", flap = "b1 | b2", every = "{every}", for = "1s" }}"#));
+    let dirs = |count| {
+        let keys = format!(r#"brokers = 3, config."log.dirs" = "{}""#, numbered("/d#", count, ","));
+        SCENARIO.replace("brokers = 3", &keys)
+    };
+    for scenario in [flap("100us"), dirs(256)] {
+        workdir_with(&scenario).run("check large.toml", 0, "ok  large.toml");
+    }
+
+    let phases = numbered(r#"{ name = "p#", for = "1s" },"#, 5_000, "\n");
+    for (scenario, line, advice) in [
+        (flap("1ns"), 9, "at least 100us"),
+        (dirs(257), 4, "at most 256 directories"),
+        (SCENARIO.replace("phases = [", &format!("phases = [{phases}")), 7, "at most 5000; "),
+        (faults(&numbered(r#"{ at = "1s", kill = "b1" }"#, 10_001, ",\n")), 9, "at most 10000; "),
+        (SCENARIO.to_owned() + &numbered("topics.t# = {}", 20_000, "\n"), 5, "at most 20000; "),
+        (numbered("line # of a log", 1_000, "\n"), 1, "only the first 50 errors are shown"),
+    ] {
+        let workdir = workdir_with(&scenario);
+        workdir.run("check large.toml", 2, &format!("--> large.toml:{line}:"));
+        workdir.run("run large.toml", 2, advice);
+    }
+}
