@@ -86,7 +86,10 @@ pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Res
     };
     if let Err(why) = write(out, file, &text) {
         terminal.error(&format!("error: cannot write the plan to {}: {why}", out.display()));
-        return Ok(USAGE);
+        return Ok(match why {
+            WriteError::Io(cause) => computer::exit::of_unwritable(&cause),
+            WriteError::SameFile => USAGE,
+        });
     }
     let seed = arguments.seed.map_or(String::new(), |seed| format!(" --seed {seed}"));
     let run = command(scenario, &format!("{}{seed}", out.display()));
@@ -207,5 +210,6 @@ fn write(out: &Path, file: &Path, text: &str) -> Result<(), WriteError> {
     {
         return Err(WriteError::SameFile);
     }
+    computer::lock::claim_file(out)?;
     Ok(std::fs::write(out, text)?)
 }

@@ -84,7 +84,12 @@ fn name(file: &Path) -> String {
 }
 
 fn create(file: &Path, text: &str) -> io::Result<()> {
-    OpenOptions::new().write(true).create_new(true).open(file)?.write_all(text.as_bytes())
+    let written = OpenOptions::new().write(true).create_new(true).open(file)?.write_all(text.as_bytes());
+    if written.is_err() {
+        // A partial file would make the next attempt fail too.
+        drop(std::fs::remove_file(file));
+    }
+    written
 }
 
 /// Says why a file cannot be written, and returns the exit code.
@@ -94,7 +99,7 @@ fn refuse(file: &Path, error: &io::Error, terminal: &mut Terminal) -> u8 {
         io::ErrorKind::NotFound => "there is no such folder".to_owned(),
         _ => error.to_string(),
     };
-    terminal.refuse(&format!("{}: {why}", file.display()))
+    terminal.refuse_output(&format!("{}: {why}", file.display()), error)
 }
 
 /// Runs the command.

@@ -91,6 +91,7 @@ pub fn main(
         terminal.error("note: there is no folder `scenarios` here, so these are the scenarios that come with simctl");
     }
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| dispatch(cli.command, &mut terminal)));
+    computer::lock::release_claims();
     let code = match outcome {
         Ok(Ok(code)) => code,
         Ok(Err(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => 0,

@@ -88,18 +88,23 @@ enum PlotError {
 
 /// Runs the command.
 pub fn plot(arguments: &PlotArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    let out = &arguments.out;
+    if out != Path::new("-")
+        && let Err(error) = computer::lock::claim_file(out)
+    {
+        return Ok(terminal.refuse(&error));
+    }
     let svg = match draw(arguments) {
         Ok(svg) => svg,
         Err(error) => return Ok(terminal.refuse(&error)),
     };
-    let out = &arguments.out;
     if out == Path::new("-") {
         terminal.print(&svg)?;
         return Ok(0);
     }
     let made = std::fs::create_dir_all(out.parent().unwrap_or(Path::new(""))).map_err(|error| folder::at(out, &error));
     if let Err(error) = made.and_then(|()| folder::save(out, svg.as_bytes())) {
-        return Ok(terminal.refuse(&format!("{error}\n  name another file with -o")));
+        return Ok(terminal.refuse_output(&format!("{error}\n  name another file with -o"), &error));
     }
     terminal.print(&format!("plot   {}", out.display()))?;
     Ok(0)

@@ -14,7 +14,7 @@ use server::paths::typed;
 use crate::arguments::night::NightOptions;
 use crate::arguments::values::time;
 use crate::shared::terminal::Terminal;
-use crate::sweep::conclusion::Conclusion;
+use crate::sweep::conclusion::{Conclusion, claim_files};
 
 /// What `simctl report` does.
 #[derive(Subcommand, Debug)]
@@ -61,10 +61,10 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
         Ok(read) => read,
         Err(error) => return Ok(terminal.refuse(&error.to_string())),
     };
+    if let Err(error) = claim_files(out, &parts) {
+        return Ok(terminal.refuse_folder(out, &error));
+    }
     for (path, part) in &sources {
-        if let Err(error) = folder::prepare(out, &part.head.scenario, None) {
-            return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", out.display())));
-        }
         for record in &part.records {
             let name = part.run_name(record);
             let parent = out.join(&part.head.scenario);

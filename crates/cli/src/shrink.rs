@@ -66,7 +66,10 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     let out = reports_folder(&subject);
     let file = arguments.output.clone().unwrap_or_else(|| default_file(&subject, &out));
     if let Err(error) = output::prepare(&out, &file, Path::new(&subject.path)) {
-        return Ok(Err(terminal.refuse(&error.to_string())));
+        return Ok(Err(match &error {
+            output::OutputError::Unwritable { source, .. } => terminal.refuse_output(&error, source),
+            _ => terminal.refuse(&error),
+        }));
     }
     let has_programs = !subject.plan.programs.is_empty();
     if !has_programs && arguments.commands.are_given() {

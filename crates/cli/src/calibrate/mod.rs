@@ -16,7 +16,7 @@ mod tails;
 
 use std::time::Duration;
 
-use computer::{folder, machine};
+use computer::{exit, folder, machine};
 use real_cluster::local::{self, Scratch};
 use real_cluster::measure::brokers;
 use runtime::Work;
@@ -116,9 +116,13 @@ fn prepare(CalibrateArguments { out, dir, each, on }: &CalibrateArguments) -> Re
     if !(Duration::from_millis(100)..=Duration::from_secs(10)).contains(each) {
         return Err(CommandError::Usage("--each is from 100ms to 10s".to_owned()));
     }
+    computer::lock::claim_file(out).map_err(CommandError::usage)?;
     // The first one shows that the profile can be written.
     let scratch = Scratch::within(&out.with_file_name("")).map(drop).and_then(|()| Scratch::within(dir));
-    let scratch = scratch.map_err(|error| CommandError::Usage(error.to_string()))?;
+    let scratch = scratch.map_err(|error| match exit::of_unwritable(&error) {
+        exit::USAGE => CommandError::usage(error),
+        _ => CommandError::Failed(error),
+    })?;
     if machine::cpu_ns_of(std::process::id()) == 0 {
         return Err(CommandError::Unfit(
             "this system does not report the CPU time of threads; calibration needs Linux".to_owned(),

@@ -12,7 +12,7 @@ use std::io;
 use std::sync::OnceLock;
 
 use computer::exit::{INTERRUPTED, USAGE};
-use computer::{folder, interrupt, pool};
+use computer::{folder, interrupt, lock, pool};
 use probe::{PLANTS, Plant};
 use scenario::closest;
 use search::child::{ChildOutcome, ChildRun};
@@ -32,13 +32,13 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
         return Ok(USAGE);
     };
     let name = &readings[0].scenario.name;
-    if let Err(error) = folder::prepare(&arguments.out, name, None) {
-        return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", arguments.out.display())));
+    let table = arguments.out.join(name).join(folder::marked("hunt", &arguments.sets, None)).with_extension("csv");
+    if let Err(error) = folder::prepare(&arguments.out, name, None).and_then(|()| lock::claim(&table)) {
+        return Ok(terminal.refuse_folder(&arguments.out, &error));
     }
     interrupt::listen_for_sweep();
     let seeds: Vec<u64> = arguments.seeds.iter().collect();
     let hunter = Hunter { arguments, fails_anyway: seeds.iter().map(|_| OnceLock::new()).collect(), seeds };
-    let table = arguments.out.join(name).join(folder::marked("hunt", &arguments.sets, None)).with_extension("csv");
     let width = plants.iter().map(|plant| plant.name.len()).max().unwrap_or(0).max("bug".len());
     let or_cpu = arguments.cpu.map_or(String::new(), |cpu| format!(" or {} of CPU time", output::seconds(cpu)));
     terminal.print_result(&format!("hunt {name}  seeds {}  until {} finds{or_cpu}", arguments.seeds, arguments.finds));

@@ -10,9 +10,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use computer::exit::{BUG, INTERRUPTED, USAGE};
+use computer::folder::RunFolder;
 use computer::machine::{Meter, Uptime, random_seed};
 use computer::program::build;
-use computer::{folder, interrupt, times};
+use computer::{folder, interrupt, lock, times};
 use explain::diagnosis::Diagnosis;
 use explain::played::{Played, for_report};
 use explain::waits;
@@ -62,8 +63,7 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
     if !arguments.no_report {
         for reading in &readings {
             if let Err(error) = folder::prepare(&arguments.out, &reading.scenario.name, name.as_deref()) {
-                terminal.error(&format!("error: cannot write reports to {}: {error}", arguments.out.display()));
-                return Ok(USAGE);
+                return Ok(terminal.refuse_folder(&arguments.out, &error));
             }
         }
     }
@@ -81,6 +81,7 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
 
 #[expect(clippy::disallowed_types, reason = "the command line writes its own files")]
 pub fn create(path: &Path) -> io::Result<impl io::Write> {
+    lock::claim_file(path)?;
     std::fs::File::create(path).map(io::BufWriter::new).map_err(|error| folder::at(path, &error))
 }
 
@@ -100,7 +101,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     }
     let history_file = match arguments.history.as_deref().map(create).transpose() {
         Ok(file) => file,
-        Err(error) => return Ok(terminal.refuse(&format!("--history: {error}"))),
+        Err(error) => return Ok(terminal.refuse_output(&format!("--history: {error}"), &error)),
     };
     let options = Options {
         path: file.display().to_string(),
@@ -110,9 +111,11 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         build: build(),
         record: arguments.window.clone(),
     };
+    let name = folder::run_name(seed, None, &arguments.sets, probe::chosen());
+    let run_folder = RunFolder::new(&arguments.out, &scenario.name, &name, arguments.one_of_many);
     let (mut played, cost) = play(arguments, scenario, options, loud, terminal)?;
     if arguments.one_of_many {
-        return one_of_many(arguments, played, &cost, terminal);
+        return one_of_many(arguments, &run_folder, played, &cost, terminal);
     }
     let mut failed = false;
     if let Some((run, file)) = played.history.take().zip(history_file)
@@ -137,7 +140,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     // The result is printed before the report is written, since that may fail.
     let result = &played.result;
     print_summary(arguments, result, diagnosis.as_ref(), &second, terminal);
-    let report = match run_report::write(arguments, &played, diagnosis.as_ref(), &cost) {
+    let report = match run_report::write(arguments, &run_folder, &played, diagnosis.as_ref(), &cost) {
         Ok(folder) => {
             if let Some(diagnosis) = &diagnosis {
                 terminal.print_result(&diagnosis.next(&shell_word(&folder.display().to_string())));
@@ -154,7 +157,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     terminal.print_result(&closing(result, report.as_deref(), Some(&cost), terminal.style(arguments.verbose)));
     Ok(match result.verdict.exit_code() {
         _ if interrupt::is_requested() => INTERRUPTED,
-        0 if failed => BUG,
+        _ if failed => BUG,
         code => code,
     })
 }
@@ -266,7 +269,13 @@ fn run_again(arguments: &RunArguments, file: &Path, seed: u64, played: &Played, 
 }
 
 /// Prints the result as one line for the process that started this one, and writes the folder if that is wanted.
-fn one_of_many(arguments: &RunArguments, mut played: Played, cost: &Cost, terminal: &mut Terminal) -> io::Result<u8> {
+fn one_of_many(
+    arguments: &RunArguments,
+    folder: &RunFolder,
+    mut played: Played,
+    cost: &Cost,
+    terminal: &mut Terminal,
+) -> io::Result<u8> {
     let line = Line::of(&played.result, cost);
     let mut line = if arguments.window.is_some() { line.with_trace_of(&played.trace) } else { line };
     let code = played.result.verdict.exit_code();
@@ -276,7 +285,7 @@ fn one_of_many(arguments: &RunArguments, mut played: Played, cost: &Cost, termin
         line.diagnosis = Diagnosis::of(&mut played);
     }
     terminal.print(&line.to_json())?;
-    if has_folder && let Err(error) = run_report::write(arguments, &played, line.diagnosis.as_ref(), cost) {
+    if has_folder && let Err(error) = run_report::write(arguments, folder, &played, line.diagnosis.as_ref(), cost) {
         terminal.error(&format!("error: {error}"));
     }
     Ok(code)

@@ -27,7 +27,7 @@ use super::shown::{Shown, on_target};
 use crate::arguments::target::{On, RealArguments};
 use crate::check::read_all_with;
 use crate::shared::answers::batch::CommandError::{self, Rejected, Unfit, Usage};
-use crate::shared::answers::batch::{explain, folder_of};
+use crate::shared::answers::batch::explain;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 
@@ -101,7 +101,8 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
     for ((scenario, file), open_counts) in scenarios.iter().zip(&arguments.files).zip(open_counts) {
         let mut order_options = Options { open_counts, ..arguments.real.options() };
         if !arguments.real.dry_run {
-            folder_of(&arguments.out, &scenario.name)?;
+            folder::prepare(&arguments.out, &scenario.name, None)
+                .map_err(|cause| CommandError::Unwritable { out: arguments.out.clone(), cause })?;
         }
         for seed in seeds.iter() {
             if interrupt::is_requested() {
@@ -230,6 +231,10 @@ fn one(
         let length = report::duration(order.plan.phase_starts().last().copied().unwrap_or(0));
         terminal.progress(&format!("  {}  seed {seed}  the phases take up to {length}", scenario.name));
     }
+    let target_word = real.target.on.as_ref().map_or("local", On::word);
+    let name =
+        if real.shard.is_some() { order.name.clone() } else { folder::run_name(seed, None, &arguments.sets, None) };
+    let folder = folder::RunFolder::new(&arguments.out, &order.plan.name, &format!("{name}-{target_word}"), false);
     let how = How { seed, is_judged: true, warm: 0, start_at: real.start_at, out: &arguments.out, watch };
     let Outcome { finished, cleaned } = runtime::os::run(".", None, async |env| play(&env, &order, &how).await);
     terminal.clear();
@@ -249,14 +254,13 @@ fn one(
         Err(why) => format!("failed: {why}"),
     };
     let target = real_target(real, &order, clean_up);
-    on_target(&mut result, real.target.on.as_ref().map_or("local", On::word), target);
+    on_target(&mut result, target_word, target);
     let evidence = finished.conclude(&order.plan, &mut result);
     let (run, _) = evidence.judged.unwrap_or_default();
     if let Some(file) = history_file {
         history::file::write(&run, file)?;
     }
 
-    let mut name = folder::marked(&seed.to_string(), &arguments.sets, None);
     let mut more = Vec::new();
     if !evidence.surprises.is_empty() {
         more.push(("conduct.txt", evidence.surprises.into_bytes()));
@@ -265,7 +269,6 @@ fn one(
         more.push(("nodes.log", evidence.node_logs.into_bytes()));
     }
     if let (Some(shard), Some(share), Some(run), Some(start)) = (real.shard, evidence.share, &real.run, real.start_at) {
-        name.clone_from(&order.name);
         let head = Head { run: run.clone(), start_ms: start.0, shards: shard.of, plan: order.whole.resolved() };
         let file = ShardFile {
             head,
@@ -280,11 +283,10 @@ fn one(
         };
         more.push((shards::FILE, versioned::to_json(&file, shards::SCHEMA_VERSION).map_err(io::Error::other)?));
     }
-    let name = format!("{name}-{}", result.target);
     let evidence =
         sim::Evidence { milestones: evidence.milestones, history: run.history.into_owned(), ..Default::default() };
     let played = Played::of_real(order.plan, result, evidence);
-    let shown = Shown { out: &arguments.out, name: &name, is_quiet: arguments.quiet, is_verbose: arguments.verbose };
+    let shown = Shown { folder, is_quiet: arguments.quiet, is_verbose: arguments.verbose };
     let code = shown.report(played, &meter, more, terminal)?;
     Ok(if code == 0 && cleaned.is_err() { UNFIT } else { code })
 }

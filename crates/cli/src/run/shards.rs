@@ -164,7 +164,8 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     let evidence =
         sim::Evidence { milestones: share.conclude(&plan, &mut result, inconclusive_reasons), ..Default::default() };
     let name = format!("{}-kafka", head.run);
-    let shown = Shown { out: &arguments.out, name: &name, is_quiet: false, is_verbose: arguments.verbose };
+    let folder = folder::RunFolder::new(&arguments.out, &result.scenario, &name, false);
+    let shown = Shown { folder, is_quiet: false, is_verbose: arguments.verbose };
     let code = shown.report(Played::of_real(plan, result, evidence), &meter, Vec::new(), terminal)?;
     for why in &failed_clean_ups {
         terminal.error(&format!("error: the clean-up has {why}"));

@@ -1,11 +1,11 @@
 //! The report of a run on real brokers, in the terminal and in its folder.
 
 use std::io;
-use std::path::Path;
 
 use computer::exit::INTERRUPTED;
+use computer::folder::RunFolder;
+use computer::interrupt;
 use computer::machine::Meter;
-use computer::{folder, interrupt};
 use explain::diagnosis::Diagnosis;
 use explain::played::Played;
 use report::{RealTarget, RunResult, Verdict, closing};
@@ -21,15 +21,13 @@ pub(super) fn on_target(result: &mut RunResult, word: &str, target: RealTarget) 
 }
 
 /// Where and how a run is reported.
-pub(super) struct Shown<'a> {
-    pub out: &'a Path,
-    /// The name of its folder.
-    pub name: &'a str,
+pub(super) struct Shown {
+    pub folder: RunFolder,
     pub is_quiet: bool,
     pub is_verbose: bool,
 }
 
-impl Shown<'_> {
+impl Shown {
     /// Prints the report and writes its folder, with `more` files. Returns the exit code.
     pub fn report(
         &self,
@@ -54,7 +52,7 @@ impl Shown<'_> {
         });
         let mut files = run_report::contents(&played, diagnosis.as_ref(), &cost);
         files.extend(more.into_iter().map(|(name, bytes)| (name.to_owned(), bytes)));
-        let folder = folder::write_as(self.out, &result.scenario, self.name, &files)?;
+        let folder = self.folder.write(&files, None)?;
         terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
         terminal.print_result(&closing(
             result,

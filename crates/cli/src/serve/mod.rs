@@ -73,7 +73,7 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
     if let Some(out) = out
         && let Err(error) = folder::prepare(out, &scenario.name, None)
     {
-        return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", out.display())));
+        return Ok(terminal.refuse_folder(out, &error));
     }
     let first_client = scenario.programs[0].hosts().next().expect("a program has an instance");
     let brokers = scenario.derive(seed).cluster.broker_hosts();

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use computer::folder;
+use computer::folder::RunFolder;
 use explain::diagnosis::Diagnosis;
 use explain::played::Played;
 use pages::{curves, page, plot};
@@ -20,6 +20,7 @@ pub fn summary(result: &RunResult, diagnosis: Option<&Diagnosis>, style: Style, 
 /// Writes the folder of a run, and returns it.
 pub fn write(
     arguments: &RunArguments,
+    folder: &RunFolder,
     played: &Played,
     diagnosis: Option<&Diagnosis>,
     cost: &Cost,
@@ -28,7 +29,7 @@ pub fn write(
     if arguments.trace.is_some() {
         all.push(("trace.jsonl".to_owned(), (played.trace.lines.join("\n") + "\n").into_bytes()));
     }
-    folder::write(&arguments.out, &played.result, None, &all)
+    folder.write(&all, Some(played.result.seed))
 }
 
 /// The name and the bytes of each file that every run has.

@@ -2,9 +2,10 @@
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
+use std::path::Path;
 
 use computer::columns;
-use computer::exit::USAGE;
+use computer::exit::{self, USAGE};
 use report::Style;
 use unicode_width::UnicodeWidthStr;
 
@@ -114,6 +115,17 @@ impl Terminal {
     pub fn refuse(&mut self, why: &(impl Display + ?Sized)) -> u8 {
         self.error(&format!("error: {why}"));
         USAGE
+    }
+
+    /// Like [`Self::refuse`], for an output that cannot be written. The exit code depends on the cause.
+    pub fn refuse_output(&mut self, why: &(impl Display + ?Sized), cause: &io::Error) -> u8 {
+        self.refuse(why);
+        exit::of_unwritable(cause)
+    }
+
+    /// Like [`Self::refuse_output`], for the folder of `--out`.
+    pub fn refuse_folder(&mut self, out: &Path, cause: &io::Error) -> u8 {
+        self.refuse_output(&format!("cannot write reports to {}: {cause}", out.display()), cause)
     }
 
     /// Replaces the progress line, if the output is a terminal.

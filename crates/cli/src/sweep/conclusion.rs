@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use collections::StableSort;
 use computer::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
-use computer::{folder, interrupt};
+use computer::{folder, interrupt, lock};
 use pages::page;
 use report::{words_of, wrap};
 use search::night::book::Night;
@@ -39,6 +39,23 @@ pub struct Conclusion<'a> {
     pub verbose: bool,
     /// With it, only alarms that are not known fail the sweep.
     pub night: Option<&'a NightFiles>,
+}
+
+/// Makes the folders of a sweep, and reserves its tables and its page. Each shard has files of its own.
+pub fn claim_files(out: &Path, parts: &[Part]) -> io::Result<()> {
+    for part in parts {
+        folder::prepare(out, &part.head.scenario, None)?;
+        lock::claim(&part.path(out, "sweep.jsonl"))?;
+    }
+    lock::claim(&page_path(out, parts, "report.html"))
+}
+
+/// The path of `report.json` or `report.html`: beside the table if there is one table, and else above the tables.
+fn page_path(out: &Path, parts: &[Part], plain: &str) -> PathBuf {
+    let head = &parts[0].head;
+    let place = if parts.len() == 1 { out.join(&head.scenario) } else { out.to_owned() };
+    let is_one_sweep = parts.iter().all(|part| part.head.order.options() == head.order.options());
+    if is_one_sweep { place.join(head.order.file_name(plain)) } else { place.join(plain) }
 }
 
 impl Conclusion<'_> {
@@ -89,6 +106,8 @@ impl Conclusion<'_> {
         for error in &errors {
             terminal.error(&format!("error: {error}"));
         }
+        let code = if errors.is_empty() || code == INTERRUPTED { code } else { BUG };
+        let shown = if code == BUG { BUG } else { shown };
 
         let mut lines = totals.verdicts();
         if let Some(whose) = Part::whose(parts) {
@@ -120,7 +139,6 @@ impl Conclusion<'_> {
         terminal.print_result(&lines[0]);
         terminal.print_result(&lines[1..].join("\n"));
 
-        let code = if code == 0 && !errors.is_empty() { BUG } else { code };
         for group in data["groups"].as_array().expect("an overview has a list of groups") {
             terminal.event("group", group.clone());
         }
@@ -172,16 +190,12 @@ impl Conclusion<'_> {
         }
     }
 
-    /// Writes `report.json` and `report.html`: beside the table if there is one table, and else above the tables.
+    /// Writes `report.json` and `report.html`.
     fn write_page(&self, parts: &[Part], summary: &[String], data: &Value) -> io::Result<PathBuf> {
-        let head = &parts[0].head;
-        let place = if parts.len() == 1 { self.out.join(&head.scenario) } else { self.out.to_owned() };
-        let is_one_sweep = parts.iter().all(|part| part.head.order.options() == head.order.options());
-        let name = |plain: &str| if is_one_sweep { head.order.file_name(plain) } else { plain.to_owned() };
         let html = page::of_sweep(data, &summary.join("\n"));
         for (plain, text) in [("report.json", format!("{data}\n")), ("report.html", html)] {
-            folder::save_as(&place.join(name(plain)), plain, text.as_bytes())?;
+            folder::save_as(&page_path(self.out, parts, plain), plain, text.as_bytes())?;
         }
-        Ok(place.join(name("report.html")))
+        Ok(page_path(self.out, parts, "report.html"))
     }
 }

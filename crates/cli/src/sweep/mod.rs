@@ -15,13 +15,13 @@ pub mod values;
 use std::io;
 use std::path::Path;
 
-use computer::exit::USAGE;
+use computer::exit::{BUG, USAGE};
 use computer::{interrupt, pool};
 use scenario::units::show_share;
 use scenario::{Reading, Scenario};
 use search::child::{ChildRun, Report};
 use search::seeds::Seeds;
-use search::sweep::corpus::Corpus;
+use search::sweep::corpus::{Corpus, CorpusError};
 use search::sweep::engine::Engine;
 use search::sweep::part::{Order, Part};
 use search::sweep::totals::{SweepCost, Totals, verdict_line};
@@ -32,7 +32,7 @@ use crate::run::arguments::RunArguments;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 use arguments::{MessageFormat, SweepArguments};
-use conclusion::Conclusion;
+use conclusion::{Conclusion, claim_files};
 use progress::Printer;
 
 /// Runs `simctl sweep`.
@@ -57,6 +57,9 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         for reading in &readings {
             match Corpus::open(root, &reading.scenario, read_plan) {
                 Ok(corpus) => corpora.push(corpus),
+                Err(ref error @ CorpusError::Folder { ref cause, .. }) => {
+                    return Ok(terminal.refuse_output(error, cause));
+                }
                 Err(error) => return Ok(terminal.refuse(&error.to_string())),
             }
         }
@@ -66,8 +69,12 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     let order = Order { shard, plant, double_run, corpus, ..Order::new(files, seeds, sets) };
     let mut parts = parts(&order, &readings, terminal);
     interrupt::listen_for_sweep();
+    if let Err(error) = claim_files(out, &parts) {
+        return Ok(terminal.refuse_folder(out, &error));
+    }
     let mut appenders = match start::open(&mut parts, out, arguments.resume) {
         Ok(appenders) => appenders,
+        Err(start::StartError::Unwritable { cause }) => return Ok(terminal.refuse_output(&cause, &cause)),
         Err(error) => return Ok(terminal.refuse(&error.to_string())),
     };
     let at_once = pool::jobs(jobs);
@@ -142,7 +149,7 @@ pub fn several(
     let mut lines = totals.verdicts();
     lines.extend(totals.unavailable());
     lines.extend(ending.cost.as_ref().map(SweepCost::line));
-    lines.push(verdict_line(if totals.worst() == 0 { ending.code } else { totals.worst() }));
+    lines.push(verdict_line(if totals.worst() == 0 || ending.code == BUG { ending.code } else { totals.worst() }));
     lines.extend(ending.notes.iter().cloned());
     lines.push(format!("again  simctl run {} --seed {seeds}{}", order.file_words(), order.options()));
     terminal.print_result(&lines.join("\n"));

@@ -12,7 +12,7 @@ use search::sweep::part::{Order, Part};
 use search::sweep::table::Appender;
 use search::sweep::verdict::SweepVerdict;
 
-use super::conclusion::Conclusion;
+use super::conclusion::{Conclusion, claim_files};
 use super::progress::Printer;
 use crate::arguments::night::NightFiles;
 use crate::shared::terminal::Terminal;
@@ -31,6 +31,9 @@ pub fn of_programs(
     let order = Order::new(std::slice::from_ref(file), seeds, sets);
     let order = Order { command_places: command_places(scenario), repeat, ..order };
     let mut parts = [Part::new(scenario, 0, &order)];
+    if let Err(error) = claim_files(out, &parts) {
+        return Ok(terminal.refuse_folder(out, &error));
+    }
     let mut appenders = [Appender::begin(out, &parts[0])?];
     let planned = parts[0].planned();
     terminal.print_result(&format!(

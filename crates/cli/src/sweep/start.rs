@@ -3,7 +3,6 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use computer::folder;
 use search::seeds::Seeds;
 use search::sweep::canary::Canary;
 use search::sweep::journal::{self, JournalError};
@@ -32,8 +31,6 @@ pub(super) enum StartError {
 pub(super) fn open(parts: &mut [Part], out: &Path, resume: bool) -> Result<Vec<Appender>, StartError> {
     for part in &mut *parts {
         let journal = part.path(out, "sweep.jsonl");
-        folder::prepare(out, &part.head.scenario, None)
-            .map_err(|error| StartError::Unwritable { cause: folder::at(out, &error) })?;
         if resume && journal.exists() {
             add_earlier_runs(part, journal)?;
         }

@@ -9,7 +9,7 @@ mod prepare;
 use std::io;
 use std::time::Duration;
 
-use computer::exit::{INTERRUPTED, USAGE};
+use computer::exit::INTERRUPTED;
 use computer::{interrupt, pool};
 use search::seeds::Seeds;
 
@@ -44,7 +44,10 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     } else {
         interrupt::listen_for_sweep();
     }
-    let Some(test) = prepare(arguments, file, terminal) else { return Ok(USAGE) };
+    let test = match prepare(arguments, file, terminal) {
+        Ok(test) => test,
+        Err(code) => return Ok(code),
+    };
     if is_one_run && !arguments.one_of_many && cases::are_all_asked(&test.scenario) {
         return cases::of_file(&test, terminal);
     }

@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use collections::SortedMap;
 use computer::exit::{BUG, INTERRUPTED};
+use computer::folder::RunFolder;
 use computer::machine::Meter;
 use computer::program::build;
 use computer::{folder, interrupt};
@@ -73,7 +74,8 @@ impl Test<'_> {
     ) -> io::Result<Tested> {
         let &TestArguments { seed, turn, one_of_many, keep, no_report, ref out, ref sets, .. } = self.arguments;
         let name = folder::run_name(seed, turn, sets, None);
-        let unfinished = (!no_report).then(|| folder::unfinished(out, &self.scenario.name, &name));
+        let run_folder = RunFolder::new(out, &self.scenario.name, &name, one_of_many);
+        let unfinished = (!no_report).then(|| run_folder.unfinished());
         if let Some(unfinished) = &unfinished {
             std::fs::create_dir_all(unfinished)?;
         }
@@ -98,7 +100,7 @@ impl Test<'_> {
             errors.extend(unfinished.and_then(|run| files.keep(&run).err()));
             let mut files = run_report::contents(&played, diagnosis.as_ref(), &cost);
             files.push(("junit.xml".to_owned(), junit(&result.scenario, [(title(record.key()), &record)], &[], "")));
-            match folder::write(out, result, turn, &files) {
+            match run_folder.write(&files, Some(seed)) {
                 Ok(written) => folder = Some(written),
                 Err(error) => errors.push(error),
             }
@@ -223,6 +225,8 @@ impl Tested {
         match self.played.result.verdict.exit_code() {
             _ if interrupt::is_requested() => INTERRUPTED,
             0 if !self.errors.is_empty() => BUG,
+            // A parent process needs the verdict of a failed run, and reports the error itself.
+            _ if !self.errors.is_empty() && !arguments.one_of_many => BUG,
             code => code,
         }
     }

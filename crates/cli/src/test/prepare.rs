@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use computer::exit::USAGE;
 use computer::folder;
 use scenario::{Reading, Rejection};
 use search::child::{ChildRun, Report, limit_with_programs};
@@ -14,23 +15,22 @@ use crate::shared::commands::{AssignError, additions, assign};
 use crate::shared::load::load_any;
 use crate::shared::terminal::Terminal;
 
-/// Reads the scenario, and checks the commands and the folder for reports. `None` after a problem was reported.
-pub fn prepare<'a>(arguments: &'a TestArguments, file: &'a Path, terminal: &mut Terminal) -> Option<Test<'a>> {
+/// Reads the scenario, and checks the commands and the folder for reports. The error is an exit code.
+pub fn prepare<'a>(arguments: &'a TestArguments, file: &'a Path, terminal: &mut Terminal) -> Result<Test<'a>, u8> {
     let load = if arguments.piped { load_piped } else { load_any };
     let mut sets = Vec::new();
     if !arguments.piped {
-        sets = added_programs(arguments, file).map_err(|error| terminal.refuse(&error)).ok()?;
+        sets = added_programs(arguments, file).map_err(|error| terminal.refuse(&error))?;
     }
     sets.extend_from_slice(&arguments.sets);
-    let scenario = read_all_with(load, &[file.to_owned()], &sets, terminal)?.pop()?.scenario;
-    let commands = assign(&arguments.commands, &scenario).map_err(|why| terminal.refuse(&why)).ok()?;
+    let scenario = read_all_with(load, &[file.to_owned()], &sets, terminal).ok_or(USAGE)?.remove(0).scenario;
+    let commands = assign(&arguments.commands, &scenario).map_err(|why| terminal.refuse(&why))?;
     if !arguments.no_report
         && let Err(error) = folder::prepare(&arguments.out, &scenario.name, None)
     {
-        terminal.refuse(&format!("cannot write reports to {}: {error}", arguments.out.display()));
-        return None;
+        return Err(terminal.refuse_folder(&arguments.out, &error));
     }
-    Some(Test { arguments, file, scenario, commands })
+    Ok(Test { arguments, file, scenario, commands })
 }
 
 /// The `--set` that add the programs which only the command line has.

@@ -2,10 +2,18 @@
 //! replaces the folder when its own is complete. `OUT/latest` leads to the last run.
 
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
-use report::{RunResult, options_mark};
+use report::options_mark;
 use server::input;
+
+use crate::lock::{self, Lock};
+use crate::machine::random_seed;
+
+/// Ends the names of temporary files. The process id alone is not unique among containers that share a folder.
+static UNIQUE: LazyLock<String> = LazyLock::new(|| format!("{}-{}", std::process::id(), random_seed()));
 
 /// Checks before the run that reports can be written.
 #[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
@@ -15,10 +23,10 @@ pub fn prepare(out: &Path, scenario: &str, name: Option<&str>) -> io::Result<()>
     // An existing folder will be replaced.
     let known = name.map(|name| parent.join(name)).filter(|folder| folder.exists());
     for folder in [parent].into_iter().chain(known) {
-        let probe = folder.join(format!(".probe-{}", std::process::id()));
-        std::fs::write(&probe, b"can this be written?\n")?;
-        // A shard on another machine may have the same process id, and may have removed the file.
+        let probe = folder.join(format!(".probe-{}", *UNIQUE));
+        let written = std::fs::write(&probe, b"can this be written?\n");
         drop(std::fs::remove_file(&probe));
+        written?;
     }
     Ok(())
 }
@@ -33,59 +41,136 @@ pub fn run_name(seed: u64, turn: Option<u32>, sets: &[String], plant: Option<&st
     marked(&turn.map_or(seed.to_string(), |turn| format!("{seed}.{turn}")), sets, plant)
 }
 
-/// Where the files of a run are until [`write()`] completes its folder.
-pub fn unfinished(out: &Path, scenario: &str, name: &str) -> PathBuf {
-    out.join(scenario).join(format!(".{name}-{}", std::process::id()))
+/// `NAME`, `NAME_2`, `NAME_3` and so on: the folders of simultaneous commands.
+fn alternative(name: &str, number: u32) -> String {
+    if number == 1 { name.to_owned() } else { format!("{name}_{number}") }
 }
 
-/// Writes every file of a run, and returns the folder.
-pub fn write(
-    out: &Path,
-    result: &RunResult,
-    turn: Option<u32>,
-    files: &[(impl AsRef<str>, Vec<u8>)],
-) -> io::Result<PathBuf> {
-    let parent = out.join(&result.scenario);
-    let name = run_name(result.seed, turn, &result.sets, result.plant.as_deref());
-    let folder = write_as(out, &result.scenario, &name, files)?;
-    point(&parent.join(result.seed.to_string()), &name);
-    Ok(folder)
-}
-
-/// Writes a folder of this name in that of a scenario.
-#[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
-pub fn write_as(out: &Path, scenario: &str, name: &str, files: &[(impl AsRef<str>, Vec<u8>)]) -> io::Result<PathBuf> {
-    let folder = out.join(scenario).join(name);
-    let new = unfinished(out, scenario, name);
-    let save = |name: &str, bytes: &[u8]| {
-        let path = new.join(name);
-        let parent = path.parent().unwrap_or(&new);
-        let saved = std::fs::create_dir_all(parent).and_then(|()| std::fs::write(&path, bytes));
-        saved.map_err(|error| at(&folder.join(name), &error))
-    };
-    let all = || {
-        for (name, bytes) in files {
-            save(name.as_ref(), bytes)?;
+/// Makes and reserves the report folder `OUT/NAME`, or an alternative if another command is using that folder.
+pub fn claim(out: &Path, name: &str) -> io::Result<PathBuf> {
+    std::fs::create_dir_all(out)?;
+    let mut number = 1;
+    loop {
+        let name = alternative(name, number);
+        match lock::claim(&out.join(&name)) {
+            Ok(()) => return prepare(out, &name, None).map(|()| out.join(name)),
+            Err(error) if error.kind() == io::ErrorKind::ResourceBusy => number += 1,
+            Err(error) => return Err(error),
         }
-        // A complete folder replaces the old one.
-        match std::fs::remove_dir_all(&folder) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(at(&folder, &error)),
-            _ => {}
-        }
-        std::fs::rename(&new, &folder).map_err(|error| at(&folder, &error))
-    };
-    if let Err(error) = all() {
-        drop(std::fs::remove_dir_all(&new));
-        return Err(error);
     }
-    point(&out.join("latest"), &format!("{scenario}/{name}"));
-    Ok(folder)
+}
+
+/// Tells the folders apart that have had one path.
+#[derive(PartialEq, Eq)]
+struct Version {
+    inode: u64,
+    modified_s: i64,
+    modified_ns: i64,
+}
+
+impl Version {
+    /// `None` if there is no run folder, or only a link to one.
+    fn of(folder: &Path) -> Option<Self> {
+        if folder.is_symlink() {
+            return None;
+        }
+        let result = folder.join("result.json").metadata().ok()?;
+        Some(Self { inode: result.ino(), modified_s: result.mtime(), modified_ns: result.mtime_nsec() })
+    }
+}
+
+/// The folder that a run will write. It replaces the folder of an earlier run, but not that of a simultaneous one.
+pub struct RunFolder {
+    out: PathBuf,
+    scenario: String,
+    name: String,
+    /// The folder of this name when the run began.
+    earlier: Option<Version>,
+    /// Whether the folder must get exactly this name, because a parent process refers to it.
+    is_name_fixed: bool,
+}
+
+impl RunFolder {
+    /// Must be called before the run begins.
+    pub fn new(out: &Path, scenario: &str, name: &str, is_name_fixed: bool) -> Self {
+        let earlier = Version::of(&out.join(scenario).join(name));
+        Self { out: out.to_owned(), scenario: scenario.to_owned(), name: name.to_owned(), earlier, is_name_fixed }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.out.join(&self.scenario).join(name)
+    }
+
+    /// Where the files of the run are until [`Self::write`] completes its folder.
+    pub fn unfinished(&self) -> PathBuf {
+        self.path(&format!(".{}-{}", self.name, *UNIQUE))
+    }
+
+    /// Writes every file of the run, and returns the folder. A link named `seed` leads to it, if that name is free.
+    pub fn write(&self, files: &[(String, Vec<u8>)], seed: Option<u64>) -> io::Result<PathBuf> {
+        let written =
+            self.fill(files).and_then(|()| self.publish(seed).map_err(|error| at(&self.path(&self.name), &error)));
+        drop(std::fs::remove_dir_all(self.unfinished()));
+        written
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
+    fn fill(&self, files: &[(String, Vec<u8>)]) -> io::Result<()> {
+        let unfinished = self.unfinished();
+        for (name, bytes) in files {
+            let path = unfinished.join(name);
+            let parent = path.parent().unwrap_or(&unfinished);
+            let saved = std::fs::create_dir_all(parent).and_then(|()| std::fs::write(&path, bytes));
+            saved.map_err(|error| at(&self.path(&self.name).join(name), &error))?;
+        }
+        Ok(())
+    }
+
+    /// Gives the complete folder its name.
+    fn publish(&self, seed: Option<u64>) -> io::Result<PathBuf> {
+        let _lock = Lock::wait(&self.path("runs"))?;
+        let unfinished = self.unfinished();
+        let mut name = self.name.clone();
+        let present = Version::of(&self.path(&name));
+
+        if present.is_none() || present == self.earlier {
+            replace(&unfinished, &self.path(&name))?;
+        } else if !are_equal_runs(&unfinished, &self.path(&name)) {
+            // Both results are kept, and one of them gets an alternative name.
+            let mut names = (2..).map(|number| alternative(&self.name, number));
+            let free = names.find(|name| !self.path(name).exists()).expect("a folder is finite");
+            if self.is_name_fixed {
+                std::fs::rename(self.path(&name), self.path(&free))?;
+            } else {
+                name = free;
+            }
+            std::fs::rename(&unfinished, self.path(&name))?;
+        }
+
+        if let Some(seed) = seed {
+            point(&self.path(&seed.to_string()), &name);
+        }
+        point(&self.out.join("latest"), &format!("{}/{name}", self.scenario));
+        Ok(self.path(&name))
+    }
+}
+
+fn replace(new: &Path, old: &Path) -> io::Result<()> {
+    match std::fs::remove_dir_all(old) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => std::fs::rename(new, old),
+    }
+}
+
+/// Whether two run folders have the same result, and the same output of `--trace`.
+fn are_equal_runs(one: &Path, other: &Path) -> bool {
+    ["result.json", "trace.jsonl"].iter().all(|name| read(&one.join(name)).ok() == read(&other.join(name)).ok())
 }
 
 /// Writes a file under another name and then renames it, so that an interruption leaves the old or the new one.
 #[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
 pub fn save(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let beside = path.with_extension(format!("new-{}", std::process::id()));
+    let beside = path.with_extension(format!("new-{}", *UNIQUE));
     std::fs::write(&beside, bytes).and_then(|()| std::fs::rename(&beside, path)).map_err(|error| {
         drop(std::fs::remove_file(&beside));
         at(path, &error)

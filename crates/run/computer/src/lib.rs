@@ -8,6 +8,7 @@ pub mod estimate;
 pub mod exit;
 pub mod folder;
 pub mod interrupt;
+pub mod lock;
 pub mod machine;
 mod pace;
 pub mod pool;

@@ -76,6 +76,11 @@ pub struct ChildOutcome {
 }
 
 impl ChildOutcome {
+    /// Why the folder of the run could not be written. A process that has printed its result can only fail in that.
+    pub(crate) fn write_error(&self) -> Option<&str> {
+        if self.line.is_some() { self.last_line.strip_prefix("error: ") } else { None }
+    }
+
     /// The CPU time of the run; its wall time if that is not known.
     pub fn cpu(&self) -> Duration {
         match &self.line {

@@ -9,7 +9,7 @@ use computer::exit::{INTERRUPTED, UNFIT};
 use computer::{folder, interrupt, pool};
 use pages::sheet::Sheet;
 use real_cluster::order::OrderError;
-use report::{Usage, Verdict, shell_word};
+use report::{Usage, Verdict};
 use scenario::{Reading, Rejection, Scenario};
 use search::child::ChildRun;
 use search::line::Line;
@@ -42,6 +42,11 @@ pub enum CommandError {
     Rejected(Box<Rejection>),
     /// Real brokers cannot be run.
     Unfit(String),
+    /// The folder for reports cannot be used.
+    Unwritable {
+        out: PathBuf,
+        cause: io::Error,
+    },
     Failed(io::Error),
 }
 
@@ -84,6 +89,7 @@ pub fn explain(result: Result<u8, CommandError>, terminal: &mut Terminal) -> io:
             terminal.error(&format!("error: {why}"));
             Ok(UNFIT)
         }
+        Err(CommandError::Unwritable { out, cause }) => Ok(terminal.refuse_folder(&out, &cause)),
         Err(CommandError::Failed(error)) => Err(error),
     }
 }
@@ -139,12 +145,9 @@ pub fn limit(runs: usize) -> Result<(), CommandError> {
     }
 }
 
-/// Makes the folder of a report.
+/// Makes the folder of a report, which no other command uses while this one runs.
 pub fn folder_of(out: &Path, name: &str) -> Result<PathBuf, CommandError> {
-    let refuse = |error| {
-        CommandError::Usage(format!("cannot write reports to {}: {error}", shell_word(&out.display().to_string())))
-    };
-    folder::prepare(out, name, None).map(|()| out.join(name)).map_err(refuse)
+    folder::claim(out, name).map_err(|cause| CommandError::Unwritable { out: out.to_owned(), cause })
 }
 
 /// The scenario of a reading, whose warnings are printed.

@@ -53,8 +53,6 @@ pub enum Watched {
     Fails {
         code: u8,
     },
-    /// A problem of the input was reported.
-    Refused,
 }
 
 /// Writes the scenario of one run, with all that the command line has set.
@@ -77,7 +75,8 @@ pub fn watch(test: &Test<'_>, terminal: &mut Terminal) -> io::Result<Watched> {
             arguments.sets.push(format!("topics.{}={{}}", toml_key(&copies.to)));
         }
     }
-    Ok(prepare(&arguments, test.file, terminal).map_or(Watched::Refused, |test| judge(&test, tested, terminal)))
+    Ok(prepare(&arguments, test.file, terminal)
+        .map_or_else(|code| Watched::Fails { code }, |test| judge(&test, tested, terminal)))
 }
 
 /// Makes calm runs until the program has what it needs, and writes its description.
@@ -101,8 +100,13 @@ pub fn describe(arguments: &TestArguments, terminal: &mut Terminal) -> io::Resul
     write(&description)?;
     // A check at the end may wait for topics of which nothing is known yet.
     let mut verify = at_first.commands.verify.take();
-    for number in 1.. {
-        let Some(test) = prepare(&at_first, used, terminal) else { break };
+    let mut number = 0;
+    loop {
+        number += 1;
+        let test = match prepare(&at_first, used, terminal) {
+            Ok(test) => test,
+            Err(code) => return Ok(Watched::Fails { code }),
+        };
         let tested = run(&test, terminal)?;
         let needs_more = description.learn(&activity(&test, &tested), &tested.played.result.windows);
         write(&description)?;
@@ -110,12 +114,13 @@ pub fn describe(arguments: &TestArguments, terminal: &mut Terminal) -> io::Resul
             at_first.commands.verify = verify.take();
         } else if !needs_more || number == RUNS_MAX || interrupt::is_requested() {
             let has_passed = tested.played.result.verdict == Verdict::Pass;
-            let Some(test) = prepare(if has_passed { arguments } else { &at_first }, used, terminal) else { break };
-            return Ok(judge(&test, tested, terminal));
+            return Ok(match prepare(if has_passed { arguments } else { &at_first }, used, terminal) {
+                Ok(test) => judge(&test, tested, terminal),
+                Err(code) => Watched::Fails { code },
+            });
         }
         terminal.error("once more, with what that run has shown the program to need");
     }
-    Ok(Watched::Refused)
 }
 
 fn run(test: &Test<'_>, terminal: &mut Terminal) -> io::Result<Tested> {

@@ -11,9 +11,8 @@ mod tests;
 use std::io;
 use std::time::Duration;
 
-use computer::exit::USAGE;
 use computer::machine::Stopwatch;
-use computer::{folder, interrupt};
+use computer::{folder, interrupt, lock};
 use program_cases::{Profile, fitting};
 use scenario::{Case, Cases, Scenario};
 
@@ -59,8 +58,9 @@ fn run(
             return Ok(terminal.refuse(&format!("--case: {}: {}", error.title, error.label.unwrap_or_default())));
         }
     }
-    if let Err(error) = folder::prepare(&arguments.out, "scenarios", None) {
-        return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", arguments.out.display())));
+    let prepared = folder::prepare(&arguments.out, "scenarios", None);
+    if let Err(error) = prepared.and_then(|()| lock::claim(&arguments.out.join("cases.json"))) {
+        return Ok(terminal.refuse_folder(&arguments.out, &error));
     }
     // The verdict of an earlier command must not stand for this one if it tries no case.
     for name in ["cases.json", "junit.xml"] {
@@ -69,7 +69,6 @@ fn run(
     let calm: Box<Calm> = match watch(terminal)? {
         Watched::Works(calm) => calm,
         Watched::Fails { code } => return Ok(code),
-        Watched::Refused => return Ok(USAGE),
     };
     terminal.print_result(&description::sentences(calm.program(), &calm.activity));
     let mut cases = fitting(&Profile::new(&calm.scenario, calm.program(), calm.activity.clone()));

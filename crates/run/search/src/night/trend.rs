@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use collections::{SortedMap, StableSort};
 use computer::folder;
+use computer::lock::Lock;
 use report::Fingerprint;
 use serde::{Deserialize, Serialize};
 
@@ -76,13 +77,20 @@ impl Trend {
         self.nights.split_last().map_or(&[], |(_, earlier)| earlier)
     }
 
+    /// Adds the last night to the file.
     pub fn save(&self) -> io::Result<()> {
-        let Some(file) = &self.file else { return Ok(()) };
+        let (Some(file), Some(added)) = (&self.file, self.nights.last()) else { return Ok(()) };
+        let locked = std::fs::create_dir_all(file.with_file_name("")).and_then(|()| Lock::wait(file));
+        let _lock = locked.map_err(|error| folder::at(file, &error))?;
+
+        // Another sweep may have added its night since this one read the file.
+        let mut current = Self::read(file).map_err(io::Error::other)?;
+        current.add(added.clone());
+
         let mut text = String::new();
-        for night in self.nights.iter().chain(&self.later) {
+        for night in current.nights.iter().chain(&current.later) {
             text += &(serde_json::to_string(night).expect("plain data") + "\n");
         }
-        std::fs::create_dir_all(file.with_file_name("")).map_err(|error| folder::at(file, &error))?;
         folder::save(file, text.as_bytes())
     }
 }

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use computer::{folder, shipped};
+use computer::{folder, lock, shipped};
 
 /// Why the result of a search could not be written.
 #[derive(Debug, thiserror::Error)]
@@ -13,6 +13,9 @@ pub enum OutputError {
     Occupied { file: PathBuf },
     #[error("cannot write to {}: {source}", folder.display())]
     Unwritable { folder: PathBuf, source: io::Error },
+    /// Another command is writing the file.
+    #[error(transparent)]
+    Busy(io::Error),
 }
 
 /// Makes the folder for reports and that of `file`. `scenario` is the path or the name of the scenario to shrink.
@@ -27,5 +30,5 @@ pub fn prepare(out: &Path, file: &Path, scenario: &Path) -> Result<(), OutputErr
             return Err(OutputError::Unwritable { folder: place.to_owned(), source });
         }
     }
-    Ok(())
+    lock::claim_file(file).map_err(OutputError::Busy)
 }

@@ -27,6 +27,9 @@ pub struct Verified {
 /// that of the case.
 pub fn twice(case: &Case, child: &ChildRun) -> io::Result<Option<Verified>> {
     let first = ChildRun { report: Report::Always, ..child.clone() }.run()?;
+    if let Some(why) = first.write_error() {
+        return Err(io::Error::other(why));
+    }
     let second = child.again().run()?;
     let (Some(line), Some(second)) = (first.line, second.line) else { return Ok(None) };
     if !repeats(&line, case) || !repeats(&second, case) {

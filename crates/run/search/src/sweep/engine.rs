@@ -120,8 +120,11 @@ impl Engine<'_> {
                 if self.no_cost {
                     done.record.forget_cost();
                 }
-                if let Some(appender) = files.get_mut(part) {
-                    appender.add(&done.record);
+                if ending.code != BUG
+                    && let Some(appender) = files.get_mut(part)
+                    && let Err(error) = appender.add(&done.record)
+                {
+                    done.unwritten = Some(error.to_string());
                 }
                 observer.run_ended(&parts[part].head.scenario, &done);
                 if done.unwritten.is_some() {
@@ -131,7 +134,10 @@ impl Engine<'_> {
             }
             let elapsed = watch.elapsed();
             observer.progress(Progress { ended, not_passed, total, elapsed });
-            !has_failed(not_known) && !interrupt::is_requested() && self.budget.is_none_or(|budget| elapsed < budget)
+            ending.code != BUG
+                && !has_failed(not_known)
+                && !interrupt::is_requested()
+                && self.budget.is_none_or(|budget| elapsed < budget)
         })?;
         for part in &mut *parts {
             part.sort();
@@ -140,6 +146,8 @@ impl Engine<'_> {
         if ended < total {
             let (code, note) = if interrupt::is_requested() {
                 (INTERRUPTED, format!("interrupted after {ended} of {total} runs; the rest was not run"))
+            } else if ending.code == BUG {
+                (BUG, format!("stopped after {ended} of {total} runs, because results could not be written"))
             } else if has_failed(not_known) {
                 (0, format!("stopped after {not_passed} that did not pass (--max-fail); {ended} of {total} done"))
             } else {
@@ -169,6 +177,6 @@ pub struct Ending {
 impl Ending {
     /// `worst` is the exit code of the worst run that counts.
     pub fn exit_code(&self, worst: u8) -> u8 {
-        if self.code == INTERRUPTED || worst == 0 { self.code } else { worst }
+        if matches!(self.code, INTERRUPTED | BUG) || worst == 0 { self.code } else { worst }
     }
 }

@@ -123,9 +123,7 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
         (Some(line), None) => (line.why.clone(), line.command.clone()),
         (None, None) => (outcome.last_line.clone(), child.command()),
     };
-    // A process that has printed its result can only fail in writing its folder.
-    let unwritten =
-        if outcome.line.is_some() { outcome.last_line.strip_prefix("error: ").map(str::to_owned) } else { None };
+    let unwritten = outcome.write_error().map(str::to_owned);
     let record = Record {
         seed: child.seed,
         turn: child.turn,

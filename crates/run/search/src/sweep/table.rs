@@ -33,10 +33,10 @@ impl Appender {
         Ok(Self { journal: open("sweep.jsonl")?, table: open("sweep.csv")?, columns: Columns::of(&part.records) })
     }
 
-    /// Adds a run. If the disk is full, the sweep continues, and [`finish`] reports the error.
-    pub fn add(&mut self, record: &Record) {
-        drop(self.journal.write_all(json_line(record).as_bytes()));
-        drop(self.table.write_all(self.columns.row(record, "").csv().as_bytes()));
+    /// Adds a run. After an error no run may be added, because only the last line of a journal may be incomplete.
+    pub fn add(&mut self, record: &Record) -> io::Result<()> {
+        self.journal.write_all(json_line(record).as_bytes())?;
+        self.table.write_all(self.columns.row(record, "").csv().as_bytes())
     }
 }
 
