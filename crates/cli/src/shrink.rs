@@ -120,6 +120,10 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     folder::save(&file, scenario.as_bytes())?;
     terminal.print_result(&format!("wrote  {}", file.display()));
     let verified = if has_programs { verify::rate(&best, &child, at_once)? } else { verify::twice(&best, &child)? };
+    if interrupt::is_requested() {
+        terminal.print_result(&format!("interrupted before the file was verified; try {}", child.command()));
+        return Ok(Err(INTERRUPTED));
+    }
     match verified {
         Some(verified) => Ok(Ok(conclude(&best, scenario, verified, &child, terminal))),
         None => Ok(Err(not_repeated(&child, terminal))),
@@ -150,7 +154,7 @@ fn run_whole(subject: &Subject, child: &ChildRun, at_once: usize) -> io::Result<
     let mut outcome = ChildOutcome::default();
     pool::in_order(tries as usize, at_once, &|_| whole.run(), &mut |_, next| {
         outcome = next;
-        outcome.line.as_ref().is_none_or(|line| line.symptoms.is_empty())
+        !outcome.dropped && outcome.line.as_ref().is_none_or(|line| line.symptoms.is_empty())
     })?;
     Ok(outcome)
 }

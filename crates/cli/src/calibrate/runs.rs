@@ -113,7 +113,13 @@ fn simulate(plan: &Scenario) -> std::io::Result<Run> {
         build: computer::program::build(),
         record: None,
     };
-    let result = sim::run(plan, &options, sim::Extras::default(), &mut |_| {}).map_err(std::io::Error::other)?.result;
+    let mut extras = sim::Extras::default();
+    extras.is_interrupted = Some(computer::interrupt::is_requested);
+    let sim::Finished { result, was_interrupted, .. } =
+        sim::run(plan, &options, extras, &mut |_| {}).map_err(std::io::Error::other)?;
+    if was_interrupted {
+        return Err(std::io::ErrorKind::Interrupted.into());
+    }
     let work = result.usage.work;
     let cpu_ns = ["nodes", "clients"].map(|of| work.iter().filter(|row| row.of == of).map(|row| row.cpu_ns).sum());
     Ok(Run { cpu_ns, work, ..Run::of(&result.measured) })

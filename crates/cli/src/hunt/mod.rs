@@ -150,7 +150,7 @@ impl Hunter<'_> {
             let fails = !failed_checks(&clean.run()?).is_empty();
             fails_anyway.get_or_init(|| fails);
         }
-        if interrupt::was_repeated() || (!checks.is_empty() && fails_anyway.get() == Some(&true)) {
+        if interrupt::is_requested() || (!checks.is_empty() && fails_anyway.get() == Some(&true)) {
             return Ok(None);
         }
         Ok(Some(Trial { checks, cpu: outcome.cpu() }))

@@ -75,6 +75,9 @@ pub struct RunArguments {
     /// For `simctl` itself: this is one of many runs; print the result as one line of JSON
     #[arg(long, hide = true)]
     pub one_of_many: bool,
+    /// For `simctl` itself: end when the process with this id is no longer the parent
+    #[arg(long, hide = true)]
+    pub parent: Option<u32>,
     /// For `simctl` itself: write the folder of this run even if it passes
     #[arg(long, hide = true)]
     pub keep: bool,

@@ -34,6 +34,9 @@ use arguments::RunArguments;
 
 /// Runs the command.
 pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    if let Some(parent) = arguments.parent {
+        interrupt::end_with_parent(parent)?;
+    }
     if !plant(arguments.plant.as_deref(), terminal) {
         return Ok(USAGE);
     }
@@ -118,14 +121,16 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         return one_of_many(arguments, &run_folder, played, &cost, terminal);
     }
     let mut failed = false;
-    if let Some((run, file)) = played.history.take().zip(history_file)
+    if played.was_interrupted && history_file.is_some() {
+        terminal.error("note: the history is not written, because an interrupted run has no final read-back");
+    } else if let Some((run, file)) = played.history.take().zip(history_file)
         && let Err(error) = history::file::write(&run, file)
     {
         terminal.error(&format!("error: failed to write the history: {error}"));
         failed = true;
     }
     let mut second = SecondRun::None;
-    if arguments.twice {
+    if arguments.twice && !played.was_interrupted {
         match run_again(arguments, file, seed, &played, &cost) {
             Ok(outcome) => second = outcome,
             Err(error) => {
@@ -136,13 +141,17 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     }
     waits::name_in_result(&mut played);
     let diagnosis = Diagnosis::of(&mut played);
-    judge_determinism(arguments, &second, &mut played.result);
+    if !played.was_interrupted {
+        judge_determinism(arguments, &second, &mut played.result);
+    }
     // The result is printed before the report is written, since that may fail.
     let result = &played.result;
     print_summary(arguments, result, diagnosis.as_ref(), &second, terminal);
     let report = match run_report::write(arguments, &run_folder, &played, diagnosis.as_ref(), &cost) {
         Ok(folder) => {
-            if let Some(diagnosis) = &diagnosis {
+            if let Some(diagnosis) = &diagnosis
+                && !played.was_interrupted
+            {
                 terminal.print_result(&diagnosis.next(&shell_word(&folder.display().to_string())));
             }
             terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
@@ -194,6 +203,7 @@ fn play(
             extras.detail = kept.detail;
             extras.causes = kept.causes;
         }
+        extras.is_interrupted = Some(interrupt::is_requested);
         extras.keeps_history = arguments.history.is_some();
         Played::run(scenario, options, extras, &mut progress)
     };
@@ -206,6 +216,7 @@ fn play(
 enum SecondRun {
     /// None was asked for, or it could not be started.
     None,
+    Interrupted,
     SameTrace,
     Diverged(Box<Divergence>),
 }
@@ -218,6 +229,10 @@ fn judge_determinism(arguments: &RunArguments, second: &SecondRun, result: &mut 
         result.verdict = Verdict::Nondeterminism;
         let have = &result.trace_hash[..wanted.len().min(result.trace_hash.len())];
         result.why = vec![format!("the trace is {have}…, {wanted}… was expected: another build, or not deterministic")];
+    }
+    if matches!(second, SecondRun::Interrupted) && result.verdict == Verdict::Pass {
+        result.verdict = Verdict::Inconclusive;
+        result.why = vec!["the second run of --twice was interrupted".to_owned()];
     }
     if let SecondRun::Diverged(divergence) = second {
         result.verdict = Verdict::Nondeterminism;
@@ -238,12 +253,16 @@ fn print_summary(
         let why = result.why.join(" ");
         terminal.print_result(&format!("{word}   {}  seed {}  {why}", result.scenario, result.seed));
     } else {
-        terminal.print_result(&run_report::summary(result, diagnosis, style, style.verbose));
+        let mut summary = run_report::summary(result, diagnosis, style, style.verbose);
+        if interrupt::is_requested() {
+            summary = run_report::as_interrupted(&summary, result);
+        }
+        terminal.print_result(&summary);
     }
     match second {
         SecondRun::Diverged(divergence) => terminal.print_result(&divergence.story().join("\n")),
         SecondRun::SameTrace => terminal.print_result("twice  the second run, in another process, has the same trace"),
-        SecondRun::None => {}
+        SecondRun::None | SecondRun::Interrupted => {}
     }
 }
 
@@ -264,6 +283,7 @@ fn run_again(arguments: &RunArguments, file: &Path, seed: u64, played: &Played, 
             let line = Line::of(&played.result, cost).with_trace_of(&played.trace);
             Ok(SecondRun::Diverged(Box::new(divergence::find(&child, &line, &other)?)))
         }
+        None if other.dropped => Ok(SecondRun::Interrupted),
         None => Ok(SecondRun::Diverged(Box::new(Divergence::Ended { last_line: other.last_line }))),
     }
 }
@@ -281,6 +301,8 @@ fn one_of_many(
     let code = played.result.verdict.exit_code();
     let has_folder = arguments.keep || code != 0 && !arguments.no_report;
     if has_folder {
+        // The run is complete, so Ctrl-C must no longer end this process before its folder is written.
+        interrupt::listen();
         waits::name_in_result(&mut played);
         line.diagnosis = Diagnosis::of(&mut played);
     }

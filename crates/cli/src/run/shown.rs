@@ -44,9 +44,7 @@ impl Shown {
         terminal.print_result(&if self.is_quiet {
             format!("{}   {}  seed {}  {}", result.verdict.word(), result.scenario, result.seed, result.why.join(" "))
         } else if is_interrupted {
-            let code = format!("(exit {})", result.verdict.exit_code());
-            run_report::summary(result, diagnosis.as_ref(), style, false)
-                .replace(&code, &format!("(exit {INTERRUPTED})"))
+            run_report::as_interrupted(&run_report::summary(result, diagnosis.as_ref(), style, false), result)
         } else {
             run_report::summary(result, diagnosis.as_ref(), style, false)
         });

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
+use computer::exit::INTERRUPTED;
 use computer::folder::RunFolder;
 use explain::diagnosis::Diagnosis;
 use explain::played::Played;
@@ -15,6 +16,11 @@ use crate::run::arguments::RunArguments;
 /// The text for a terminal. `never`: whether a verbose one lists the probes that were never reached.
 pub fn summary(result: &RunResult, diagnosis: Option<&Diagnosis>, style: Style, never: bool) -> String {
     summary_with(result, diagnosis.map(|diagnosis| diagnosis.text(style)).as_deref(), style, never)
+}
+
+/// Puts the exit code of an interrupted command into the summary of its run.
+pub fn as_interrupted(summary: &str, result: &RunResult) -> String {
+    summary.replace(&format!("(exit {})", result.verdict.exit_code()), &format!("(exit {INTERRUPTED})"))
 }
 
 /// Writes the folder of a run, and returns it.
@@ -57,7 +63,8 @@ pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> 
             .into_iter()
             .zip(result.measured.ramps.last().into_iter().flat_map(plot::of_ramp)),
     );
-    texts.retain(|(name, _)| *name != "token.txt" || result.real.is_none());
+    let is_repeatable = result.real.is_none() && !played.was_interrupted;
+    texts.retain(|(name, _)| *name != "token.txt" || is_repeatable);
     let mut all = files(result, &resolved);
     all.retain(|(name, _)| texts.iter().all(|(own, _)| own != name));
     all.extend(texts.into_iter().map(|(name, text)| (name, text.into_bytes())));

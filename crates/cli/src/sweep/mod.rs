@@ -15,7 +15,7 @@ pub mod values;
 use std::io;
 use std::path::Path;
 
-use computer::exit::{BUG, USAGE};
+use computer::exit::{BUG, INTERRUPTED, USAGE};
 use computer::{interrupt, pool};
 use scenario::units::show_share;
 use scenario::{Reading, Scenario};
@@ -74,6 +74,10 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     }
     let mut appenders = match start::open(&mut parts, out, arguments.resume) {
         Ok(appenders) => appenders,
+        Err(error @ start::StartError::Interrupted) => {
+            terminal.error(&error.to_string());
+            return Ok(INTERRUPTED);
+        }
         Err(start::StartError::Unwritable { cause }) => return Ok(terminal.refuse_output(&cause, &cause)),
         Err(error) => return Ok(terminal.refuse(&error.to_string())),
     };

@@ -25,6 +25,8 @@ pub(super) enum StartError {
     OtherSeeds { journal: PathBuf, seeds: Seeds },
     #[error("failed to start a run: {cause}")]
     Canary { cause: io::Error },
+    #[error("interrupted before the first run")]
+    Interrupted,
 }
 
 /// Returns the open files of each part. Nothing is replaced unless all parts can be resumed.
@@ -35,7 +37,7 @@ pub(super) fn open(parts: &mut [Part], out: &Path, resume: bool) -> Result<Vec<A
             add_earlier_runs(part, journal)?;
         }
     }
-    let canary = Canary::run(out).map_err(|cause| StartError::Canary { cause })?;
+    let canary = Canary::run(out).map_err(|cause| StartError::Canary { cause })?.ok_or(StartError::Interrupted)?;
     let mut appenders = Vec::new();
     for part in parts {
         part.head.canary = Some(canary.clone());

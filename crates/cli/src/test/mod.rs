@@ -7,9 +7,7 @@ mod one;
 mod prepare;
 
 use std::io;
-use std::time::Duration;
 
-use computer::exit::INTERRUPTED;
 use computer::{interrupt, pool};
 use search::seeds::Seeds;
 
@@ -28,7 +26,7 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
         );
     }
     if let Some(parent) = arguments.parent {
-        end_with_parent(parent)?;
+        interrupt::end_with_parent(parent)?;
     }
     let is_one_run = arguments.seeds.is_none() && repeat.is_none();
     if is_one_run && arguments.night.known.is_some() {
@@ -63,16 +61,4 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
         child.sets.push(cases::RANDOM.to_owned());
     }
     of_programs(&test.scenario, &child, (&seeds, repeat), pool::sleeping_room(jobs), verbose, night.as_ref(), terminal)
-}
-
-/// Ends this process, and with it its programs, when the `simctl` that has started it is gone.
-#[expect(clippy::disallowed_methods, reason = "this thread is outside the world")]
-fn end_with_parent(parent: u32) -> io::Result<()> {
-    let watch = move || {
-        while std::os::unix::process::parent_id() == parent {
-            std::thread::sleep(Duration::from_millis(200));
-        }
-        std::process::exit(INTERRUPTED.into())
-    };
-    std::thread::Builder::new().name("parent".to_owned()).spawn(watch).map(drop)
 }

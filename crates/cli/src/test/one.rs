@@ -223,6 +223,8 @@ impl Tested {
             terminal.error(&format!("error: the report is incomplete: {error}"));
         }
         match self.played.result.verdict.exit_code() {
+            // A parent process counts an interrupted run as not run, unless the run has found a violation.
+            code if arguments.one_of_many && self.played.result.verdict == Verdict::Safety => code,
             _ if interrupt::is_requested() => INTERRUPTED,
             0 if !self.errors.is_empty() => BUG,
             // A parent process needs the verdict of a failed run, and reports the error itself.

@@ -63,6 +63,10 @@ pub struct Played {
     pub transcript: Transcript,
     /// Stands for its programs when it is run once more.
     pub journal: Option<Journal>,
+    /// Whether it was stopped before its end, at a point that no seed repeats.
+    pub was_interrupted: bool,
+    /// Also stops the repetitions that collect evidence.
+    is_interrupted: Option<fn() -> bool>,
     options: Options,
     detail: Detail,
 }
@@ -75,8 +79,8 @@ impl Played {
         extras: Extras<'_>,
         progress: &mut dyn FnMut(u64),
     ) -> Result<Self, PlayError> {
-        let detail = extras.detail;
-        let sim::Finished { plan, result, trace, evidence, waits, history, .. } =
+        let Extras { detail, is_interrupted, .. } = extras;
+        let sim::Finished { plan, result, trace, evidence, waits, history, was_interrupted, .. } =
             sim::run(scenario, &options, extras, progress).map_err(|why| PlayError::DidNotEnd {
                 scenario: scenario.name.clone(),
                 seed: options.seed,
@@ -91,6 +95,8 @@ impl Played {
             history,
             transcript: Transcript::default(),
             journal: None,
+            was_interrupted,
+            is_interrupted,
             options,
             detail,
         })
@@ -109,6 +115,8 @@ impl Played {
             history: None,
             transcript: Transcript::default(),
             journal: None,
+            was_interrupted: false,
+            is_interrupted: None,
             options,
             detail: Detail::default(),
         }
@@ -122,12 +130,23 @@ impl Played {
         kept: impl Into<Kept>,
         transcribes: bool,
     ) -> Result<Self, PlayError> {
-        let Kept { detail, causes } = kept.into();
+        Self::repeat(plan, options, journal, kept.into(), transcribes, None)
+    }
+
+    fn repeat(
+        plan: &Scenario,
+        options: Options,
+        journal: Option<&Journal>,
+        Kept { detail, causes }: Kept,
+        transcribes: bool,
+        is_interrupted: Option<fn() -> bool>,
+    ) -> Result<Self, PlayError> {
         let recorder = transcribes.then(|| Recorder::new(detail.most, detail.until_ns));
         let mut replay = journal.map(Journal::replay).transpose()?;
         let mut extras = Extras::default();
         extras.detail = detail;
         extras.causes = causes;
+        extras.is_interrupted = is_interrupted;
         extras.transcript = recorder.as_ref();
         extras.outside = replay.as_mut().map(|replay| replay as &mut dyn Outside);
         let played = Self::run(plan, options, extras, &mut |_| {})?;
@@ -136,8 +155,12 @@ impl Played {
 
     /// The same run once more, unless it takes another course.
     fn once_more(&self, kept: Kept, transcribes: bool) -> Option<Self> {
+        if self.was_interrupted {
+            return None;
+        }
         let options = Options { trace: None, record: None, ..self.options.clone() };
-        let again = Self::again(&self.plan, options, self.journal.as_ref(), kept, transcribes).ok()?;
+        let again =
+            Self::repeat(&self.plan, options, self.journal.as_ref(), kept, transcribes, self.is_interrupted).ok()?;
         if again.result.trace_hash == self.result.trace_hash { Some(again) } else { None }
     }
 

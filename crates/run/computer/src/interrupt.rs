@@ -1,9 +1,10 @@
-//! Ctrl-C. After the first one, running runs finish with their reports; the second one ends the program at once. In
-//! both cases it exits with [`INTERRUPTED`]. A command listens before it creates its first file.
+//! Ctrl-C. After the first one, runs stop and the command reports what has run; the second one ends the program at
+//! once. In both cases it exits with [`INTERRUPTED`]. A command listens before it creates its first file.
 
 use std::io::Write as _;
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use crate::exit::INTERRUPTED;
 
@@ -27,10 +28,7 @@ fn on_ctrl_c() {
         }
         return;
     }
-    drop(writeln!(
-        std::io::stderr(),
-        "\ninterrupted: what runs now is finished and reported; Ctrl-C again ends at once"
-    ));
+    drop(writeln!(std::io::stderr(), "\ninterrupted: stopping to report what has run; Ctrl-C again ends at once"));
 }
 
 /// Like [`listen`], but the second Ctrl-C is only noted, because the sweep must end its processes and complete its
@@ -99,4 +97,16 @@ pub fn is_requested() -> bool {
 /// Whether Ctrl-C was pressed twice.
 pub fn was_repeated() -> bool {
     REPEATED.load(Ordering::Relaxed)
+}
+
+/// Ends this process when the `simctl` that has started it is gone, even if that was killed.
+#[expect(clippy::disallowed_methods, reason = "this thread is outside the world")]
+pub fn end_with_parent(parent: u32) -> std::io::Result<()> {
+    let watch = move || {
+        while std::os::unix::process::parent_id() == parent {
+            std::thread::sleep(Duration::from_millis(200));
+        }
+        std::process::exit(INTERRUPTED.into())
+    };
+    std::thread::Builder::new().name("parent".to_owned()).spawn(watch).map(drop)
 }

@@ -13,9 +13,11 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 use collections::StableSort;
+use computer::exit::INTERRUPTED;
 use computer::interrupt;
 use computer::machine::{self, Stopwatch};
 use report::{Verdict, command_options, shell_word};
+use rustix::process::{Pid, Signal, kill_process};
 use scenario::Scenario;
 
 use crate::line::Line;
@@ -69,7 +71,7 @@ pub struct ChildOutcome {
     pub last_line: String,
     /// Whether it was killed because it took too long.
     pub hung: bool,
-    /// Whether it was killed because the user interrupted the program twice.
+    /// Whether Ctrl-C has ended it before it had a result. It counts as not run.
     pub dropped: bool,
     /// Its wall time.
     pub wall: Duration,
@@ -156,15 +158,18 @@ impl ChildRun {
         if let Some(window) = &self.window {
             command.arg(format!("--window={}..{}", window.start, window.end));
         }
-        if let Some(commands) = &self.commands {
+        // Another build may not know this option.
+        if self.program.is_none() {
             command.arg(format!("--parent={}", std::process::id()));
+        }
+        if let Some(commands) = &self.commands {
             if let Some(turn) = self.turn {
                 command.arg(format!("--turn={turn}"));
             }
             command.args(commands);
         }
-        // The process has a group of its own, so that Ctrl-C in a terminal reaches only the sweep, which lets its runs
-        // finish.
+        // The process has a group of its own, so that Ctrl-C in a terminal reaches only the sweep, which passes it
+        // on.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
         command
@@ -193,7 +198,7 @@ impl ChildRun {
             drop(input.write_all(text.as_bytes()));
         }
         let mut hung = false;
-        let mut dropped = false;
+        let mut is_interrupted = false;
         let bytes = loop {
             match output.recv_timeout(Duration::from_millis(200)) {
                 Ok(bytes) => break bytes?,
@@ -203,15 +208,24 @@ impl ChildRun {
             let elapsed = watch.elapsed();
             let late = elapsed > self.limit
                 && (elapsed > 5 * self.limit || machine::cpu_of(child.id()).is_none_or(|cpu| cpu > self.limit));
-            dropped |= interrupt::was_repeated();
-            hung |= late && !dropped;
-            if late || dropped {
+            if interrupt::is_requested() && !is_interrupted {
+                is_interrupted = true;
+                // A simulation ends at once. A run with programs ends them first, and a report is written to its end.
+                _ = kill_process(Pid::from_child(&child), Signal::INT);
+            }
+            hung |= late && !is_interrupted;
+            if late || interrupt::was_repeated() {
                 // The process may have ended in the meantime.
                 drop(child.kill());
             }
         };
         let status = child.wait()?;
         drop(read.join());
+        if is_interrupted && !hung && status.code().is_none_or(|code| code == i32::from(INTERRUPTED)) {
+            let last_line = "it was interrupted".to_owned();
+            return Ok(ChildOutcome { code: INTERRUPTED, last_line, dropped: true, ..ChildOutcome::default() });
+        }
+
         let printed = String::from_utf8_lossy(&bytes);
         let line = Line::parse(&printed);
         let last = printed.lines().rev().find(|line| !line.trim().is_empty() && !line.starts_with('{'));
@@ -220,7 +234,7 @@ impl ChildRun {
             last_line: last.map_or_else(|| how_it_ended(status), str::to_owned),
             line,
             hung,
-            dropped,
+            dropped: false,
             wall: watch.elapsed(),
         })
     }

@@ -85,6 +85,9 @@ pub fn between(runs: [(&ChildRun, &str); 2]) -> io::Result<Result<Option<Diverge
                 lines.len() > side
             },
         )?;
+        if interrupt::is_requested() {
+            return Err(io::ErrorKind::Interrupted.into());
+        }
         let [one, two] = &lines[..] else { return Ok(Err(lines.len())) };
         if let Some(divergence) = compare(&one.recorded, &two.recorded) {
             return Ok(Ok(Some(divergence)));

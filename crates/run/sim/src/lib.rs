@@ -83,6 +83,8 @@ pub struct Extras<'a> {
     pub function: Option<control::Function<'a>>,
     /// Whether the correct loads are judged as if they were programs. That tests the judge.
     pub judges_loads: bool,
+    /// Is asked after each event. Once it returns true, the run stops and reports what has happened so far.
+    pub is_interrupted: Option<fn() -> bool>,
 }
 
 /// Runs the plan that the seed makes of a scenario. `progress` is called with the world's time now and then. The run
@@ -93,7 +95,8 @@ pub fn run(
     extras: Extras<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
-    let Extras { detail, causes, keeps_history, transcript, mut outside, function, judges_loads } = extras;
+    let Extras { detail, causes, keeps_history, transcript, mut outside, function, judges_loads, is_interrupted } =
+        extras;
     if outside.is_none() && !scenario.programs.is_empty() {
         return Err(RunError::NoPrograms);
     }
@@ -119,7 +122,7 @@ pub fn run(
                 world.set_date(date_ms - start::FORM_MAX.as_secs().cast_signed() * 1_000);
             }
             let retain = stages::Retain { detail, causes, history: keeps_history, transcript };
-            let participants = stages::Participants { bridge, commands, function, judges_loads };
+            let participants = stages::Participants { bridge, commands, function, judges_loads, is_interrupted };
             stages::carry_out(world, scenario, options, retain, participants, progress)
         })
     });

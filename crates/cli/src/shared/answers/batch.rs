@@ -198,6 +198,17 @@ impl BatchArguments {
             },
         )?;
         let Some(child) = children.get(runs.len()).cloned() else { return Ok(runs) };
+        if interrupt::is_requested() {
+            for run in runs.iter().filter(|run| run.is_unsafe()) {
+                terminal.print_result(&format!("FAIL   {}: {}", run.line.why, run.keep()?));
+            }
+            terminal.print_result(&format!(
+                "INTERRUPTED   after {} of {} runs, so there is no answer",
+                runs.len(),
+                children.len()
+            ));
+            return Err(CommandError::Failed(io::ErrorKind::Interrupted.into()));
+        }
         let command = FinishedRun { line: Line::default(), code: 0, child }.keep()?;
         Err(io::Error::other(format!("a run has no result: {why}\n  {command}")).into())
     }

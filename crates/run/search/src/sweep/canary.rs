@@ -30,8 +30,8 @@ pub enum Canary {
 }
 
 impl Canary {
-    /// Runs the canary. If it fires, `env.json` in `out` gets the time.
-    pub fn run(out: &Path) -> io::Result<Self> {
+    /// Runs the canary. If it fires, `env.json` in `out` gets the time. `None` if it was interrupted.
+    pub fn run(out: &Path) -> io::Result<Option<Self>> {
         let file = Path::new(SCENARIO);
         let env = out.join("env.json");
         let text = shipped::find(file).map(|(_, text)| text.to_owned());
@@ -41,7 +41,11 @@ impl Canary {
                 plant: Some(PLANT.to_owned()),
                 ..ChildRun::new(file, seed, Duration::from_secs(60))
             };
-            if child.run()?.line.is_some_and(|line| line.symptoms.iter().any(|symptom| symptom.check == CHECK)) {
+            let outcome = child.run()?;
+            if outcome.dropped {
+                return Ok(None);
+            }
+            if outcome.line.is_some_and(|line| line.symptoms.iter().any(|symptom| symptom.check == CHECK)) {
                 // Another program's file of this name stays.
                 if !env.exists() || last_fired(out).is_some() {
                     drop(folder::save(
@@ -49,10 +53,10 @@ impl Canary {
                         format!("{:#}\n", json!({ "canary_fired": now_utc(), "build": build() })).as_bytes(),
                     ));
                 }
-                return Ok(Self::Fired(seed));
+                return Ok(Some(Self::Fired(seed)));
             }
         }
-        Ok(Self::Silent(last_fired(out)))
+        Ok(Some(Self::Silent(last_fired(out))))
     }
 
     pub fn is_silent(&self) -> bool {

@@ -7,7 +7,7 @@ use report::{Fingerprint, rules};
 use serde::{Deserialize, Serialize};
 
 use super::verdict::SweepVerdict;
-use crate::child::ChildRun;
+use crate::child::{ChildOutcome, ChildRun};
 use crate::divergence::{self, Divergence};
 use crate::line::Line;
 
@@ -114,7 +114,13 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
         return Ok(None);
     }
     let divergence = match &outcome.line {
-        Some(line) if twice => compare(child, line)?,
+        Some(line) if twice => {
+            let other = child.again().recording(0..0).run()?;
+            if other.dropped {
+                return Ok(None);
+            }
+            compare(child, line, other)?
+        }
         _ => None,
     };
     let (why, command) = match (&outcome.line, &divergence) {
@@ -138,11 +144,10 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
     Ok(Some(Done { record, divergence, unwritten }))
 }
 
-/// Runs a seed again. Returns the first difference, if there is one.
-fn compare(child: &ChildRun, line: &Line) -> io::Result<Option<Divergence>> {
-    let other = child.again().recording(0..0).run()?;
+/// Returns the first difference between two runs of a seed, if there is one.
+fn compare(child: &ChildRun, line: &Line, other: ChildOutcome) -> io::Result<Option<Divergence>> {
     Ok(match &other.line {
-        _ if other.dropped || other.hung => None,
+        _ if other.hung => None,
         Some(other) if other.trace != line.trace => Some(divergence::find(child, line, other)?),
         Some(_) => None,
         // If only one of two runs ends, they differ.

@@ -38,6 +38,7 @@ pub(super) struct Participants<'a> {
     pub function: Option<Function<'a>>,
     /// Whether the correct loads are judged as if they were programs.
     pub judges_loads: bool,
+    pub is_interrupted: Option<fn() -> bool>,
 }
 
 /// Carries a scenario out in a new world.
@@ -49,9 +50,9 @@ pub(super) async fn carry_out(
     participants: Participants<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Unmeasured, BadConfiguration> {
-    let Participants { bridge, commands, function, judges_loads } = participants;
+    let Participants { bridge, commands, function, judges_loads, is_interrupted } = participants;
     let traffic = programs::judge::traffic(scenario, bridge.as_ref(), judges_loads);
-    let mut stage = Stage::build(&world, scenario, options, bridge, progress)?;
+    let mut stage = Stage::build(&world, scenario, options, bridge, is_interrupted, progress)?;
     if let Some(commands) = commands {
         stage.result.is_served = commands.verdict.is_some() && commands.bridge.is_some();
         stage.driver.take_commands(commands);

@@ -47,6 +47,7 @@ impl<'a> Stage<'a> {
         scenario: &'a Scenario,
         options: &Options,
         bridge: Option<Bridge>,
+        is_interrupted: Option<fn() -> bool>,
         progress: &'a mut dyn FnMut(u64),
     ) -> Result<Self, BadConfiguration> {
         if let Some(window) = &options.record {
@@ -73,7 +74,7 @@ impl<'a> Stage<'a> {
             let own = start::client_hosts(scenario).into_iter().filter(|host| scenario.program_on(host).is_none());
             watched().programs.records = Some(ProgramRecords::new(own.collect()));
         }
-        let fail_fast = FailFast::new(scenario, &watched());
+        let fail_fast = FailFast::new(scenario, &watched(), is_interrupted);
         follow(world, &watch, &fail_fast);
         let partitions = if scenario.needs_cluster() {
             setup.partitions().collect()

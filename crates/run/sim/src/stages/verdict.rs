@@ -4,11 +4,11 @@ use audit::RunEnd;
 use collections::SortedMap;
 use history::Run;
 use player::Played;
-use report::RunResult;
 use report::conclusion::{Course, Records};
 use report::controllers::ActiveControllers;
 use report::measure::{Gauge, Logs};
 use report::objective::ProgramRecovery;
+use report::{CheckOutcome, RunResult, SloVerdict, Verdict, duration};
 use scenario::Plan;
 
 use crate::evidence::{Evidence, WaitEvidence};
@@ -36,6 +36,7 @@ pub(crate) struct Unmeasured {
     pub(super) polls: u64,
     /// What the black-box checks have read, if it was asked for.
     pub(super) history: Option<Run<'static>>,
+    pub(super) was_interrupted: bool,
 }
 
 /// What the watch has seen of the cluster.
@@ -87,6 +88,9 @@ impl Unmeasured {
             judged_responses: &observed.judged_responses,
         };
         course.conclude(&mut result, records, played.inconclusive_reasons);
+        if self.was_interrupted {
+            mark_interrupted(&mut result);
+        }
         for probe in probe::PROBES {
             result.sometimes.push((probe.name.to_owned(), probe::times(probe.name).unwrap_or(0)));
         }
@@ -100,6 +104,32 @@ impl Unmeasured {
             evidence,
             waits: self.waits,
             history: self.history,
+            was_interrupted: self.was_interrupted,
         }
+    }
+}
+
+/// Withdraws what only a complete run can show. The figures stay, and so does a violation.
+fn mark_interrupted(result: &mut RunResult) {
+    const WHY: &str = "the run was interrupted";
+
+    for row in &mut result.checks {
+        if let CheckOutcome::NothingToJudge { why } = &mut row.outcome {
+            WHY.clone_into(why);
+        }
+    }
+    for row in &mut result.slo {
+        row.verdict = SloVerdict::NotJudged;
+        row.why = Some(format!("not judged: {WHY}"));
+    }
+    result.idle.clear();
+    result.lacks_only_work = false;
+
+    let note = format!("interrupted after {} of simulated time", duration(result.virtual_ns));
+    if matches!(result.verdict, Verdict::Safety | Verdict::Bug) {
+        result.why.push(format!("({note})"));
+    } else {
+        result.verdict = Verdict::Inconclusive;
+        result.why = vec![note];
     }
 }
