@@ -102,6 +102,8 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         terminal.error(&format!("error: --trace: {why}"));
         return Ok(USAGE);
     }
+    let name = folder::run_name(seed, None, &arguments.sets, probe::chosen());
+    let run_folder = RunFolder::new(&arguments.out, &scenario.name, &name, arguments.one_of_many);
     let history_file = match arguments.history.as_deref().map(create).transpose() {
         Ok(file) => file,
         Err(error) => return Ok(terminal.refuse_output(&format!("--history: {error}"), &error)),
@@ -114,8 +116,6 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         build: build(),
         record: arguments.window.clone(),
     };
-    let name = folder::run_name(seed, None, &arguments.sets, probe::chosen());
-    let run_folder = RunFolder::new(&arguments.out, &scenario.name, &name, arguments.one_of_many);
     let (mut played, cost) = play(arguments, scenario, options, loud, terminal)?;
     if arguments.one_of_many {
         return one_of_many(arguments, &run_folder, played, &cost, terminal);

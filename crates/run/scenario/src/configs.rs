@@ -85,8 +85,10 @@ fn read_checked(
                 problems.warning(code::UNKNOWN_PROPERTY, entry.key_span.clone(), title).label(why);
             }
             Err(PropertyProblem::Value(wanted)) => {
+                // A long list would fill the screen.
+                let shown = if value.len() > 200 { "this value".to_owned() } else { format!("`{value}`") };
                 problems
-                    .error(code::OUT_OF_RANGE, entry.node.span.clone(), format!("`{name}` cannot be `{value}`"))
+                    .error(code::OUT_OF_RANGE, entry.node.span.clone(), format!("`{name}` cannot be {shown}"))
                     .label(wanted);
             }
         }

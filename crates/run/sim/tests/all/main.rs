@@ -6,6 +6,7 @@ mod configuration;
 mod control;
 mod faults;
 mod generator;
+mod interrupted;
 mod judged_loads;
 mod loads;
 mod manual;

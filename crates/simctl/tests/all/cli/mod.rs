@@ -7,9 +7,11 @@ mod control;
 mod engines;
 mod generated;
 mod init;
+mod interrupts;
 mod judge;
 mod limits;
 mod nights;
+mod outputs;
 mod plots;
 #[path = "../../../../server/tests/all/common/ports.rs"]
 mod ports;

@@ -11,6 +11,17 @@ use crate::cli::{elsewhere, text};
 /// The bug that the scenario `canary` finds.
 pub const PLANT: &str = "last_replica_standing";
 
+/// A scenario whose run takes far longer than any test waits.
+pub const ENDLESS: &str = r#"schema = 2
+name = "endless"
+about = "Runs until the test ends it."
+cluster = { brokers = 3, timers = "fast" }
+topics.orders = { partitions = 1, replicas = 3 }
+load.w = { produce = "orders", rate = "1/s" }
+timeline.phases = [{ name = "steady", for = "40h" }]
+expect = {}
+"#;
+
 pub struct Workdir(tempfile::TempDir);
 
 impl Workdir {
