@@ -115,9 +115,8 @@ fn simulate(plan: &Scenario) -> std::io::Result<Run> {
     };
     let mut extras = sim::Extras::default();
     extras.is_interrupted = Some(computer::interrupt::is_requested);
-    let sim::Finished { result, was_interrupted, .. } =
-        sim::run(plan, &options, extras, &mut |_| {}).map_err(std::io::Error::other)?;
-    if was_interrupted {
+    let result = sim::run(plan, &options, extras, &mut |_| {}).map_err(std::io::Error::other)?.result;
+    if result.was_interrupted {
         return Err(std::io::ErrorKind::Interrupted.into());
     }
     let work = result.usage.work;

@@ -121,7 +121,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         return one_of_many(arguments, &run_folder, played, &cost, terminal);
     }
     let mut failed = false;
-    if played.was_interrupted && history_file.is_some() {
+    if played.result.was_interrupted && history_file.is_some() {
         terminal.error("note: the history is not written, because an interrupted run has no final read-back");
     } else if let Some((run, file)) = played.history.take().zip(history_file)
         && let Err(error) = history::file::write(&run, file)
@@ -130,7 +130,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         failed = true;
     }
     let mut second = SecondRun::None;
-    if arguments.twice && !played.was_interrupted {
+    if arguments.twice && !played.result.was_interrupted {
         match run_again(arguments, file, seed, &played, &cost) {
             Ok(outcome) => second = outcome,
             Err(error) => {
@@ -141,7 +141,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     }
     waits::name_in_result(&mut played);
     let diagnosis = Diagnosis::of(&mut played);
-    if !played.was_interrupted {
+    if !played.result.was_interrupted {
         judge_determinism(arguments, &second, &mut played.result);
     }
     // The result is printed before the report is written, since that may fail.
@@ -150,7 +150,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     let report = match run_report::write(arguments, &run_folder, &played, diagnosis.as_ref(), &cost) {
         Ok(folder) => {
             if let Some(diagnosis) = &diagnosis
-                && !played.was_interrupted
+                && !played.result.was_interrupted
             {
                 terminal.print_result(&diagnosis.next(&shell_word(&folder.display().to_string())));
             }

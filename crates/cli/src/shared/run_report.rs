@@ -8,7 +8,7 @@ use computer::folder::RunFolder;
 use explain::diagnosis::Diagnosis;
 use explain::played::Played;
 use pages::{curves, page, plot};
-use report::{Cost, RunResult, Style, env_json, files, summary_with};
+use report::{Cost, RunResult, Style, command_options, env_json, files, shell_word, summary_with};
 use search::token::Token;
 
 use crate::run::arguments::RunArguments;
@@ -43,7 +43,13 @@ pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> 
     let result = &played.result;
     let resolved = played.plan.resolved();
     let summary = summary(result, diagnosis, Style { colour: false, verbose: true }, false);
-    let token = Token::of(result, &resolved).to_string();
+    let token = if result.was_interrupted {
+        // A token has the trace hash of a complete run, so the commands on the page name the scenario and the seed.
+        let options = command_options(&result.sets, result.plant.as_deref());
+        format!("{} --seed {}{options}", shell_word(&result.path), result.seed)
+    } else {
+        Token::of(result, &resolved).to_string()
+    };
     let timeline = page::timeline(played, diagnosis);
     let page = page::of_run(
         result,
@@ -63,7 +69,7 @@ pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> 
             .into_iter()
             .zip(result.measured.ramps.last().into_iter().flat_map(plot::of_ramp)),
     );
-    let is_repeatable = result.real.is_none() && !played.was_interrupted;
+    let is_repeatable = result.real.is_none() && !result.was_interrupted;
     texts.retain(|(name, _)| *name != "token.txt" || is_repeatable);
     let mut all = files(result, &resolved);
     all.retain(|(name, _)| texts.iter().all(|(own, _)| own != name));

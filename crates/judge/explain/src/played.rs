@@ -63,8 +63,6 @@ pub struct Played {
     pub transcript: Transcript,
     /// Stands for its programs when it is run once more.
     pub journal: Option<Journal>,
-    /// Whether it was stopped before its end, at a point that no seed repeats.
-    pub was_interrupted: bool,
     /// Also stops the repetitions that collect evidence.
     is_interrupted: Option<fn() -> bool>,
     options: Options,
@@ -80,7 +78,7 @@ impl Played {
         progress: &mut dyn FnMut(u64),
     ) -> Result<Self, PlayError> {
         let Extras { detail, is_interrupted, .. } = extras;
-        let sim::Finished { plan, result, trace, evidence, waits, history, was_interrupted, .. } =
+        let sim::Finished { plan, result, trace, evidence, waits, history, .. } =
             sim::run(scenario, &options, extras, progress).map_err(|why| PlayError::DidNotEnd {
                 scenario: scenario.name.clone(),
                 seed: options.seed,
@@ -95,7 +93,6 @@ impl Played {
             history,
             transcript: Transcript::default(),
             journal: None,
-            was_interrupted,
             is_interrupted,
             options,
             detail,
@@ -115,7 +112,6 @@ impl Played {
             history: None,
             transcript: Transcript::default(),
             journal: None,
-            was_interrupted: false,
             is_interrupted: None,
             options,
             detail: Detail::default(),
@@ -155,7 +151,7 @@ impl Played {
 
     /// The same run once more, unless it takes another course.
     fn once_more(&self, kept: Kept, transcribes: bool) -> Option<Self> {
-        if self.was_interrupted {
+        if self.result.was_interrupted {
             return None;
         }
         let options = Options { trace: None, record: None, ..self.options.clone() };

@@ -127,6 +127,7 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         exchanges: None,
         themes: Vec::new(),
         is_plant_unreached: false,
+        was_interrupted: false,
         idle: Vec::new(),
         lacks_only_work: false,
         programs: Vec::new(),

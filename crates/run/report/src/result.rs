@@ -406,6 +406,8 @@ pub struct RunResult {
     pub themes: Vec<String>,
     /// Whether a bug is planted at a place that the run never came to.
     pub is_plant_unreached: bool,
+    /// Whether Ctrl-C stopped a simulated run before its end, at a point that no seed repeats.
+    pub was_interrupted: bool,
     /// The loads and programs that did no work, and the written faults that had no effect.
     pub idle: Vec<IdleRow>,
     /// Whether nothing but these keeps the run from passing.
@@ -439,6 +441,7 @@ impl RunResult {
         match &self.command_places {
             Some(_) if self.is_served => format!("simctl serve --control {run}"),
             Some(places) => format!("simctl test {run}{places}"),
+            None if self.was_interrupted => format!("simctl run {run}"),
             None => format!("simctl run {run} --expect trace:{:.8}", self.trace_hash),
         }
     }

@@ -83,6 +83,7 @@ pub(crate) fn result() -> RunResult {
         exchanges: None,
         themes: Vec::new(),
         is_plant_unreached: false,
+        was_interrupted: false,
         idle: Vec::new(),
         lacks_only_work: false,
         programs: Vec::new(),

@@ -41,8 +41,6 @@ pub struct Finished {
     pub waits: WaitEvidence,
     /// What the black-box checks have read, if it was asked for.
     pub history: Option<history::Run<'static>>,
-    /// Whether it was stopped before its end, at a point that no seed repeats.
-    pub was_interrupted: bool,
 }
 
 /// What a run has kept of its events.

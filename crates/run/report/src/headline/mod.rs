@@ -206,7 +206,7 @@ fn lost(result: &RunResult) -> Option<KeyFigure> {
     let has_unread =
         result.acks.iter().any(|row| row.unread > 0) || result.real.as_ref().is_some_and(|real| real.has_unread);
     let is_read = result.stuck.is_empty() && !is_refused && !has_unread && (is_judged || result.real.is_none());
-    let is_known = lost > 0 || result.verdict != Verdict::Safety && is_read;
+    let is_known = lost > 0 || result.verdict != Verdict::Safety && is_read && !result.was_interrupted;
     let has_logs = result.conditions.timers.is_some();
     let note = "acknowledged records, not counting compacted topics".to_owned();
     (is_known && has_logs && has_records).then(|| KeyFigure::harm("lost", lost, note))

@@ -49,6 +49,8 @@ pub struct StoredUsage {
     pub themes: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_plant_unreached: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_interrupted: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub idle: Vec<IdleRow>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -92,6 +94,7 @@ impl From<&RunResult> for StoredUsage {
             users: result.users.clone(),
             themes: result.themes.clone(),
             is_plant_unreached: result.is_plant_unreached,
+            was_interrupted: result.was_interrupted,
             idle: result.idle.clone(),
             programs: result.programs.clone(),
             real: result.real.clone(),

@@ -220,7 +220,13 @@ fn timeline(out: &mut String, result: &RunResult, style: Style) {
         })
         .collect();
     if let Some(last) = words.last_mut() {
-        let kind = if result.real.is_some() { "in all" } else { "simulated, with the final checks" };
+        let kind = if result.real.is_some() {
+            "in all"
+        } else if result.was_interrupted {
+            "simulated"
+        } else {
+            "simulated, with the final checks"
+        };
         let _ = write!(last, "   {} {kind}", seconds(result.virtual_ns));
     }
     // Colour codes would count as columns, so the text is wrapped before it is painted.

@@ -38,7 +38,7 @@ impl Stage<'_> {
     pub fn judge(mut self, loads_end: LoadsEnd, ended: SimulatedEnd, keeps_history: bool) -> Unmeasured {
         let scenario = self.scenario;
         let SimulatedEnd { stopped, is_cut_short, .. } = ended;
-        let was_interrupted = stopped && self.fail_fast.is_interrupted();
+        self.result.was_interrupted = stopped && self.fail_fast.is_interrupted();
         let mut end = self.run_end(&loads_end, ended);
         let mut played = self.driver.finish();
         let overloaded = self.find_overload(&loads_end, &mut end);
@@ -111,7 +111,6 @@ impl Stage<'_> {
             history,
             logs,
             is_sound,
-            was_interrupted,
         }
     }
 

@@ -36,7 +36,6 @@ pub(crate) struct Unmeasured {
     pub(super) polls: u64,
     /// What the black-box checks have read, if it was asked for.
     pub(super) history: Option<Run<'static>>,
-    pub(super) was_interrupted: bool,
 }
 
 /// What the watch has seen of the cluster.
@@ -88,7 +87,7 @@ impl Unmeasured {
             judged_responses: &observed.judged_responses,
         };
         course.conclude(&mut result, records, played.inconclusive_reasons);
-        if self.was_interrupted {
+        if result.was_interrupted {
             mark_interrupted(&mut result);
         }
         for probe in probe::PROBES {
@@ -104,7 +103,6 @@ impl Unmeasured {
             evidence,
             waits: self.waits,
             history: self.history,
-            was_interrupted: self.was_interrupted,
         }
     }
 }

@@ -40,10 +40,11 @@ fn an_interrupted_run_is_inconclusive() {
     let questions = u64::MAX - LEFT.get();
 
     for tenths in 0..10 {
-        let Finished { result, was_interrupted, .. } = run(questions * tenths / 10);
-        assert!(was_interrupted && result.virtual_ns < whole.virtual_ns);
+        let result = run(questions * tenths / 10).result;
+        assert!(result.was_interrupted && result.virtual_ns < whole.virtual_ns);
         assert_eq!(result.verdict, Verdict::Inconclusive, "{:?}", result.why);
         assert_eq!(result.slo[0].verdict, SloVerdict::NotJudged);
+        assert!(!result.command().contains("--expect"));
         assert_eq!(result.measured.lost, 0);
     }
 }
