@@ -171,7 +171,7 @@ impl Leader {
         out.push(Effect::Append { token, base, next, stamp: Some(replica.leader_epoch), batches: 1 });
     }
 
-    pub(super) fn repeat(&mut self, replica: &mut Replica, append: PendingAppend, out: &mut Effects) {
+    pub(super) fn repeat(&mut self, replica: &mut Replica, now: Now, append: PendingAppend, out: &mut Effects) {
         assert!(append.next <= replica.next_offset, "a repeat of what was never appended: {append:?}");
         let PendingAppend { token, acks, next } = append;
         if let Some(error) = self.refusal(replica, acks) {
@@ -184,6 +184,8 @@ impl Leader {
             out.push(Effect::Fire { token, why: Fired::Reached });
         } else {
             replica.acknowledge(append, out);
+            // As in Kafka, a duplicate batch also ends the wait for a replica outside the ISR that lags by now.
+            self.maybe_increment_high_watermark(replica, now, out);
         }
     }
 

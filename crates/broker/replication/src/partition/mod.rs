@@ -118,7 +118,7 @@ impl Partition {
                 _ => out.push(Effect::Refuse { token, error: ErrorCode::NotLeaderOrFollower }),
             },
             Event::Repeat { token, acks, next } => match &mut self.role {
-                RoleState::Leader(leader) => leader.repeat(replica, PendingAppend { token, acks, next }, out),
+                RoleState::Leader(leader) => leader.repeat(replica, now, PendingAppend { token, acks, next }, out),
                 _ => out.push(Effect::Refuse { token, error: ErrorCode::NotLeaderOrFollower }),
             },
             Event::Transactional { batches } => {

@@ -217,6 +217,17 @@ fn replicas_about_to_join_hold_the_high_watermark() {
 }
 
 #[test]
+fn a_duplicate_batch_ends_the_wait_for_a_lagging_replica_outside_the_isr() {
+    let mut story = Story::new(1, 1, 0, 0);
+    story.fetch(2, 0).fetch(3, 0).metadata(1, 1, 2, &[1, 2]).produce().fetch(2, 1);
+    assert_eq!(story.wait(LAG).repeat(7, -1, 1).fired(), [], "3 still counts as caught up");
+    assert_eq!(story.wait(LAG / 10).fired(), [], "the next ISR check is not due yet");
+
+    let reached = [0, 7, 8].map(|token| (token, Fired::Reached));
+    assert_eq!(story.repeat(8, -1, 1).fired(), reached);
+}
+
+#[test]
 fn slow_replicas_count_until_they_left_the_isr() {
     let mut story = Story::new(1, 1, 0, 0);
     story.fetch(2, 0).fetch(3, 0).produce();
