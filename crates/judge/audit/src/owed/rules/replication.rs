@@ -105,9 +105,10 @@ pub fn commit<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
         copied = copied.min(follower.log.replica.end);
         period = period.max(fetch_period(follower.node));
     }
-    // A leader also waits for a replica outside the ISR that was caught up not long ago.
+    // A leader also waits for a replica outside the ISR that was caught up not long ago. Unless a batch arrives, it
+    // notices the end of that wait only at its next ISR check, up to half of the lag time later.
     if own.maximal_isr.len() < replicas {
-        period += node.settings.time("replica.lag.time.max.ms", 30_000);
+        period += node.settings.time("replica.lag.time.max.ms", 30_000) * 3 / 2;
     }
     if own.high_watermark < copied {
         let claim = "a leader does not commit what all replicas in sync have";

@@ -142,7 +142,7 @@ fn a_leader_commits_what_enough_replicas_in_sync_have() {
         lab
     };
     uncommitted(&[], &[1, 2]).breaks_after(FETCH_MS, claim);
-    uncommitted(&[("replica.lag.time.max.ms", "800")], &[1]).breaks_after(800, claim);
+    uncommitted(&[("replica.lag.time.max.ms", "800")], &[1]).breaks_after(800 + 400, claim);
     uncommitted(&[("replica.lag.time.max.ms", "800"), ("min.insync.replicas", "2")], &[1]).wait(2_000);
 }
 
