@@ -12,6 +12,7 @@ mod forced;
 mod held;
 mod limits;
 mod loads;
+mod matrix;
 mod network;
 mod process;
 mod security;
