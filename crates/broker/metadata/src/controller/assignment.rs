@@ -1,5 +1,6 @@
 //! The replicas of a partition, also while it is reassigned.
 
+use collections::StableSort;
 use protocol::{NodeId, Uuid};
 
 use crate::partition::PartitionRegistration;
@@ -36,11 +37,17 @@ impl Assignment {
         Self { replicas, adding: Vec::new(), removing: Vec::new() }
     }
 
-    /// The assignment while the partition moves to `target`.
+    /// The assignment while the partition moves to `target`. A replica of `target` that an earlier request is adding is
+    /// still being added. Any other replica that it is adding is removed at the end, since it may be the leader by now.
     pub(super) fn towards(&self, target: Vec<(NodeId, Uuid)>) -> Self {
         let mut next = Self { replicas: target, adding: Vec::new(), removing: Vec::new() };
-        next.adding = next.replicas.iter().map(|(id, _)| *id).filter(|id| !self.has(*id)).collect();
-        let leaving: Vec<_> = self.replicas.iter().filter(|(id, _)| !next.has(*id)).copied().collect();
+        let is_pending = |id: &NodeId| self.adding.contains(id) && !instrument::planted!(reassignment_forgets_adding);
+        next.adding = next.replicas.iter().map(|(id, _)| *id).filter(|id| !self.has(*id) || is_pending(id)).collect();
+        let mut leaving: Vec<_> = self.replicas.iter().filter(|(id, _)| !next.has(*id)).copied().collect();
+        // A cancellation keeps this order. With replicas of an abandoned target it means nothing, so take Kafka's.
+        if leaving.iter().any(|(id, _)| self.adding.contains(id)) {
+            leaving.stable_sort_by_key(|(id, _)| *id);
+        }
         next.removing = leaving.iter().map(|(id, _)| *id).collect();
         next.replicas.extend(leaving);
         next

@@ -29,7 +29,11 @@ impl Work<'_> {
     ) -> AlterPartitionReassignmentsResponse {
         let allow = request.allow_replication_factor_change;
         let mut room = self.room();
-        let mut response = AlterPartitionReassignmentsResponse { error_message: None, ..Default::default() };
+        let mut response = AlterPartitionReassignmentsResponse {
+            allow_replication_factor_change: allow,
+            error_message: None,
+            ..Default::default()
+        };
         for topic in &request.topics {
             let mut result = ReassignableTopicResponse { name: topic.name.clone(), ..Default::default() };
             for requested in &topic.partitions {
@@ -118,13 +122,15 @@ impl Work<'_> {
             if !wanted(name, id.partition) {
                 continue;
             }
-            let ongoing = OngoingPartitionReassignment {
+            let mut ongoing = OngoingPartitionReassignment {
                 partition_index: id.partition,
                 replicas: ids(&partition.replicas),
                 adding_replicas: ids(&partition.adding),
                 removing_replicas: ids(&partition.removing),
                 ..Default::default()
             };
+            ongoing.adding_replicas.sort_unstable();
+            ongoing.removing_replicas.sort_unstable();
             match topics.last_mut().filter(|topic| topic.name == *name) {
                 Some(topic) => topic.partitions.push(ongoing),
                 None => topics.push(OngoingTopicReassignment {
@@ -147,8 +153,9 @@ fn call_off(change: PartitionChange<'_>) -> Result<PartitionChange<'_>, ApiError
     let stays = |id: &NodeId| !now.adding.contains(id);
     let assignment = now.only(stays);
     let isr = change.target_isr.iter().copied().filter(stays).collect::<Vec<_>>();
-    // Only added replicas are in sync. One of the others becomes an unclean leader, or the partition has none.
-    if isr.is_empty() && !change.target_isr.is_empty() {
+    // No former replica is in sync, so an added one may have the only copy of committed records. That is also true
+    // of a partition without a leader, whose ISR is empty if it has eligible leader replicas.
+    if isr.is_empty() {
         let has_candidate = assignment.replicas.iter().any(|(id, _)| (change.acceptable)(*id));
         if change.election != Election::Unclean || !has_candidate {
             let why = "no former replica is in sync, and an unclean election is not allowed or has no candidate";

@@ -100,6 +100,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "a reassignment to fewer replicas ends although some that stay are not in sync",
     },
     Plant {
+        name: "reassignment_forgets_adding",
+        source: "this broker",
+        about: "a second request for a running reassignment forgets which replicas are being added",
+    },
+    Plant {
         name: "preferred_outside_isr",
         source: "KAFKA-9866",
         about: "the preferred replica is elected although it is not in the ISR",

@@ -98,6 +98,39 @@ fn a_cancelled_reassignment_restores_the_replicas() {
 }
 
 #[test]
+fn a_second_request_still_waits_for_the_new_replicas() {
+    for (second, moving) in [
+        (&[1, 3][..], Some((vec![1, 3, 2], vec![3], vec![2]))),
+        (&[3, 1], Some((vec![3, 1, 2], vec![3], vec![2]))),
+        (&[1, 4], Some((vec![1, 4, 2, 3], vec![4], vec![2, 3]))),
+        // Kafka would stop waiting for 3.
+        (&[1, 3, 4], Some((vec![1, 3, 4, 2], vec![3, 4], vec![2]))),
+        // Kafka would still remove 2.
+        (&[1, 2, 3], Some((vec![1, 2, 3], vec![3], vec![]))),
+        // Kafka would both add and remove 3, and never finish.
+        (&[1, 2], None),
+    ] {
+        let mut cluster = Cluster::new(4);
+        let orders = cluster.topic_on("orders", &[1, 2]);
+        assert_eq!(cluster.move_to(Some(&[1, 3])), ErrorCode::None);
+        assert_eq!(cluster.move_to(Some(second)), ErrorCode::None);
+        assert_eq!(cluster.moving(), moving, "{second:?}");
+
+        assert_eq!(cluster.set_isr(orders, second).error_code, 0);
+        assert_eq!((cluster.moving(), ids(&cluster.partition(orders).replicas)), (None, second.to_vec()));
+    }
+}
+
+#[test]
+fn replicas_that_leave_keep_their_order() {
+    let mut cluster = Cluster::new(4);
+    let orders = cluster.topic_on("orders", &[2, 1]);
+    assert_eq!(cluster.move_to(Some(&[3, 4])), ErrorCode::None);
+    assert_eq!(cluster.move_to(None), ErrorCode::None);
+    assert_eq!(ids(&cluster.partition(orders).replicas), [2, 1]);
+}
+
+#[test]
 fn cancelling_can_need_an_unclean_election() {
     for allowed in [false, true] {
         let mut cluster = Cluster::new(4);
