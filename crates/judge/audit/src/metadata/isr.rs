@@ -304,9 +304,10 @@ impl Checker for IsrSound {
             }
             self.stale(&history);
             for (partition, states) in &history {
-                let early = states.windows(2).filter_map(|pair| moves::ended_early(partition, &pair[0], &pair[1]));
-                for violation in early {
-                    self.tally.breach(|| violation);
+                for rule in [moves::ended_early, moves::removed_last_copy] {
+                    for violation in states.windows(2).filter_map(|pair| rule(partition, &pair[0], &pair[1])) {
+                        self.tally.breach(|| violation);
+                    }
                 }
             }
             self.prefixes(&history, *all);

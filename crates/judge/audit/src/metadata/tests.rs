@@ -370,3 +370,44 @@ fn a_request_for_a_former_process_is_found() {
     assert_eq!(restarted(false).as_deref(), Some("a broker joined an ISR because of its former process"));
     assert_eq!(restarted(true), None);
 }
+
+fn assign(replicas: &[i32], adding: &[i32], removing: &[i32]) -> PartitionChangeRecord {
+    PartitionChangeRecord {
+        topic_id: TOPIC,
+        replicas: Some(replicas.to_vec()),
+        directories: Some(vec![Uuid::ZERO; replicas.len()]),
+        adding_replicas: Some(adding.to_vec()),
+        removing_replicas: Some(removing.to_vec()),
+        ..Default::default()
+    }
+}
+
+#[test]
+fn a_reassignment_that_stops_waiting_is_found() {
+    let ended = Some("a reassignment ended before its replicas were in sync");
+    let forgotten = Some("a reassignment no longer waits for a new replica that is not in sync");
+    for (next, claim) in [
+        (assign(&[1, 2, 4, 3], &[], &[]), ended),
+        (assign(&[1, 2, 4, 3], &[], &[3]), forgotten),
+        (assign(&[1, 2, 4, 3], &[4], &[]), None),
+        (assign(&[1, 2, 3, 4], &[], &[4]), None),
+        (assign(&[1, 2, 3], &[], &[]), None),
+    ] {
+        let mut fixture = MetadataFixture::new();
+        fixture.batch(&[broker(4, 4, true), assign(&[1, 2, 4, 3], &[4], &[3]).into()]);
+        assert_eq!(fixture.batch(&[next.clone().into()]).isr().as_deref(), claim, "{next:?}");
+    }
+}
+
+#[test]
+fn the_removal_of_the_last_eligible_replica_is_found() {
+    let mut before = MetadataFixture::new().state.topics[&TOPIC].partitions[&0].clone();
+    before.leader = -1;
+    before.isr.clear();
+    let mut after = before.clone();
+    after.replicas = vec![1, 2];
+    for (eligible, is_found) in [(vec![3], true), (vec![2, 3], false), (vec![], false)] {
+        before.elr = eligible;
+        assert_eq!(crate::metadata::moves::removed_last_copy(&orders(), &before, &after).is_some(), is_found);
+    }
+}
