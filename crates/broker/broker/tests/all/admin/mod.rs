@@ -6,6 +6,7 @@ pub mod groups;
 mod large_requests;
 mod log_dirs;
 mod mixed;
+mod sequences;
 pub mod share_groups;
 mod timeouts;
 pub mod transactions;
