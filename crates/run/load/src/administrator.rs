@@ -14,6 +14,7 @@ use crate::directories::Moves;
 use crate::record::Recorder;
 
 /// A request with everything that it needs.
+#[derive(Clone)]
 #[non_exhaustive]
 pub enum TopicRequest {
     Delete(Uuid),

@@ -57,6 +57,8 @@ pub fn draw(scenario: &Scenario, seed: u64, abilities: &Abilities, survey: Optio
         // No event can be followed.
         chaos.on_event = 0;
         chaos.chains = 0;
+        // Nor are there `repeat_after` and `back`.
+        chaos.follow_ups = 0;
         if plan.expect.keep == Keep::Nothing {
             plan.expect.keep = Keep::Committed;
             was_unlimited = true;

@@ -175,6 +175,9 @@ fn write_chaos(out: &mut String, chaos: &Chaos) -> std::fmt::Result {
     writeln!(out, "swarm = {}", chaos.swarm)?;
     writeln!(out, "on_event = \"{}\"", show_share(chaos.on_event))?;
     writeln!(out, "chains = \"{}\"", show_share(chaos.chains))?;
+    if chaos.follow_ups > 0 {
+        writeln!(out, "follow_ups = \"{}\"", show_share(chaos.follow_ups))?;
+    }
     writeln!(out, "service = \"{}\"", show_share(chaos.service))?;
     writeln!(out, "max_concurrent = {}", chaos.max_concurrent)?;
     writeln!(out, "heal_at_end = {}", chaos.heal_at_end)?;

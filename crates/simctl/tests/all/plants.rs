@@ -265,6 +265,11 @@ fn a_hanging_transaction_is_found() {
 }
 
 #[test]
+fn a_repeated_reassignment_must_wait_for_its_new_replica() {
+    finds("reassignment_forgets_adding", "regressions/reassignment-sent-twice", "1", "isr-sound");
+}
+
+#[test]
 fn the_swarm_finds_bugs_of_each_part() {
     let out = tempfile::tempdir().expect("a folder");
     let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));

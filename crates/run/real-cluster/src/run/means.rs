@@ -135,6 +135,10 @@ impl Abilities {
             Action::Directory(_) => return Err(UnsupportedFault::OnlySimulated { word }),
             Action::BrokerConfig(_) => return Err(UnsupportedFault::BrokerConfig),
             Action::Topic(_) if fault.details.for_good => return Err(UnsupportedFault::ForGood),
+            Action::Topic(_) if fault.details.back => return Err(UnsupportedFault::OnlySimulated { word: "back" }),
+            Action::Topic(_) if fault.details.repeat_after.is_some() => {
+                return Err(UnsupportedFault::OnlySimulated { word: "repeat_after" });
+            }
             Action::Topic(action) => {
                 let is_own =
                     plan.topic(&action.topic.value).is_some() || matches!(action.order, TopicOrder::Create { .. });

@@ -109,6 +109,7 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
         lines.add_steps(0, service::draw(&mut plan.scenario, length, &mut dice("service")));
     } else {
         storm(&mut lines, plan, &weights, &dice);
+        lines.add_follow_ups(&Targets::new(&plan.scenario), &mut dice("follow-up"));
     }
     configs::spare_eligible_replicas(&plan.scenario, &mut lines.drawn);
     plan.scenario.max_concurrent = Some(chaos.max_concurrent);
@@ -245,6 +246,21 @@ impl Lines<'_> {
             && dice.one_in(3)
         {
             self.add(dice.even(0, self.length / 2) / MS * MS, None, at_once(Action::Upgrade(upgrade)));
+        }
+    }
+
+    /// Gives follow-ups to a share of the admin operations that are drawn so far.
+    fn add_follow_ups(&mut self, targets: &Targets, dice: &mut Dice) {
+        for index in 0..self.drawn.len() {
+            let line = &mut self.drawn[index];
+            if let At::Phase(_, at) = line.at.value
+                && line.action.is_admin_operation()
+                && dice.share(self.chaos.follow_ups)
+            {
+                for step in chains::follow_up(line, targets, dice) {
+                    self.add(at + step.after, step.on, step.fault);
+                }
+            }
         }
     }
 

@@ -112,6 +112,11 @@ impl Targets {
         (!self.with_directories.is_empty()).then(|| dice.pick(&self.with_directories))
     }
 
+    /// The log directories of a broker that has several.
+    pub fn directories_of(&self, host: &str) -> Option<&[String]> {
+        self.with_directories.iter().find(|broker| broker.host == host).map(|broker| &*broker.directories)
+    }
+
     /// The controllers.
     pub fn voters(&self) -> &[String] {
         if self.brokers_vote() { &self.hosts } else { &self.hosts[self.brokers as usize..] }

@@ -412,6 +412,25 @@ fn chains_with_every_word_read_back_with_their_details() {
 }
 
 #[test]
+fn follow_ups_read_back_and_move_no_other_fault() {
+    let without = good(&with_every_word().resolved());
+    let with = good(&without.resolved().replacen("chains = ", "follow_ups = \"100%\"\nchains = ", 1));
+    let mut repeated = SortedSet::new();
+    let mut goes_back = false;
+    for seed in 0..60 {
+        let plan = with.derive(seed);
+        assert_eq!(placeless(&good(&plan.resolved())), placeless(&plan));
+        // An overlapping upgrade can rule out a change of `min.insync.replicas`.
+        for fault in without.derive(seed).faults.iter().filter(|it| it.action.word() != "alter_config") {
+            assert!(plan.faults.iter().any(|it| it.label == fault.label && it.at == fault.at), "{fault:?}");
+        }
+        repeated.extend(plan.faults.iter().filter(|it| it.details.repeat_after.is_some()).map(|it| it.action.word()));
+        goes_back |= plan.faults.iter().any(|it| it.details.back);
+    }
+    assert!(goes_back && repeated.len() >= 9, "{repeated:?}");
+}
+
+#[test]
 fn the_minimum_isr_changes_only_where_no_data_are_lost_or_no_replica_is_eligible() {
     let menu = GOOD.split_once("menu   = ").unwrap().1.lines().next().unwrap();
     let changes = |words: &str, elr: u32| {

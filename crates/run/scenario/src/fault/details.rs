@@ -3,15 +3,15 @@
 use protocol::ApiKey;
 
 use crate::diagnostic::{Problems, Source, Spanned, code};
-use crate::document::Fields;
+use crate::document::{Fields, duration};
 use crate::fault::content::{Content, WITH_PARTITIONS};
 use crate::fault::forced;
 use crate::fault::message::MessageTerm;
 use crate::fault::until::{self, Until};
-use crate::fault::{directory, disk};
+use crate::fault::{directory, disk, security, topic, upgrade, voters};
 use crate::term;
 use crate::toml_text::quoted;
-use crate::units::ParseError;
+use crate::units::{ParseError, show_duration};
 
 /// The keys that several faults take, and without which each is still the same fault. The default has none.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -31,6 +31,10 @@ pub struct Details {
     pub unclean: bool,
     /// `for_good`: a deleted topic is not created again.
     pub for_good: bool,
+    /// `repeat_after`: after so many ns a second client sends the requests of an admin operation again.
+    pub repeat_after: Option<u64>,
+    /// `back`: a reassignment returns to the replicas from before the previous one.
+    pub back: bool,
     /// `to`: the broker with which a `roll` starts its nodes.
     pub to: Option<Implementation>,
 }
@@ -84,6 +88,12 @@ impl Details {
         if self.for_good {
             keys.push("for_good = true".to_owned());
         }
+        if self.back {
+            keys.push("back = true".to_owned());
+        }
+        if let Some(after) = self.repeat_after {
+            keys.push(format!("repeat_after = {}", quoted(&show_duration(after))));
+        }
         keys
     }
 }
@@ -99,6 +109,9 @@ pub(super) fn read(
     let mut details = Details::default();
     if disk::WORDS.contains(&word) || [directory::FAIL, directory::MOVE, directory::BAD_START].contains(&word) {
         details.dir = fields.text("dir", problems).map(|dir| Spanned::new(dir.value.to_owned(), dir.span));
+    }
+    if is_admin_operation(word) {
+        details.repeat_after = duration(fields, "repeat_after", problems, source).map(|after| after.value);
     }
     match word {
         directory::FAIL | directory::MOVE => details.of = fields.read("of", problems, source, partition),
@@ -121,10 +134,27 @@ pub(super) fn read(
         }
         "roll" => details.to = fields.word("to", Implementation::WORDS, &[], problems).map(|found| found.value),
         "elect_leaders" => details.unclean = fields.boolean("unclean", problems).is_some_and(|found| found.value),
+        "reassign" => {
+            if let Some(back) = fields.boolean("back", problems).filter(|found| found.value) {
+                details.back = true;
+                if fields.has("replicas") {
+                    problems
+                        .error(code::NOT_TOGETHER, back.span, "`back` and `replicas` in one fault")
+                        .label("the partitions get as many replicas as they had");
+                }
+            }
+        }
         "delete_topic" => details.for_good = fields.boolean("for_good", problems).is_some_and(|found| found.value),
         _ => {}
     }
     details
+}
+
+/// Whether an administrator's client carries out the fault with this word.
+pub(super) fn is_admin_operation(word: &str) -> bool {
+    topic::WORDS.contains(&word)
+        || voters::WORDS.contains(&word)
+        || [directory::MOVE, upgrade::WORD, security::CHANGE_PASSWORD, security::REVOKE].contains(&word)
 }
 
 fn partition(text: &str) -> Result<(String, i32), ParseError> {

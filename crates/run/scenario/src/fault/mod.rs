@@ -363,6 +363,11 @@ impl Action {
         }
     }
 
+    /// Whether an administrator's client carries out the fault.
+    pub(crate) fn is_admin_operation(&self) -> bool {
+        details::is_admin_operation(self.word())
+    }
+
     /// Whether the fault has a duration (`for`).
     pub const fn has_length(&self) -> bool {
         match self {

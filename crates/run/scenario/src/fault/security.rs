@@ -9,8 +9,8 @@ use crate::term::NodeTerm;
 use crate::toml_text::{list, quoted};
 
 const EXPIRE_CERTIFICATE: &str = "expire_certificate";
-const CHANGE_PASSWORD: &str = "change_password";
-const REVOKE: &str = "revoke";
+pub(super) const CHANGE_PASSWORD: &str = "change_password";
+pub(super) const REVOKE: &str = "revoke";
 pub(super) const WORDS: &[&str] = &[EXPIRE_CERTIFICATE, CHANGE_PASSWORD, REVOKE];
 
 #[derive(Clone, PartialEq, Eq, Debug)]

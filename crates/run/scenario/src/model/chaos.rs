@@ -23,6 +23,9 @@ pub struct Chaos {
     pub on_event: u32,
     /// `chains`: the share of the draws that are chains of faults, in parts per million; default 0.
     pub chains: u32,
+    /// `follow_ups`: the share of the drawn admin operations that may be repeated, reversed or overlapped with another,
+    /// in parts per million; default 0.
+    pub follow_ups: u32,
     /// `service`: the share of the seeds in which the cluster must serve during the faults, in parts per million;
     /// default 0.
     pub service: u32,

@@ -36,7 +36,7 @@ pub(super) fn read(
     let mut menu = fields.require("menu", menu, problems).unwrap_or_default();
     menu.stable_sort_by_key(|(word, _)| word.is_of_security());
     let swarm = fields.boolean("swarm", problems);
-    let [on_event, chains, service] = ["on_event", "chains", "service"]
+    let [on_event, chains, follow_ups, service] = ["on_event", "chains", "follow_ups", "service"]
         .map(|key| fields.read(key, problems, source, units::share_or_none).map_or(0, |share| share.value));
     let max_concurrent = fields.integer("max_concurrent", 1..=99, problems);
     let keep = fields.word("keep", KEEP_WORDS, &[], problems);
@@ -50,6 +50,7 @@ pub(super) fn read(
             swarm: swarm.is_some_and(|swarm| swarm.value),
             on_event,
             chains,
+            follow_ups,
             service,
             max_concurrent: max_concurrent.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(2),
             heal_at_end: heal_at_end.is_none_or(|heal| heal.value),

@@ -83,15 +83,28 @@ impl Chaos {
         Self { window, every, menu, swarm, on_event, chains, service, max_concurrent, heal_at_end }
     }
 
-    /// `origin` is the menu from which this one was made.
-    pub(super) fn current(self, origin: &[(current::ChaosWord, u32)]) -> current::Chaos {
+    /// `origin` is the table from which this one was made.
+    pub(super) fn current(self, origin: Option<&current::Chaos>) -> current::Chaos {
         let Self { window, every, menu, swarm, on_event, chains, service, max_concurrent, heal_at_end } = self;
         let mut released = Vec::new();
         for (word, weight) in menu {
             released.push((current::ChaosWord::named(word.word()).expect("no word is ever removed"), weight));
         }
-        let mut menu = with_newer(released, origin, |(word, _)| ChaosWord::of(*word).is_none());
+        let follow_ups = origin.map_or(0, |origin| origin.follow_ups);
+        let all_words = origin.map_or(&[][..], |origin| &origin.menu);
+        let mut menu = with_newer(released, all_words, |(word, _)| ChaosWord::of(*word).is_none());
         menu.stable_sort_by_key(|(word, _)| word.is_of_security());
-        current::Chaos { window, every, menu, swarm, on_event, chains, service, max_concurrent, heal_at_end }
+        current::Chaos {
+            window,
+            every,
+            menu,
+            swarm,
+            on_event,
+            chains,
+            follow_ups,
+            service,
+            max_concurrent,
+            heal_at_end,
+        }
     }
 }

@@ -84,7 +84,6 @@ impl Scenario {
         let all_loads = origin.map_or(&[][..], |origin| &origin.loads);
         let all_faults = origin.map_or(&[][..], |origin| &origin.faults);
         let all_objectives = origin.map_or(&[][..], |origin| &origin.expect.slo);
-        let menu = origin.and_then(|origin| origin.chaos.as_ref()).map_or(&[][..], |chaos| &chaos.menu);
         let loads = released.loads.into_iter().map(Load::current).collect();
         let faults = released.faults.into_iter().map(|line| line.current(all_faults)).collect();
         current::Scenario {
@@ -105,7 +104,7 @@ impl Scenario {
             core_first: released.core_first,
             early_end: released.early_end,
             fail_fast: released.fail_fast,
-            chaos: released.chaos.map(|chaos| chaos.current(menu)),
+            chaos: released.chaos.map(|chaos| chaos.current(origin.and_then(|origin| origin.chaos.as_ref()))),
             swarm: released.swarm,
             expect: released.expect.current(all_objectives),
         }

@@ -33,6 +33,9 @@ impl Driver<'_> {
         let mut down = Vec::new();
         let mut resting = Vec::new();
         let were_down = hosts.iter().filter(|host| !self.cluster.is_up(host)).cloned().collect();
+        if let Some(after) = line.details.repeat_after {
+            self.topics.repeat_after.insert(index, Duration::from_nanos(after));
+        }
         let faults = match &line.action {
             Action::Network(action) => self.network(action, line, hosts, links),
             Action::Process(action) => self.process(action, line, hosts, index, &mut down),

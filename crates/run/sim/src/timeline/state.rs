@@ -7,8 +7,8 @@ use std::time::Duration;
 use client::Admin;
 use collections::{SortedMap, SortedSet};
 use history::ClientId;
-use protocol::NodeId;
 use protocol::run_time::Time;
+use protocol::{NodeId, TopicPartition};
 use scenario::Mistake;
 use world::{DiskImage, FaultId};
 
@@ -101,6 +101,12 @@ pub(super) struct Twin {
 #[derive(Default)]
 pub(super) struct TopicJobs {
     pub(super) admin: Option<Arc<Admin>>,
+    /// The client that repeats requests.
+    pub(super) second_admin: Option<Arc<Admin>>,
+    /// By fault: when its requests are sent again.
+    pub(super) repeat_after: SortedMap<usize, Duration>,
+    /// The replicas that each partition had when its last reassignment was requested.
+    pub(super) former_replicas: SortedMap<TopicPartition, Vec<NodeId>>,
     /// In order.
     pub(super) jobs: Vec<Job>,
     /// By fault: the topic, and the order that undoes the change when the fault ends.
@@ -148,6 +154,7 @@ pub(super) enum JobKind {
     Reassign {
         replicas: Option<u32>,
         cancel_after: Option<Duration>,
+        back: bool,
     },
     AddPartitions(u32),
     Move(load::directories::Moves),
@@ -192,6 +199,8 @@ pub(super) enum JobRefusal {
     NoSoundDisk,
     #[error("too few brokers may have a replica now")]
     TooFewBrokers,
+    #[error("no partition has former replicas to which it may return")]
+    NoFormerReplicas,
     #[error("the host is no controller")]
     NoController,
     #[error("the host is a voter already")]

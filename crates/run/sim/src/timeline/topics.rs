@@ -8,17 +8,16 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::{Admin, NewTopic};
+use client::NewTopic;
 use collections::{SortedSet, StableSort};
 use history::hosts::node_id;
-use load::administrator::{TopicRequest, carry_out};
+use load::administrator::TopicRequest;
 use player::faults::TICK;
 use protocol::{NodeId, Str, TopicPartition};
 use rand::RngExt;
 use runtime::{Observation, lock};
 use scenario::{BrokerConfig, ELR_FEATURE, FaultLine, TopicAction, TopicOrder, Upgrade};
 
-use crate::brokers;
 use crate::timeline::driver::Driver;
 use crate::timeline::state::{Job, JobKind, JobRefusal, JobState};
 
@@ -55,9 +54,12 @@ impl Driver<'_> {
             }
             TopicOrder::DeleteRecords { leave } => (JobKind::DeleteRecords(*leave), None),
             TopicOrder::ElectLeaders => (JobKind::Elect { unclean: line.details.unclean }, None),
-            TopicOrder::Reassign => (JobKind::Reassign { replicas: None, cancel_after: None }, None),
+            TopicOrder::Reassign => {
+                (JobKind::Reassign { replicas: None, cancel_after: None, back: line.details.back }, None)
+            }
             &TopicOrder::ReassignWith { replicas, cancel_after } => {
-                (JobKind::Reassign { replicas, cancel_after: cancel_after.map(Duration::from_nanos) }, None)
+                let cancel_after = cancel_after.map(Duration::from_nanos);
+                (JobKind::Reassign { replicas, cancel_after, back: line.details.back }, None)
             }
             TopicOrder::AddPartitions(more) => (JobKind::AddPartitions(*more), None),
         };
@@ -190,12 +192,11 @@ impl Driver<'_> {
         if self.has_given_up(&job.topic) && matches!(job.order, JobKind::Create | JobKind::Recreate) {
             return refused(JobRefusal::GivenUp);
         }
-        let scenario = self.scenario;
-        let new = || load::config::config(scenario, "administrator", brokers::bootstrap(scenario));
-        let admin = Arc::clone(self.topics.admin.get_or_insert_with(|| Arc::new(Admin::new(&env, new()))));
+        let admins = self.administrators(job, &env);
         let count = self.timeline.current_plan.topic(&job.topic).map_or(0, |it| it.partitions.cast_signed());
         let partitions = || (0..count).collect();
         let delete = id.map(TopicRequest::Delete);
+        let mut cancellation = Vec::new();
         let requests: Vec<TopicRequest> = match &job.order {
             JobKind::Create => vec![TopicRequest::Create(self.like_before(&job.topic))],
             JobKind::CreateNew(partitions, replicas) => {
@@ -214,7 +215,7 @@ impl Driver<'_> {
             JobKind::Elect { unclean: true } => vec![TopicRequest::ElectUnclean(partitions())],
             JobKind::Access(change) => vec![TopicRequest::Access(change.clone())],
             JobKind::AddVoter | JobKind::RemoveVoter => {
-                return self.request_voter_change(job, admin).unwrap_or_else(refused);
+                return self.request_voter_change(job, admins).unwrap_or_else(refused);
             }
             JobKind::Upgrade(level) => vec![TopicRequest::Upgrade(*level)],
             JobKind::AddPartitions(more) => {
@@ -226,14 +227,20 @@ impl Driver<'_> {
                     .with_watch(|watch| watch.cluster.partitions.keys().filter(|it| it.topic == *job.topic).count());
                 vec![TopicRequest::Grow(i32::try_from(present + *more as usize).unwrap_or(i32::MAX))]
             }
-            JobKind::Reassign { replicas, cancel_after } => {
-                let replicas = self.elsewhere(&job.topic, *replicas, cancel_after.is_some());
-                if replicas.is_empty() {
-                    return refused(JobRefusal::TooFewBrokers);
+            JobKind::Reassign { replicas, cancel_after, back } => {
+                let mut targets =
+                    if *back { self.former_replicas(&job.topic) } else { self.elsewhere(&job.topic, *replicas) };
+                targets.retain(|number, target| {
+                    self.admit_move(TopicPartition::new(job.topic.as_str(), *number), target, cancel_after.is_some())
+                });
+                if targets.is_empty() {
+                    return refused(if *back { JobRefusal::NoFormerReplicas } else { JobRefusal::TooFewBrokers });
                 }
-                let cancel = cancel_after
-                    .map(|after| [TopicRequest::Wait(after), TopicRequest::Cancel(replicas.keys().copied().collect())]);
-                [TopicRequest::Reassign(replicas)].into_iter().chain(cancel.into_iter().flatten()).collect()
+                if let Some(after) = cancel_after {
+                    cancellation =
+                        vec![TopicRequest::Wait(*after), TopicRequest::Cancel(targets.keys().copied().collect())];
+                }
+                vec![TopicRequest::Reassign(targets)]
             }
         };
         if requests.iter().any(|request| matches!(request, TopicRequest::Delete(_))) {
@@ -245,7 +252,12 @@ impl Driver<'_> {
         let recorder = self.recorder.clone();
         let is_gone = requests.is_empty();
         env.spawn_detached("administrator", async move {
-            let ended = match carry_out(&admin, &topic, requests, &recorder).await {
+            let mut outcome = admins.send(&topic, &requests, &recorder).await;
+            // The budget takes a cancellation as final, so it follows both copies of the reassignment.
+            if outcome.is_ok() && !cancellation.is_empty() {
+                outcome = admins.send(&topic, &cancellation, &recorder).await;
+            }
+            let ended = match outcome {
                 Ok(()) if is_gone => JobState::Refused(JobRefusal::NoTopic),
                 Ok(()) => JobState::Done,
                 Err(error) => JobState::Refused(JobRefusal::ByCluster(error)),
@@ -283,8 +295,8 @@ impl Driver<'_> {
     }
 
     /// Other replicas for the partitions of a topic, with at least one new one if a broker can take it. Partitions
-    /// without enough suitable brokers are left out. From now on the budget does not rely on replicas that leave.
-    fn elsewhere(&self, name: &str, count: Option<u32>, will_cancel: bool) -> BTreeMap<i32, Vec<NodeId>> {
+    /// without enough suitable brokers are left out.
+    fn elsewhere(&self, name: &str, count: Option<u32>) -> BTreeMap<i32, Vec<NodeId>> {
         let topic = self.timeline.current_plan.topic(name).expect("checked when the scenario was read");
         let count = count.unwrap_or(topic.replicas.value) as usize;
         let mut rng = self.world.rng(&format!("reassign/{name}/{}", self.now()));
@@ -304,14 +316,33 @@ impl Driver<'_> {
                 if let Some(at) = nodes.iter().position(new).filter(|at| *at >= count) {
                     nodes.swap(at, rng.random_range(0..count));
                 }
-                let target: Vec<NodeId> = nodes.into_iter().take(count).map(|(_, id)| id).collect();
-                if will_cancel && !watch.budget.may_return(&partition) {
-                    return;
-                }
-                watch.budget.moves(&partition, &target);
-                found.insert(number, target);
+                found.insert(number, nodes.into_iter().take(count).map(|(_, id)| id).collect());
             });
         }
         found
+    }
+
+    /// The replicas of a topic's partitions before their last reassignment, where all of them are still suitable.
+    fn former_replicas(&self, name: &str) -> BTreeMap<i32, Vec<NodeId>> {
+        let mut found = BTreeMap::new();
+        for (partition, replicas) in self.topics.former_replicas.iter().filter(|(it, _)| it.topic == name) {
+            if self.with_watch(|watch| replicas.iter().all(|id| watch.budget.may_hold(partition, *id))) {
+                found.insert(partition.partition, replicas.clone());
+            }
+        }
+        found
+    }
+
+    /// Whether a partition may move. If so, the budget no longer relies on the replicas that leave.
+    fn admit_move(&mut self, partition: TopicPartition, target: &[NodeId], will_cancel: bool) -> bool {
+        let present = self.with_watch(|watch| watch.cluster.partitions.get(&partition).map(|it| it.replicas.to_vec()));
+        let Some(present) = present else { return false };
+        if will_cancel && !self.with_watch(|watch| watch.budget.may_return(&partition)) {
+            return false;
+        }
+
+        self.with_watch(|watch| watch.budget.moves(&partition, target));
+        self.topics.former_replicas.insert(partition, present);
+        true
     }
 }

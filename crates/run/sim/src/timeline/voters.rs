@@ -13,6 +13,7 @@ use runtime::{Fact, Observation, lock};
 use scenario::node::CONTROLLER_PORT;
 use scenario::{FaultLine, VoterOrder};
 
+use crate::timeline::administrators::Administrators;
 use crate::timeline::driver::Driver;
 use crate::timeline::state::{Job, JobKind, JobRefusal, JobState};
 use crate::watch::Watch;
@@ -48,17 +49,18 @@ impl Driver<'_> {
     pub(super) fn request_voter_change(
         &self,
         job: &Job,
-        admin: Arc<Admin>,
+        admins: Administrators,
     ) -> Result<Arc<Mutex<JobState>>, JobRefusal> {
         if !self.scenario.cluster.controller_hosts().contains(&job.topic) {
             return Err(JobRefusal::NoController);
         }
+        let admin = Arc::clone(&admins.first);
         let env = admin.cluster().env().clone();
         let node = node_id(&job.topic);
         let mut brokers = Vec::from_iter(self.scenario.cluster.broker_hosts().iter().map(|host| node_id(host)));
         let first = node.0.unsigned_abs() as usize % brokers.len();
         brokers.rotate_left(first);
-        let mut operator = Operator { admin, brokers, watch: Arc::clone(&self.watch), node };
+        let operator = Operator { admin, brokers, watch: Arc::clone(&self.watch), node };
         let mut leaving = None;
         if matches!(job.order, JobKind::RemoveVoter) {
             let directory = operator.named_directory().ok_or(JobRefusal::NoVoter)?;
@@ -74,10 +76,7 @@ impl Driver<'_> {
         let state = Arc::<Mutex<JobState>>::default();
         let done = Arc::clone(&state);
         env.spawn_detached("administrator", async move {
-            let outcome = match leaving {
-                Some(directory) => operator.remove(directory).await,
-                None => operator.make_voter().await,
-            };
+            let outcome = admins.run(|admin| operator.with_client(admin).change(leaving)).await;
             *lock(&done) = match outcome {
                 Ok(()) => JobState::Done,
                 Err(error) => JobState::Refused(JobRefusal::ByCluster(error)),
@@ -96,6 +95,23 @@ struct Operator {
 }
 
 impl Operator {
+    /// The same work for this client. A second client begins with another broker, so that the requests can meet.
+    fn with_client(&self, admin: Arc<Admin>) -> Self {
+        let mut brokers = self.brokers.clone();
+        if !Arc::ptr_eq(&admin, &self.admin) {
+            brokers.rotate_left(1);
+        }
+        Self { admin, brokers, watch: Arc::clone(&self.watch), node: self.node }
+    }
+
+    /// Removes the voter with this directory. Without one, adds the controller.
+    async fn change(mut self, leaving: Option<Uuid>) -> Result<(), AdminError> {
+        match leaving {
+            Some(directory) => self.remove(directory).await,
+            None => self.make_voter().await,
+        }
+    }
+
     fn with_voters<R>(&self, look: impl FnOnce(&mut ChangingVoters) -> R) -> R {
         look(lock(&self.watch).budget.changing_voters.as_mut().expect("checked when the scenario was read"))
     }

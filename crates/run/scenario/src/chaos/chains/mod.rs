@@ -11,6 +11,7 @@ mod chain;
 mod cluster;
 mod directories;
 mod disks;
+mod follow_ups;
 mod held;
 mod midway;
 mod operations;
@@ -28,6 +29,7 @@ use chain::Chain;
 pub(super) use chain::{Step, messages};
 use cluster::{absence, election, failover, rebalance, rejoin, restart};
 use disks::{damaged_files, failing_files};
+pub(super) use follow_ups::follow_up;
 use held::{former_process, outdated, outdated_transaction, overtaken};
 use midway::{
     failing_change, full_disk, interrupted_change, missed_metadata, rotten_reads, slow_reads, superseded,

@@ -104,6 +104,17 @@ fn a_cancelled_reassignment_adds_no_replica() {
 }
 
 #[test]
+fn a_reassignment_can_be_reversed() {
+    let fewer = r#"at = "storm", reassign = "orders", replicas = 2"#;
+    let back = r#"at = "storm+1s", reassign = "orders", back = true, repeat_after = "1ms", label = "back""#;
+    let run = small(&[fewer, back], &["isr_expanded(orders/0)"], 3, 1);
+    assert_eq!((run.hits("back"), run.reached("isr_expanded(orders/0)")), (1, 1));
+
+    let alone = inconclusive(&[back], 2, 1);
+    assert_eq!(alone.0.why, ["the fault back was refused: no partition has former replicas to which it may return"]);
+}
+
+#[test]
 fn partitions_are_added_and_a_feature_is_raised_under_load() {
     let more = r#"at = "storm", add_partitions = "orders", partitions = 2, label = "more""#;
     let raise = r#"at = "storm+1s", upgrade = "metadata.version", level = 30, label = "raise""#;
