@@ -146,7 +146,8 @@ impl Handle {
         match context.api_key {
             ApiKey::Vote => {
                 let Ok(request) = frame.decode::<VoteRequest>(version) else { return ServiceResponse::CLOSE };
-                match self.identity.read_vote_request(&request) {
+                let checked = lock(&self.origin).check(&request.unknown_tagged_fields, false);
+                match checked.and_then(|()| self.identity.read_vote_request(&request)) {
                     Ok(request) => self.submit(context, Request::Vote(request)),
                     Err(error) => context.respond(&VoteResponse { error_code: error.code(), ..Default::default() }),
                 }
@@ -155,7 +156,8 @@ impl Handle {
                 let Ok(request) = frame.decode::<BeginQuorumEpochRequest>(version) else {
                     return ServiceResponse::CLOSE;
                 };
-                match self.identity.read_begin_request(&request) {
+                let checked = lock(&self.origin).check(&request.unknown_tagged_fields, false);
+                match checked.and_then(|()| self.identity.read_begin_request(&request)) {
                     Ok(request) => self.submit(context, Request::Begin(request)),
                     Err(error) => {
                         context.respond(&BeginQuorumEpochResponse { error_code: error.code(), ..Default::default() })
@@ -164,7 +166,8 @@ impl Handle {
             }
             ApiKey::EndQuorumEpoch => {
                 let Ok(request) = frame.decode::<EndQuorumEpochRequest>(version) else { return ServiceResponse::CLOSE };
-                match self.identity.read_end_request(&request) {
+                let checked = lock(&self.origin).check(&request.unknown_tagged_fields, false);
+                match checked.and_then(|()| self.identity.read_end_request(&request)) {
                     Ok(request) => self.submit(context, Request::End(request)),
                     Err(error) => {
                         context.respond(&EndQuorumEpochResponse { error_code: error.code(), ..Default::default() })
@@ -173,10 +176,8 @@ impl Handle {
             }
             ApiKey::Fetch => {
                 let Ok(request) = frame.decode::<FetchRequest>(version) else { return ServiceResponse::CLOSE };
-                if request.unknown_tagged_fields.iter().any(|field| lock(&self.origin).contradicts(field)) {
-                    return context.respond(&Identity::fetch_error(ErrorCode::InconsistentClusterId));
-                }
-                match self.identity.read_fetch_request(&request) {
+                let checked = lock(&self.origin).check(&request.unknown_tagged_fields, true);
+                match checked.and_then(|()| self.identity.read_fetch_request(&request)) {
                     Ok(request) => self.submit(context, Request::Fetch(request)),
                     Err(error) => context.respond(&Identity::fetch_error(error)),
                 }

@@ -5,14 +5,14 @@
 //! - A voter with an empty log takes no part in elections once it has evidence that the cluster exists. It could
 //!   otherwise elect a log that lacks committed records.
 //! - A majority of such voters may have started a new log before they had any evidence. Epochs and offsets cannot tell
-//!   two logs apart, so a restarted node names the checksum of its first batch in its fetches, and a node with another
-//!   first batch refuses them. A node that has a snapshot or a high watermark already refuses to truncate below it.
+//!   two logs apart, so requests name the checksum of the sender's first batch, and a node with another one refuses
+//!   them. A node that starts from a snapshot does not read that batch, but it never truncates below the snapshot.
 
 use protocol::codec::RawTaggedField;
-use protocol::{LeaderEpoch, NodeId, Offset};
+use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 use raft::{Event, Request};
 
-/// The tag of the checksum in a Fetch request. Kafka ignores it.
+/// The tag of the checksum in a request. Kafka ignores it.
 const TAG: u32 = 16_000;
 
 /// A first election leaves at most this many control records before anything is committed.
@@ -23,7 +23,7 @@ const FIRST_RECORDS: Offset = Offset(3);
 pub struct Origin {
     /// The checksum of the batch at offset 0, if this process has read or written it.
     pub first_batch: Option<u32>,
-    /// Whether that batch was committed when the process started.
+    /// Whether that batch is known to be committed.
     pub is_committed: bool,
     /// Whether the cluster is known to have committed metadata.
     pub cluster_exists: bool,
@@ -47,14 +47,19 @@ impl Origin {
         self.cluster_exists
     }
 
-    /// The field for this node's fetches.
-    pub fn field(&self) -> Option<RawTaggedField> {
-        let checksum = self.first_batch.filter(|_| self.is_committed)?;
-        Some(RawTaggedField { tag: TAG, data: checksum.to_be_bytes().to_vec().into() })
+    /// The tagged fields of this node's requests.
+    pub fn fields(&self) -> Vec<RawTaggedField> {
+        let Some(checksum) = self.first_batch.filter(|_| self.is_committed) else { return Vec::new() };
+        vec![RawTaggedField { tag: TAG, data: checksum.to_be_bytes().to_vec().into() }]
     }
 
-    /// Whether this field of a fetch names another first batch than this node has.
-    pub fn contradicts(&self, field: &RawTaggedField) -> bool {
-        field.tag == TAG && self.first_batch.is_some_and(|own| field.data[..] != own.to_be_bytes())
+    /// Refuses a request that names another first batch. A node whose own is not committed may have to replace it, so
+    /// it refuses only fetches.
+    pub fn check(&self, fields: &[RawTaggedField], is_fetch: bool) -> Result<(), ErrorCode> {
+        let Some(own) = self.first_batch.filter(|_| self.is_committed || is_fetch) else { return Ok(()) };
+        if fields.iter().any(|field| field.tag == TAG && field.data[..] != own.to_be_bytes()) {
+            return Err(ErrorCode::InconsistentClusterId);
+        }
+        Ok(())
     }
 }

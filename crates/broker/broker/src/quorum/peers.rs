@@ -75,27 +75,31 @@ impl Peers {
         };
         match request {
             Request::Vote(request) => {
-                let request = self.identity.vote_request(&request);
+                let mut request = self.identity.vote_request(&request);
+                request.unknown_tagged_fields = lock(&self.origin).fields();
                 channel.submit(request, move |outcome| {
                     on_response(&post, correlation, outcome, |response| Identity::read_vote_response(&response));
                 });
             }
             Request::Begin(request) => {
-                let request = self.identity.begin_request(&request);
+                let mut request = self.identity.begin_request(&request);
+                request.unknown_tagged_fields = lock(&self.origin).fields();
                 channel.submit(request, move |outcome| {
                     on_response(&post, correlation, outcome, |response| Identity::read_begin_response(&response));
                 });
             }
             Request::End(request) => {
-                let request = self.identity.end_request(&request);
+                let mut request = self.identity.end_request(&request);
+                request.unknown_tagged_fields = lock(&self.origin).fields();
                 channel.submit(request, move |outcome| {
                     on_response(&post, correlation, outcome, |response| Identity::read_end_response(&response));
                 });
             }
             Request::Fetch(fetch) => {
                 let mut request = self.identity.fetch_request(&fetch);
+                // A node never truncates below a high watermark that it knows.
                 if fetch.high_watermark.is_none() {
-                    request.unknown_tagged_fields = lock(&self.origin).field().into_iter().collect();
+                    request.unknown_tagged_fields = lock(&self.origin).fields();
                 }
                 let voters = self.identity.voters.clone();
                 channel.submit(request, move |outcome| {

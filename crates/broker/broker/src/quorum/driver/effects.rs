@@ -1,8 +1,8 @@
 //! Carries out the effects of the machine, in order.
 
-use protocol::Chunks;
+use protocol::{Chunks, Offset};
 use raft::{Effect, Event, Records, RequestId, Response};
-use runtime::{EffectPoint, Observation, effect};
+use runtime::{EffectPoint, Observation, effect, lock};
 use storage::{LogEvent, Reading};
 
 use super::state::{Appending, Driver};
@@ -95,6 +95,7 @@ impl Driver {
             Effect::Committed { offset } => {
                 self.env.observe(Observation::QuorumHighWatermark { offset });
                 self.feed.raise(offset);
+                lock(&self.origin).is_committed |= offset > Offset::ZERO;
                 if let Some((_, reply)) = self.awaited_change.take_if(|(change, _)| *change < offset) {
                     let _ = reply.send(Ok(())); // the receiver may have stopped waiting
                 }

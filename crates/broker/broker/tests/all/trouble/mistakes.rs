@@ -13,6 +13,8 @@ const ONE: Settings = &[MINIMUM];
 const WITHOUT_ELR: Settings =
     &[TWO[0], HOME, MINIMUM, ("wavetank.metadata.version", "20"), ("wavetank.eligible.leader.replicas.version", "0")];
 const THREE_VOTERS: Settings = &[TWO[0], HOME, MINIMUM, ("controller.quorum.voters", "1@b1:9093,2@b2:9093,3@b3:9093")];
+const WITH_SNAPSHOTS: Settings =
+    &[TWO[0], HOME, MINIMUM, THREE_VOTERS[3], ("metadata.log.max.record.bytes.between.snapshots", "300")];
 
 const UNMOUNTED: Settings = &[("log.dirs", "empty,b")];
 const DROPPED: Settings = &[("log.dirs", "b")];
@@ -229,8 +231,8 @@ fn a_refused_start_changes_no_disk() {
 #[test]
 fn a_majority_of_empty_controllers_does_not_replace_the_metadata() {
     for (mistake, delay_ms) in [(NO_METADATA, 5_000), (NO_DISKS, 0), (NO_DISKS, 5_000)] {
-        for seed in 1..4 {
-            run(seed, THREE_VOTERS, async |rig| {
+        for (seed, settings) in [(1, THREE_VOTERS), (2, THREE_VOTERS), (3, THREE_VOTERS), (1, WITH_SNAPSHOTS)] {
+            run(seed, settings, async |rig| {
                 let topic = rig.create(&[1, 2, 3]).await;
                 rig.append(topic).await;
                 rig.kill(1);
