@@ -82,16 +82,18 @@ impl Peers {
                 });
             }
             Request::Begin(request) => {
-                let mut request = self.identity.begin_request(&request);
-                request.unknown_tagged_fields = lock(&self.origin).fields();
-                channel.submit(request, move |outcome| {
+                let plain = self.identity.begin_request(&request);
+                let mut tagged = plain.clone();
+                tagged.unknown_tagged_fields = lock(&self.origin).fields();
+                submit_either(&channel, tagged, plain, move |outcome| {
                     on_response(&post, correlation, outcome, |response| Identity::read_begin_response(&response));
                 });
             }
             Request::End(request) => {
-                let mut request = self.identity.end_request(&request);
-                request.unknown_tagged_fields = lock(&self.origin).fields();
-                channel.submit(request, move |outcome| {
+                let plain = self.identity.end_request(&request);
+                let mut tagged = plain.clone();
+                tagged.unknown_tagged_fields = lock(&self.origin).fields();
+                submit_either(&channel, tagged, plain, move |outcome| {
                     on_response(&post, correlation, outcome, |response| Identity::read_end_response(&response));
                 });
             }
@@ -117,6 +119,20 @@ impl Peers {
             }
         }
     }
+}
+
+/// Sends `tagged`, or `plain` to a node whose version of the request has no tagged fields.
+fn submit_either<R: protocol::Request>(
+    channel: &Channel,
+    tagged: R,
+    plain: R,
+    done: impl FnOnce(Result<R::Response, RpcError>) + Send + 'static,
+) {
+    let fallback = channel.clone();
+    channel.submit(tagged, move |outcome| match outcome {
+        Err(RpcError::Encode(_)) => fallback.submit(plain, done),
+        outcome => done(outcome),
+    });
 }
 
 fn on_response<R>(
