@@ -265,7 +265,8 @@ fn a_hanging_transaction_is_found() {
 }
 
 #[test]
-fn a_repeated_reassignment_must_wait_for_its_new_replica() {
+fn a_reassignment_must_wait_for_its_replicas() {
+    finds("reassignment_ends_early", "regressions/reassignment-to-fewer-replicas", "1", "isr-sound");
     finds("reassignment_forgets_adding", "regressions/reassignment-sent-twice", "1", "isr-sound");
 }
 
@@ -274,7 +275,7 @@ fn the_swarm_finds_bugs_of_each_part() {
     let out = tempfile::tempdir().expect("a folder");
     let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
     command.args(["hunt", "--seeds", "60", "--finds", "1", "--out"]).arg(out.path());
-    command.args(["trunc_to_hw", "commit_before_own_sync", "reassignment_ends_early", "aborted_list_ends_early"]);
+    command.args(["trunc_to_hw", "commit_before_own_sync", "aborted_list_ends_early"]);
     let output = command.output().expect("the program was built");
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
 }

@@ -373,6 +373,7 @@ fn a_request_for_a_former_process_is_found() {
 
 fn assign(replicas: &[i32], adding: &[i32], removing: &[i32]) -> PartitionChangeRecord {
     PartitionChangeRecord {
+        partition_id: 0,
         topic_id: TOPIC,
         replicas: Some(replicas.to_vec()),
         directories: Some(vec![Uuid::ZERO; replicas.len()]),
