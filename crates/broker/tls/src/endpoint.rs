@@ -52,7 +52,7 @@ impl Endpoint {
             )
         };
         let mut kept = None;
-        let mut trust = |certificates, is_strict| {
+        let mut trust = |trusted: Option<Trust>| {
             let empty = || {
                 scope.mistake(
                     "ssl.truststore.location",
@@ -60,7 +60,7 @@ impl Endpoint {
                     "name a store with the certificate of the peers' authority",
                 )
             };
-            kept = Trust::new(certificates, is_strict).map(Arc::new);
+            kept = trusted.map(Arc::new);
             kept.clone().ok_or_else(empty)
         };
         let config = if side == Side::Client {
@@ -68,9 +68,11 @@ impl Endpoint {
             let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
                 .with_protocol_versions(&versions)
                 .map_err(no_suite)?;
-            let builder = builder
-                .dangerous()
-                .with_custom_certificate_verifier(trust(store::trusted_by_client(scope)?, checks_host)?);
+            let trusted = match store::trusted_by_client(scope)? {
+                Some(certificates) => Trust::new(certificates, checks_host),
+                None => Trust::of_public_roots(rustls_native_certs::load_native_certs().certs, checks_host),
+            };
+            let builder = builder.dangerous().with_custom_certificate_verifier(trust(trusted)?);
             let mut config = builder.with_client_cert_resolver(Arc::<Keys>::clone(&keys));
             config.resumption = Resumption::disabled();
             config.max_fragment_size = Some(stream::FRAGMENT);
@@ -85,7 +87,8 @@ impl Endpoint {
                 .map_err(no_suite)?;
             let builder = match side {
                 Side::Mutual { is_required } => {
-                    builder.with_client_cert_verifier(trust(store::trusted_by_listener(scope)?, is_required)?)
+                    let trusted = Trust::new(store::trusted_by_listener(scope)?, is_required);
+                    builder.with_client_cert_verifier(trust(trusted)?)
                 }
                 _ => {
                     // As in Kafka, a store that cannot be read is an error even if it is not needed.

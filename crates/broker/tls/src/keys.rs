@@ -10,7 +10,8 @@ use rustls::sign::CertifiedKey;
 use x509_parser::asn1_rs::FromDer as _;
 use x509_parser::prelude::X509Name;
 
-use crate::certificate::{Name, parse};
+use crate::certificate::parse;
+use crate::names::distinguished::Name;
 use crate::trust::{check_dates, is_named};
 
 /// The keys of a store, each with its chain.

@@ -1,45 +1,13 @@
-//! Keys on the curve P-521 for rustls, since `ring` lacks that curve.
+//! Private keys on the curve P-521 for rustls, since `ring` lacks that curve.
 
 use p521::ecdsa::signature::Signer as _;
 use p521::ecdsa::{self, DerSignature};
 use p521::pkcs8::DecodePrivateKey as _;
-use ring::digest;
-use rustls::pki_types::{
-    AlgorithmIdentifier, InvalidSignature, PrivateKeyDer, SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer,
-    alg_id,
-};
+use rustls::pki_types::{PrivateKeyDer, SubjectPublicKeyInfoDer, alg_id};
 use rustls::sign::{Signer, SigningKey, public_key_to_spki};
 use rustls::{Error, SignatureAlgorithm, SignatureScheme};
-use security::nist_p521::{Encoding, has_signed};
 
 const SCHEME: SignatureScheme = SignatureScheme::ECDSA_NISTP521_SHA512;
-
-/// TLS 1.3 uses only the first.
-pub static ALGORITHMS: [&dyn SignatureVerificationAlgorithm; 3] = [
-    &Verification { id: alg_id::ECDSA_SHA512, hash: &digest::SHA512 },
-    &Verification { id: alg_id::ECDSA_SHA384, hash: &digest::SHA384 },
-    &Verification { id: alg_id::ECDSA_SHA256, hash: &digest::SHA256 },
-];
-
-#[derive(Debug)]
-struct Verification {
-    id: AlgorithmIdentifier,
-    hash: &'static digest::Algorithm,
-}
-
-impl SignatureVerificationAlgorithm for Verification {
-    fn verify_signature(&self, key: &[u8], message: &[u8], signature: &[u8]) -> Result<(), InvalidSignature> {
-        if has_signed(key, self.hash, message, Encoding::Der(signature)) { Ok(()) } else { Err(InvalidSignature) }
-    }
-
-    fn public_key_alg_id(&self) -> AlgorithmIdentifier {
-        alg_id::ECDSA_P521
-    }
-
-    fn signature_alg_id(&self) -> AlgorithmIdentifier {
-        self.id
-    }
-}
 
 #[derive(Clone, Debug)]
 pub struct Key(ecdsa::SigningKey);

@@ -13,9 +13,10 @@ use security::{Mistake, Scope};
 use transport::ReadError;
 
 use crate::causes::KEYS;
-use crate::certificate::{Name, is_self_issued, parse};
+use crate::certificate::{is_self_issued, parse};
 use crate::content::{Content, Unreadable};
 use crate::keys::Keys;
+use crate::names::distinguished::Name;
 use crate::{jks, nist_p521, pem, signatures};
 
 pub const BYTES_MAX: u64 = 4 << 20;
@@ -110,13 +111,10 @@ pub fn trusted_by_listener(scope: &Scope<'_>) -> Result<Vec<CertificateDer<'stat
     Ok(content.certificates)
 }
 
-/// What a client trusts: its store, or else the authorities of this machine.
-pub fn trusted_by_client(scope: &Scope<'_>) -> Result<Vec<CertificateDer<'static>>, Mistake> {
-    Ok(match open_trust_store(scope)? {
-        Some((content, _)) if content.certificates.is_empty() => content.unmarked,
-        Some((content, _)) => content.certificates,
-        None => rustls_native_certs::load_native_certs().certs,
-    })
+/// What a client trusts, if it has a trust store.
+pub fn trusted_by_client(scope: &Scope<'_>) -> Result<Option<Vec<CertificateDer<'static>>>, Mistake> {
+    let Some((content, _)) = open_trust_store(scope)? else { return Ok(None) };
+    Ok(Some(if content.certificates.is_empty() { content.unmarked } else { content.certificates }))
 }
 
 pub fn open_trust_store(scope: &Scope<'_>) -> Result<Option<(Content, String)>, Mistake> {

@@ -110,7 +110,6 @@ fn a_refusal_names_its_cure() {
     for (keys, trusted, host, cure) in [
         ("", "authority.pem", "localhost", "needs a key store"),
         ("expired.pem", "authority.pem", "localhost", "renew it"),
-        ("sha1.pem", "authority.pem", "localhost", "SHA-256"),
         ("namesake.pem", "authority.pem", "localhost", "TLS: invalid peer certificate"),
         ("aes.pem", "namesake.pem", "localhost", "authority"),
         ("aes.pem", "other.pem", "localhost", "needs a key store of a trusted authority"),

@@ -1,133 +1,98 @@
-//! The names that an authority may give out (RFC 5280 §4.2.1.10).
-
-use std::mem::discriminant;
-use std::net::IpAddr;
+//! The names that a CA may issue certificates for (RFC 5280 §4.2.1.10).
 
 use rustls::CertificateError;
-use x509_parser::prelude::{GeneralName, GeneralSubtree, ParsedExtension, X509Certificate};
+use x509_parser::prelude::X509Certificate;
 
+use super::subtrees::Subtrees;
 use crate::causes::refusal;
-use crate::certificate::{Name, alternative_names, common_name, is_self_issued, parts};
+use crate::certificate::{alternative_names, find_extension, is_self_issued};
+use crate::der::Value;
+use crate::extension_ids::NAME_CONSTRAINTS;
+use crate::names::distinguished::Name;
+use crate::names::general::GeneralName;
 
 /// Whether a CN must keep the constraints on hosts, in a certificate that names no other host.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum CommonName {
+enum CommonName {
     IsHost,
     IsNoHost,
 }
 
-/// Holds the certificates of a `path`, the peer's own first, to the constraints of the authority above them.
-pub fn check(
-    authority: &X509Certificate<'_>,
-    path: &[&X509Certificate<'_>],
-    common: CommonName,
-) -> Result<(), CertificateError> {
-    for extension in authority.extensions() {
-        let ParsedExtension::NameConstraints(constraints) = extension.parsed_extension() else { continue };
-        if has_distances(extension.value) {
-            return Err(refusal(authority, "has name constraints with a minimum or maximum", "issue it without them"));
+/// Checks a complete `path`, which begins with the peer's own certificate and ends below `anchor`.
+pub fn check(anchor: &X509Certificate<'_>, path: &[&X509Certificate<'_>]) -> Result<(), CertificateError> {
+    // Java does not read the constraints of an entry of the trust store. We apply them to the stated names.
+    if let Some(subtrees) = read_subtrees(anchor)? {
+        check_names(&subtrees, path, CommonName::IsNoHost)?;
+    }
+
+    let mut inherited: Option<Subtrees> = None;
+    for (index, certificate) in path.iter().enumerate().rev() {
+        let Some(own) = read_subtrees(certificate)? else { continue };
+        let below = &path[..index];
+        check_names(&own, below, CommonName::IsHost)?;
+        // Java ignores such an extension. It is not critical, or the syntax check would have refused it.
+        if own.has_malformed_base() {
+            continue;
         }
-        let permitted = constraints.permitted_subtrees.as_deref().unwrap_or_default();
-        let excluded = constraints.excluded_subtrees.as_deref().unwrap_or_default();
-        for (index, issued) in path.iter().enumerate() {
-            if index > 0 && is_self_issued(issued) {
-                continue;
-            }
-            let address = common_name(issued).and_then(octets);
-            for name in names(issued, common, address.as_deref()) {
-                if !is_allowed(&name, permitted, excluded) {
-                    let cause = "has a name that the name constraints of an authority above it do not allow";
-                    return Err(refusal(
-                        issued,
-                        cause,
-                        "issue it with allowed names; without a host its CN counts as one",
-                    ));
-                }
-            }
+
+        let Some(upper) = inherited else {
+            inherited = Some(own);
+            continue;
+        };
+        inherited = upper.combine(&own).filter(|both| check_names(both, below, CommonName::IsHost).is_ok());
+        if inherited.is_none() {
+            let cause = "has name constraints that Java cannot combine with those of a CA above it";
+            return Err(refusal(certificate, cause, "constrain only one of them, or give both the same subtrees"));
         }
     }
     Ok(())
 }
 
-/// Whether a subtree has more than its name. The parser does not show that.
-fn has_distances(extension: &[u8]) -> bool {
-    let mut subtrees = parts(extension).into_iter().flat_map(parts);
-    subtrees.any(|subtree| parts(subtree).len() > 1)
-}
-
-fn octets(address: &str) -> Option<Vec<u8>> {
-    Some(match address.parse().ok()? {
-        IpAddr::V4(address) => address.octets().to_vec(),
-        IpAddr::V6(address) => address.octets().to_vec(),
-    })
-}
-
-/// All names of a certificate, as Java finds them. `address` is its CN, if that is one.
-fn names<'a>(issued: &'a X509Certificate<'_>, common: CommonName, address: Option<&'a [u8]>) -> Vec<GeneralName<'a>> {
-    let subject = issued.subject();
-    let mut names = alternative_names(issued).to_vec();
-    if names.is_empty() {
-        names.extend(subject.iter_email().filter_map(|it| it.as_str().ok()).map(GeneralName::RFC822Name));
+fn read_subtrees(certificate: &X509Certificate<'_>) -> Result<Option<Subtrees>, CertificateError> {
+    let Some(extension) = find_extension(certificate, NAME_CONSTRAINTS) else { return Ok(None) };
+    match Value::parse(extension.value).and_then(Subtrees::parse) {
+        Some(subtrees) => Ok(Some(subtrees)),
+        None => {
+            Err(refusal(certificate, "has a malformed name constraint", "issue it again, without a minimum or maximum"))
+        }
     }
-    let as_host =
-        address.map(GeneralName::IPAddress).or(common_name(issued).filter(|it| is_host(it)).map(GeneralName::DNSName));
-    if let Some(host) = as_host
-        && common == CommonName::IsHost
-        && !names.iter().any(|name| discriminant(name) == discriminant(&host))
-    {
-        names.push(host);
+}
+
+fn check_names(subtrees: &Subtrees, path: &[&X509Certificate<'_>], common: CommonName) -> Result<(), CertificateError> {
+    for (index, issued) in path.iter().enumerate() {
+        if index > 0 && is_self_issued(issued) {
+            continue;
+        }
+        if !list_names(issued, common)?.iter().all(|name| subtrees.allows(name)) {
+            let cause = "has a name that the name constraints of an authority above it do not allow";
+            let cure = "issue it with allowed names; without a host in a valid subjectAltName, its CN counts as one";
+            return Err(refusal(issued, cause, cure));
+        }
     }
-    if subject.iter().next().is_some() {
-        names.push(GeneralName::DirectoryName(subject.clone()));
+    Ok(())
+}
+
+/// All names of a certificate that constraints apply to.
+fn list_names(issued: &X509Certificate<'_>, common: CommonName) -> Result<Vec<GeneralName>, CertificateError> {
+    let subject = Name::of(issued.subject());
+    let stated = alternative_names(issued);
+    // One malformed name makes Java ignore the whole extension, and use the subject instead. We check both.
+    let seen_by_java = if stated.iter().any(GeneralName::is_malformed) { &[] } else { &stated[..] };
+
+    let mut names = Vec::new();
+    if seen_by_java.is_empty() {
+        for address in subject.email_addresses() {
+            let unreadable = || refusal(issued, "has a malformed emailAddress", "encode it as IA5String");
+            names.extend(GeneralName::from_email(address.ok_or_else(unreadable)?));
+        }
     }
-    names
-}
-
-fn is_host(name: &str) -> bool {
-    let is_label = |label: &str| {
-        !label.is_empty() && !label.starts_with('-') && label.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-')
-    };
-    name.strip_prefix("*.").unwrap_or(name).split('.').all(is_label)
-}
-
-/// Only subtrees of the name's own kind count. One that cannot be compared with it refuses it.
-fn is_allowed(name: &GeneralName<'_>, permitted: &[GeneralSubtree<'_>], excluded: &[GeneralSubtree<'_>]) -> bool {
-    let is_of_kind = |subtree: &&GeneralSubtree<'_>| discriminant(&subtree.base) == discriminant(name);
-    if excluded.iter().filter(is_of_kind).any(|subtree| is_within(name, &subtree.base) != Some(false)) {
-        return false;
+    if common == CommonName::IsHost {
+        let hosts = subject.common_names().flatten().filter_map(GeneralName::from_common_name);
+        names.extend(hosts.filter(|host| !seen_by_java.iter().any(|name| name.has_form_of(host))));
     }
-    let mut permitted = permitted.iter().filter(is_of_kind).peekable();
-    permitted.peek().is_none() || permitted.any(|subtree| is_within(name, &subtree.base) == Some(true))
-}
-
-/// `None` if they cannot be compared.
-fn is_within(name: &GeneralName<'_>, base: &GeneralName<'_>) -> Option<bool> {
-    Some(match (name, base) {
-        (GeneralName::DirectoryName(name), GeneralName::DirectoryName(base)) => {
-            Name::of(name).begins_with(&Name::of(base))
-        }
-        (GeneralName::DNSName(name), GeneralName::DNSName(base)) if !base.is_empty() => {
-            is_at(name, base) || is_at(name, &format!(".{base}"))
-        }
-        (GeneralName::RFC822Name(name), GeneralName::RFC822Name(base)) if base.contains('@') => {
-            name.eq_ignore_ascii_case(base)
-        }
-        (GeneralName::RFC822Name(name), GeneralName::RFC822Name(base)) => is_at(name.rsplit_once('@')?.1, base),
-        (GeneralName::URI(name), GeneralName::URI(base)) => {
-            let authority = name.split_once("://")?.1.split(['/', '?', '#']).next()?;
-            is_at(authority.rsplit('@').next()?.split(':').next()?, base)
-        }
-        (GeneralName::IPAddress(name), GeneralName::IPAddress(base)) => {
-            let (network, mask) = base.split_at(base.len() / 2);
-            name.len() == network.len() && (0..name.len()).all(|at| (name[at] ^ network[at]) & mask[at] == 0)
-        }
-        _ => return None,
-    })
-}
-
-/// A base with a leading dot means the hosts below it, and any other base that very host.
-fn is_at(host: &str, base: &str) -> bool {
-    let host = host.to_ascii_lowercase();
-    let base = base.to_ascii_lowercase();
-    if base.starts_with('.') { host.ends_with(&base) } else { host == base }
+    if !subject.is_empty() {
+        names.push(GeneralName::Directory(subject));
+    }
+    names.extend(stated);
+    Ok(names)
 }

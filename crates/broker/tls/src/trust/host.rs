@@ -3,30 +3,31 @@
 use std::net::IpAddr;
 
 use rustls::pki_types::ServerName;
-use x509_parser::prelude::{GeneralName, X509Certificate};
+use x509_parser::prelude::X509Certificate;
 
-use crate::certificate::{address, alternative_names, common_name};
+use crate::certificate::alternative_names;
+use crate::names::distinguished::Name;
+use crate::names::general::GeneralName;
+use crate::names::hosts::to_address;
 
 /// As in Java, the CN counts for a host's name if the certificate has no DNS name, and never for an address.
 pub fn is_named(certificate: &X509Certificate<'_>, host: &ServerName<'_>) -> bool {
-    let mut has_dns_name = false;
-    for name in alternative_names(certificate) {
-        let is_host = match (name, host) {
-            (GeneralName::IPAddress(bytes), ServerName::IpAddress(host)) => address(bytes) == Some(IpAddr::from(*host)),
-            (GeneralName::DNSName(pattern), ServerName::DnsName(host)) => {
-                has_dns_name = true;
-                matches(pattern, host.as_ref())
-            }
-            _ => false,
-        };
-        if is_host {
-            return true;
-        }
-    }
-    match (common_name(certificate), host) {
-        (Some(pattern), ServerName::DnsName(host)) => !has_dns_name && matches(pattern, host.as_ref()),
+    let names = alternative_names(certificate);
+    let is_common_name = match (Name::of(certificate.subject()).common_names().next().flatten(), host) {
+        (Some(pattern), ServerName::DnsName(host)) => matches(pattern, host.as_ref()),
         _ => false,
+    };
+    // One malformed name makes Java ignore the whole extension.
+    if !is_common_name && names.iter().any(GeneralName::is_malformed) {
+        return false;
     }
+
+    let is_alternative_name = names.iter().any(|name| match (name, host) {
+        (GeneralName::Address(bytes), ServerName::IpAddress(host)) => to_address(bytes) == Some(IpAddr::from(*host)),
+        (GeneralName::Dns(pattern), ServerName::DnsName(host)) => matches(pattern, host.as_ref()),
+        _ => false,
+    });
+    is_alternative_name || (is_common_name && !names.iter().any(|name| matches!(name, GeneralName::Dns(_))))
 }
 
 /// A `*` stands for letters of the first label, and needs a domain behind that label.

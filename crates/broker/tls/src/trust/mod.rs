@@ -8,20 +8,28 @@ mod constraints;
 mod host;
 mod path;
 mod rules;
+mod subtrees;
+mod syntax;
 #[cfg(test)]
 mod tests;
 
 use rustls::client::danger::{HandshakeSignatureValid as Valid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::verify_tls13_signature_with_raw_key;
 use rustls::pki_types::{CertificateDer as Der, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{CertificateError, DigitallySignedStruct as Signed, DistinguishedName, Error, SignatureScheme};
+use rustls::{
+    CertificateError, DigitallySignedStruct as Signed, DistinguishedName, Error, ProtocolVersion, SignatureScheme,
+};
 
-use crate::certificate::{Name, parse};
-use crate::signatures::{self, ALGORITHMS, Signature};
+use crate::causes::refusal;
+use crate::certificate::parse;
+use crate::names::distinguished::Name;
+use crate::signatures::{self, handshake};
 pub use host::is_named;
 use path::Anchor;
 pub use rules::{Purpose, check_dates};
+
+/// As in Java: the most certificates that a peer may send.
+const SENT_MAX: usize = 10;
 
 #[derive(Debug)]
 pub struct Trust {
@@ -39,39 +47,63 @@ impl Trust {
         for der in certificates {
             let Ok(parsed) = parse(&der) else { continue };
             trust.subjects.push(parsed.subject().as_raw().to_vec().into());
-            trust.anchors.push(Anchor { subject: Name::of(parsed.subject()), der });
+            trust.anchors.push(Anchor { subject: Name::of(parsed.subject()), der, is_public: false });
         }
         if trust.anchors.is_empty() { None } else { Some(trust) }
+    }
+
+    /// For the CAs that come with the operating system.
+    pub fn of_public_roots(certificates: Vec<Der<'static>>, is_strict: bool) -> Option<Self> {
+        let mut trust = Self::new(certificates, is_strict)?;
+        for anchor in &mut trust.anchors {
+            anchor.is_public = true;
+        }
+        Some(trust)
+    }
+
+    fn contains(&self, certificate: &Der<'_>) -> bool {
+        self.anchors.iter().any(|anchor| anchor.der == *certificate)
     }
 
     /// Judges everything but the host. `chain` is what the peer has sent behind its own certificate.
     pub fn judge(&self, leaf: &Der<'_>, chain: &[Der<'_>], purpose: Purpose, now: UnixTime) -> Result<(), Error> {
         let parsed = parse(leaf)?;
+        if chain.len() >= SENT_MAX {
+            let cure = "leave out those that it does not need";
+            return Err(refusal(&parsed, "comes in a chain of more than 10", cure).into());
+        }
+
+        syntax::check(&parsed)?;
+        let mut sent = Vec::new();
+        for der in chain {
+            let certificate = parse(der)?;
+            if !self.contains(der) {
+                syntax::check(&certificate)?;
+                rules::check_sent(&certificate)?;
+            }
+            sent.push(certificate);
+        }
+
         signatures::check_key(&parsed)?;
         // Java takes an entry of the trust store even after its end.
         rules::check_dates(&parsed, now)?;
-        if self.anchors.iter().any(|anchor| anchor.der == *leaf) {
+        if self.contains(leaf) {
             return Ok(());
         }
-        path::find(&self.anchors, &parsed, chain, now)?;
+        path::find(&self.anchors, &parsed, &sent, now)?;
         rules::check_extensions(&parsed)?;
         Ok(rules::check_purpose(&parsed, purpose)?)
     }
 }
 
 /// rustls would read the key out of a certificate of version 3 only.
-fn signature_12(message: &[u8], der: &Der<'_>, signed: &Signed) -> Result<Valid, Error> {
-    // In TLS 1.2 a scheme names the hash, but no curve.
-    let offered = ALGORITHMS.mapping.iter().find(|(scheme, _)| *scheme == signed.scheme);
-    let (_, algorithms) = offered.ok_or(CertificateError::BadSignature)?;
-    match signatures::verify(&algorithms[0].signature_alg_id(), &parse(der)?, message, signed.signature()) {
-        Signature::Right => Ok(Valid::assertion()),
-        Signature::Wrong | Signature::Unsupported => Err(CertificateError::BadSignature.into()),
+fn verify_handshake(version: ProtocolVersion, message: &[u8], leaf: &Der<'_>, signed: &Signed) -> Result<Valid, Error> {
+    let key = signatures::check_key(&parse(leaf)?)?;
+    let algorithm = handshake::find_algorithm(signed.scheme, &key, version);
+    match algorithm.and_then(|algorithm| key.verify(algorithm, message, signed.signature())) {
+        Some(true) => Ok(Valid::assertion()),
+        Some(false) | None => Err(CertificateError::BadSignature.into()),
     }
-}
-
-fn signature_13(message: &[u8], der: &Der<'_>, signed: &Signed) -> Result<Valid, Error> {
-    verify_tls13_signature_with_raw_key(message, &parse(der)?.public_key().raw.into(), signed, &ALGORITHMS)
 }
 
 impl ServerCertVerifier for Trust {
@@ -91,15 +123,15 @@ impl ServerCertVerifier for Trust {
     }
 
     fn verify_tls12_signature(&self, message: &[u8], leaf: &Der<'_>, signed: &Signed) -> Result<Valid, Error> {
-        signature_12(message, leaf, signed)
+        verify_handshake(ProtocolVersion::TLSv1_2, message, leaf, signed)
     }
 
     fn verify_tls13_signature(&self, message: &[u8], leaf: &Der<'_>, signed: &Signed) -> Result<Valid, Error> {
-        signature_13(message, leaf, signed)
+        verify_handshake(ProtocolVersion::TLSv1_3, message, leaf, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        ALGORITHMS.supported_schemes()
+        handshake::list_schemes()
     }
 }
 
@@ -123,14 +155,14 @@ impl ClientCertVerifier for Trust {
     }
 
     fn verify_tls12_signature(&self, message: &[u8], leaf: &Der<'_>, signed: &Signed) -> Result<Valid, Error> {
-        signature_12(message, leaf, signed)
+        verify_handshake(ProtocolVersion::TLSv1_2, message, leaf, signed)
     }
 
     fn verify_tls13_signature(&self, message: &[u8], leaf: &Der<'_>, signed: &Signed) -> Result<Valid, Error> {
-        signature_13(message, leaf, signed)
+        verify_handshake(ProtocolVersion::TLSv1_3, message, leaf, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        ALGORITHMS.supported_schemes()
+        handshake::list_schemes()
     }
 }

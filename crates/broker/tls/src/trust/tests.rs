@@ -10,7 +10,6 @@ use rustls::{ClientConfig, ClientConnection, Connection, ServerConfig, ServerCon
 
 use super::*;
 use crate::causes::explained;
-use crate::certificate::parts;
 use crate::signatures::cryptography;
 
 type Holder = CertifiedIssuer<'static, KeyPair>;
@@ -57,6 +56,17 @@ fn an_entry_that_is_no_authority_vouches_only_for_itself() {
 }
 
 #[test]
+fn sha1_is_refused_only_below_a_public_root() {
+    let read = |text| crate::pem::read(text, None).unwrap().certificates;
+    let roots = read(include_str!("../../stores/authority.pem"));
+    let leaf = &read(include_str!("../../stores/sha1.pem"))[0];
+
+    judge(&Trust::new(roots.clone(), true).unwrap(), leaf, &[]).expect("a private CA may use SHA-1");
+    let refusal = judge(&Trust::of_public_roots(roots, true).unwrap(), leaf, &[]).unwrap_err();
+    assert!(refusal.to_string().contains("SHA-1"), "{refusal}");
+}
+
+#[test]
 fn no_changed_chain_is_trusted() {
     let root = issue("root", None, AUTHORITY, &[]);
     let middle = issue("middle", Some(&root), AUTHORITY, &[]);
@@ -68,8 +78,7 @@ fn no_changed_chain_is_trusted() {
     for round in 0..2_000 {
         let mut changed = chain.clone();
         let bytes = &mut changed[round % 2];
-        // What the signature covers begins behind the first header.
-        let at = 4 + rng.random_range(0..parts(bytes)[0].len());
+        let at = rng.random_range(0..bytes.len());
         bytes[at] ^= 1 << rng.random_range(0..8);
         assert!(judged(changed).is_err(), "round {round}, byte {at}");
     }
