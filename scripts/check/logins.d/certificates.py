@@ -134,8 +134,8 @@ def algorithms() -> list[Row]:
             admin(issue("ed448", ROOT, authority(), key=ed448.Ed448PrivateKey.generate())),
             stricter="kind of key",
         ),
-        shows("P-256 with SHA-512", issue("admin", ROOT, digest="sha512"), stricter="has a signature"),
-        shows("SHA-1", issue("admin", of_rsa, NO_AUTHORITY, digest="sha1"), stricter="has a signature"),
+        shows("P-256 with SHA-512", issue("admin", ROOT, digest="sha512")),
+        shows("SHA-1", issue("admin", of_rsa, NO_AUTHORITY, digest="sha1")),
         shows("MD5", issue("admin", of_rsa, NO_AUTHORITY, digest="md5")),
     ]
 

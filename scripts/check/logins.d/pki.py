@@ -3,7 +3,8 @@
 import base64
 import ipaddress
 import itertools
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -11,6 +12,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, padding, rsa
 
 UTF8, PRINTABLE, T61, IA5, BMP = 0x0C, 0x13, 0x14, 0x16, 0x1E
+NUMERIC, UNIVERSAL = 0x12, 0x1C
 ATTRIBUTES = {
     "CN": "2.5.4.3",
     "O": "2.5.4.10",
@@ -21,9 +23,9 @@ ATTRIBUTES = {
 }
 CLIENT, SERVER, CODE, ANY = "1.3.6.1.5.5.7.3.2", "1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.3", "2.5.29.37.0"
 SIGNATURE, ENCIPHERMENT, CERT_SIGN = 0x80, 0x20, 0x04
-HASHES: dict[str, Any] = {"md5": hashes.MD5, "sha1": hashes.SHA1, "sha256": hashes.SHA256, "sha512": hashes.SHA512}
-OF_ECDSA = {"sha1": "1.2.840.10045.4.1", "sha256": "1.2.840.10045.4.3.2", "sha512": "1.2.840.10045.4.3.4"}
-OF_RSA = {"md5": 4, "sha1": 5, "sha256": 11, "sha512": 13}
+OF_ECDSA = {"sha1": "1", "sha224": "3.1", "sha256": "3.2", "sha384": "3.3", "sha512": "3.4"}
+OF_RSA = {"md5": 4, "sha1": 5, "sha224": 14, "sha256": 11, "sha384": 12, "sha512": 13, "sha512_256": 16}
+NULL = b"\x05\x00"
 SERIALS = itertools.count(1)
 
 
@@ -58,7 +60,7 @@ def flags(byte: int) -> bytes:
 
 
 def attribute(kind: str, value: str, tag: int = UTF8) -> bytes:
-    encoding = {BMP: "utf-16-be", T61: "latin-1"}.get(tag, "utf-8")
+    encoding = {BMP: "utf-16-be", T61: "latin-1", UNIVERSAL: "utf-32-be"}.get(tag, "utf-8")
     return sequence(oid(ATTRIBUTES[kind]), der(tag, value.encode(encoding)))
 
 
@@ -142,6 +144,8 @@ class Certificate:
     serial: int
     der: bytes
     issuer: "Certificate | None"
+    # Replaces the algorithm of the private key, since `cryptography` cannot restrict an RSA key to PSS.
+    key_algorithm: bytes = b""
 
     def pem(self) -> str:
         return pem("CERTIFICATE", self.der)
@@ -152,8 +156,14 @@ class Certificate:
 
     def key_store(self, chain: list["Certificate"] | None = None) -> str:
         form = serialization.PrivateFormat.PKCS8
-        key = self.key.private_bytes(serialization.Encoding.PEM, form, serialization.NoEncryption())
-        return key.decode() + "".join(it.pem() for it in chain or self.chain())
+        key = self.key.private_bytes(serialization.Encoding.DER, form, serialization.NoEncryption())
+        version, algorithm, secret = split(key)
+        key = sequence(version, self.key_algorithm or algorithm, secret)
+        return pem("PRIVATE KEY", key) + "".join(it.pem() for it in chain or self.chain())
+
+
+def find_hash(digest: str) -> Any:
+    return getattr(hashes, digest.upper())()
 
 
 def method(key: Any, digest: str) -> bytes:
@@ -162,15 +172,15 @@ def method(key: Any, digest: str) -> bytes:
     if isinstance(key, ed448.Ed448PrivateKey):
         return sequence(oid("1.3.101.113"))
     if isinstance(key, rsa.RSAPrivateKey):
-        return sequence(oid(f"1.2.840.113549.1.1.{OF_RSA[digest]}"), der(0x05))
-    return sequence(oid(OF_ECDSA[digest]))
+        return sequence(oid(f"1.2.840.113549.1.1.{OF_RSA[digest]}"), NULL)
+    return sequence(oid(f"1.2.840.10045.4.{OF_ECDSA[digest]}"))
 
 
 def signature(key: Any, digest: str, message: bytes) -> bytes:
     if isinstance(key, rsa.RSAPrivateKey):
-        return key.sign(message, padding.PKCS1v15(), HASHES[digest]())
+        return key.sign(message, padding.PKCS1v15(), find_hash(digest))
     if isinstance(key, ec.EllipticCurvePrivateKey):
-        return key.sign(message, ec.ECDSA(HASHES[digest]()))
+        return key.sign(message, ec.ECDSA(find_hash(digest)))
     return key.sign(message)
 
 
@@ -201,6 +211,35 @@ def issue(
     )
     whole = sequence(signed, method(signer, digest), der(0x03, b"\0", signature(signer, digest, signed)))
     return Certificate(subject, key, serial, whole, by)
+
+
+def split(value: bytes) -> list[bytes]:
+    """The elements of a constructed DER value."""
+
+    def header_size(data: bytes) -> int:
+        return 2 + max(data[1] - 128, 0)
+
+    elements = []
+    rest = value[header_size(value) :]
+    while rest:
+        end = header_size(rest) + (int.from_bytes(rest[2 : header_size(rest)]) or rest[1])
+        elements.append(rest[:end])
+        rest = rest[end:]
+    return elements
+
+
+# The positions of the signed fields in a version 3 certificate.
+VERSION, ALGORITHM, VALIDITY, PUBLIC_KEY = 0, 2, 4, 6
+
+
+def reissue(
+    old: Certificate, changes: dict[int, bytes], sign: Callable[[bytes], bytes] | None = None, outer: bytes = b""
+) -> Certificate:
+    """Replaces signed fields, and signs again. `outer` replaces the unsigned copy of the algorithm."""
+    fields = [changes.get(index, field) for index, field in enumerate(split(split(old.der)[0]))]
+    signed = sequence(*fields)
+    value = sign(signed) if sign else signature((old.issuer or old).key, "sha256", signed)
+    return replace(old, der=sequence(signed, outer or fields[ALGORITHM], der(0x03, b"\0", value)))
 
 
 ROOT = issue("root", None, authority())

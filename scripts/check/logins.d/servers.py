@@ -8,20 +8,24 @@ from dataclasses import dataclass, field
 
 from pki import (
     ANY,
+    BMP,
     CLIENT,
     ENCIPHERMENT,
     NO_AUTHORITY,
     ROOT,
     Certificate,
     alternative,
+    attribute,
     authority,
     dns,
     ip,
     issue,
     key_usage,
+    name,
     netscape_type,
     permits,
     purposes,
+    uri,
 )
 from wire import REFUSED, USER, tls_context
 
@@ -105,6 +109,9 @@ def servers() -> list[Server]:
         Server("the host in the CN, beside another", issue("localhost", ROOT, alternative(dns("other.example")))),
         Server("the host outside of the constraints", issue("node", narrow, LOCAL)),
         Server("the host in the CN, outside of the constraints", issue("localhost", narrow, NO_AUTHORITY)),
+        Server("the host in a BMPString", issue(name(attribute("CN", "localhost", BMP)), ROOT)),
+        Server("the host in the second CN", issue(name(attribute("CN", "a") + attribute("CN", "localhost")), ROOT)),
+        Server("the host beside a malformed URI", issue("node", ROOT, alternative(dns("localhost"), uri("a b")))),
         Server("the address", issue("node", ROOT, alternative(ip("127.0.0.1"))), host="127.0.0.1"),
         Server("another address", issue("node", ROOT, alternative(ip("192.0.2.1"))), host="127.0.0.1"),
         Server("the address in the CN", issue("127.0.0.1", ROOT, NO_AUTHORITY), host="127.0.0.1"),

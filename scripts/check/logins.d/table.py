@@ -29,6 +29,20 @@ class Row:
 
 
 @dataclass
+class Chain:
+    """A generated certificate chain, from which generated.py makes rows."""
+
+    name: str
+    leaf: pki.Certificate
+    # What the client sends after its own certificate. By default, its intermediate CAs.
+    rest: list[pki.Certificate] | None = None
+    trusted: pki.Certificate = field(default_factory=lambda: pki.ROOT)
+
+    def certificates(self) -> list[pki.Certificate]:
+        return self.leaf.chain() if self.rest is None else [self.leaf, *self.rest]
+
+
+@dataclass
 class Listener:
     protocol: str
     # Without their prefix.

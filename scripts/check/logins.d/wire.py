@@ -9,6 +9,9 @@ import struct
 import tempfile
 from collections.abc import Callable
 
+from pki import Certificate
+from raw_tls import RawTls
+
 # What a client gets, from least to most. A user is let in, and an admin may also read the ACLs.
 NO_START, REFUSED, USER, ADMIN = OUTCOMES = ("no start", "refused", "user", "admin")
 
@@ -93,6 +96,21 @@ class Connection:
 
     def rights(self) -> str:
         return outcome_of(int.from_bytes(self.ask(DESCRIBE_ACLS, 1, ALL_ACLS)[4:6]))
+
+    def rights_with_chain(self, chain: list[Certificate]) -> str:
+        """Sends these certificates unchanged over TLS 1.3. The first must have a P-256 key."""
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        tls = RawTls(self.read, self.socket.sendall)
+        response = b""
+        try:
+            tls.shake_hands([it.der for it in chain], chain[0].key)
+            tls.send(sized(header(DESCRIBE_ACLS, 1) + ALL_ACLS))
+            # The error code follows the size, the correlation id and the throttle time.
+            while len(response) < 14:
+                response += tls.receive()
+        except ConnectionError as error:
+            raise Refused from error
+        return outcome_of(int.from_bytes(response[12:14]))
 
     def handshake(self, mechanism: str, version: int = 1) -> None:
         if any(self.ask(HANDSHAKE, version, struct.pack(">h", len(mechanism)) + mechanism.encode())[:2]):
