@@ -130,11 +130,9 @@ impl<'a> Search<'a> {
     /// Java's search gives up where one self-issued certificate could follow another.
     fn is_dead_end(&self) -> bool {
         let issuer = Name::of(self.last().issuer());
-        is_self_issued(self.last())
-            && self
-                .sent
-                .iter()
-                .any(|it| is_self_issued(it) && Name::of(it.subject()) == issuer && !self.has_visited(it))
+        let is_trusted = |it: &X509Certificate<'_>| self.anchors.iter().any(|anchor| *anchor.der == *it.as_raw());
+        let mut candidates = self.sent.iter().filter(|it| Name::of(it.subject()) == issuer && !self.has_visited(it));
+        is_self_issued(self.last()) && candidates.any(|it| is_self_issued(it) && !is_trusted(it))
     }
 
     fn check_anchor(&mut self, anchor: &Anchor) -> Result<(), CertificateError> {
@@ -143,8 +141,8 @@ impl<'a> Search<'a> {
         rules::check_anchor(&root)?;
         match self.ordered {
             Some(_) => rules::check_reference(&root, self.last())?,
-            None if self.has_visited(&root) => {
-                let cause = "has the name and the key of another certificate in a chain that is out of order";
+            None if self.has_visited(&root) || self.is_dead_end() => {
+                let cause = "has the name of another certificate in a chain that is out of order";
                 return Err(refusal(&root, cause, "send the chain in order"));
             }
             None => rules::check_period(&root, self.last())?,
