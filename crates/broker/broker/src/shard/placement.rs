@@ -53,10 +53,7 @@ impl Shard {
                     let id = TopicIdPartition { topic_id: topic.id, partition: *partition };
                     let is_missing = match self.choose_copy(id, &name, assigned, copies) {
                         Choice::NoLog => self.may_have_had_log(&name, assigned),
-                        // An only replica can make no other one truncate.
-                        Choice::Log { directory, kind } => {
-                            registration.replicas.len() > 1 && self.may_be_outdated(directory, kind, assigned)
-                        }
+                        Choice::Log { directory, kind } => self.may_be_outdated(directory, kind, assigned),
                         Choice::Undecided => false,
                     };
                     if is_missing

@@ -1,8 +1,9 @@
 //! The fault `bad_start`, and the operator who gives up the logs of a lost disk.
 
 use audit::DiskChange;
+use collections::SortedSet;
 use history::Keep;
-use history::hosts::node_id;
+use history::hosts::{node_id, partition_of_file};
 use player::{SkipReason, faults};
 use runtime::Observation;
 use scenario::node::layout;
@@ -101,11 +102,34 @@ impl Driver<'_> {
                 }
             }
 
+            if let [(device, _)] = &saved[..]
+                && mistake.changes_data()
+            {
+                self.remove_ambiguous_duplicates(host, device);
+            }
             self.cluster.drop_directory(self.scenario, host, None);
             self.with_watch(|watch| watch.processes.misconfigured.remove(&node_id(host)));
             self.announce_disk_change(&bad);
             self.timeline.faults[index].down.push(bad.host);
         }
+    }
+
+    /// Deletes from a returning disk the logs that the broker is copying to another one, as Kafka's operator must.
+    /// Until such a replica is in sync, the metadata may name either log, and the checks could not tell which serves.
+    fn remove_ambiguous_duplicates(&self, host: &str, device: &str) {
+        let id = self.cluster.id(host).expect("a host of the cluster");
+        let mut duplicates = SortedSet::new();
+        for other in layout(self.scenario, host).all().filter(|other| *other != device) {
+            duplicates.extend(self.world.list_files(id, other).iter().filter_map(|file| partition_of_file(&file.path)));
+        }
+        self.with_watch(|watch| {
+            let partitions = &watch.cluster.partitions;
+            duplicates.retain(|partition| partitions.get(partition).is_some_and(|it| !it.isr.contains(&node_id(host))));
+        });
+
+        let mut image = self.world.copy_disk(id, device);
+        image.files.retain(|path, _| partition_of_file(path).is_none_or(|partition| !duplicates.contains(&partition)));
+        self.world.restore_disk(id, device, image);
     }
 
     fn announce_disk_change(&self, BadStart { host, mistake, saved, .. }: &BadStart) {

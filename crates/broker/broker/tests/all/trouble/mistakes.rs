@@ -136,6 +136,14 @@ fn only_a_requested_election_gives_up_the_only_copy() {
             rig.append(topic).await;
             rig.restart_and_settle(2, mistake).await;
             assert_eq!(rig.count_committed(topic).await, 1, "{settings:?} {mistake:?}");
+
+            // The old disk hides the new log, so its offsets would be given out again.
+            if mistake == NO_DISKS {
+                rig.restart_and_settle(2, &[]).await;
+                assert_eq!(rig.leader().await, None);
+                assert_eq!(rig.elect_unclean().await, ErrorCode::None);
+                assert_eq!(rig.count_committed(topic).await, 1);
+            }
         });
     }
 }
