@@ -49,15 +49,21 @@ impl Origin {
 
     /// The tagged fields of this node's requests.
     pub fn fields(&self) -> Vec<RawTaggedField> {
-        let Some(checksum) = self.first_batch.filter(|_| self.is_committed) else { return Vec::new() };
-        vec![RawTaggedField { tag: TAG, data: checksum.to_be_bytes().to_vec().into() }]
+        match self.first_batch {
+            Some(checksum) if self.is_committed => {
+                vec![RawTaggedField { tag: TAG, data: checksum.to_be_bytes().to_vec().into() }]
+            }
+            _ => Vec::new(),
+        }
     }
 
     /// Refuses a request that names another first batch. A node whose own is not committed may have to replace it, so
     /// it refuses only fetches.
     pub fn check(&self, fields: &[RawTaggedField], is_fetch: bool) -> Result<(), ErrorCode> {
-        let Some(own) = self.first_batch.filter(|_| self.is_committed || is_fetch) else { return Ok(()) };
-        if fields.iter().any(|field| field.tag == TAG && field.data[..] != own.to_be_bytes()) {
+        if let Some(own) = self.first_batch
+            && (self.is_committed || is_fetch)
+            && fields.iter().any(|field| field.tag == TAG && field.data[..] != own.to_be_bytes())
+        {
             return Err(ErrorCode::InconsistentClusterId);
         }
         Ok(())

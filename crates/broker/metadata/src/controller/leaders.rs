@@ -74,7 +74,7 @@ impl Work<'_> {
         }
 
         // Only this request accepts the loss of all copies; `unclean.leader.election.enable` does not.
-        let empty = self.choose_empty_leader(partition).filter(|_| election == Election::Unclean);
+        let empty = if election == Election::Unclean { self.choose_empty_leader(partition) } else { None };
         let acceptable =
             |node| self.state.can_lead(node, partition) || empty.is_some_and(|it| partition.replicas[it] == node);
         let mut change = PartitionChange { election, ..self.change_of(id, partition, &acceptable) };
