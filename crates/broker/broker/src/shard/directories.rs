@@ -46,6 +46,11 @@ impl Directory {
         self.storage.startup.partitions.iter().any(|log| log.partition.topic != METADATA_TOPIC)
     }
 
+    /// Whether it had neither a checkpoint nor any log at the start, not even the metadata log.
+    pub fn is_empty(&self) -> bool {
+        !self.storage.dir.had_checkpoint() && self.storage.startup.partitions.is_empty()
+    }
+
     /// Whether no broker has served with it yet, so that it may be the empty mount point of another disk.
     pub fn is_unused(&self) -> bool {
         !self.storage.dir.had_checkpoint() && !self.had_logs()

@@ -32,8 +32,10 @@ impl Shard {
         match assigned {
             // Only a broker with several directories gets these ids, so one was dropped from `log.dirs`.
             LOST | UNASSIGNED if !directories.are_several => true,
-            LOST | UNASSIGNED | MIGRATING => directories.all.iter().any(Directory::is_unused),
-            _ => directories.with_id(assigned).is_none(),
+            // The controller marks such a replica if a directory was replaced.
+            UNASSIGNED => false,
+            LOST | MIGRATING => directories.all.iter().any(Directory::is_unused),
+            _ => directories.with_id(assigned).is_none_or(|index| directories.all[index].is_empty()),
         }
     }
 
@@ -69,14 +71,7 @@ impl Shard {
         if self.slots.insert(id, Slot::Failed).is_none() {
             instrument::sometimes!("missing_log_offline");
             self.ctx.env.report(Fact::ReplicaOffline { partition: name.clone(), topic_id: id.topic_id });
-            let TopicPartition { topic, partition } = &name;
-            tracing::error!(
-                partition = %name,
-                "log missing or outdated: this replica is offline until another one leads. Is every disk mounted and \
-                 in `log.dirs`?\n  if the partition stays offline, bring the disk back and restart, or accept the loss \
-                 of records: kafka-leader-election.sh --bootstrap-server HOST:PORT --election-type unclean \
-                 --topic {topic} --partition {partition}"
-            );
+            log_missing(&name, state.isr.iter().chain(&state.elr).chain(&state.last_known_elr).any(|it| *it == node));
         }
     }
 
@@ -123,10 +118,11 @@ impl Shard {
     }
 
     /// Writes a checkpoint into unused directories, so that the next start can tell them from empty mount points. A
-    /// single directory needs none if the metadata have its id.
+    /// node's only directory needs none if the metadata have its id.
     pub fn mark_directories_used(&self) {
         let directories = &self.ctx.directories;
-        if !directories.are_several && self.image.as_ref().is_some_and(|image| image.version().has_directories()) {
+        let is_only = self.ctx.config.layout().all().count() == 1;
+        if is_only && self.image.as_ref().is_some_and(|image| image.version().has_directories()) {
             return;
         }
         for (index, directory) in directories.all.iter().enumerate() {
@@ -135,4 +131,19 @@ impl Shard {
             }
         }
     }
+}
+
+/// Only a replica that the controller would have elected can keep its partition offline.
+fn log_missing(name: &TopicPartition, is_candidate: bool) {
+    if !is_candidate {
+        return tracing::warn!(partition = %name, "log missing or outdated: it will be copied from the next leader");
+    }
+    let TopicPartition { topic, partition } = name;
+    tracing::error!(
+        partition = %name,
+        "the log of the last in-sync replica is missing or outdated. Is every disk mounted and in `log.dirs`?\n  if no \
+         other replica takes over, bring the disk back and restart, or accept the loss of records with \
+         `kafka-leader-election.sh --bootstrap-server HOST:PORT --election-type unclean --topic {topic} \
+         --partition {partition}`"
+    );
 }

@@ -43,8 +43,9 @@ impl Driver {
         if self.abstention_warning.allows(self.env.mono()) {
             tracing::warn!(
                 "the metadata log is empty although the cluster exists, so this controller does not vote until it has \
-                 copied the log from a leader. Is its disk mounted?\n  if a majority of the controllers has lost its \
-                 log for good, stop them and copy the folder __cluster_metadata-0 from the node with the newest one"
+                 copied the log from a leader. Start the other controllers, or mount its disk\n  if a majority of the \
+                 controllers has no log for good, stop all and copy the folder __cluster_metadata-0 from the node with \
+                 the newest one"
             );
         }
     }

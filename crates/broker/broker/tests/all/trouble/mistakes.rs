@@ -163,17 +163,33 @@ fn of_brokers_that_fail_together_one_with_its_disks_stays_in_sync() {
 
 #[test]
 fn a_removed_log_is_missing_even_after_a_clean_shutdown() {
-    run(1, ONE, async |rig| {
-        let topic = rig.create(&[2, 3]).await;
-        rig.append(topic).await;
-        rig.shut_down(3).await;
-        rig.shut_down(2).await;
-        rig.world.start(rig.host(2)).disk("data").remove_dir("orders-0").await.expect("the log");
+    // A hyphen also matches the checkpoints.
+    for (settings, disk, removed) in [(ONE, "data", "orders-0"), (ONE, "data", "-"), (TWO, "a", "-")] {
+        run(1, settings, async |rig| {
+            let topic = rig.create(&[2, 3]).await;
+            rig.append(topic).await;
+            rig.shut_down(3).await;
+            rig.shut_down(2).await;
+            let mut image = rig.world.copy_disk(rig.host(2), disk);
+            image.files.retain(|path, _| !path.contains(removed));
+            rig.world.restore_disk(rig.host(2), disk, image);
 
-        rig.restart_and_settle(2, &[]).await;
-        assert_eq!(rig.leader().await, None);
-        rig.restart(3, &[], false);
-        rig.await_isr(2).await;
+            rig.restart_and_settle(2, &[]).await;
+            assert_eq!(rig.leader().await, None);
+            rig.restart(3, &[], false);
+            rig.await_isr(2).await;
+            assert_eq!(rig.count_committed(topic).await, 1);
+        });
+    }
+}
+
+#[test]
+fn an_added_disk_does_not_hold_up_a_partition_that_never_had_a_log() {
+    run(1, TWO, async |rig| {
+        rig.kill(2);
+        let topic = rig.create(&[2]).await;
+        rig.restart_and_settle(2, &[("log.dirs", "a,b,new")]).await;
+        rig.append(topic).await;
         assert_eq!(rig.count_committed(topic).await, 1);
     });
 }
