@@ -384,6 +384,7 @@ impl<'a> RunPast<'a> {
 
     /// The running brokers that had their replica in a failed log directory, each with the words for that.
     fn offline_replicas(&self, partition: &TopicPartition, at: u64) -> SortedMap<NodeId, String> {
+        const OF_MISSING: [&str; 3] = ["wipe", "replace_voter", "bad_start"];
         const OF_DISKS: [&str; 5] = ["fail_disk", "read_error", "write_error", "fsync_error", "disk_full"];
         let note = audit::event::offline_note(&named(partition));
         let mut offline = SortedMap::new();
@@ -397,10 +398,13 @@ impl<'a> RunPast<'a> {
                 span.start_ns <= event.at_ns
                     && span.hits > 0
                     && span.hosts.contains(&host)
-                    && OF_DISKS.contains(&&*span.kind)
+                    && (OF_DISKS.contains(&&*span.kind) || OF_MISSING.contains(&&*span.kind))
             };
-            let label = self.spans().rfind(is_cause).map_or(String::new(), |span| format!(" ({})", span.label));
-            offline.insert(event.node, format!("its log directory on {host} had failed{label}"));
+            let cause = self.spans().rfind(is_cause);
+            let is_missing = cause.is_some_and(|span| OF_MISSING.contains(&&*span.kind));
+            let state = if is_missing { "was missing or unusable" } else { "had failed" };
+            let label = cause.map_or(String::new(), |span| format!(" ({})", span.label));
+            offline.insert(event.node, format!("its log directory on {host} {state}{label}"));
         }
         offline
     }

@@ -156,7 +156,10 @@ impl StuckFacts<'_> {
         {
             return Some((
                 StuckClass::NoEligibleLeader,
-                format!("last in-sync replica: {} has lost its log", host_of(*id)),
+                format!(
+                    "last in-sync replica: {} has lost its log; only `keep = \"nothing\"` accepts that",
+                    host_of(*id)
+                ),
             ));
         }
         let lost = |id: &NodeId| !self.acts(*id) || self.is_corrupt(*id) || budget.is_damaged(partition, *id);
