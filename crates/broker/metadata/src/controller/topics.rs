@@ -178,8 +178,12 @@ impl Work<'_> {
 
     /// The brokers that may hold replicas of new partitions.
     pub(super) fn usable_brokers(&self) -> Vec<Usable> {
-        let usable =
-            self.state.brokers.iter().filter(|(_, broker)| !broker.in_controlled_shutdown && !broker.is_cordoned());
+        // A registration still says that it shuts down when the broker has stopped and is fenced.
+        let usable = self
+            .state
+            .brokers
+            .iter()
+            .filter(|(_, broker)| (broker.fenced || !broker.in_controlled_shutdown) && !broker.is_cordoned());
         usable.map(|(id, it)| Usable { id: *id, rack: it.rack.clone(), fenced: it.fenced }).collect()
     }
 

@@ -1,6 +1,8 @@
 //! Brokers that the controller refuses, or that cannot reach it for long.
 
 use instrument::{Scale, Scaled};
+use protocol::messages::CreateTopicsRequest;
+use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{InitProducerIdRequest, MetadataRequest, UnregisterBrokerRequest};
 use protocol::{ApiKey, ErrorCode};
@@ -133,5 +135,17 @@ fn without_a_controller_forwarded_requests_time_out_or_close_their_connection() 
         let mut raw = Raw::open(&rig.client, &Address::new("b2", 9092)).await;
         assert!(raw.send(&[0, ApiKey::CreateTopics as u8, 0, 2, 0, 0, 0, 1, 0, 0]).await, "a header without a body");
         assert_eq!(raw.receive().await, None);
+    });
+}
+
+#[test]
+fn a_cleanly_stopped_broker_counts_for_the_replication_factor() {
+    run(1, &[], async |rig| {
+        rig.create(&[2, 3]).await;
+        rig.shut_down(2).await;
+        let topic =
+            CreatableTopic { name: "wide".into(), num_partitions: 1, replication_factor: 3, ..Default::default() };
+        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
+        assert_eq!(rig.ask(1, &request).await.topics[0].error_code, 0);
     });
 }
