@@ -47,6 +47,8 @@ pub(super) struct Observer {
     pub interval: Duration,
     /// Whether it keeps a connection to each broker, which shows whether a kill has ended its process.
     pub follows_processes: bool,
+    /// Whether it also acts as the operator who gives up the logs of a wiped broker.
+    pub accepts_losses: bool,
     pub view: Arc<Mutex<ClusterView>>,
 }
 
@@ -77,6 +79,9 @@ impl Observer {
             for node in lock(&this.nodes).iter() {
                 env.spawn_detached("observing a process", Arc::clone(&this).follow_process(node.clone()));
             }
+        }
+        if this.accepts_losses {
+            env.spawn_detached("accepting losses", Arc::clone(&this).accept_losses());
         }
         let partitions = Arc::clone(&this);
         let roles = Arc::clone(&this);
@@ -167,6 +172,34 @@ impl Observer {
                 }
             }
             self.env().sleep(self.interval).await;
+        }
+    }
+
+    /// Requests an unclean election for each partition with an offline replica and no leader, once its brokers are up.
+    async fn accept_losses(self: Arc<Self>) {
+        let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+        loop {
+            self.env().sleep(ALL_TOPICS_EVERY).await;
+            let Some(response) = self.ask(&request).await else { continue };
+            let is_up = |id: &i32| response.brokers.iter().any(|broker| broker.node_id == *id);
+
+            for topic in &response.topics {
+                let mut lost = Vec::new();
+                for partition in &topic.partitions {
+                    if partition.leader_id < 0
+                        && !partition.offline_replicas.is_empty()
+                        && partition.replica_nodes.iter().all(is_up)
+                    {
+                        lost.push(partition.partition_index);
+                    }
+                }
+                if let Some(name) = &topic.name
+                    && !lost.is_empty()
+                {
+                    // The next round repeats a request that fails.
+                    drop(self.admin.elect_unclean_leaders(name, lost).await);
+                }
+            }
         }
     }
 

@@ -9,7 +9,7 @@ use check::{Finding, Findings};
 use client::{Admin, NewTopic};
 use collections::{SortedMap, SortedSet};
 use futures_util::future::{Either, select};
-use history::{Recovery, Retention, Run};
+use history::{Keep, Recovery, Retention, Run};
 use load::config::config;
 use load::generator::Generator;
 use load::producer::RunningProducers;
@@ -153,6 +153,10 @@ impl RealCluster<'_> {
             },
             follows_processes: self.site.abilities.takes_hooks
                 && self.plan.faults.iter().any(|fault| fault.action.word() == "kill"),
+            // Never on a user's cluster, which has other people's topics.
+            accepts_losses: !self.site.abilities.takes_hooks
+                && self.plan.expect.keep == Keep::Nothing
+                && self.plan.faults.iter().any(|fault| fault.action.word() == "wipe"),
             shrinking,
             ids: ids.clone(),
             view: Arc::clone(&self.view),
