@@ -9,7 +9,7 @@
 //!   them. A node that starts from a snapshot does not read that batch, but it never truncates below the snapshot.
 
 use protocol::codec::RawTaggedField;
-use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
+use protocol::{ErrorCode, LeaderEpoch, Offset};
 use raft::{Event, Request};
 
 /// The tag of the checksum in a request. Kafka ignores it.
@@ -30,17 +30,17 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// Looks for evidence in an event of the node `own`, which has an empty log and is in `epoch`. Returns whether the
+    /// Looks for evidence in an event of a node that has an empty log and is in `epoch`. Returns whether the
     /// cluster is known to exist.
-    pub fn observe(&mut self, event: &Event, own: NodeId, epoch: LeaderEpoch) -> bool {
+    pub fn observe(&mut self, event: &Event, epoch: LeaderEpoch) -> bool {
         self.cluster_exists |= match event {
             Event::Request { request: Request::Vote(vote), .. } => vote.last_offset > FIRST_RECORDS,
             Event::Request { request: Request::Fetch(fetch), .. } => fetch.offset > FIRST_RECORDS,
             // Its sender was elected without this node.
             Event::Request { request: Request::End(end), .. } => end.epoch > epoch,
-            // This node has forgotten that it was elected.
+            // So was this leader, which may be this node before it lost its log.
             Event::Response { result: Ok(response), .. } => {
-                response.header().leader == Some(own) && response.header().epoch > epoch
+                response.header().leader.is_some() && response.header().epoch > epoch
             }
             _ => false,
         };

@@ -14,7 +14,7 @@ impl Driver {
         }
         let epoch = self.machine.view().epoch;
         let own = self.voters.own_key().id;
-        if !lock(&self.origin).observe(&event, own, epoch) {
+        if !lock(&self.origin).observe(&event, epoch) {
             return Some(event);
         }
 

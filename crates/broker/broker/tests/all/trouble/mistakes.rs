@@ -281,6 +281,25 @@ fn a_majority_of_empty_controllers_does_not_replace_the_metadata() {
 }
 
 #[test]
+fn empty_controllers_elect_nobody_beside_a_running_one() {
+    for seed in 1..10 {
+        run(seed, THREE_VOTERS, async |rig| {
+            rig.kill(2);
+            rig.kill(3);
+            rig.restart(1, &[], false);
+            rig.sleep(100).await;
+            rig.restart(2, NO_DISKS, false);
+            rig.restart_and_settle(3, NO_DISKS).await;
+
+            for id in [2, 3] {
+                let files = rig.world.files(rig.host(id), "empty");
+                assert!(files.iter().all(|(path, bytes)| !path.ends_with(".log") || bytes.is_empty()), "seed {seed}");
+            }
+        });
+    }
+}
+
+#[test]
 fn a_controller_with_a_new_disk_rejoins_after_an_outage_of_all() {
     for (victim, mistake) in [1, 2, 3].into_iter().flat_map(|id| [(id, NO_METADATA), (id, NO_DISKS)]) {
         run(1, THREE_VOTERS, async |rig| {
