@@ -60,7 +60,9 @@ fn a_watch_names_a_loss_before_its_end() {
     let mut watch = watch(&workdir, &on);
     drop(broker);
     for partition in 0..4 {
-        std::fs::remove_dir_all(workdir.path(&format!("data/wavetank-mine-orders-{partition}"))).unwrap();
+        // Without its whole folder the partition would stay offline.
+        let segment = format!("data/wavetank-mine-orders-{partition}/00000000000000000000.log");
+        std::fs::remove_file(workdir.path(&segment)).unwrap();
     }
     let _broker = Process::start(&workdir, "serve --config server.properties");
     wait_until(|| workdir.read("printed").contains("BROKEN    acked-durable"));
