@@ -7,10 +7,10 @@ use crate::claims::{arguments_of, last_name};
 use crate::sources::{is_test, root, rust};
 
 const FOLDERS: [&str; 7] = [
-    "crates/judge/audit/src",
-    "crates/judge/check/src",
-    "crates/judge/explain/src",
-    "crates/judge/program-checks/src",
+    "crates/check/audit/src",
+    "crates/check/check/src",
+    "crates/tools/explain/src",
+    "crates/run/program-checks/src",
     "crates/run/fuzzer/src",
     "crates/run/report/src",
     "crates/run/sim/src/watch",

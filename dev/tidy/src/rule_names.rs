@@ -15,10 +15,10 @@ struct Judges {
 }
 
 const JUDGES: [Judges; 3] = [
-    Judges { folders: &["crates/judge/check/src", "crates/judge/audit/src"], word: "claim" },
+    Judges { folders: &["crates/check/check/src", "crates/check/audit/src"], word: "claim" },
     Judges { folders: &["crates/run/fuzzer/src"], word: "claim" },
     // A claim about a program is made of its names and figures.
-    Judges { folders: &["crates/judge/program-checks/src"], word: "cure" },
+    Judges { folders: &["crates/run/program-checks/src"], word: "cure" },
 ];
 
 fn claims() -> Claims {

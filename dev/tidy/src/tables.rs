@@ -74,7 +74,7 @@ fn every_effect_is_used_by_a_driver() {
 
 #[test]
 fn every_setting_of_a_timer_is_tried_by_the_tests_of_halving() {
-    let rows = rows(&root().join("crates/judge/explain/src/halving/tests.rs"), "named(");
+    let rows = rows(&root().join("crates/tools/explain/src/halving/tests.rs"), "named(");
     let mut used = BTreeSet::new();
     for (path, text) in all_rust() {
         if path.starts_with(root().join("crates")) && !path.components().any(|it| it.as_os_str() == "tests") {

@@ -45,7 +45,7 @@ from pki import (
 from table import HERE, Listener, Node, Row, shows, with_tls
 
 PAST, FUTURE = (-4, -2), (2, 4)
-STORES = Path(__file__).resolve().parents[3] / "crates/broker/tls/stores"
+STORES = Path(__file__).resolve().parents[3] / "crates/base/tls/stores"
 UNKNOWN = "1.3.6.1.4.1.99999.1"
 TLS_12, TLS_13 = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
 

@@ -12,7 +12,7 @@ const OTHER_KINDS: [&str; 3] = ["by_design(", "unjudged(", "doubtful("];
 pub fn all() -> BTreeSet<String> {
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut code = String::new();
-    for folder in ["judge/check/src", "judge/audit/src", "run/fuzzer/src", "run/load/src", "run/sim/src"] {
+    for folder in ["check/check/src", "check/audit/src", "run/fuzzer/src", "run/load/src", "run/sim/src"] {
         read_code(&crates.join(folder), &mut code);
     }
     let mut excuses = BTreeSet::new();
