@@ -9,7 +9,7 @@ const SECOND: u64 = 1_000_000_000;
 
 /// A run of 30 s in which the loads `a` and `b` write to a topic each, and the group `g` reads that of `a`.
 fn result() -> StoredResult {
-    let sample = include_str!("../../../report/src/stored/samples/b572886.json");
+    let sample = include_str!("../../../../run/report/src/stored/samples/b572886.json");
     let mut result: StoredResult = serde_json::from_str(sample).unwrap();
     result.slo.clear();
     result.outages = None;
