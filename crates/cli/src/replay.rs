@@ -110,7 +110,7 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
     }
     let result = &played.result;
     let word = result.verdict.word();
-    let why = result.why.join(" ");
+    let why = result.why.to_string();
     terminal.print(format!("{word}   {}  seed {}  {why}", result.scenario, result.seed).trim_end())?;
     if let Some(why) = subject.other_trace(&played) {
         terminal.error(&format!("error: {why}"));

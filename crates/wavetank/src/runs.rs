@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use report::measure::PhaseRow;
-use report::{Build, CheckOutcome, Crash, RunResult, Style, Verdict};
+use report::{Build, CheckOutcome, Crash, RunResult, Style, Verdict, VerdictReason};
 use scenario::Reading;
 use server::input;
 use sim::{Extras, Options, RunError};
@@ -145,8 +145,7 @@ impl Report {
     /// The report of a test, which a panic of the user's code fails.
     pub(crate) fn of_test(mut self, panic: Option<Crash>, command: String) -> Self {
         if let Some(panic) = panic {
-            self.result.verdict = Verdict::Safety;
-            self.result.why = vec![format!("{} panicked", panic.host)];
+            self.result.add_finding(VerdictReason::TestPanicked { host: panic.host.clone() });
             self.result.crashes.push(panic);
         }
         Self { command: Some(command), ..self }

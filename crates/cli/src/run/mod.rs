@@ -17,7 +17,7 @@ use computer::{folder, interrupt, lock, times};
 use explain::diagnosis::Diagnosis;
 use explain::played::{Played, for_report};
 use explain::waits;
-use report::{Cost, RunResult, Verdict, closing, shell_word};
+use report::{Cost, RunResult, VerdictReason, closing, shell_word};
 use scenario::{Reading, Scenario, timers};
 use search::child;
 use search::divergence::{self, Divergence};
@@ -226,17 +226,13 @@ fn judge_determinism(arguments: &RunArguments, second: &SecondRun, result: &mut 
     if let Some(wanted) = &arguments.expect
         && !result.trace_hash.starts_with(wanted.as_str())
     {
-        result.verdict = Verdict::Nondeterminism;
-        let have = &result.trace_hash[..wanted.len().min(result.trace_hash.len())];
-        result.why = vec![format!("the trace is {have}…, {wanted}… was expected: another build, or not deterministic")];
+        let actual = result.trace_hash.chars().take(wanted.len()).collect();
+        result.add_finding(VerdictReason::UnexpectedTrace { actual, expected: wanted.clone() });
     }
-    if matches!(second, SecondRun::Interrupted) && result.verdict == Verdict::Pass {
-        result.verdict = Verdict::Inconclusive;
-        result.why = vec!["the second run of --twice was interrupted".to_owned()];
-    }
-    if let SecondRun::Diverged(divergence) = second {
-        result.verdict = Verdict::Nondeterminism;
-        result.why = vec![divergence.short()];
+    match second {
+        SecondRun::Interrupted => result.add_finding(VerdictReason::SecondRunInterrupted),
+        SecondRun::Diverged(divergence) => result.add_finding(VerdictReason::SecondRunDiverged(divergence.short())),
+        SecondRun::None | SecondRun::SameTrace => {}
     }
 }
 
@@ -250,7 +246,7 @@ fn print_summary(
     let style = terminal.style(arguments.verbose);
     if arguments.quiet {
         let word = result.verdict.word();
-        let why = result.why.join(" ");
+        let why = result.why.to_string();
         terminal.print_result(&format!("{word}   {}  seed {}  {why}", result.scenario, result.seed));
     } else {
         let mut summary = run_report::summary(result, diagnosis, style, style.verbose);

@@ -42,7 +42,7 @@ impl Shown {
         let is_interrupted = interrupt::is_requested() && result.verdict != Verdict::Safety;
         let style = terminal.style(self.is_verbose);
         terminal.print_result(&if self.is_quiet {
-            format!("{}   {}  seed {}  {}", result.verdict.word(), result.scenario, result.seed, result.why.join(" "))
+            format!("{}   {}  seed {}  {}", result.verdict.word(), result.scenario, result.seed, result.why)
         } else if is_interrupted {
             run_report::as_interrupted(&run_report::summary(result, diagnosis.as_ref(), style, false), result)
         } else {

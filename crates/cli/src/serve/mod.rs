@@ -164,7 +164,7 @@ fn verdict(tested: &Tested, exit_code: u8) -> Value {
     json!({
         "verdict": result.verdict.word(),
         "exit_code": exit_code,
-        "why": result.why.join(" "),
+        "why": result.why.to_string(),
         "summary": format!("{}\n{}", tested.summary(style), report::closing(result, None, None, style)),
         "checks": result.checks,
     })

@@ -8,7 +8,7 @@ use scenario::{FaultLine, Load, Scenario};
 
 use crate::circumstances::{AcksRow, Conditions, OverloadRow};
 use crate::controllers::ActiveControllers;
-use crate::decision::{broken, decide};
+use crate::decision::broken;
 use crate::laws::{DrainedPhase, LawInput, SingleRecords, Source};
 use crate::measure::benchmark::BenchmarkFigures;
 use crate::measure::{
@@ -18,11 +18,10 @@ use crate::measure::{
 use crate::objective::{Kept, ObjectiveInput, ProgramRecovery};
 use crate::outage::{self, OutageFacts, Pipelines, ThrottledWriter};
 use crate::played::{MissedFault, PlayedFault, spans};
-use crate::result::{Build, CheckOutcome, RunResult, Verdict};
-use crate::scale::Scale;
+use crate::result::{Build, CheckOutcome, RunResult};
 use crate::shortfall::{Holds, Outcomes, Reason, Shortfall};
 use crate::stored::read::SCHEMA_VERSION;
-use crate::usage::Usage;
+use crate::verdict::VerdictReason;
 use crate::work::{self, LoadSource, WorkInput};
 use crate::{acks, laws, symptom};
 
@@ -80,59 +79,14 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         about: scenario.about.clone(),
         path: path.to_owned(),
         sets: sets.to_vec(),
-        plant: None,
         seed,
         target: "sim".to_owned(),
         hardware: scenario.hardware.costs.title().to_owned(),
         build: build.clone(),
-        trace_hash: String::new(),
-        verdict: Verdict::Pass,
-        why: Vec::new(),
-        virtual_ns: 0,
-        events: 0,
-        produce_requests: 0,
-        requests: 0,
         keep: scenario.expect.keep.to_string(),
         allowed: scenario.expect.allow.iter().map(|allow| allow.what.clone()).collect(),
-        windows: Vec::new(),
-        measured: Measured::default(),
-        checks: Vec::new(),
-        slo: Vec::new(),
-        reached: Vec::new(),
-        bound: None,
-        marks: SortedMap::new(),
-        crashes: Vec::new(),
-        stops: Vec::new(),
-        skipped: Vec::new(),
-        core: None,
-        stuck: Vec::new(),
-        losses: Vec::new(),
-        borders: None,
-        sometimes: Vec::new(),
         conditions: Conditions::of(scenario),
-        outages: Vec::new(),
-        overload: None,
-        acks: Vec::new(),
-        usage: Usage::default(),
-        whose: None,
-        scale: Scale::default(),
-        command_places: None,
-        is_served: false,
-        happened: Vec::new(),
-        delivery: Delivery::default(),
-        excused: Vec::new(),
-        by_design: Vec::new(),
-        not_judged: Vec::new(),
-        users: Vec::new(),
-        exchanges: None,
-        themes: Vec::new(),
-        is_plant_unreached: false,
-        was_interrupted: false,
-        idle: Vec::new(),
-        lacks_only_work: false,
-        programs: Vec::new(),
-        real: None,
-        benchmark: None,
+        ..RunResult::default()
     }
 }
 
@@ -172,16 +126,13 @@ impl Course<'_> {
             is_sound: records.is_sound,
         });
         let judged_responses = records.judged_responses;
-        self.find_idle(
-            result,
-            LoadSource::Records { history: &history, responses: &responses, judged_responses },
-            &misses,
-        );
-        self.check_laws_and_decide(result, source, misses);
+        result.reported.extend(misses.into_iter().map(VerdictReason::Obstacle));
+        self.find_idle(result, LoadSource::Records { history: &history, responses: &responses, judged_responses });
+        self.check_laws_and_decide(result, source);
     }
 
     /// Like [`Self::conclude`], for the counts of the load generator.
-    pub fn conclude_counted(&self, result: &mut RunResult, counts: &Counts, mut misses: Vec<String>) {
+    pub fn conclude_counted(&self, result: &mut RunResult, counts: &Counts, misses: Vec<String>) {
         // Merged shards end with the last of them.
         let course = Self { end_ns: counts.origin_ns + counts.end_ns, ..*self };
         let is_paused = |reader: &str, phase: &str| self.pauses_reader(reader, phase);
@@ -199,21 +150,16 @@ impl Course<'_> {
         if let Some(real) = &mut result.real {
             real.notes.push(("generator".to_owned(), counted.sentence));
         }
-        misses.extend(counted.limited.clone());
-        course.find_idle(result, LoadSource::Counts(counts), &misses);
-        course.check_laws_and_decide(result, Source::Counts(counts), misses);
-        // An objective that the generator has missed says nothing about the cluster.
-        if result.verdict == Verdict::Slo
-            && let Some(limited) = counted.limited
-        {
-            result.verdict = Verdict::Inconclusive;
-            result.why = vec![limited];
-        }
+        result.reported.extend(misses.into_iter().map(VerdictReason::Obstacle));
+        result.reported.extend(counted.limited.map(VerdictReason::GeneratorLimited));
+        course.find_idle(result, LoadSource::Counts(counts));
+        course.check_laws_and_decide(result, Source::Counts(counts));
     }
 
-    fn find_idle(&self, result: &mut RunResult, loads: LoadSource<'_>, misses: &[String]) {
+    fn find_idle(&self, result: &mut RunResult, loads: LoadSource<'_>) {
         let Self { scenario, fault_lines, missed_faults, .. } = *self;
-        let input = WorkInput { scenario, fault_lines, missed_faults, loads, has_obstacle: !misses.is_empty() };
+        let input =
+            WorkInput { scenario, fault_lines, missed_faults, loads, has_obstacle: !result.reported.is_empty() };
         result.idle = work::idle(&input, result);
     }
 
@@ -224,8 +170,7 @@ impl Course<'_> {
     }
 
     /// Gives a result that has its figures the verdict. A broken law overrides any other.
-    fn check_laws_and_decide(&self, result: &mut RunResult, source: Source<'_>, misses: Vec<String>) {
-        let misses = [crate::not_judged::obstacles(&result.not_judged, &result.allowed), misses].concat();
+    fn check_laws_and_decide(&self, result: &mut RunResult, source: Source<'_>) {
         let broken_laws = laws::broken(&LawInput {
             measured: &result.measured,
             delivery: &result.delivery,
@@ -243,14 +188,12 @@ impl Course<'_> {
         if let Some(shortfall) = &mut shortfall {
             scale.apply_to_overload(&mut shortfall.rates);
         }
-        decide(result, misses, shortfall.as_ref());
-        if let Some(Shortfall { rates, reason: Reason::Overloaded }) = shortfall {
-            result.overload = Some(rates);
-        }
+        result.overload = shortfall.as_ref().filter(|it| it.reason == Reason::Overloaded).map(|it| it.rates.clone());
+        result.shortfall = shortfall;
         if !broken_laws.is_empty() {
-            result.verdict = Verdict::Bug;
-            result.why = vec![broken_laws.join("; ")];
+            result.reported.push(VerdictReason::InconsistentMetrics(broken_laws));
         }
+        result.decide();
     }
 
     /// Real loads end a moment after their time. A bin of that moment would look like an outage, so it joins the one

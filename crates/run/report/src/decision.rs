@@ -1,11 +1,13 @@
-//! Decides the verdict of a run from its checks, objectives, goals and work.
+//! Decides the verdict of a run as a pure function of its measurements and findings.
 
 use history::counted;
 
 use crate::format::{count, duration};
 use crate::measure::Totals;
-use crate::result::{CheckOutcome, CheckRow, RunResult, SloVerdict, Verdict};
-use crate::shortfall::{Reason, Shortfall};
+use crate::not_judged;
+use crate::result::{CheckOutcome, CheckRow, RunResult, SloVerdict};
+use crate::shortfall::Reason;
+use crate::verdict::{Verdict, VerdictReason, VerdictReasons};
 
 /// How many loads and faults without work the verdict names. The warnings of the report have the others.
 pub(crate) const MISSING_SHOWN: usize = 3;
@@ -15,12 +17,126 @@ pub(crate) fn broken(checks: &[CheckRow]) -> usize {
     checks.iter().filter(|check| matches!(&check.outcome, CheckOutcome::Violated(it) if !it.allowed)).count()
 }
 
-/// What a run was not judged by although it passed: without objectives, its figures may have any value.
-fn without_objectives(result: &RunResult) -> Option<String> {
+impl RunResult {
+    /// Adds a finding that was made after the run, such as a second run with another trace, and decides again.
+    pub fn add_finding(&mut self, finding: VerdictReason) {
+        self.reported.push(finding);
+        self.decide();
+    }
+
+    pub(crate) fn decide(&mut self) {
+        self.why = decide(self);
+        self.verdict = self.why.verdict();
+    }
+}
+
+/// Finds the reasons for the verdict.
+fn decide(result: &RunResult) -> VerdictReasons {
+    let mut reasons = reasons_from_tables(result);
+
+    // Some findings make all other reasons irrelevant.
+    for finding in &result.reported {
+        let replaces_others = match finding {
+            VerdictReason::GeneratorLimited(_) => reasons.verdict() == Verdict::Slo,
+            VerdictReason::SecondRunInterrupted => reasons.verdict() == Verdict::Pass,
+            // A violation stays valid. Any other verdict needs a complete run.
+            VerdictReason::Interrupted { .. } => reasons.verdict() < Verdict::Safety,
+            _ => finding.verdict() >= Verdict::Safety,
+        };
+        if replaces_others {
+            reasons.0 = vec![finding.clone()];
+        } else if matches!(finding, VerdictReason::Interrupted { .. }) {
+            reasons.0.push(finding.clone());
+        }
+    }
+    reasons
+}
+
+/// Violations and crashes take precedence over missed SLOs, and missed SLOs over missing evidence.
+fn reasons_from_tables(result: &RunResult) -> VerdictReasons {
+    let mut reasons = Vec::new();
+    if let count @ 1.. = broken(&result.checks) {
+        reasons.push(VerdictReason::Violations(count));
+    }
+    if !result.crashes.is_empty() {
+        reasons.push(VerdictReason::Crashes(result.crashes.len()));
+    }
+
+    if reasons.is_empty() {
+        let shortfall = shortfall(result);
+        match count_slos(result, SloVerdict::Missed) {
+            0 => reasons = missing_evidence(result),
+            count => reasons.push(VerdictReason::SlosMissed(count)),
+        }
+        if reasons.is_empty() && !matches!(shortfall, Some(VerdictReason::Shortfall(_))) {
+            reasons.extend(no_slo(result));
+        }
+        reasons.extend(shortfall);
+    }
+
+    let mut classes: Vec<_> = result.stuck.iter().filter(|row| row.allowed).map(|row| row.class.clone()).collect();
+    classes.dedup();
+    if !classes.is_empty() {
+        reasons.push(VerdictReason::AllowedStuck { classes });
+    }
+    VerdictReasons(reasons)
+}
+
+fn count_slos(result: &RunResult, verdict: SloVerdict) -> usize {
+    result.slo.iter().filter(|row| row.verdict == verdict).count()
+}
+
+/// Why a run without a failure still proves too little. An empty run never passes.
+fn missing_evidence(result: &RunResult) -> Vec<VerdictReason> {
+    let mut unchecked = Vec::new();
+    if let Some(first) = result.slo.iter().find(|row| row.verdict == SloVerdict::NoSamples) {
+        let count = count_slos(result, SloVerdict::NoSamples);
+        unchecked.push(VerdictReason::SlosNotChecked { first: first.expr.clone(), count });
+    }
+    if let count @ 1.. = result.reached.iter().filter(|row| row.times == 0).count() {
+        unchecked.push(VerdictReason::GoalsNotReached { count, total: result.reached.len() });
+    }
+    let has_checked = |row: &CheckRow| matches!(row.outcome, CheckOutcome::Held { .. } | CheckOutcome::Violated(_));
+    if !result.checks.iter().any(has_checked) && count_slos(result, SloVerdict::Met) == 0 {
+        unchecked.push(VerdictReason::NothingChecked);
+    }
+
+    let is_obstacle = |it: &&_| matches!(it, VerdictReason::Obstacle(_) | VerdictReason::GeneratorLimited(_));
+    let obstacles = result.reported.iter().filter(is_obstacle).cloned().collect();
+    let obstacles = [not_judged::obstacles(&result.not_judged, &result.allowed), obstacles].concat();
+
+    // Causes come first: an obstacle explains missing work, which often explains what could not be checked.
+    let work = missing_work(result);
+    if work.is_empty() { [unchecked, obstacles].concat() } else { [obstacles, work, unchecked].concat() }
+}
+
+/// The work and the fault effects that are missing without an exemption.
+fn missing_work(result: &RunResult) -> Vec<VerdictReason> {
+    let missing = result.idle.iter().filter(|row| row.excuse.is_none());
+    let mut reasons: Vec<_> = missing.map(|row| VerdictReason::MissingWork(row.missing.clone())).collect();
+    if reasons.len() > MISSING_SHOWN {
+        let more = reasons.split_off(MISSING_SHOWN).len();
+        reasons.push(VerdictReason::MissingWork(format!("{more} more without work or effect")));
+    }
+    reasons
+}
+
+fn shortfall(result: &RunResult) -> Option<VerdictReason> {
+    let shortfall = result.shortfall.as_ref()?;
+    let is_intended = shortfall.reason == Reason::Throttled || !result.measured.ramps.is_empty();
+    if is_intended || count_slos(result, SloVerdict::Met) > 0 {
+        return Some(VerdictReason::AcceptedShortfall(shortfall.to_string()));
+    }
+    Some(VerdictReason::Shortfall(shortfall.to_string()))
+}
+
+/// Warns that a passing run had no SLO, and names the metrics that an SLO would probably have rejected.
+fn no_slo(result: &RunResult) -> Option<VerdictReason> {
     let is_shard = result.real.as_ref().is_some_and(|real| real.is_shard);
     if is_shard || !result.slo.is_empty() || !result.programs.is_empty() {
         return None;
     }
+
     let failed = Totals::of(&result.measured.phases).errors;
     let expired: u64 = result.delivery.phases.iter().map(|row| row.expired).sum();
     let mut remarks = Vec::new();
@@ -33,6 +149,7 @@ fn without_objectives(result: &RunResult) -> Option<String> {
     if result.measured.lost > 0 {
         remarks.push(format!("{} lost", counted(result.measured.lost, "record")));
     }
+
     let throttled = result.exchanges.iter().flatten().filter(|(_, load)| load.throttled.responses > 0).count();
     let users = result.users.iter().filter(|user| user.throttled > 0).count();
     // Only a simulated run knows the users, and the waits of those that get no response.
@@ -45,95 +162,5 @@ fn without_objectives(result: &RunResult) -> Option<String> {
         let what = if throttled > 0 { "acknowledged nothing" } else { "were unavailable" };
         remarks.push(format!("partitions {what} for up to {}", duration(longest)));
     }
-    let remarks = if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join(", ")) };
-    Some(format!("invariants only: no SLO was set, so no figure was judged{remarks}"))
-}
-
-/// The work and the effects that are missing without an excuse.
-fn missing_work(result: &RunResult) -> Vec<String> {
-    let missing = result.idle.iter().filter(|row| row.excuse.is_none());
-    let mut sentences: Vec<String> = missing.map(|row| row.missing.clone()).collect();
-    if sentences.len() > MISSING_SHOWN {
-        let more = sentences.split_off(MISSING_SHOWN).len();
-        sentences.push(format!("{more} more without work or effect"));
-    }
-    sentences
-}
-
-/// Names the first objective that could not be judged. The table of objectives has all.
-fn unjudged_objectives(result: &RunResult) -> Option<String> {
-    let mut rows = result.slo.iter().filter(|row| row.verdict == SloVerdict::NoSamples);
-    let first = &rows.next()?.expr;
-    Some(match rows.count() {
-        0 => format!("1 SLO could not be judged: `{first}`"),
-        more => format!("{} SLOs could not be judged: `{first}` and {more} more", more + 1),
-    })
-}
-
-/// Decides the verdict: broken promises count before missed objectives, and these before missing work and goals that
-/// were not reached. An empty run never passes.
-pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>, shortfall: Option<&Shortfall>) {
-    let broken = broken(&result.checks);
-    let judged = result
-        .checks
-        .iter()
-        .filter(|check| matches!(check.outcome, CheckOutcome::Held { .. } | CheckOutcome::Violated(_)))
-        .count();
-    let of = |verdict: SloVerdict| result.slo.iter().filter(|row| row.verdict == verdict).count();
-    let missed = of(SloVerdict::Missed);
-    let met = of(SloVerdict::Met);
-    let unreached = result.reached.iter().filter(|row| row.times == 0).count();
-    let mut why = Vec::new();
-    let is_throttled = shortfall.is_some_and(|it| it.reason == Reason::Throttled);
-    let overload = shortfall.map(ToString::to_string);
-    let plural = |number: usize, one: &str, many: &str| format!("{number} {}", if number == 1 { one } else { many });
-    if broken > 0 {
-        why.push(plural(broken, "invariant violated", "invariants violated"));
-    }
-    if !result.crashes.is_empty() {
-        why.push(plural(result.crashes.len(), "process crashed", "processes crashed"));
-    }
-    if !why.is_empty() {
-        result.verdict = Verdict::Safety;
-    } else if missed > 0 {
-        why.push(plural(missed, "SLO missed", "SLOs missed"));
-        why.extend(overload);
-        result.verdict = Verdict::Slo;
-    } else {
-        why.extend(unjudged_objectives(result));
-        if unreached > 0 {
-            why.push(format!("{unreached} of {} not reached", result.reached.len()));
-        }
-        if judged == 0 && met == 0 {
-            why.push("nothing was judged".to_owned());
-        }
-        // Missing work often explains what could not be judged, and an obstacle explains missing work.
-        let work = missing_work(result);
-        let work_at = if work.is_empty() { 0 } else { misses.len() };
-        let misses_at = if work.is_empty() { why.len() } else { 0 };
-        why.splice(misses_at..misses_at, misses);
-        // If an objective was met, figures were judged nevertheless. A ramp or a quota is meant to do this.
-        let may_overload = met > 0 || is_throttled || !result.measured.ramps.is_empty();
-        if !may_overload {
-            why.extend(overload.clone());
-        }
-        result.lacks_only_work = why.is_empty() && !work.is_empty();
-        why.splice(work_at..work_at, work);
-        if why.is_empty() {
-            why.extend(without_objectives(result));
-        } else {
-            result.verdict = Verdict::Inconclusive;
-        }
-        if may_overload {
-            why.extend(overload);
-        }
-    }
-    let mut classes: Vec<&str> = result.stuck.iter().filter(|row| row.allowed).map(|row| row.class.as_str()).collect();
-    classes.dedup();
-    if !classes.is_empty() {
-        why.push(format!("stuck: {} (allowed)", classes.join(", ")));
-    }
-    let last = why.len().saturating_sub(1);
-    result.why =
-        why.into_iter().enumerate().map(|(index, text)| if index < last { text + "," } else { text }).collect();
+    Some(VerdictReason::NoSlo { remarks })
 }

@@ -54,6 +54,7 @@ pub mod symptom;
 mod terminal;
 mod usage;
 pub mod users;
+mod verdict;
 mod whose;
 mod work;
 
@@ -77,7 +78,7 @@ pub use real_target::RealTarget;
 pub use responses::{BrokerRow, ErrorRow, Responses, ThrottleRow};
 pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, RunResult, SkippedRow, SloRow,
-    SloVerdict, StoryRow, StuckRow, Verdict, ViolationRow,
+    SloVerdict, StoryRow, StuckRow, ViolationRow,
 };
 pub use scale::Scale;
 pub use step_loads::StepLoad;
@@ -89,6 +90,7 @@ pub use story::{check_rows, is_wanted};
 pub use terminal::findings::Judged;
 pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
 pub use usage::{PredictionError, ResourceRow, Usage, WorkRow};
+pub use verdict::{Verdict, VerdictReason, VerdictReasons};
 pub use whose::Whose;
 
 #[cfg(test)]

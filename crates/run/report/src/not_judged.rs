@@ -6,6 +6,8 @@ use check::Reason;
 use history::counted;
 use serde::{Deserialize, Serialize};
 
+use crate::verdict::VerdictReason;
+
 /// The items of one check that are not judged for one reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -40,19 +42,19 @@ impl fmt::Display for NotJudged {
     }
 }
 
-/// A sentence for each reason that keeps a run from passing. The promises that are `allowed` to break need no proof.
-pub(crate) fn obstacles(rows: &[NotJudged], allowed: &[String]) -> Vec<String> {
+/// The reasons that keep a run from passing. The promises that are `allowed` to break need no proof.
+pub(crate) fn obstacles(rows: &[NotJudged], allowed: &[String]) -> Vec<VerdictReason> {
     let doubtful: Vec<&NotJudged> =
         rows.iter().filter(|row| row.prevents_pass && !allowed.contains(&row.slug)).collect();
-    let mut sentences = Vec::new();
+    let mut reasons = Vec::new();
     for row in &doubtful {
-        let slugs: Vec<&str> = doubtful.iter().filter(|it| it.why == row.why).map(|it| it.slug.as_str()).collect();
-        let sentence = format!("{} not judged: {}", slugs.join(", "), row.why);
-        if !sentences.contains(&sentence) {
-            sentences.push(sentence);
+        let checks = doubtful.iter().filter(|it| it.why == row.why).map(|it| it.slug.clone()).collect();
+        let reason = VerdictReason::ItemsNotChecked { checks, why: row.why.clone() };
+        if !reasons.contains(&reason) {
+            reasons.push(reason);
         }
     }
-    sentences
+    reasons
 }
 
 #[cfg(test)]
@@ -69,7 +71,8 @@ mod tests {
             NotJudged::new("acked-durable", 2, retention),
             NotJudged::new("acks-one", 1, retention),
         ];
-        assert_eq!(obstacles(&rows, &[]), [format!("acked-durable, acks-one not judged: {}", retention.why)]);
+        let texts: Vec<_> = obstacles(&rows, &[]).iter().map(ToString::to_string).collect();
+        assert_eq!(texts, [format!("acked-durable, acks-one not judged: {}", retention.why)]);
         assert!(obstacles(&rows[..2], &["acked-durable".to_owned()]).is_empty());
     }
 }

@@ -1,29 +1,18 @@
 //! The result of a run as it was released, and the functions that took it. Only the paths of releases lead here.
 
-use collections::SortedMap;
-use history::exchanges::Exchanges;
 use scenario::released::Scenario;
 use scenario::timers::Bound;
 use serde::{Serialize, Serializer};
 
-use crate::borders::BorderRow;
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
-use crate::excuse::Excuse;
-use crate::fingerprint::Mark;
-use crate::idle::IdleRow;
-use crate::measure::benchmark::BenchmarkFigures;
-use crate::measure::{Delivery, Measured, Window};
-use crate::not_judged::NotJudged;
-use crate::programs::ProgramRow;
-use crate::racks::RackTraffic;
-use crate::real_target::RealTarget;
+use crate::measure::{Measured, Window};
 use crate::result::{
-    self, Build, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, SkippedRow, SloRow, StuckRow, Verdict,
+    self, Build, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, SkippedRow, SloRow, StuckRow,
     ViolationRow, first_violation,
 };
 use crate::terminal::{self, Style};
-use crate::usage::{self, PredictionError, ResourceRow, WorkRow};
-use crate::users::UserRow;
+use crate::usage::{self, ResourceRow, WorkRow};
+use crate::verdict::{Verdict, VerdictReason};
 use crate::whose::Whose;
 
 /// [`crate::RunResult`] describes the fields.
@@ -85,48 +74,26 @@ pub struct Usage {
     pub work: Vec<WorkRow>,
     pub resources: Vec<ResourceRow>,
     #[serde(skip)]
-    unreleased: Unreleased,
+    source: Source,
 }
 
-/// What the released types have no field for. Without it a summary of theirs would say that nothing was excused.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-struct Unreleased {
-    errors: Vec<PredictionError>,
-    racks: Option<RackTraffic>,
-    whose: Option<Whose>,
-    scale: crate::scale::Scale,
-    command_places: Option<String>,
-    is_served: bool,
-    delivery: Delivery,
-    excused: Vec<Excuse>,
-    by_design: Vec<Excuse>,
-    not_judged: Vec<NotJudged>,
-    users: Vec<UserRow>,
-    exchanges: Option<Exchanges>,
-    themes: Vec<String>,
-    borders: Option<Vec<BorderRow>>,
-    is_plant_unreached: bool,
-    was_interrupted: bool,
-    idle: Vec<IdleRow>,
-    lacks_only_work: bool,
-    marks: SortedMap<String, Mark>,
-    programs: Vec<ProgramRow>,
-    real: Option<RealTarget>,
-    benchmark: Option<BenchmarkFigures>,
-}
+/// The result that a released result was made from. It supplies all that the released types have no field for. It is
+/// kept in [`Usage`], because callers may build a [`RunResult`] from its public fields.
+#[derive(Debug, Clone, PartialEq, Default)]
+struct Source(Box<result::RunResult>);
+
+// `Usage` was released with `Eq`.
+impl Eq for Source {}
 
 impl Usage {
     /// The description of a scenario's hardware, of which nothing is used yet.
     pub fn of(scenario: &Scenario) -> Self {
         let scenario = &scenario.current();
-        let usage::Usage { machine, trust, errors, .. } = usage::Usage::of(scenario);
-        let unreleased = Unreleased {
-            errors,
-            whose: Whose::of(scenario),
-            command_places: crate::command::command_places(scenario),
-            ..Unreleased::default()
-        };
-        Self { machine, trust, unreleased, ..Self::default() }
+        let mut source = Source::default();
+        source.0.usage = usage::Usage::of(scenario);
+        source.0.whose = Whose::of(scenario);
+        source.0.command_places = crate::command::command_places(scenario);
+        RunResult::from(*source.0).usage
     }
 }
 
@@ -141,10 +108,15 @@ impl RunResult {
         first_violation(&self.checks)
     }
 
+    /// The source, with any changes that the caller has made to the public fields.
     fn current(&self) -> result::RunResult {
         let result = self.clone();
         let usage = result.usage;
-        let unreleased = usage.unreleased;
+        let mut source = *usage.source.0;
+        if result.why != source.why.phrases() {
+            source.why.0 = result.why.into_iter().map(VerdictReason::Verbatim).collect();
+        }
+
         result::RunResult {
             schema_version: result.schema_version,
             scenario: result.scenario,
@@ -158,7 +130,6 @@ impl RunResult {
             build: result.build,
             trace_hash: result.trace_hash,
             verdict: result.verdict,
-            why: result.why,
             virtual_ns: result.virtual_ns,
             events: result.events,
             produce_requests: result.produce_requests,
@@ -185,7 +156,6 @@ impl RunResult {
             usage: usage::Usage {
                 machine: usage.machine,
                 trust: usage.trust,
-                errors: unreleased.errors,
                 requests: usage.requests,
                 network_bytes: usage.network_bytes,
                 disk_operations: usage.disk_operations,
@@ -195,60 +165,18 @@ impl RunResult {
                 events: usage.events,
                 work: usage.work,
                 resources: usage.resources,
-                racks: unreleased.racks,
+                ..source.usage
             },
             happened: usage.happened.into_iter().map(EventCount::from).collect(),
-            whose: unreleased.whose,
-            scale: unreleased.scale,
-            command_places: unreleased.command_places,
-            is_served: unreleased.is_served,
-            delivery: unreleased.delivery,
-            excused: unreleased.excused,
-            by_design: unreleased.by_design,
-            not_judged: unreleased.not_judged,
-            users: unreleased.users,
-            exchanges: unreleased.exchanges,
-            themes: unreleased.themes,
-            borders: unreleased.borders,
-            is_plant_unreached: unreleased.is_plant_unreached,
-            was_interrupted: unreleased.was_interrupted,
-            idle: unreleased.idle,
-            lacks_only_work: unreleased.lacks_only_work,
-            marks: unreleased.marks,
-            programs: unreleased.programs,
-            real: unreleased.real,
-            benchmark: unreleased.benchmark,
+            ..source
         }
     }
 }
 
 impl From<result::RunResult> for RunResult {
     fn from(result: result::RunResult) -> Self {
+        let source = Source(Box::new(result.clone()));
         let usage = result.usage;
-        let unreleased = Unreleased {
-            errors: usage.errors,
-            racks: usage.racks,
-            whose: result.whose,
-            scale: result.scale,
-            command_places: result.command_places,
-            is_served: result.is_served,
-            delivery: result.delivery,
-            excused: result.excused,
-            by_design: result.by_design,
-            not_judged: result.not_judged,
-            users: result.users,
-            exchanges: result.exchanges,
-            themes: result.themes,
-            borders: result.borders,
-            is_plant_unreached: result.is_plant_unreached,
-            was_interrupted: result.was_interrupted,
-            idle: result.idle,
-            lacks_only_work: result.lacks_only_work,
-            marks: result.marks,
-            programs: result.programs,
-            real: result.real,
-            benchmark: result.benchmark,
-        };
         Self {
             schema_version: result.schema_version,
             scenario: result.scenario,
@@ -262,7 +190,7 @@ impl From<result::RunResult> for RunResult {
             build: result.build,
             trace_hash: result.trace_hash,
             verdict: result.verdict,
-            why: result.why,
+            why: result.why.phrases(),
             virtual_ns: result.virtual_ns,
             events: result.events,
             produce_requests: result.produce_requests,
@@ -299,7 +227,7 @@ impl From<result::RunResult> for RunResult {
                 happened: result.happened.iter().map(|count| (count.event, count.times)).collect(),
                 work: usage.work,
                 resources: usage.resources,
-                unreleased,
+                source,
             },
         }
     }

@@ -19,54 +19,15 @@ use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
 use crate::real_target::RealTarget;
 use crate::scale::Scale;
+use crate::shortfall::Shortfall;
 use crate::usage::Usage;
 use crate::users::UserRow;
+use crate::verdict::{Verdict, VerdictReason, VerdictReasons};
 use crate::whose::Whose;
 use check::{Reason, ReasonKind};
 
-/// The verdict on a run. Only the command line can find [`Self::Nondeterminism`].
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Verdict {
-    /// Everything that was judged held.
-    Pass,
-    /// Nothing was judged, work was missing, a goal was not reached, or an objective had no samples.
-    Inconclusive,
-    /// The run was safe, but an objective was missed.
-    Slo,
-    /// A promise was broken, or a process panicked.
-    Safety,
-    /// The same seed gave another trace.
-    Nondeterminism,
-    /// `simctl` itself failed, or its figures broke one of their laws.
-    Bug,
-}
-
-impl Verdict {
-    /// That of `simctl run`.
-    pub const fn exit_code(self) -> u8 {
-        match self {
-            Self::Pass => 0,
-            Self::Safety => 1,
-            Self::Slo => 3,
-            Self::Inconclusive => 4,
-            Self::Nondeterminism => 5,
-            Self::Bug => 70,
-        }
-    }
-
-    /// The first word of the verdict in reports.
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Pass => "PASS",
-            Self::Inconclusive => "INCONCLUSIVE",
-            _ => "FAIL",
-        }
-    }
-}
-
 /// The program that ran.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Build {
     pub version: String,
     /// The commit, followed by `+` if files were changed; empty if it is unknown.
@@ -310,7 +271,7 @@ impl From<(&'static str, u64)> for EventCount {
 
 /// Everything that is known of a run. It begins as [`crate::conclusion::blank`], and is serialized as a
 /// [`crate::StoredResult`].
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Default)]
 #[non_exhaustive]
 pub struct RunResult {
     /// The version of this format.
@@ -334,8 +295,7 @@ pub struct RunResult {
     /// 32 hexadecimal digits; empty for a run on real brokers.
     pub trace_hash: String,
     pub verdict: Verdict,
-    /// Reasons for the verdict that the tables do not show.
-    pub why: Vec<String>,
+    pub why: VerdictReasons,
     /// How long the run took in the world's time.
     pub virtual_ns: u64,
     /// The number of events in the world.
@@ -410,8 +370,10 @@ pub struct RunResult {
     pub was_interrupted: bool,
     /// The loads and programs that did no work, and the written faults that had no effect.
     pub idle: Vec<IdleRow>,
-    /// Whether nothing but these keeps the run from passing.
-    pub lacks_only_work: bool,
+    /// The findings that have no table, in the order in which they were reported.
+    pub(crate) reported: Vec<VerdictReason>,
+    /// A period without faults in which too few records were acknowledged, and the cause.
+    pub(crate) shortfall: Option<Shortfall>,
     /// The programs of the user.
     pub programs: Vec<ProgramRow>,
     /// `None` for a simulated run.

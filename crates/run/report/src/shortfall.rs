@@ -14,6 +14,7 @@ use crate::format::rate;
 use crate::measure::{Bin, OUTAGE_NS};
 
 /// A time without faults in which too little was acknowledged.
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Shortfall {
     pub rates: OverloadRow,
     pub reason: Reason,

@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::fingerprint::{Fingerprint, Mark};
 use crate::marks::mark;
-use crate::result::{CheckOutcome, Crash, RunResult, SloVerdict, Verdict, ViolationRow};
+use crate::result::{CheckOutcome, Crash, RunResult, SloVerdict, ViolationRow};
 use crate::rules;
+use crate::verdict::Verdict;
 
 /// The name that stands for a check if a process crashed.
 pub const CRASH: &str = "crash";
@@ -124,7 +125,7 @@ pub fn fingerprint(result: &RunResult) -> Option<Fingerprint> {
         Verdict::Bug => Some(Fingerprint::of_rule(rules::BROKEN_LAW)),
         Verdict::Nondeterminism => Some(Fingerprint::of_rule(rules::NONDETERMINISTIC)),
         Verdict::Safety | Verdict::Slo => symptoms(result).into_iter().next()?.fingerprint,
-        Verdict::Inconclusive if result.lacks_only_work => inconclusive(rules::NO_WORK),
+        Verdict::Inconclusive if result.why.lacks_only_work() => inconclusive(rules::NO_WORK),
         Verdict::Inconclusive if result.reached.iter().any(|row| row.times == 0) => inconclusive(rules::NOT_REACHED),
         Verdict::Inconclusive => inconclusive(rules::NOT_JUDGED),
     }
@@ -202,7 +203,7 @@ mod tests {
     fn a_result_has_the_fingerprint_of_its_first_wrong_step_or_of_its_verdict() {
         let mut result = crate::tests::result();
         result.verdict = Verdict::Inconclusive;
-        result.lacks_only_work = true;
+        result.why.0 = vec![crate::VerdictReason::MissingWork(String::new())];
         assert_eq!(fingerprint(&result).unwrap().to_string(), format!("inconclusive/no-work: {}", result.scenario));
 
         result.verdict = Verdict::Safety;

@@ -6,8 +6,9 @@ use scenario::timers::Bound;
 
 use super::*;
 use crate::measure::{FaultSpan, Gauge, Input, Window, gaps, measure};
-use crate::result::{Build, CheckOutcome, CheckRow, ReachRow, RunResult, SloRow, SloVerdict, Verdict};
+use crate::result::{Build, CheckOutcome, CheckRow, ReachRow, RunResult, SloRow, SloVerdict};
 use crate::story::check_rows;
+use crate::verdict::Verdict;
 
 const S: u64 = 1_000_000_000;
 
@@ -64,41 +65,17 @@ pub(crate) fn result() -> RunResult {
         scenario: "leader-failover".into(),
         about: "Kill the leader.".into(),
         path: "scenarios/leader-failover.toml".into(),
-        sets: Vec::new(),
-        plant: None,
         seed: 42,
         target: "sim".into(),
-        usage: super::Usage::default(),
-        whose: None,
-        scale: crate::Scale::default(),
-        command_places: None,
-        is_served: false,
-        benchmark: None,
-        happened: Vec::new(),
-        delivery: measure::Delivery::default(),
-        excused: Vec::new(),
-        by_design: Vec::new(),
-        not_judged: Vec::new(),
-        users: Vec::new(),
-        exchanges: None,
-        themes: Vec::new(),
-        is_plant_unreached: false,
-        was_interrupted: false,
-        idle: Vec::new(),
-        lacks_only_work: false,
-        programs: Vec::new(),
-        real: None,
         hardware: "ideal".into(),
         build: Build { version: "0.1.0".into(), commit: "a1b2c3d".into(), profile: "release".into() },
         trace_hash: "9c3f81d2000000000000000000000000".into(),
         verdict: Verdict::Pass,
-        why: Vec::new(),
         virtual_ns: 20 * S,
         events: 1_000_000,
         produce_requests: 20_000,
         requests: 70_000,
         keep: "committed".into(),
-        allowed: Vec::new(),
         measured: measure(&input),
         windows,
         checks: vec![
@@ -129,14 +106,6 @@ pub(crate) fn result() -> RunResult {
                 ("metadata fetch".into(), 255_000_000),
             ],
         }),
-        marks: Default::default(),
-        crashes: Vec::new(),
-        stops: Vec::new(),
-        skipped: Vec::new(),
-        core: None,
-        stuck: Vec::new(),
-        losses: Vec::new(),
-        borders: None,
         sometimes: vec![("isr_shrunk".into(), 2)],
         conditions: Conditions {
             timers: Some("fast".into()),
@@ -154,8 +123,8 @@ pub(crate) fn result() -> RunResult {
             of: 2,
             causes: vec!["orders/0: led by b2, which was down (kill-leader); others led from 11.8s on".into()],
         }],
-        overload: None,
         acks: vec![AcksRow { load: "one".into(), acks: 1, acked: 8_000, there: 7_998, unread: 0, deleted: 0 }],
+        ..RunResult::default()
     }
 }
 
@@ -213,7 +182,7 @@ pub(crate) fn failing() -> RunResult {
     };
     result.checks[0] = check_rows(vec![finding], &milestones, &[], &[]).remove(0);
     result.verdict = Verdict::Safety;
-    result.why = vec!["1 of 3 checks broken".into()];
+    result.why.0 = vec![VerdictReason::Verbatim("1 of 3 checks broken".into())];
     for row in &mut result.slo {
         row.verdict = SloVerdict::NotJudged;
         row.why = Some("safety failed".into());

@@ -247,7 +247,7 @@ impl Line {
             checks: JudgedItems::of(result),
             objectives: result.slo.iter().map(Objective::of).collect(),
             unserved: measured.unserved.clone(),
-            lacks_only_work: result.lacks_only_work,
+            lacks_only_work: result.why.lacks_only_work(),
             cases: result.programs.iter().flat_map(|program| program.cases.clone()).collect(),
             program_crashes: NonZeroUsize::new(exits.filter(|exit| !exit.is_success).count()),
             program_breach_ns: program_breach_ns(result),
@@ -336,7 +336,7 @@ struct Failure {
 
 fn failure(result: &RunResult, crashed_first: bool) -> Failure {
     if result.verdict == Verdict::Bug {
-        return Failure { signature: "broken law".to_owned(), why: result.why.join(" ") };
+        return Failure { signature: "broken law".to_owned(), why: result.why.to_string() };
     }
     if !crashed_first && let Some((check, violation)) = result.violation() {
         return Failure { signature: check.slug.clone(), why: format!("{} — {}", check.slug, violation.claim) };
@@ -355,7 +355,7 @@ fn failure(result: &RunResult, crashed_first: bool) -> Failure {
     if result.verdict == Verdict::Pass {
         return Failure::default();
     }
-    let why = result.why.join(" ");
+    let why = result.why.to_string();
     let never: Vec<&str> = result.reached.iter().filter(|row| row.times == 0).map(|row| row.what.as_str()).collect();
     if !never.is_empty() {
         let never = never.join(", ");

@@ -16,7 +16,8 @@ use crate::circumstances::OutageRow;
 use crate::format::{count, duration, megabytes, rate};
 use crate::lower_bounds::{PhasesEnd, marked};
 use crate::measure::{PhaseDelivery, PhaseRow, ReaderRow, Totals, lag_max};
-use crate::result::{CheckOutcome, RunResult, SloVerdict, Verdict};
+use crate::result::{CheckOutcome, RunResult, SloVerdict};
+use crate::verdict::Verdict;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[non_exhaustive]
@@ -77,10 +78,10 @@ fn reason(result: &RunResult) -> String {
         return format!("{}: {}", check.slug, violation.claim);
     }
     if result.blames_cluster() && !programs.is_empty() {
-        return format!("the cluster is at fault, not the program: {}", result.why.join(" "));
+        return format!("the cluster is at fault, not the program: {}", result.why);
     }
     if !result.why.is_empty() {
-        return result.why.join(" ");
+        return result.why.to_string();
     }
     let met = result.slo.iter().filter(|row| row.verdict == SloVerdict::Met).count();
     let mut names = Vec::new();

@@ -10,7 +10,8 @@ use crate::decision::MISSING_SHOWN;
 use crate::format::{count, duration};
 use crate::headline::loops;
 use crate::measure::{FaultRow, GroupRow, OUTAGE_NS, PhaseRow, Spill, Window, late_after};
-use crate::result::{RunResult, Verdict};
+use crate::result::RunResult;
+use crate::verdict::Verdict;
 use crate::work::OWES_ONE_IN;
 
 /// What reaches less far into a phase is not worth a warning.

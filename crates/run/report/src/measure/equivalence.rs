@@ -13,7 +13,8 @@ use crate::measure::folded::counts_of;
 use crate::measure::rows::{FaultRow, PhaseRow, Window};
 use crate::measure::synthetic::{END, FAULT, MS, S, SyntheticRun, arrivals};
 use crate::played::PlayedFault;
-use crate::result::{Build, RunResult, Verdict};
+use crate::result::{Build, RunResult};
+use crate::verdict::Verdict;
 
 /// When the loads begin.
 const ORIGIN: u64 = 3 * S;

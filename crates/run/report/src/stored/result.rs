@@ -9,12 +9,11 @@ use crate::fingerprint::Fingerprint;
 use crate::measure::Window;
 use crate::real_target::RealTarget;
 use crate::responses::Responses;
-use crate::result::{
-    Build, CheckRow, CoreRow, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, StuckRow, Verdict,
-};
+use crate::result::{Build, CheckRow, CoreRow, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, StuckRow};
 use crate::stored::measured::StoredMeasured;
 use crate::stored::usage::StoredUsage;
 use crate::symptom;
+use crate::verdict::Verdict;
 
 /// The result of a run of this release or of an earlier one. [`RunResult`] describes the fields.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -97,7 +96,7 @@ impl From<&RunResult> for StoredResult {
             build: result.build.clone(),
             trace_hash: result.trace_hash.clone(),
             verdict: result.verdict,
-            why: result.why.clone(),
+            why: result.why.phrases(),
             virtual_ns: result.virtual_ns,
             events: result.events,
             produce_requests: result.produce_requests,

@@ -6,11 +6,12 @@ use serde::Serialize;
 use crate::excuse::Excuse;
 use crate::format::{words_of, wrap};
 use crate::not_judged::{NotJudged, obstacles};
-use crate::result::{CheckOutcome, CheckRow, Verdict};
+use crate::result::{CheckOutcome, CheckRow};
 use crate::story::check_rows;
 use crate::terminal::checks::Checks;
 use crate::terminal::judged::failure;
 use crate::terminal::page::{Style, WIDTH, push};
+use crate::verdict::Verdict;
 
 /// The most partitions that a text names.
 const NAMED: usize = 8;

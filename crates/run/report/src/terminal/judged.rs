@@ -3,8 +3,9 @@
 use history::grouped;
 
 use crate::format::{count, duration, words_of, wrap};
-use crate::result::{RunResult, SloVerdict, Verdict, ViolationRow};
+use crate::result::{RunResult, SloVerdict, ViolationRow};
 use crate::terminal::page::{Style, WIDTH, printed, push, story_time};
+use crate::verdict::Verdict;
 
 pub(super) fn failure(out: &mut String, slug: &str, violation: &ViolationRow, style: Style) {
     for line in wrap("FAIL  ", &words_of(&format!("{slug} — {}", violation.claim)), " ", WIDTH) {

@@ -29,7 +29,8 @@ use crate::format::{self, bytes, count, duration, megabytes, rate, words_of, wra
 use crate::headline::{Headline, KeyFigure};
 use crate::lower_bounds::{LowerBounds, is_open, marked};
 use crate::measure::{Latency, PhaseRow, Rebalance, Totals};
-use crate::result::{CheckOutcome, Cost, RunResult, Verdict, ViolationRow};
+use crate::result::{CheckOutcome, Cost, RunResult, ViolationRow};
+use crate::verdict::Verdict;
 use checks::Checks;
 use page::{WIDTH, micros, push, seconds};
 

@@ -3,8 +3,9 @@
 use history::{counted, grouped};
 
 use crate::format::{words_of, wrap};
-use crate::result::{RunResult, Verdict};
+use crate::result::RunResult;
 use crate::terminal::page::{Style, WIDTH, push};
+use crate::verdict::Verdict;
 
 pub(super) fn say(out: &mut String, head: &str, text: &str) {
     let words = words_of(text);

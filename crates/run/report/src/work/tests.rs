@@ -8,11 +8,11 @@ use super::lack::LackKind;
 use super::reading::Reading;
 use super::writing::Writing;
 use super::*;
-use crate::decision::decide;
 use crate::idle::IdleExcuse;
 use crate::measure::ReaderRow;
 use crate::programs::{ProgramRow, TopicRead, TopicWritten};
-use crate::result::{SkippedRow, SloVerdict, Verdict};
+use crate::result::{SkippedRow, SloVerdict};
+use crate::verdict::Verdict;
 
 fn scenario(more: &str) -> Scenario {
     scenario::good(&format!(
@@ -66,15 +66,15 @@ fn judged(scenario: &Scenario, done: Done, change: impl FnOnce(&mut RunResult)) 
     let loads = LoadSource::Counts(&counts);
     let input = WorkInput { scenario, fault_lines: &scenario.faults, missed_faults: &[], loads, has_obstacle: false };
     result.idle = idle(&input, &result);
-    decide(&mut result, Vec::new(), None);
+    result.decide();
     result
 }
 
 fn why(more: &str, done: Done) -> String {
     let result = judged(&scenario(more), done, |_| {});
     assert_eq!(result.verdict, if result.why.is_empty() { Verdict::Pass } else { Verdict::Inconclusive });
-    assert_eq!(result.lacks_only_work, result.verdict == Verdict::Inconclusive);
-    result.why.join(" ")
+    assert_eq!(result.why.lacks_only_work(), result.verdict == Verdict::Inconclusive);
+    result.why.to_string()
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn an_allowance_excuses_only_what_it_names() {
 #[test]
 fn a_missed_objective_counts_first() {
     let result = judged(&scenario(""), Done { read: 0, ..ALL_DONE }, |it| it.slo[0].verdict = SloVerdict::Missed);
-    assert_eq!((result.verdict, result.lacks_only_work), (Verdict::Slo, false));
+    assert_eq!((result.verdict, result.why.lacks_only_work()), (Verdict::Slo, false));
 }
 
 fn fault(keys: &str) -> String {
@@ -119,7 +119,7 @@ fn a_written_fault_owes_an_effect_and_a_drawn_one_does_not() {
         let [label, what, reason, why] = ["guarded", "cut", "budget", "no quorum"].map(String::from);
         result.skipped.push(SkippedRow { label, what, at_ns: 0, reason, why });
     });
-    assert_eq!(result.why, ["the fault guarded was left out: no quorum"]);
+    assert_eq!(result.why.phrases(), ["the fault guarded was left out: no quorum"]);
 }
 
 #[test]
@@ -200,7 +200,7 @@ fn a_writer_needs_the_right_for_a_tenth_of_its_records() {
 #[test]
 fn an_objective_that_could_not_be_judged_is_named() {
     let result = judged(&scenario(""), ALL_DONE, |it| it.slo[0].verdict = SloVerdict::NoSamples);
-    assert_eq!(result.why, [format!("1 SLO could not be judged: `{}`", result.slo[0].expr)]);
+    assert_eq!(result.why.phrases(), [format!("1 SLO could not be judged: `{}`", result.slo[0].expr)]);
 }
 
 #[test]
@@ -252,7 +252,7 @@ fn an_added_client_owes_only_what_it_has_sent_and_passes_only_if_it_was_judged()
     let with = |billing: ProgramRow| {
         judged(&scenario(""), ALL_DONE, |result| result.programs = vec![writer("shop", 1, None), billing])
     };
-    assert_eq!(with(writer("billing", 0, None)).why, ["billing had no record acknowledged"]);
+    assert_eq!(with(writer("billing", 0, None)).why.to_string(), "billing had no record acknowledged");
     assert_eq!(with(writer("billing", 1, None)).verdict, Verdict::Pass);
     let unused = with(ProgramRow { name: "billing".to_owned(), ..ProgramRow::default() });
     assert_eq!(unused.verdict, Verdict::Pass);

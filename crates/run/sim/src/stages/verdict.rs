@@ -8,7 +8,7 @@ use report::conclusion::{Course, Records};
 use report::controllers::ActiveControllers;
 use report::measure::{Gauge, Logs};
 use report::objective::ProgramRecovery;
-use report::{CheckOutcome, RunResult, SloVerdict, Verdict, duration};
+use report::{CheckOutcome, RunResult, SloVerdict, VerdictReason};
 use scenario::Plan;
 
 use crate::evidence::{Evidence, WaitEvidence};
@@ -121,13 +121,5 @@ fn mark_interrupted(result: &mut RunResult) {
         row.why = Some(format!("not judged: {WHY}"));
     }
     result.idle.clear();
-    result.lacks_only_work = false;
-
-    let note = format!("interrupted after {} of simulated time", duration(result.virtual_ns));
-    if matches!(result.verdict, Verdict::Safety | Verdict::Bug) {
-        result.why.push(format!("({note})"));
-    } else {
-        result.verdict = Verdict::Inconclusive;
-        result.why = vec![note];
-    }
+    result.add_finding(VerdictReason::Interrupted { after_ns: result.virtual_ns });
 }

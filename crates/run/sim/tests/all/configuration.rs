@@ -154,7 +154,7 @@ fn properties_are_checked_with_what_a_swarm_draws() {
 fn a_load_that_a_limit_shuts_out_makes_its_run_inconclusive() {
     let result = result(&["log.message.timestamp.after.max.ms=0", "load.writers.time_spread=1h"]);
     assert_eq!(result.verdict, Verdict::Inconclusive);
-    assert!(result.why.join(" ").contains("log.message.timestamp.after.max.ms"), "{:?}", result.why);
+    assert!(result.why.to_string().contains("log.message.timestamp.after.max.ms"), "{:?}", result.why);
 }
 
 #[test]

@@ -192,7 +192,7 @@ fn every_fault_word_works_as_a_command() {
         // Some examples need what this run lacks, such as an election or a power failure.
         let has_effect = result.measured.faults.iter().all(|row| row.span.hits > 0);
         assert_eq!(result.verdict == Verdict::Pass, has_effect, "{keys}: {:?}", result.why);
-        assert_eq!(result.lacks_only_work, !has_effect, "{keys}: {:?}", result.why);
+        assert_eq!(result.why.lacks_only_work(), !has_effect, "{keys}: {:?}", result.why);
     }
 }
 

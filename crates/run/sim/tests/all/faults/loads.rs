@@ -88,7 +88,11 @@ fn a_ramp_finds_the_capacity_that_a_resource_allows_and_names_it() {
         assert!(half.offered.abs_diff(900) <= 2, "{half:?}");
 
         let (result, _) = play(&["load.writers.rate=1500/s", limit]);
-        assert!(result.verdict == Verdict::Inconclusive && result.why.concat().contains(resource), "{:?}", result.why);
+        assert!(
+            result.verdict == Verdict::Inconclusive && result.why.to_string().contains(resource),
+            "{:?}",
+            result.why
+        );
     }
 }
 

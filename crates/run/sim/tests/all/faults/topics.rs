@@ -29,7 +29,7 @@ fn a_topic_that_is_deleted_for_good_does_not_return() {
     let gone = r#"at = "storm", delete_topic = "orders", for_good = true, label = "gone""#;
     let again = r#"at = "storm + 1s", recreate_topic = "orders", within_budget = true, label = "again""#;
     let run = inconclusive(&[gone, again], 2, 1);
-    assert_eq!(run.0.why, ["the fault again was refused: the topic is deleted for good"]);
+    assert_eq!(run.0.why.to_string(), "the fault again was refused: the topic is deleted for good");
     assert_eq!([run.hits("gone"), run.hits("again")], [1, 0]);
     let after = run.0.measured.phases.iter().find(|row| row.phase == "after" && row.load == "writers").unwrap();
     assert_eq!((after.offered, after.acked), (300, 0));
@@ -111,7 +111,10 @@ fn a_reassignment_can_be_reversed() {
     assert_eq!((run.hits("back"), run.reached("isr_expanded(orders/0)")), (1, 1));
 
     let alone = inconclusive(&[back], 2, 1);
-    assert_eq!(alone.0.why, ["the fault back was refused: no partition has former replicas to which it may return"]);
+    assert_eq!(
+        alone.0.why.to_string(),
+        "the fault back was refused: no partition has former replicas to which it may return"
+    );
 }
 
 #[test]

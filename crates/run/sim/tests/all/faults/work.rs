@@ -25,7 +25,7 @@ expect.safety = "all"
     let result = play(&scenario, 1).0;
     match result.verdict {
         Verdict::Pass => String::new(),
-        Verdict::Inconclusive => result.why.join(" "),
+        Verdict::Inconclusive => result.why.to_string(),
         other => panic!("{other:?}: {:?}", result.why),
     }
 }

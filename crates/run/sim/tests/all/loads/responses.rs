@@ -60,7 +60,7 @@ fn a_quota_of_half_the_rate_throttles_its_load_as_the_brokers_have_counted() {
     let phases = r#"timeline.phases=[{ name = "steady", for = "10s" }]"#;
     let window = "cluster.config.\"quota.window.num\"=2";
     let result = played(&["load.writers.rate=100/s", "load.writers.record=1kB", quota, window, phases]);
-    assert!(result.why.concat().contains("throttled by a quota: 100/s offered"), "{:?}", result.why);
+    assert!(result.why.to_string().contains("throttled by a quota: 100/s offered"), "{:?}", result.why);
     let [throttled] = &responses(&result).throttled[..] else { panic!("only the writers have a quota") };
     assert_eq!(throttled.load, "writers");
     // At half the rate, the records of 10 s take 20 s.
