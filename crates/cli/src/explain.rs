@@ -10,7 +10,7 @@ use computer::{columns, folder};
 use explain::diagnosis::Diagnosis;
 use explain::played::for_report;
 use explain::waits;
-use report::{command_options, command_places, shell_word, words_of, wrap};
+use report::{ReadError, command_options, command_places, shell_word, words_of, wrap};
 use scenario::{Plan, Scenario};
 use server::paths::typed;
 
@@ -112,7 +112,10 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
     }
     let style = terminal.style(false);
     let (diagnosis, summary) = if file.is_dir() {
-        let diagnosis = folder::read(&file.join("failure.json")).ok().and_then(|text| serde_json::from_str(&text).ok());
+        let diagnosis = match read_diagnosis(&file.join("failure.json")) {
+            Ok(diagnosis) => diagnosis,
+            Err(error) => return Ok(terminal.refuse(&error)),
+        };
         match folder::read(&file.join("summary.txt")) {
             Ok(summary) => (diagnosis, summary),
             Err(error) => return Ok(terminal.refuse(&error)),
@@ -138,6 +141,16 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
         None => format!("{summary}next   simctl why {run}"),
     };
     terminal.print(&text).map(|()| 0)
+}
+
+/// Reads a `failure.json`. Only a run with a violation or a crash has that file.
+fn read_diagnosis(file: &Path) -> io::Result<Option<Diagnosis>> {
+    if !file.exists() {
+        return Ok(None);
+    }
+    let text = folder::read(file).map_err(io::Error::other)?;
+    let diagnosis = serde_json::from_str(text.trim_start_matches('\u{feff}'));
+    diagnosis.map(Some).map_err(|cause| io::Error::other(ReadError::Damaged { file: file.to_owned(), cause }))
 }
 
 /// The command that runs a scenario with these arguments.

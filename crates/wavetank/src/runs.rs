@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use report::measure::PhaseRow;
-use report::{Build, CheckOutcome, Crash, RunResult, Style, Verdict, VerdictReason};
+use report::{Build, CheckOutcome, Crash, CrashKind, RunResult, Style, Verdict, VerdictReason};
 use scenario::Reading;
 use server::input;
 use sim::{Extras, Options, RunError};
@@ -146,7 +146,8 @@ impl Report {
     pub(crate) fn of_test(mut self, panic: Option<Crash>, command: String) -> Self {
         if let Some(panic) = panic {
             self.result.add_finding(VerdictReason::TestPanicked { host: panic.host.clone() });
-            self.result.crashes.push(panic);
+            // The fingerprint `crash/panic` is reserved for panics in the cluster.
+            self.result.crashes.push(panic.of_kind(CrashKind::Exit));
         }
         Self { command: Some(command), ..self }
     }

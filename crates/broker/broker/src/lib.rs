@@ -37,6 +37,7 @@ mod authorizer;
 pub mod controller;
 pub mod controller_link;
 mod door;
+mod exit_cause;
 mod file_budget;
 mod guard;
 pub mod handlers;
@@ -55,6 +56,7 @@ pub mod vitals;
 
 pub use ::config::release::{self, Release};
 pub use ::config::{self, Config, ConfigError};
+pub use exit_cause::ExitCause;
 pub use start::{Broker, Identity, IdentityError, StartError, StopError};
 
 #[doc(hidden)]

@@ -53,7 +53,7 @@ pub use message::{
     BatchHeader, BeginRequest, EndRequest, EpochEnd, ErrorCode, FetchRequest, FetchResponse, FetchSnapshotRequest,
     FetchSnapshotResponse, Header, Piece, Records, Request, Response, VoteRequest, VoteResponse, VoterKey,
 };
-pub use quorum::{Quorum, View};
+pub use quorum::{FORGOTTEN_EPOCH, Quorum, View};
 pub use restart::Restored;
 pub use role::RoleName;
 pub use role::leader::{Description, ReplicaDescription};

@@ -14,6 +14,9 @@ use crate::message::{ErrorCode, Header, Piece, Request, Response, VoteResponse, 
 use crate::peers::{self, Peers};
 use crate::role::{Role, RoleName};
 
+/// Tags the message of the only [`Effect::Fatal`] that damage to the node's own files can cause.
+pub const FORGOTTEN_EPOCH: &str = "another node believes that this node leads";
+
 /// The state of one node in the quorum.
 #[derive(Debug)]
 pub struct Quorum {
@@ -286,7 +289,7 @@ impl Quorum {
             // A controller that has lost its disk is no voter, and the others may mean the one that it replaces.
             let is_replacement = self.is_controller && !self.config.is_voter();
             if (newer || self.election.leader != leader) && !is_replacement {
-                self.fatal(format!("another node believes that this node leads epoch {epoch}"), out);
+                self.fatal(format!("{FORGOTTEN_EPOCH} epoch {epoch}"), out);
             }
             return false;
         }

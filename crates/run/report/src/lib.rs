@@ -77,8 +77,8 @@ pub use programs::{
 pub use real_target::RealTarget;
 pub use responses::{BrokerRow, ErrorRow, Responses, ThrottleRow};
 pub use result::{
-    Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, RunResult, SkippedRow, SloRow,
-    SloVerdict, StoryRow, StuckRow, ViolationRow,
+    Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, CrashKind, EventCount, LossRow, ProcessCrash, ReachRow,
+    RunResult, SkippedRow, SloRow, SloVerdict, StoryRow, StuckRow, ViolationRow,
 };
 pub use scale::Scale;
 pub use step_loads::StepLoad;

@@ -7,8 +7,8 @@ use serde::{Serialize, Serializer};
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::measure::{Measured, Window};
 use crate::result::{
-    self, Build, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, SkippedRow, SloRow, StuckRow,
-    ViolationRow, first_violation,
+    self, Build, CheckRow, CoreRow, Cost, Crash, CrashKind, EventCount, LossRow, ProcessCrash, ReachRow, SkippedRow,
+    SloRow, StuckRow, ViolationRow, first_violation,
 };
 use crate::terminal::{self, Style};
 use crate::usage::{self, ResourceRow, WorkRow};
@@ -116,6 +116,10 @@ impl RunResult {
         if result.why != source.why.phrases() {
             source.why.0 = result.why.into_iter().map(VerdictReason::Verbatim).collect();
         }
+        let with_kind = |row: Crash| {
+            let known = source.crashes.iter().find(|crash| crash.row() == row);
+            row.of_kind(known.map_or(CrashKind::Exit, |crash| crash.kind))
+        };
 
         result::RunResult {
             schema_version: result.schema_version,
@@ -142,7 +146,7 @@ impl RunResult {
             slo: result.slo,
             reached: result.reached,
             bound: result.bound,
-            crashes: result.crashes,
+            crashes: result.crashes.into_iter().map(with_kind).collect(),
             stops: result.stops,
             skipped: result.skipped,
             core: result.core,
@@ -203,7 +207,7 @@ impl From<result::RunResult> for RunResult {
             slo: result.slo,
             reached: result.reached,
             bound: result.bound,
-            crashes: result.crashes,
+            crashes: result.crashes.iter().map(ProcessCrash::row).collect(),
             stops: result.stops,
             skipped: result.skipped,
             core: result.core,

@@ -165,6 +165,40 @@ pub struct Crash {
     pub message: String,
 }
 
+impl Crash {
+    #[doc(hidden)]
+    pub fn of_kind(self, kind: CrashKind) -> ProcessCrash {
+        ProcessCrash { kind, at_ns: self.at_ns, host: self.host, message: self.message }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum CrashKind {
+    /// The message has the form `LABEL: TASK: TEXT at FILE:LINE`.
+    Panic,
+    /// The process exited, and no fault explains why.
+    Exit,
+    /// The cluster did not form.
+    NoCluster,
+}
+
+/// A [`Crash`] with its kind, for which the released type has no field.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct ProcessCrash {
+    pub kind: CrashKind,
+    pub at_ns: u64,
+    pub host: String,
+    pub message: String,
+}
+
+impl ProcessCrash {
+    pub(crate) fn row(&self) -> Crash {
+        Crash { at_ns: self.at_ns, host: self.host.clone(), message: self.message.clone() }
+    }
+}
+
 /// How the core recovered while all other hosts were frozen.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CoreRow {
@@ -318,7 +352,7 @@ pub struct RunResult {
     /// By the slug of a broken check: what had happened to the subject of its wrong step.
     pub marks: SortedMap<String, Mark>,
     /// Processes that panicked or gave up.
-    pub crashes: Vec<Crash>,
+    pub crashes: Vec<ProcessCrash>,
     /// Processes that stopped because a fault of their disk required it, or that had to give up their registration.
     pub stops: Vec<Crash>,
     /// Faults of a random plan that were left out.

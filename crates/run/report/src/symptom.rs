@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::fingerprint::{Fingerprint, Mark};
 use crate::marks::mark;
-use crate::result::{CheckOutcome, Crash, RunResult, SloVerdict, ViolationRow};
+use crate::result::{CheckOutcome, CrashKind, ProcessCrash, RunResult, SloVerdict, ViolationRow};
 use crate::rules;
 use crate::verdict::Verdict;
 
@@ -32,8 +32,6 @@ const OF_RESPONSES: &[&str] = &[
     "api-conduct",
 ];
 
-/// How the message of a panic begins. The name of its task follows.
-const PANICKED: &str = "panicked: ";
 /// The most characters of a message in a fingerprint.
 const DETAIL_MAX: usize = 100;
 
@@ -68,20 +66,21 @@ impl Symptom {
         Self { check: slug.to_owned(), site, claim, at_ns, fingerprint }
     }
 
-    fn of_crash(crash: &Crash) -> Self {
+    fn of_crash(crash: &ProcessCrash) -> Self {
         // The world appends the place to the message of a panic.
         let placed = crash.message.rsplit_once(" at ").filter(|(_, place)| place.contains(".rs:"));
-        let unplaced = if crash.host == "cluster" { "the cluster's start" } else { "a process that gave up" };
+        let unplaced =
+            if crash.kind == CrashKind::NoCluster { "the cluster's start" } else { "a process that gave up" };
         let (claim, site) = placed.unwrap_or((&crash.message, unplaced));
         let claim = claim.lines().next().unwrap_or_default().to_owned();
-        let fingerprint = Some(match claim.strip_prefix(PANICKED) {
-            Some(of_task) => {
-                let text = lasting(of_task.split_once(": ").map_or(of_task, |(_, text)| text));
+        let fingerprint = Some(match crash.kind {
+            CrashKind::Panic => {
+                let text = lasting(claim.splitn(3, ": ").last().unwrap_or_default());
                 let detail = if placed.is_some() { format!("{}: {text}", file_of(site)) } else { text };
                 Fingerprint::with_detail(rules::PANIC, &detail)
             }
-            None if crash.host == "cluster" => Fingerprint::with_detail(rules::NO_CLUSTER, &lasting(&claim)),
-            None => Fingerprint::with_detail(rules::EXIT, &lasting(&claim)),
+            CrashKind::NoCluster => Fingerprint::with_detail(rules::NO_CLUSTER, &lasting(&claim)),
+            CrashKind::Exit => Fingerprint::with_detail(rules::EXIT, &lasting(&claim)),
         });
         Self { check: CRASH.to_owned(), site: site.to_owned(), claim, at_ns: Some(crash.at_ns), fingerprint }
     }
@@ -91,7 +90,7 @@ impl Symptom {
 pub fn symptoms(result: &RunResult) -> Vec<Symptom> {
     let mut list: Vec<Symptom> = result.crashes.first().map(Symptom::of_crash).into_iter().collect();
     // An earlier exit must not hide a panic.
-    let panic = result.crashes.iter().position(|crash| crash.message.starts_with(PANICKED));
+    let panic = result.crashes.iter().position(|crash| crash.kind == CrashKind::Panic);
     if let Some(later @ 1..) = panic {
         list.push(Symptom::of_crash(&result.crashes[later]));
     }
@@ -180,23 +179,26 @@ fn lasting(message: &str) -> String {
 mod tests {
     use super::*;
 
-    fn of_crash(host: &str, message: &str) -> String {
-        let crash = Crash { at_ns: 0, host: host.to_owned(), message: message.to_owned() };
+    fn of_crash(kind: CrashKind, message: &str) -> String {
+        let crash = ProcessCrash { kind, at_ns: 0, host: String::new(), message: message.to_owned() };
         Symptom::of_crash(&crash).fingerprint.unwrap().to_string()
     }
 
     #[test]
     fn the_fingerprint_of_a_crash_has_no_line_and_no_value() {
         assert_eq!(
-            of_crash("b1", "panicked: shard: the end 17 of orders/3 is behind [a, b]\n left: 1 at crates/log.rs:40"),
+            of_crash(
+                CrashKind::Panic,
+                "panicked: shard: the end 17 of orders/3 is behind [a, b]\n left: 1 at crates/log.rs:40"
+            ),
             "crash/panic: crates/log.rs: the end N of N is behind"
         );
         assert_eq!(
-            of_crash("b2", "panicked: raft: assertion failed: a[0] < 2 at /home/me/bytes-1.1/src/buf.rs:9"),
+            of_crash(CrashKind::Panic, "panicked: raft: assertion failed: a[0] < 2 at /home/me/bytes-1.1/src/buf.rs:9"),
             "crash/panic: bytes-1.1/src/buf.rs: assertion failed: a[0] < 2"
         );
-        assert_eq!(of_crash("b1", "gave up: node 7 is fenced"), "crash/exit: gave up: node N is fenced");
-        assert_eq!(of_crash("cluster", "b1 is not ready"), "crash/no-cluster: N is not ready");
+        assert_eq!(of_crash(CrashKind::Exit, "gave up: node 7 is fenced"), "crash/exit: gave up: node N is fenced");
+        assert_eq!(of_crash(CrashKind::NoCluster, "b1 is not ready"), "crash/no-cluster: N is not ready");
     }
 
     #[test]

@@ -38,6 +38,7 @@ use super::channel::ControllerChannel;
 use super::missing_features;
 use super::producer_ids::ProducerIds;
 use super::status::{BrokerState, BrokerStatus, Shared};
+use crate::exit_cause::ExitCause::RegistrationTimedOut;
 use crate::file_budget::FileBudget;
 use crate::image::ImageCell;
 use crate::quorum;
@@ -246,7 +247,7 @@ impl Life {
             };
             tracing::info!(%problem, "not registered yet");
             if self.env.mono() >= give_up {
-                let why = format!("failed to register within {:?}: {problem}", self.registration_timeout);
+                let why = format!("{RegistrationTimedOut} {:?}: {problem}", self.registration_timeout);
                 tracing::error!(%why, "the broker gives up");
                 (self.on_fatal)(why);
                 return false;

@@ -3,19 +3,20 @@
 use runtime::Address;
 
 use super::identity::IdentityError;
+use crate::exit_cause::ExitCause::{LogDirectory, Metadata};
 use crate::quorum;
 
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The log directory cannot be read.
-    #[error("the log directory cannot be opened: {0}")]
+    #[error("{LogDirectory} cannot be opened: {0}")]
     LogDir(#[from] storage::OpenError),
     /// The log directory belongs to another node or cluster.
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// The metadata log cannot be read.
-    #[error("the metadata log cannot be opened: {0}")]
+    #[error("{Metadata} log cannot be opened: {0}")]
     Quorum(#[from] quorum::OpenError),
     /// A listener cannot be opened.
     #[error("cannot listen at {address}: {error}")]

@@ -6,6 +6,7 @@ use runtime::Env;
 use storage::{LogDir, OpenError};
 
 use super::identity::IdentityError;
+use crate::exit_cause::ExitCause::Metadata;
 use crate::quorum::METADATA_TOPIC;
 
 /// Returns the cluster id that the configuration or one of several directories has.
@@ -25,7 +26,7 @@ pub async fn check(env: &Env, config: &Config) -> Result<Option<Str>, OpenError>
         if has_metadata_log && !is_home {
             // A second metadata log would begin empty, and its node would forget its votes.
             let why = format!(
-                "the metadata log is expected in {}\n  set `metadata.log.dir={name}`, or move the log there",
+                "{Metadata} log is expected in {}\n  set `metadata.log.dir={name}`, or move the log there",
                 layout.for_metadata
             );
             return Err(OpenError::Malformed { path: format!("{name}/{metadata_log}"), why });

@@ -7,6 +7,7 @@ use metadata::feature::downgrade_command;
 use protocol::NodeId;
 use runtime::Post;
 
+use crate::exit_cause::ExitCause::Superseded;
 use crate::shard::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::{controller_link, image};
 
@@ -27,7 +28,7 @@ pub fn unless_superseded(
             hand_on(changed);
         } else if !std::mem::replace(&mut superseded, true) {
             instrument::sometimes!("broker_superseded");
-            fatal.post(format!("another process has registered under node.id {node}"));
+            fatal.post(format!("{Superseded} under node.id {node}"));
         }
     })
 }

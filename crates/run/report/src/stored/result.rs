@@ -9,7 +9,9 @@ use crate::fingerprint::Fingerprint;
 use crate::measure::Window;
 use crate::real_target::RealTarget;
 use crate::responses::Responses;
-use crate::result::{Build, CheckRow, CoreRow, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, StuckRow};
+use crate::result::{
+    Build, CheckRow, CoreRow, Crash, LossRow, ProcessCrash, ReachRow, RunResult, SkippedRow, SloRow, StuckRow,
+};
 use crate::stored::measured::StoredMeasured;
 use crate::stored::usage::StoredUsage;
 use crate::symptom;
@@ -109,7 +111,7 @@ impl From<&RunResult> for StoredResult {
             slo: result.slo.clone(),
             reached: result.reached.clone(),
             bound: result.bound.clone(),
-            crashes: result.crashes.clone(),
+            crashes: result.crashes.iter().map(ProcessCrash::row).collect(),
             stops: result.stops.clone(),
             skipped: result.skipped.clone(),
             core: result.core.clone(),

@@ -9,7 +9,7 @@ use load::start::Loads;
 use protocol::run_time::{SECOND, Time};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use report::measure::Window;
-use report::{Crash, EventCount};
+use report::{Crash, CrashKind, EventCount};
 use runtime::lock;
 use scenario::{setup, timers};
 
@@ -108,7 +108,7 @@ impl Stage<'_> {
             }
             Err(error) => {
                 let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message: error.to_string() };
-                lock(&self.watch).processes.crashes.push(crash);
+                lock(&self.watch).processes.crashes.push(crash.of_kind(CrashKind::NoCluster));
             }
         }
         if let Some(queue) = self.driver.queue.take() {

@@ -8,17 +8,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::event::Stamped;
+use broker::ExitCause;
 use collections::{SortedMap, SortedSet};
 use history::hosts::{host_of, node_id, partition_of_file};
 use history::topics::name_of;
 use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
 use protocol::{NodeId, TopicPartition};
-use report::Crash;
+use report::{Crash, CrashKind, ProcessCrash};
 use runtime::Observation;
 use runtime::observation::ProcessEnd;
 
-use super::registrations::{Registrations, SUPERSEDED, TIMED_OUT};
+use super::registrations::Registrations;
 
 /// How often a host is started again after exits that fail the run.
 const STARTS_AFTER_CRASHES: usize = 3;
@@ -43,7 +44,7 @@ struct ProcessLife {
 #[derive(Default)]
 pub struct Processes {
     /// Processes that ended by themselves.
-    pub crashes: Vec<Crash>,
+    pub crashes: Vec<ProcessCrash>,
     /// Processes that stopped because their disk failed or they could not be registered, as they should.
     pub stops: Vec<Crash>,
     /// Nodes that are down because their disk failed, and have not been started again.
@@ -126,7 +127,8 @@ impl Processes {
             }
             Observation::BrokerRunning { .. } => self.life(event).lacks_log = false,
             Observation::ProcessEnded { how: ProcessEnd::Panicked, why } => {
-                self.crashes.push(Crash { at_ns, host: event.host.to_string(), message: format!("panicked: {why}") });
+                let crash = Crash { at_ns, host: event.host.to_string(), message: format!("panicked: {why}") };
+                self.crashes.push(crash.of_kind(CrashKind::Panic));
             }
             Observation::ProcessStarted => {
                 *self.life(event) = ProcessLife { is_after_healing: self.is_healed, ..ProcessLife::default() };
@@ -172,7 +174,7 @@ impl Processes {
             starts_again = self.is_healed && !self.life(event).is_after_healing;
         } else {
             starts_again = self.crashes.iter().filter(|it| it.host == crash.host).count() < STARTS_AFTER_CRASHES;
-            self.crashes.push(crash);
+            self.crashes.push(crash.of_kind(CrashKind::Exit));
         }
         if starts_again && is_original(event) {
             self.to_start.insert(event.node);
@@ -185,27 +187,29 @@ impl Processes {
         if life.lacks_log || self.misconfigured.contains(&event.node) && !life.started {
             return true;
         }
-        if why.to_lowercase().contains("no space left") {
-            // Only at a start may space be missing, unless the conduct is Kafka's.
+        if ExitCause::DiskFull.is_in(why) {
+            // A full disk may stop a broker only during startup, except in Kafka compatibility mode.
             return life.full && (self.ends_when_full || !life.started);
         }
-        if why.contains("(os error 5)") {
+        if ExitCause::IoError.is_in(why) {
             return life.failing;
         }
         let mut logs = self.damaged.get(&event.node).into_iter().flatten();
         !is_of_registration(why)
             && logs.any(|log| match log {
-                None => why.contains("the log directory"),
-                Some(log) if log.topic == METADATA_TOPIC => OF_METADATA.iter().any(|words| why.contains(words)),
+                None => ExitCause::LogDirectory.is_in(why),
+                Some(log) if log.topic == METADATA_TOPIC => is_of_metadata(why),
                 Some(log) => names(why, log),
             })
     }
 }
 
-/// How a process names its metadata log, or an epoch of its own that it has forgotten. Other contradictions in the
-/// quorum, such as two leaders, are not explained by the disk of the node that sees them.
-const OF_METADATA: [&str; 4] =
-    ["the metadata", "committed metadata", METADATA_TOPIC, "another node believes that this node leads"];
+/// Whether damage to the node's metadata files can cause this exit. Other contradictions in the quorum, such as two
+/// leaders, are not explained by the disk of the node that sees them.
+fn is_of_metadata(why: &str) -> bool {
+    let causes = [ExitCause::Metadata, ExitCause::CommittedMetadata, ExitCause::ForgottenEpoch];
+    causes.iter().any(|cause| cause.is_in(why)) || why.contains(METADATA_TOPIC)
+}
 
 /// Whether the event is of the host that has its node's name, and not of a twin.
 fn is_original(event: &Stamped) -> bool {
@@ -213,7 +217,7 @@ fn is_original(event: &Stamped) -> bool {
 }
 
 fn is_of_registration(why: &str) -> bool {
-    why.starts_with(TIMED_OUT) || why.starts_with(SUPERSEDED)
+    ExitCause::RegistrationTimedOut.is_in(why) || ExitCause::Superseded.is_in(why)
 }
 
 /// Whether a message of a process names this log or its directory.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use audit::event::{Stamped, StampedFact};
+use broker::ExitCause;
 use collections::SortedMap;
 use history::hosts::node_id;
 use protocol::run_time::Time;
@@ -11,10 +12,6 @@ use protocol::{ApiKey, NodeId};
 use runtime::observation::QuorumRole;
 use runtime::{Fact, Observation};
 use scenario::{Scenario, timers};
-
-/// How the reasons begin for which a broker gives up its registration.
-pub const TIMED_OUT: &str = "failed to register within";
-pub const SUPERSEDED: &str = "another process has registered";
 
 /// What has happened since a broker's process started.
 #[derive(Default)]
@@ -71,10 +68,10 @@ impl Registrations {
     /// fault ended.
     pub fn cause(&self, broker: NodeId, now: Time, why: &str, calm: Duration) -> Option<&'static str> {
         let life = self.lives.get(&broker)?;
-        if why.starts_with(SUPERSEDED) {
+        if ExitCause::Superseded.is_in(why) {
             return life.has_rival.then_some("a registration of its former process arrived late");
         }
-        if !why.starts_with(TIMED_OUT) || now < life.started_at + self.timeout {
+        if !ExitCause::RegistrationTimedOut.is_in(why) || now < life.started_at + self.timeout {
             return None;
         }
         // A new controller gives the former process a whole session.

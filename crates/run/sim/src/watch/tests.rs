@@ -4,13 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::event::{Stamped, StampedFact};
+use broker::ExitCause;
 use protocol::run_time::{MILLISECOND as MS, Time};
 use protocol::{ApiKey, BrokerEpoch, Chunks, LeaderEpoch, NodeId, Offset};
 use runtime::observation::QuorumRole;
 use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
 use super::processes::Processes;
-use super::registrations::{SUPERSEDED, TIMED_OUT};
+
+const SUPERSEDED: &str = ExitCause::Superseded.tag();
+const TIMED_OUT: &str = ExitCause::RegistrationTimedOut.tag();
 
 fn event(ms: u64, node: i32, what: Observation) -> Stamped {
     Stamped { id: 0, at_ns: ms * MS, host: format!("b{node}").into(), node: NodeId(node), cause: 0, what }
@@ -31,14 +34,14 @@ fn a_fault_of_the_disk_explains_only_an_exit_that_names_it() {
         ("bit_rot", "a-1/0.log", true, "log of a/1: bad", true),
         ("bit_rot", "a-1/0.log", true, "a-1/partition.metadata: bad", true),
         ("bit_rot", "a-1/0.log", true, "log of a/10: bad", false),
-        ("bit_rot", "a-1/0.log", true, "committed metadata is corrupt", false),
-        ("bit_rot", "__cluster_metadata-0/0.log", true, "committed metadata is corrupt", true),
-        ("bit_rot", "meta.properties", true, "the log directory belongs to node 3", true),
+        ("bit_rot", "a-1/0.log", true, ExitCause::CommittedMetadata.tag(), false),
+        ("bit_rot", "__cluster_metadata-0/0.log", true, ExitCause::CommittedMetadata.tag(), true),
+        ("bit_rot", "meta.properties", true, ExitCause::LogDirectory.tag(), true),
         ("bit_rot", "__cluster_metadata-0/0.log", true, "epoch 3 has two leaders", false),
         ("bit_rot", "__cluster_metadata-0/0.log", true, "a-1/partition.metadata: bad", false),
-        ("bit_rot", "__cluster_metadata-0/quorum-state", true, "another node believes that this node leads", true),
+        ("bit_rot", "__cluster_metadata-0/quorum-state", true, ExitCause::ForgottenEpoch.tag(), true),
         ("bit_rot", "replication-offset-checkpoint", true, "epoch 3 has two leaders", false),
-        ("bit_rot", "replication-offset-checkpoint", true, "committed metadata is corrupt", false),
+        ("bit_rot", "replication-offset-checkpoint", true, ExitCause::CommittedMetadata.tag(), false),
         ("bit_rot", "meta.properties", true, TIMED_OUT, false),
         ("bit_rot", "meta.properties", true, SUPERSEDED, false),
     ] {

@@ -1,6 +1,6 @@
 //! The evidence of a crash: its message, what the process was working on, and the backtrace of a panic.
 
-use report::{Crash, StoryRow, ViolationRow};
+use report::{CrashKind, ProcessCrash, StoryRow, ViolationRow};
 use transcript::{Content, Moment, Sent};
 
 use super::run_index::RunIndex;
@@ -12,9 +12,13 @@ const NO_SYMBOLS: &str =
     "this program has no symbols; `cargo simctl replay` or a build with `--profile dist` shows the backtrace";
 
 /// A crash that came before any broken promise.
-pub fn failure(crash: &Crash, symptom: &Symptom) -> ViolationRow {
-    let Crash { at_ns, host, message } = crash.clone();
-    let text = ["panicked", "gave up"].into_iter().find(|how| message.starts_with(how)).unwrap_or("did not form");
+pub fn failure(crash: &ProcessCrash, symptom: &Symptom) -> ViolationRow {
+    let ProcessCrash { kind, at_ns, host, message, .. } = crash.clone();
+    let text = match kind {
+        CrashKind::Panic => "panicked",
+        CrashKind::NoCluster => "did not form",
+        _ => "gave up",
+    };
     ViolationRow {
         claim: format!("{host} {text}"),
         evidence: vec![("message".to_owned(), message.split_whitespace().collect::<Vec<_>>().join(" "))],
@@ -41,7 +45,7 @@ pub struct CrashContext<'a> {
 }
 
 impl<'a> CrashContext<'a> {
-    pub fn of(run: &RunIndex<'a>, crash: &Crash) -> Self {
+    pub fn of(run: &RunIndex<'a>, crash: &ProcessCrash) -> Self {
         let panic = run.transcript.panics.iter().find(|it| it.at.at_ns == crash.at_ns && *it.host == crash.host);
         let is_just_read =
             |it: &Sent<'_>| it.to == crash.host && it.message.read.is_some_and(|at| at.at_ns == crash.at_ns);

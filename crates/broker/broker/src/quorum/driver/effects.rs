@@ -6,6 +6,7 @@ use runtime::{EffectPoint, Observation, effect, lock};
 use storage::{LogEvent, Reading};
 
 use super::state::{Appending, Driver};
+use crate::exit_cause::ExitCause::Metadata;
 use crate::quorum::election::state_of;
 use crate::quorum::handle::Ended;
 use crate::quorum::host::HostEvent;
@@ -113,7 +114,7 @@ impl Driver {
             match self.log.read(offset, end, max_bytes.into(), true) {
                 Ok(Reading::Ready(data)) => respond(reply, response, data.records),
                 Ok(Reading::Pending(ticket)) => drop(self.reading.insert(ticket, (reply, response))),
-                Err(error) => self.fail(format!("the metadata log cannot be read: {error}")),
+                Err(error) => self.fail(format!("{Metadata} log cannot be read: {error}")),
             }
         } else if matches!(response, Response::FetchSnapshot(_)) {
             self.reply_piece(reply, response);

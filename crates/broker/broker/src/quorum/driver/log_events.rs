@@ -8,6 +8,7 @@ use storage::{LogError, LogEvent, Reading, Ticket};
 
 use super::room::{RETRY, RoomIsComing};
 use super::state::Driver;
+use crate::exit_cause::ExitCause::{CommittedMetadata, Metadata};
 use crate::quorum::committed::CommittedBatch;
 use crate::quorum::message::{Message, respond};
 use crate::quorum::records;
@@ -64,7 +65,7 @@ impl Driver {
                 }
             }
             LogEvent::Failed { ticket, error } => self.log_failed(ticket, &error),
-            LogEvent::Broken { error } => self.fail(format!("the metadata log is broken: {error}")),
+            LogEvent::Broken { error } => self.fail(format!("{Metadata} log is broken: {error}")),
             // The metadata log is not compacted: snapshots replace its beginning.
             LogEvent::EpochStored { .. } | LogEvent::Closed { .. } | LogEvent::Replaced { .. } => {}
         }
@@ -74,10 +75,10 @@ impl Driver {
         if self.reading.remove(&ticket).is_some() {
             // The connection of the other node is closed, and it repeats its request. With damage that would never end.
             if matches!(error, LogError::Disk(error) if error.is_damage()) {
-                self.fail(format!("the metadata log is damaged: {error}"));
+                self.fail(format!("{Metadata} log is damaged: {error}"));
             }
         } else if self.feeding == Some(ticket) {
-            self.fail(format!("committed metadata cannot be read: {error}"));
+            self.fail(format!("{CommittedMetadata} cannot be read: {error}"));
         } else if let Some(generation) = self.writing.remove(&ticket) {
             if let LogError::Disk(error) = error
                 && error.is_full()
@@ -85,7 +86,7 @@ impl Driver {
                 self.expects_room = error.source.get_ref().is_some_and(|source| source.is::<RoomIsComing>());
                 return self.starve(ticket, generation);
             }
-            self.fail(format!("the metadata log failed: {error}"));
+            self.fail(format!("{Metadata} log failed: {error}"));
         }
     }
 
@@ -131,7 +132,7 @@ impl Driver {
         match self.log.read(from, to, Scale::PieceBytes.limit(FEED_BYTES), true) {
             Ok(Reading::Ready(data)) => self.hand_on(data.records),
             Ok(Reading::Pending(ticket)) => self.feeding = Some(ticket),
-            Err(error) => self.fail(format!("committed metadata cannot be read: {error}")),
+            Err(error) => self.fail(format!("{CommittedMetadata} cannot be read: {error}")),
         }
         true
     }
@@ -141,14 +142,14 @@ impl Driver {
         match records::decode(chunks, self.feed.next()) {
             // No CRC covers the base offset, so a damaged disk may have changed it alone.
             Ok(batches) if !is_whole(&batches, self.feed.next()) => {
-                self.fail("committed metadata is not in the log where it should be".to_owned());
+                self.fail(format!("{CommittedMetadata} is not in the log where it should be"));
             }
             Ok(batches) if !batches.is_empty() => {
                 self.feed.hand_on(batches);
                 self.events.push_back(Event::Replayed { end: self.feed.replayed(), bytes });
             }
-            Ok(_) => self.fail("committed metadata is missing from the log".to_owned()),
-            Err(error) => self.fail(format!("committed metadata is corrupt: {error}")),
+            Ok(_) => self.fail(format!("{CommittedMetadata} is missing from the log")),
+            Err(error) => self.fail(format!("{CommittedMetadata} is corrupt: {error}")),
         }
     }
 }

@@ -14,6 +14,7 @@ use raft::{Event, RoleName};
 use storage::{AppendError, Assigned, QuorumState, Ticket};
 
 use super::state::{Appending, Driver, Unwritten};
+use crate::exit_cause::ExitCause::{DiskFull, Metadata};
 use crate::quorum::handle::Ended;
 use crate::quorum::message::Message;
 
@@ -31,7 +32,7 @@ const RETRY_SOON: Duration = Duration::from_millis(20);
 
 /// The error of an append for which the disk is making room. It is no reason for a leader to resign.
 #[derive(Debug, thiserror::Error)]
-#[error("no space left on the disk; some of the node's reserve is being freed")]
+#[error("{DiskFull} on the disk; some of the node's reserve is being freed")]
 pub struct RoomIsComing;
 
 impl Driver {
@@ -77,7 +78,7 @@ impl Driver {
                 Some(assigned.ticket.expect("an append of the quorum has batches"))
             }
             Err(error) => {
-                self.fail(format!("the metadata log takes no batch: {error}"));
+                self.fail(format!("{Metadata} log takes no batch: {error}"));
                 None
             }
         }

@@ -13,6 +13,7 @@ use storage::{DiskError, LogEvent, remove_files};
 use tokio::sync::oneshot;
 
 use super::state::Driver;
+use crate::exit_cause::ExitCause::Metadata;
 use crate::quorum::message::{Message, Replied, respond};
 use crate::quorum::snapshots::{Stored, store};
 use crate::quorum::writer::StateWriter;
@@ -36,7 +37,7 @@ impl Driver {
                 self.events.push_back(Event::SnapshotWritten { snapshot });
                 self.look();
             }
-            Err(error) => self.fail(format!("a snapshot of the metadata cannot be written: {error}")),
+            Err(error) => self.fail(format!("a snapshot of {Metadata} cannot be written: {error}")),
         }
     }
 
