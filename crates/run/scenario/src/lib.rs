@@ -58,6 +58,7 @@ pub use chaos::Plan;
 pub use config::Conduct;
 pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code};
 pub use effective::Effective;
+pub use fault::origin::FaultOrigin;
 pub use fault::{
     Action, At, Awaited, BrokerConfig, ClientAction, ClockAction, Content, Details, DirectoryFault, DiskAction,
     ELR_FEATURE, FaultLine, ForcedError, Heal, Implementation, MessageTerm, Mistake, NetworkAction, ProcessAction,

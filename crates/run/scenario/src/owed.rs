@@ -1,6 +1,5 @@
 //! What loads, programs and faults owe to a run that passes, and how `allow` releases one of them from that.
 
-use crate::fault::FaultLine;
 use crate::model::{Allow, Scenario};
 
 /// A value of `what` in `allow` that names one part of a scenario.
@@ -42,25 +41,6 @@ impl Scenario {
         let allow = self.expect.allow.iter().find(|allow| Owed::read(&allow.what) == Some(owed))?;
         Some(&allow.why)
     }
-
-    /// Whether a seed drew this fault. The plans of all builds show that by `within_budget` and the label:
-    /// `chaos-07-kill` from a seed, `copy-4711-kill` from a mutation, and in a shrunk plan also `kill-3`.
-    pub fn has_drawn(&self, fault: &FaultLine) -> bool {
-        let is_number = |text: &str| text.parse::<u32>().is_ok();
-        let parts: Vec<&str> = fault.label.split('-').collect();
-        let is_made = match parts[..] {
-            ["chaos" | "copy", number, _, ..] => is_number(number),
-            // Shrinking may have made the fault a plainer one since it gave the label.
-            [word, number] => self.is_shrunk() && is_number(number) && crate::fault::is_here(word),
-            _ => false,
-        };
-        fault.within_budget && is_made
-    }
-
-    /// Shrinking gives a plan both marks. One is enough, since a plan that is kept often gets a better name or text.
-    fn is_shrunk(&self) -> bool {
-        self.name.ends_with("-shrunk") || self.about.starts_with("Shrunk from seed ")
-    }
 }
 
 #[cfg(test)]
@@ -78,31 +58,29 @@ timeline.faults = [{ at = "work", kill = "b1", restart_after = "1s", label = "fi
 "#;
 
     #[test]
-    fn a_drawn_fault_has_the_budget_and_a_label_that_was_made() {
-        let mut scenario = crate::good(&format!("{SCENARIO}expect = {{}}"));
-        let mut fault = scenario.faults.remove(0);
-        for (label, is_made) in [
-            ("chaos-07-kill", true),
-            ("copy-4711-kill", true),
-            ("chaos-monkey", false),
-            ("power_off-3", false),
-            ("kill", false),
+    fn the_origin_of_a_fault_is_kept_and_never_depends_on_about() {
+        let comments = "# Made by: simctl shrink storm.toml --seed 7\n# Fails in: simctl run a.toml --seed 7\n";
+        for (head, name, keys, is_generated) in [
+            ("", "owed", "'chaos-07-kill'", true),
+            ("", "owed", "'copy-4711-kill'", true),
+            ("", "owed", "'chaos-monkey'", false),
+            ("", "owed", "'power_off-3'", false),
+            ("", "owed", "'any', generated = true", true),
+            ("", "isr-shrunk", "'power_off-3'", false),
+            // As earlier releases wrote a shrunk scenario.
+            ("", "storm-7-shrunk", "'power_off-3'", true),
+            (comments, "renamed", "'power_off-3'", true),
+            (comments, "storm-7-shrunk", "'kill-leader'", false),
+            (comments, "storm-7-shrunk", "'rack-2'", false),
         ] {
-            fault.label = label.to_owned();
-            fault.within_budget = true;
-            assert_eq!(scenario.has_drawn(&fault), is_made, "{label}");
-            fault.within_budget = false;
-            assert!(!scenario.has_drawn(&fault), "{label}");
-        }
+            for about in ["A test.", "Shrunk from seed 7 of storm: a record is lost."] {
+                let text = format!("{head}{SCENARIO}expect = {{}}").replace("owed", name).replace("A test.", about);
+                assert!(!crate::good(&text.replace("\"first\"", keys)).faults[0].is_generated());
 
-        let mut named = scenario.clone();
-        named.name = "storm-7-shrunk".to_owned();
-        scenario.about = "Shrunk from seed 7 of storm: a record is lost.".to_owned();
-        fault.within_budget = true;
-        for (label, is_made) in [("power_off-3", true), ("kill-leader", false), ("rack-2", false)] {
-            fault.label = label.to_owned();
-            assert_eq!(scenario.has_drawn(&fault), is_made, "{label}");
-            assert_eq!(named.has_drawn(&fault), is_made, "{label}");
+                let scenario = crate::good(&text.replace("\"first\"", &format!("{keys}, within_budget = true")));
+                assert_eq!(scenario.faults[0].is_generated(), is_generated, "{name}: {keys}");
+                assert_eq!(crate::good(&scenario.resolved()).faults[0].is_generated(), is_generated, "{name}: {keys}");
+            }
         }
     }
 

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use config::Conduct;
 
+use crate::fault::origin::FaultOrigin;
 use crate::fault::{Action, At, FaultLine, Heal, Target, Trigger};
 use crate::formula::{show_distribution, show_factor, show_phase_rate, show_price, show_steps};
 use crate::load_options;
@@ -425,6 +426,9 @@ fn fault_line(fault: &FaultLine) -> String {
     }
     fields.extend(fault.lasts.map(|lasts| format!("for = \"{}\"", show_duration(lasts))));
     fields.extend(fault.restart_after.map(|after| format!("restart_after = \"{}\"", show_duration(after))));
+    if fault.origin == FaultOrigin::DeclaredGenerated {
+        fields.push("generated = true".to_owned());
+    }
     if fault.within_budget {
         fields.push("within_budget = true".to_owned());
     }

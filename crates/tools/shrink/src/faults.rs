@@ -1,7 +1,7 @@
 //! Plans with fewer, shorter and plainer faults.
 
 use protocol::run_time::{MILLISECOND, SECOND};
-use scenario::{Action, At, Details, Scenario};
+use scenario::{Action, At, Details, FaultOrigin, Scenario};
 
 use crate::case::{Case, due, lengths_of};
 use crate::text::renamed;
@@ -91,6 +91,7 @@ pub(crate) fn plainer(case: &Case) -> Vec<Scenario> {
     for (index, fault) in labelled.faults.iter_mut().enumerate() {
         if fault.label.starts_with("chaos-") || fault.label.starts_with("copy-") {
             fault.label = format!("{}-{}", fault.action.word(), index + 1);
+            fault.origin = FaultOrigin::DeclaredGenerated;
         }
     }
     let unlimited = case.with(|plan| plan.max_concurrent = None);

@@ -18,7 +18,7 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
         missed.entry(fault.label.as_str()).or_insert(&fault.why);
     }
     let mut rows = Vec::new();
-    for line in input.fault_lines.iter().filter(|line| !input.scenario.has_drawn(line)) {
+    for line in input.fault_lines.iter().filter(|line| !line.is_generated()) {
         let label = line.label.as_str();
         let why = match (missed.get(label), hits.get(label)) {
             (Some(why), _) => Some((*why).clone()),
@@ -36,14 +36,14 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
 /// Whether a fault that a seed drew had an effect.
 pub(super) fn has_drawn_effect(input: &WorkInput<'_>, result: &RunResult) -> bool {
     let hits = hits_by_label(result);
-    let mut drawn = input.fault_lines.iter().filter(|line| input.scenario.has_drawn(line));
+    let mut drawn = input.fault_lines.iter().filter(|line| line.is_generated());
     drawn.any(|line| hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
 }
 
 /// Whether a fault that a seed drew has changed the limit, the right or the clock by which a leader gives this error.
 pub(super) fn has_drawn_limit(input: &WorkInput<'_>, result: &RunResult, error: ErrorCode) -> bool {
     let hits = hits_by_label(result);
-    let mut drawn = input.fault_lines.iter().filter(|line| input.scenario.has_drawn(line));
+    let mut drawn = input.fault_lines.iter().filter(|line| line.is_generated());
     drawn.any(|line| may_cause(&line.action, error) && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
 }
 
@@ -78,7 +78,7 @@ pub(super) fn may_have_denied(input: &WorkInput<'_>, result: &RunResult) -> bool
     input.fault_lines.iter().any(|line| {
         let denies = match &line.action {
             // A seed draws only errors between nodes.
-            Action::ForceError(_) => !input.scenario.has_drawn(line),
+            Action::ForceError(_) => !line.is_generated(),
             action => matches!(action, Action::Security(SecurityFault::Revoke(_))),
         };
         denies && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0)

@@ -15,6 +15,7 @@ mod error_codes;
 mod forced;
 mod message;
 mod network;
+pub(crate) mod origin;
 mod process;
 pub(crate) mod security;
 mod target;
@@ -28,6 +29,7 @@ use std::ops::Range;
 
 use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
 use crate::document::{self, Fields, TomlNode, comes_later, read_at};
+use crate::fault::origin::FaultOrigin;
 use crate::term::{self, LinkTerm, NodeTerm};
 use crate::{toml_text, units};
 
@@ -135,6 +137,7 @@ pub struct FaultLine {
     /// `within_budget`: the fault is left out if the fault budget (`keep`) or `max_concurrent` forbids it when its
     /// time comes, or if it would hit no host. Lines that a seed draws have this.
     pub within_budget: bool,
+    pub origin: FaultOrigin,
     /// The name in objectives and reports: as given, or the word.
     pub label: String,
     /// The place of the whole line.
@@ -142,6 +145,11 @@ pub struct FaultLine {
 }
 
 impl FaultLine {
+    /// Whether a seed generated this fault, so that a run may pass although the fault had no effect.
+    pub fn is_generated(&self) -> bool {
+        self.within_budget && self.origin != FaultOrigin::Written
+    }
+
     /// A fault that stands in no file, and has no further keys.
     pub fn new(at: At, action: Action, label: String) -> Self {
         Self {
@@ -152,6 +160,7 @@ impl FaultLine {
             lasts: None,
             restart_after: None,
             within_budget: false,
+            origin: FaultOrigin::from_label(&label),
             label,
             span: 0..0,
         }
@@ -412,6 +421,10 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
     let label = fields.text("label", problems).map(|label| label.value.to_owned());
 
     let within_budget = fields.boolean("within_budget", problems);
+    let origin = match fields.boolean("generated", problems) {
+        Some(generated) if generated.value => FaultOrigin::DeclaredGenerated,
+        _ => FaultOrigin::from_label(label.as_deref().unwrap_or_default()),
+    };
 
     // `pause` is a fault, but also the time that a `roll` waits between two hosts.
     let is_time = |entry: &document::Entry| matches!(&entry.node.value, document::TomlValue::Text(text) if units::duration(text).is_ok());
@@ -470,6 +483,7 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
         lasts: lasts.map(|lasts| lasts.value),
         restart_after: restart_after.map(|after| after.value),
         within_budget: within_budget.is_some_and(|within| within.value),
+        origin,
         label: label.unwrap_or_else(|| name.to_owned()),
         span: node.span.clone(),
     })

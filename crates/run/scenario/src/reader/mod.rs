@@ -9,6 +9,7 @@ mod handling;
 pub(super) mod hardware;
 mod limits;
 mod load;
+mod old_shrunk;
 mod program;
 mod queue;
 mod racks;
@@ -101,7 +102,8 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     top.get("themes");
     top.finish(cx.problems);
 
-    let Timeline { phases, faults, max_concurrent, core_first, early_end, fail_fast } = timeline.unwrap_or_default();
+    let Timeline { phases, mut faults, max_concurrent, core_first, early_end, fail_fast } =
+        timeline.unwrap_or_default();
     // A file of rates may be far longer than the scenario, whose text is in every report.
     let length = phases.iter().fold(0_u64, |sum, phase| sum.saturating_add(phase.length));
     for load in &mut loads {
@@ -109,6 +111,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
             steps.retain(|step| step.from <= length);
         }
     }
+    old_shrunk::mark_generated(&mut faults, &name.as_ref()?.value, &source.text);
     Some(Scenario {
         schema: schema?,
         name: name?.value,

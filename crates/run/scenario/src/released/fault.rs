@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use crate::diagnostic::Spanned;
+use crate::fault::origin::FaultOrigin;
 use crate::fault::{
     self as current, At, ClientAction, ClockAction, Details, DiskAction, Heal, NetworkAction, ProcessAction, Target,
     TopicAction, Trigger, Upgrade,
@@ -36,8 +37,10 @@ impl FaultLine {
             Some(line) => line.details.clone(),
             None => Details::default(),
         };
+        let known = origin.iter().find(|line| line.label == label);
+        let origin = known.map_or_else(|| FaultOrigin::from_label(&label), |line| line.origin);
         let action = action.current();
-        current::FaultLine { at, on, action, details, lasts, restart_after, within_budget, label, span }
+        current::FaultLine { at, on, action, details, lasts, restart_after, within_budget, origin, label, span }
     }
 }
 

@@ -87,7 +87,7 @@ const MORE_KEYS: &[(&str, &str)] = &[
 ];
 
 /// Keys that every fault takes.
-const OF_EVERY_FAULT: &[&str] = &["at", "label", "within_budget", "on", "skip", "times", "wait"];
+const OF_EVERY_FAULT: &[&str] = &["at", "label", "within_budget", "generated", "on", "skip", "times", "wait"];
 
 /// Headings with a table of keys of faults.
 const KEYS_OF_FAULTS: &[&str] = &["Faults", "Faults that follow an event", "Keys of faults"];
