@@ -53,6 +53,19 @@ impl Fingerprint {
     pub fn is_like(&self, other: &Self) -> bool {
         self.rule == other.rule && self.detail == other.detail
     }
+
+    /// Whether both are panics with the same message in the same crate. Between two builds that is probably one panic,
+    /// whose source file or crate has moved.
+    pub fn is_same_panic(&self, other: &Self) -> bool {
+        self.rule == other.rule && self.crate_and_message().is_some_and(|own| Some(own) == other.crate_and_message())
+    }
+
+    /// The detail of a panic has the form `FOLDERS/CRATE/src/FILE.rs: MESSAGE`.
+    fn crate_and_message(&self) -> Option<(&str, &str)> {
+        let (file, message) = self.detail.split_once(".rs: ")?;
+        let (folder, _) = file.split_once("/src/")?;
+        Some((folder.rsplit('/').next()?, message))
+    }
 }
 
 impl fmt::Display for Fingerprint {

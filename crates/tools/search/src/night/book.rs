@@ -159,6 +159,7 @@ impl<'a> Night<'a> {
             runs: self.runs,
             alarms: alarms.clone(),
         });
+        self.trend.follow_moved_panics();
         let before = self.trend.earlier().last().map(|night| night.alarms.clone()).unwrap_or_default();
         for fingerprint in before.into_keys() {
             if !alarms.contains_key(&fingerprint) && self.known.entry_of(&fingerprint).is_none() {

@@ -5,7 +5,7 @@ use std::path::Path;
 use report::Fingerprint;
 use report::symptom::Symptom;
 
-use super::book::Night;
+use super::book::{Night, Status};
 use super::ceiling::Ceiling;
 use super::known::{Allowance, Known};
 use super::read::{Reading, parse, read_day};
@@ -232,4 +232,25 @@ fn a_night_says_why_it_offers_no_entry_and_why_it_is_empty() {
     assert!(text(&sweep(9, &[&[LOST]])).contains("no entry may cover a lost"));
     assert!(!text(&sweep(9, &[&[LATE]])).contains("no entry may cover"));
     assert!(text(&[part(Vec::new())]).contains("it has no run"));
+}
+
+#[test]
+fn failures_of_an_earlier_release_match_after_source_files_have_moved() {
+    const EXIT: &str = "crash/exit: gave up: epoch N has two leaders, N and N";
+    let known = known(&[LATE, EXIT]);
+    let mut old = sweep(100, &[&["crash/panic: crates/judge/audit/src/shadow.rs: no log"], &[LATE], &[EXIT]]);
+    old[0].head.build.commit = "a9abf038".to_owned();
+    old[0].records[1].line.as_mut().unwrap().symptoms[0].site = "crates/judge/audit/src/owed/mod.rs:7".to_owned();
+    let trend = Night::of(&known, &old, false, Trend::default()).trend;
+
+    for (panic, gone) in [
+        ("crash/panic: crates/check/audit/src/model/replica.rs: no log", 0),
+        ("crash/panic: crates/check/audit/src/shadow.rs: no leader", 1),
+        ("crash/panic: crates/check/history/src/shadow.rs: no log", 1),
+    ] {
+        let new = sweep(100, &[&[panic], &[LATE], &[EXIT]]);
+        let night = Night::of(&known, &new, false, trend.clone());
+        let count = |status| night.alarms.iter().filter(|alarm| alarm.status == status).count();
+        assert_eq!([Status::New, Status::Known, Status::Gone].map(count), [1, 2, gone], "{panic}");
+    }
 }

@@ -72,6 +72,22 @@ impl Trend {
         self.nights.drain(..self.nights.len().saturating_sub(NIGHTS_MAX));
     }
 
+    /// Gives the panics of other builds the fingerprints that they have in the last night. A fingerprint contains a
+    /// source path, so after a file has moved one panic would otherwise be reported as both fixed and new.
+    pub(super) fn follow_moved_panics(&mut self) {
+        let Some((last, earlier)) = self.nights.split_last_mut() else { return };
+        for night in earlier.iter_mut().filter(|night| night.commit != last.commit) {
+            for new in last.alarms.keys() {
+                let old = night.alarms.keys().find(|old| old.is_same_panic(new) && !last.alarms.contains_key(old));
+                if !night.alarms.contains_key(new)
+                    && let Some(runs) = old.cloned().and_then(|old| night.alarms.remove(&old))
+                {
+                    night.alarms.insert(new.clone(), runs);
+                }
+            }
+        }
+    }
+
     /// The nights before the last one.
     pub(super) fn earlier(&self) -> &[PastNight] {
         self.nights.split_last().map_or(&[], |(_, earlier)| earlier)
