@@ -346,10 +346,10 @@ impl Settling {
             }
             for dir in property.value.split(',') {
                 let Some(doubt) = paths::doubt(dir) else { continue };
-                let title = format!("`{name}` is the directory `{}` by this very name", shown(dir.trim()));
+                let title = |verb| format!("`{name}` {verb} the directory `{}` by this very name", shown(dir.trim()));
                 let problem = match paths::exists(dir) {
-                    true => self.problems.warning(place.clone(), title),
-                    false => self.problems.error(place.clone(), title.replacen(" is ", " would be ", 1)),
+                    true => self.problems.warning(place.clone(), title("is")),
+                    false => self.problems.error(place.clone(), title("would be")),
                 };
                 problem.label(doubt.to_string());
             }

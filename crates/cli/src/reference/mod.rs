@@ -3,6 +3,7 @@
 mod commands;
 mod errors;
 mod markdown;
+mod verdicts;
 
 use std::path::Path;
 
@@ -28,6 +29,11 @@ fn assert_current(name: &str, body: &str) {
 #[test]
 fn the_page_of_commands_is_current() {
     assert_current("commands.md", &commands::page());
+}
+
+#[test]
+fn the_page_of_verdicts_is_current() {
+    assert_current("verdicts.md", &verdicts::page());
 }
 
 #[test]

@@ -18,7 +18,7 @@ use gateway::control::link::Link;
 use gateway::control::port::{Port, VARIABLE};
 use gateway::{FixedPorts, Gateway, Launch, Log, Secure};
 use protocol::run_time::SECOND;
-use report::{Cost, Style, Verdict, closing, duration, shell_word};
+use report::{Contention, Cost, Style, Verdict, closing, duration, shell_word};
 use scenario::{Program, Scenario};
 use search::line::Line;
 use search::sweep::export::junit;
@@ -158,7 +158,12 @@ impl Test<'_> {
             }
         };
         terminal.clear();
-        played.map_err(io::Error::other)
+
+        let mut played = played.map_err(io::Error::other)?;
+        if gateway.was_port_in_use {
+            played.result.contention = Some(Contention::PortInUse);
+        }
+        Ok(played)
     }
 
     fn gateway(

@@ -95,7 +95,7 @@ pub(crate) async fn begin<'a>(
     }
     let has_node = hosts.iter().any(|host| !node_id(host).is_none());
     if has_node && !line.action.downs().is_empty() && !leaders.is_empty() {
-        what.push_str(&format!(" (led {led}/{})", leaders.len()));
+        what.push_str(&format!(" {}{led}/{})", FaultSpan::LED, leaders.len()));
     }
     let timeline = target.timeline();
     assert_eq!(timeline.faults.len(), index, "a fault gets the index that the target was told");

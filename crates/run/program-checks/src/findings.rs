@@ -21,6 +21,8 @@ pub(crate) struct Findings {
     pub entries: SortedMap<&'static str, Entry>,
     /// What keeps the run from passing, although nothing is proved against the program.
     pub obstacles: Vec<String>,
+    /// Whether an obstacle is that the cluster could not keep pace with the wall clock.
+    pub was_machine_busy: bool,
     /// Whether the cluster has lost its records. Then nothing else is judged.
     pub blames_cluster: bool,
 }

@@ -29,6 +29,8 @@ pub struct Verdict {
     pub programs: Vec<ProgramRow>,
     /// What keeps the run from passing, although nothing is proved against a program.
     pub obstacles: Vec<String>,
+    /// Whether a busy machine may have caused an obstacle.
+    pub was_machine_busy: bool,
 }
 
 impl Verdict {
@@ -54,9 +56,11 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
         PROGRAM_CHECKS.iter().map(|check| finding(check, &mut by_program, excuse.as_deref())).collect();
     let mut obstacles = Vec::from_iter(excuse);
     obstacles.extend(unconnected(traffic, ending));
+    let mut was_machine_busy = false;
     if obstacles.is_empty() {
         for findings in &by_program {
             obstacles.extend_from_slice(&findings.obstacles);
+            was_machine_busy |= findings.was_machine_busy;
         }
     }
     let is_none_judged = by_check.iter().all(|it| matches!(it.judgement, Judgement::NothingToJudge { .. }));
@@ -67,8 +71,10 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
     }
     if let (Some(last), Some(busy)) = (obstacles.last_mut(), warnings::busy_machine(&traffic.instances)) {
         last.push_str(&format!("; {busy}"));
+        was_machine_busy = true;
     }
-    Verdict { findings: by_check, programs: by_program.into_iter().map(|findings| findings.row).collect(), obstacles }
+    let programs = by_program.into_iter().map(|findings| findings.row).collect();
+    Verdict { findings: by_check, programs, obstacles, was_machine_busy }
 }
 
 /// A check at the end may look elsewhere, and a test suite may use only clients that it has added.

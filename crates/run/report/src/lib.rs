@@ -71,8 +71,8 @@ pub use idle::{IdleExcuse, IdleRow};
 pub use lower_bounds::{LowerBounds, PhasesEnd};
 pub use not_judged::NotJudged;
 pub use programs::{
-    Activity, ApiUsed, CaseEnd, CaseRow, Commits, CopiesSeen, GroupProtocol, GroupUsed, ProcessExit, ProgramRow,
-    TopicRead, TopicUsed, TopicWritten,
+    Activity, ApiUsed, CaseEnd, CaseRow, Commits, Contention, CopiesSeen, GroupProtocol, GroupUsed, ProcessExit,
+    ProgramRow, TopicRead, TopicUsed, TopicWritten,
 };
 pub use real_target::RealTarget;
 pub use responses::{BrokerRow, ErrorRow, Responses, ThrottleRow};

@@ -24,6 +24,17 @@ pub struct ProgramRow {
     pub cases: Vec<CaseRow>,
 }
 
+/// How other runs on the same machine may have made a run with programs inconclusive.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Contention {
+    /// A program could not listen on its port.
+    PortInUse,
+    /// The cluster could not keep pace with the wall clock.
+    BusyMachine,
+}
+
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CaseRow {

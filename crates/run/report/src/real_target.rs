@@ -19,3 +19,8 @@ pub struct RealTarget {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_unread: bool,
 }
+
+impl RealTarget {
+    /// The key of the note that lists what the target cannot do.
+    pub const LEFT_OUT: &str = "left out";
+}

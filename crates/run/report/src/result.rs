@@ -3,7 +3,7 @@
 use collections::SortedMap;
 use history::exchanges::Exchanges;
 use history::topics::named;
-use history::{Loss, Stuck};
+use history::{Loss, Stuck, StuckClass};
 use scenario::timers::Bound;
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +16,7 @@ use crate::idle::IdleRow;
 use crate::measure::benchmark::BenchmarkFigures;
 use crate::measure::{Delivery, Measured, PhaseDelivery, PhaseRow, Window};
 use crate::not_judged::NotJudged;
-use crate::programs::ProgramRow;
+use crate::programs::{Contention, ProgramRow};
 use crate::real_target::RealTarget;
 use crate::scale::Scale;
 use crate::shortfall::Shortfall;
@@ -235,7 +235,7 @@ impl StuckRow {
     /// The class that a run may name. Only a broken check shows a bug.
     #[doc(hidden)]
     pub fn class_given(&self, has_broken_check: bool) -> &str {
-        if self.class == "bug" && !has_broken_check { "no cause was seen" } else { &self.class }
+        if self.class == StuckClass::Bug.to_string() && !has_broken_check { "no cause was seen" } else { &self.class }
     }
 }
 
@@ -410,6 +410,7 @@ pub struct RunResult {
     pub(crate) shortfall: Option<Shortfall>,
     /// The programs of the user.
     pub programs: Vec<ProgramRow>,
+    pub contention: Option<Contention>,
     /// `None` for a simulated run.
     pub real: Option<RealTarget>,
     /// Of a workload of the OpenMessaging Benchmark. They have a file of their own.

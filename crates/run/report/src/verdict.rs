@@ -53,63 +53,63 @@ impl Verdict {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum VerdictReason {
-    /// The metrics failed a consistency check, which is a bug in `simctl`.
+    /// FAIL: The metrics failed a consistency check, which is a bug in `simctl`.
     InconsistentMetrics(Vec<String>),
-    /// The trace hash differs from the hash given with `--expect`.
+    /// FAIL: The trace hash differs from the hash given with `--expect`.
     UnexpectedTrace {
         actual: String,
         expected: String,
     },
-    /// The second run of `--twice` produced a different trace.
+    /// FAIL: The second run of `--twice` produced a different trace.
     SecondRunDiverged(String),
-    /// Checks found violations that the scenario does not allow.
+    /// FAIL: Checks found violations that the scenario does not allow.
     Violations(usize),
-    /// Processes panicked, or exited although no fault explains the exit.
+    /// FAIL: Processes panicked, or exited although no fault explains the exit.
     Crashes(usize),
-    /// The user's code panicked in a Rust test.
+    /// FAIL: The user's code panicked in a Rust test.
     TestPanicked {
         host: String,
     },
-    /// SLOs were missed.
+    /// FAIL: SLOs were missed.
     SlosMissed(usize),
-    /// SLOs had no samples.
+    /// INCONCLUSIVE: SLOs had no samples.
     SlosNotChecked {
         first: String,
         count: usize,
     },
-    /// Events listed in `reach` did not happen.
+    /// INCONCLUSIVE: Events listed in `reach` did not happen.
     GoalsNotReached {
         count: usize,
         total: usize,
     },
-    /// No check had anything to check, and no SLO was met.
+    /// INCONCLUSIVE: No check had anything to check, and no SLO was met.
     NothingChecked,
-    /// Checks could not decide on items that may be violations, such as missing records.
+    /// INCONCLUSIVE: Checks could not decide on items that may be violations, such as missing records.
     ItemsNotChecked {
         checks: Vec<String>,
         why: String,
     },
-    /// The run did not go as planned. For example, a program never connected, or a log could not be read back.
+    /// INCONCLUSIVE: The run did not go as planned. For example, a program never connected.
     Obstacle(String),
-    /// The load generator could not offer the planned rate, so a missed SLO says nothing about the cluster.
+    /// INCONCLUSIVE: The load generator could not offer the planned rate, so a missed SLO proves nothing.
     GeneratorLimited(String),
-    /// A workload or a program did no work, or a hand-written fault had no effect.
+    /// INCONCLUSIVE: A workload or a program did no work, or a hand-written fault had no effect.
     MissingWork(String),
-    /// Fewer records were acknowledged than offered while no fault was active.
+    /// INCONCLUSIVE: Fewer records were acknowledged than offered while no fault was active.
     Shortfall(String),
-    /// Ctrl-C stopped the run.
+    /// INCONCLUSIVE: Ctrl-C stopped the run.
     Interrupted {
         after_ns: u64,
     },
-    /// Ctrl-C stopped the second run of `--twice`.
+    /// INCONCLUSIVE: Ctrl-C stopped the second run of `--twice`.
     SecondRunInterrupted,
-    /// A shortfall is acceptable, because an SLO was met or because a ramp or a quota caused it.
+    /// PASS: A shortfall is acceptable, because an SLO was met or because a ramp or a quota caused it.
     AcceptedShortfall(String),
-    /// The scenario has no SLO, so the metrics may have any value.
+    /// PASS: The scenario has no SLO, so the metrics may have any value.
     NoSlo {
         remarks: Vec<String>,
     },
-    /// The cluster did not recover, which the scenario or its fault budget allows.
+    /// PASS: The cluster did not recover, which the scenario or its fault budget allows.
     AllowedStuck {
         classes: Vec<String>,
     },

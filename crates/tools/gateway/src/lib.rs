@@ -32,7 +32,6 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use connection::Connection;
 use control::link::Link;
 pub use fixed::{FixedPorts, ListenError};
-pub use limits::ADDRESS_IN_USE;
 use limits::{CONNECTIONS_MAX, GatewayError, Limits};
 pub use log::Log;
 use port::Port;
@@ -85,6 +84,8 @@ pub struct Gateway {
     is_interrupted: bool,
     /// Whether it takes nothing more from the programs but their ends.
     has_given_up: bool,
+    /// Whether it ended the run because a program's own port was in use.
+    pub was_port_in_use: bool,
 }
 
 impl Gateway {
@@ -104,6 +105,7 @@ impl Gateway {
             limits: Limits::new(u64::MAX),
             is_interrupted: false,
             has_given_up: false,
+            was_port_in_use: false,
         }
     }
 
@@ -147,6 +149,7 @@ impl Gateway {
 
     /// Ends a run that cannot go on. Its processes get no time to finish.
     fn give_up(&mut self, error: &GatewayError) {
+        self.was_port_in_use |= !self.is_interrupted && matches!(error, GatewayError::AddressInUse { .. });
         self.interrupt(error.to_string());
         self.has_given_up = true;
     }

@@ -10,8 +10,6 @@ use scenario::units::show_size;
 
 /// The most connections of all instances together. A process may usually have 1,024 descriptors.
 pub const CONNECTIONS_MAX: usize = 900;
-/// A part of the message about a program that needs a port for itself.
-pub const ADDRESS_IN_USE: &str = "needs a port that is in use";
 /// The memory of this process is looked at so often.
 const MEASURE_EVERY: Duration = Duration::from_millis(50);
 /// An input takes no more bytes of a journal, beside its own.
@@ -21,7 +19,7 @@ const ENTRY_BYTES: usize = 64;
 #[derive(Debug, thiserror::Error)]
 pub enum GatewayError {
     #[error(
-        "{host} {ADDRESS_IN_USE}: run one at a time (--jobs 1), and give each instance its own port \
+        "{host} needs a port that is in use: run one at a time (--jobs 1), and give each instance its own port \
          ({{instance}} in `env`)"
     )]
     AddressInUse { host: String },

@@ -214,7 +214,7 @@ impl Order {
         }
         notes.add("not used", unused_properties(options.target.command_config.as_deref())?);
         notes.add("rate", about_rate(&whole));
-        notes.add("left out", left_out.join("; "));
+        notes.add(report::RealTarget::LEFT_OUT, left_out.join("; "));
         let unseen = whole.expect.reach.iter().filter(|goal| !VISIBLE_GOALS.contains(&goal.kind));
         let unseen = Vec::from_iter(unseen.map(|goal| format!("{} is not visible to clients", goal.text.value)));
         notes.add("not seen", unseen.join("; "));

@@ -10,7 +10,7 @@ use explain::diagnosis::Diagnosis;
 use protocol::run_time::Time;
 use report::measure::{FaultSpan, Totals};
 use report::symptom::{CRASH, Symptom, fingerprint, symptoms};
-use report::{CaseRow, CheckOutcome, Cost, Fingerprint, RunResult, SloRow, SloVerdict, Verdict, rules};
+use report::{CaseRow, CheckOutcome, Contention, Cost, Fingerprint, RunResult, SloRow, SloVerdict, Verdict, rules};
 use serde::{Deserialize, Deserializer, Serialize};
 use sim::{Recorded, Trace};
 
@@ -151,6 +151,8 @@ pub struct Line {
     /// Whether it would have passed if all its loads had worked and all its faults had an effect.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_only_work: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contention: Option<Contention>,
     /// The cases that were begun on its program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cases: Vec<CaseRow>,
@@ -248,6 +250,7 @@ impl Line {
             objectives: result.slo.iter().map(Objective::of).collect(),
             unserved: measured.unserved.clone(),
             lacks_only_work: result.why.lacks_only_work(),
+            contention: result.contention,
             cases: result.programs.iter().flat_map(|program| program.cases.clone()).collect(),
             program_crashes: NonZeroUsize::new(exits.filter(|exit| !exit.is_success).count()),
             program_breach_ns: program_breach_ns(result),

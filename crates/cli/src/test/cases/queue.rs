@@ -1,8 +1,7 @@
 //! Decides which cases share a run, and what the result of a run says about each of them.
 
-use gateway::ADDRESS_IN_USE;
 use program_cases::{Needs, needs};
-use report::{CaseEnd, CaseRow};
+use report::{CaseEnd, CaseRow, Contention};
 use scenario::{Case, PROGRAM_CHECKS, RequestFault};
 use search::sweep::record::Record;
 use search::sweep::verdict::SweepVerdict;
@@ -157,11 +156,11 @@ impl Queue {
 
     pub fn add(&mut self, pack: &Pack, run: Run) {
         let has_second = needs(self.entries[pack.entries[0]].case) == Needs::SecondInstance;
-        let lacks_port = run.record.why.contains(ADDRESS_IN_USE);
+        let contention = run.record.line.as_ref().and_then(|line| line.contention);
         if run.record.verdict == SweepVerdict::Inconclusive {
-            if lacks_port && !has_second {
+            if contention == Some(Contention::PortInUse) && !has_second {
                 self.at_once = 1;
-            } else if run.rows().is_empty() && !has_second || run.record.why.contains("the machine was busy") {
+            } else if run.rows().is_empty() && !has_second || contention == Some(Contention::BusyMachine) {
                 self.at_once = self.at_once.min(pack.active.div_ceil(2));
             }
         }

@@ -26,7 +26,8 @@ fn worked_off(at_once: usize, result: impl Fn(usize, &Queue) -> &'static str) ->
                 .push(serde_json::from_value(json!({ "name": "", "start_ns": start_ns, "end": "recovered" })).unwrap());
             let text = result(*index, &queue).to_owned();
             if !text.is_empty() {
-                verdict = if text.contains(' ') { SweepVerdict::Inconclusive } else { SweepVerdict::Fail };
+                line.contention = serde_json::from_value(json!(text)).ok();
+                verdict = if line.contention.is_some() { SweepVerdict::Inconclusive } else { SweepVerdict::Fail };
                 line.fingerprint = Some(Fingerprint::of_rule(&text));
                 line.symptoms.push(Symptom { check: text.clone(), ..Symptom::default() });
                 line.program_breach_ns = Some(start_ns + 5);
@@ -52,7 +53,7 @@ fn a_find_is_repeated_alone_and_the_cases_beside_it_run_again() {
 
 #[test]
 fn runs_that_disturb_each_other_are_made_one_at_a_time() {
-    for why in [gateway::ADDRESS_IN_USE, "but the machine was busy"] {
+    for why in ["port-in-use", "busy-machine"] {
         assert_eq!(worked_off(8, |_, queue| if queue.at_once > 1 { why } else { "" }).0, [Outcome::Passed; 5]);
     }
 }

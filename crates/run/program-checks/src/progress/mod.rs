@@ -94,6 +94,7 @@ impl Standing {
                 State::Unproved(why) => findings.inconclusive(SLUG, why.clone()),
                 State::Stalled(violation) if !has_kept_pace(view, *wait, Time(violation.at_ns.unwrap_or(0))) => {
                     let behind = duration(time_behind);
+                    findings.was_machine_busy = true;
                     findings.inconclusive(
                         SLUG,
                         format!("{}, but the machine was busy: the cluster fell {behind} behind", violation.claim),
@@ -120,6 +121,7 @@ fn judge_standstill(view: ProgramView<'_>, findings: &mut Findings, Standstill {
     let length = duration(*until - *since);
     let claim = format!("{} did not work for {length} while one broker was down and the others served", view.name());
     if !has_kept_pace(view, Wait { since: *since, now: *until }, *since) {
+        findings.was_machine_busy = true;
         return findings.inconclusive(SLUG, format!("{claim}, but the machine was busy"));
     }
     let mut lines = view.with_incidents(vec![line(*since, "", "the other brokers lead and coordinate")]);

@@ -215,6 +215,7 @@ fn a_run_without_a_verdict_names_a_busy_machine() {
     lab.note(&Happening::Behind(SECOND - 1));
     assert!(!lab.verdict().obstacles[0].contains("busy"));
     lab.note(&Happening::Behind(12 * SECOND));
+    assert!(lab.verdict().was_machine_busy);
     assert!(lab.verdict().obstacles[0].contains("the machine was busy, and responses came 12.0s late"));
 }
 

@@ -10,6 +10,7 @@ use crate::decision::MISSING_SHOWN;
 use crate::format::{count, duration};
 use crate::headline::loops;
 use crate::measure::{FaultRow, GroupRow, OUTAGE_NS, PhaseRow, Spill, Window, late_after};
+use crate::real_target::RealTarget;
 use crate::result::RunResult;
 use crate::verdict::Verdict;
 use crate::work::OWES_ONE_IN;
@@ -103,7 +104,7 @@ fn unserved(result: &RunResult) -> Option<String> {
 
 /// What `--skip-faults` took out of the scenario.
 fn left_out(result: &RunResult) -> Option<String> {
-    let (_, what) = result.real.as_ref()?.notes.iter().find(|(name, _)| name == "left out")?;
+    let (_, what) = result.real.as_ref()?.notes.iter().find(|(name, _)| name == RealTarget::LEFT_OUT)?;
     Some(format!("this run says nothing about what --skip-faults left out: {what}"))
 }
 

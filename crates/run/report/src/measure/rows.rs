@@ -34,6 +34,12 @@ pub struct FaultSpan {
     pub hits: u64,
 }
 
+impl FaultSpan {
+    /// Precedes the share of led partitions in `what`. The released type has no field for that share.
+    #[doc(hidden)]
+    pub const LED: &str = "(led ";
+}
+
 /// The state of the cluster from one moment on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Gauge {

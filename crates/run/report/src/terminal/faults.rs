@@ -5,7 +5,7 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::format::{count, duration, words_of, wrap};
 use crate::lower_bounds::{FaultBounds, LowerBounds, marked};
-use crate::measure::FaultRow;
+use crate::measure::{FaultRow, FaultSpan};
 use crate::result::RunResult;
 use crate::terminal::page::{Style, WIDTH, push, seconds, story_time, table};
 
@@ -31,7 +31,7 @@ pub(super) fn faults(out: &mut String, result: &RunResult, bounds: &LowerBounds,
     }
     head.extend(["recovered", "dip", "late records"]);
     table(out, &head, &rows.collect::<Vec<_>>(), 3);
-    let has_leaders = result.measured.faults.iter().any(|row| row.span.what.contains("(led "));
+    let has_leaders = result.measured.faults.iter().any(|row| row.span.what.contains(FaultSpan::LED));
     let led = if has_leaders { "; led = partitions led, of all" } else { "" };
     push(out, &style.dim(&format!("  hits = times it took effect; dip = worst fall in throughput{led}")));
     for row in &result.measured.faults {

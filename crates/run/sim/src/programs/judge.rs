@@ -156,6 +156,7 @@ pub(crate) fn judge(
     // What has cut the run short is its obstacle.
     if is_cut_short || needs_no_program {
         verdict.obstacles.clear();
+        verdict.was_machine_busy = false;
     }
     let recoveries = scenario.expect.slo.iter().map(|slo| program_checks::recovery(&traffic, ending, slo)).collect();
     Judged { verdict, recoveries }

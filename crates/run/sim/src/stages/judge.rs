@@ -11,7 +11,7 @@ use protocol::TopicPartition;
 use protocol::run_time::nanos;
 use report::played::spans;
 use report::users::UserRow;
-use report::{ReachRow, check_rows};
+use report::{Contention, ReachRow, check_rows};
 use runtime::lock;
 use scenario::timers;
 
@@ -79,6 +79,7 @@ impl Stage<'_> {
         // The judge of programs tells its stories by itself.
         result.checks.extend(check_rows(of_programs.verdict.findings, &[], safety, &result.allowed));
         result.programs = of_programs.verdict.programs;
+        result.contention = of_programs.verdict.was_machine_busy.then_some(Contention::BusyMachine);
         result.exchanges = Some(exchanges(&self.recorder, &watch.programs));
         result.users = UserRow::all(&checkers);
         for audit::ExcusedItems { slug, items, reason, .. } in audit::excused(&checkers) {

@@ -18,6 +18,8 @@ use crate::focus::{Focus, metadata_log};
 
 /// The most lines about waiting parties.
 const WAITS_MAX: usize = 6;
+/// The label of those lines.
+const WAITS: &str = "waits";
 /// What lasts shorter is no wait.
 const LONG: Duration = Duration::from_secs(2);
 /// What was not tried for so long is over.
@@ -89,7 +91,7 @@ impl Stall {
             found.stops.push(WrongStep::new(Line::of_exchange(first, &streak.only(), Class::Pinned), why, None));
         }
         if streaks.is_empty() {
-            found.add("waits", "no request is unanswered or keeps failing".to_owned());
+            found.add(WAITS, "no request is unanswered or keeps failing".to_owned());
         }
         found
     }
@@ -102,7 +104,7 @@ impl Stall {
     fn wait(&mut self, streak: &Streak<'_>, all: &[Streak<'_>], index: usize) {
         let is_alike =
             |it: &&Streak<'_>| (it.last.api, it.error, &it.last.to) == (streak.last.api, streak.error, &streak.last.to);
-        let shown = self.evidence.iter().filter(|(label, _)| label == "waits").count();
+        let shown = self.evidence.iter().filter(|(label, _)| label == WAITS).count();
         if shown == WAITS_MAX || all[..index].iter().any(|it| is_alike(&it)) {
             return;
         }
@@ -118,7 +120,7 @@ impl Stall {
         let since = story_time(first.request.sent.at_ns);
         let times = if *times > 1 { format!(", {times} times") } else { String::new() };
         let Exchange { from, to, api, .. } = last;
-        self.add("waits", format!("{from} gets {outcome} for {api} ({asked}) from {to}{times} since {since}{others}"));
+        self.add(WAITS, format!("{from} gets {outcome} for {api} ({asked}) from {to}{times} since {since}{others}"));
     }
 
     /// When a partition last moved, and what its leader and those that lag last did. Returns whether one lags.
