@@ -62,5 +62,5 @@ impl fmt::Display for ExitCause {
 
 #[test]
 fn the_storage_layer_reports_a_full_disk_as_the_operating_system_does() {
-    assert!(ExitCause::DiskFull.is_in(&storage::NoRoomToSpare.to_string()));
+    assert!(ExitCause::DiskFull.is_in(&storage::NoRoomToSpare::error().to_string()));
 }

@@ -71,7 +71,7 @@ struct Basis<'a> {
     kept: Kept<'a>,
 }
 
-/// The result of a simulated run of which nothing is known yet.
+/// A result that has only the identity of a simulated run. It is inconclusive until [`Course::conclude`] completes it.
 pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build: &Build) -> RunResult {
     RunResult {
         schema_version: SCHEMA_VERSION,

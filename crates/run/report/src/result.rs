@@ -308,6 +308,7 @@ impl From<(&'static str, u64)> for EventCount {
 #[derive(Clone, PartialEq, Debug, Default)]
 #[non_exhaustive]
 pub struct RunResult {
+    // Identity: what ran, and where.
     /// The version of this format.
     pub schema_version: u32,
     /// The scenario's name.
@@ -328,8 +329,26 @@ pub struct RunResult {
     pub build: Build,
     /// 32 hexadecimal digits; empty for a run on real brokers.
     pub trace_hash: String,
-    pub verdict: Verdict,
-    pub why: VerdictReasons,
+    /// The fault budget.
+    pub keep: String,
+    /// What may be missed, by `allow`.
+    pub allowed: Vec<String>,
+    /// Timeouts and hardware.
+    pub conditions: Conditions,
+    /// Whose conduct and CPU prices the figures have; `None` without a simulated cluster.
+    pub whose: Option<Whose>,
+    /// What a record, a byte and a broker of the run stand for. The figures are multiplied by it already.
+    pub scale: Scale,
+    /// See [`crate::command_places`].
+    pub command_places: Option<String>,
+    /// Whether it is a run of `simctl serve --control`.
+    pub is_served: bool,
+    /// The themes that the seed has drawn.
+    pub themes: Vec<String>,
+    /// `None` for a simulated run.
+    pub real: Option<RealTarget>,
+
+    // Measurements.
     /// How long the run took in the world's time.
     pub virtual_ns: u64,
     /// The number of events in the world.
@@ -338,17 +357,35 @@ pub struct RunResult {
     pub produce_requests: u64,
     /// Requests that brokers and controllers answered.
     pub requests: u64,
-    /// The fault budget.
-    pub keep: String,
-    /// What may be missed, by `allow`.
-    pub allowed: Vec<String>,
     pub windows: Vec<Window>,
     pub measured: Measured,
+    /// What became of the records on their way to the consumers, in all phases.
+    pub delivery: Delivery,
+    /// The longest unavailability that the configuration explains.
+    pub bound: Option<Bound>,
+    /// Times in which partitions were unavailable, and the causes.
+    pub outages: Vec<OutageRow>,
+    /// Whether more was offered than the cluster could handle.
+    pub overload: Option<OverloadRow>,
+    /// A period without faults in which too few records were acknowledged, and the cause.
+    pub(crate) shortfall: Option<Shortfall>,
+    /// What became of records with acks=0 or acks=1.
+    pub acks: Vec<AcksRow>,
+    pub usage: Usage,
+    pub happened: Vec<EventCount>,
+    /// Every probe, with the number of times that it was reached.
+    pub sometimes: Vec<(String, u64)>,
+    /// The users that logins, ACLs or quotas have held up.
+    pub users: Vec<UserRow>,
+    /// How the requests of the loads and programs have ended; `None` if that was not recorded.
+    pub exchanges: Option<Exchanges>,
+    /// Of a workload of the OpenMessaging Benchmark. They have a file of their own.
+    pub(crate) benchmark: Option<BenchmarkFigures>,
+
+    // Findings.
     pub checks: Vec<CheckRow>,
     pub slo: Vec<SloRow>,
     pub reached: Vec<ReachRow>,
-    /// The longest unavailability that the configuration explains.
-    pub bound: Option<Bound>,
     /// By the slug of a broken check: what had happened to the subject of its wrong step.
     pub marks: SortedMap<String, Mark>,
     /// Processes that panicked or gave up.
@@ -365,39 +402,11 @@ pub struct RunResult {
     pub losses: Vec<LossRow>,
     /// Where partitions lost committed records, as the run allows; `None` if that was not observed.
     pub borders: Option<Vec<BorderRow>>,
-    /// Every probe, with the number of times that it was reached.
-    pub sometimes: Vec<(String, u64)>,
-    /// Timeouts and hardware.
-    pub conditions: Conditions,
-    /// Times in which partitions were unavailable, and the causes.
-    pub outages: Vec<OutageRow>,
-    /// Whether more was offered than the cluster could handle.
-    pub overload: Option<OverloadRow>,
-    /// What became of records with acks=0 or acks=1.
-    pub acks: Vec<AcksRow>,
-    pub usage: Usage,
-    /// Whose conduct and CPU prices the figures have; `None` without a simulated cluster.
-    pub whose: Option<Whose>,
-    /// What a record, a byte and a broker of the run stand for. The figures are multiplied by it already.
-    pub scale: Scale,
-    /// See [`crate::command_places`].
-    pub command_places: Option<String>,
-    /// Whether it is a run of `simctl serve --control`.
-    pub is_served: bool,
-    pub happened: Vec<EventCount>,
-    /// What became of the records on their way to the consumers, in all phases.
-    pub delivery: Delivery,
     pub excused: Vec<Excuse>,
     /// The items that are gone or differ because Kafka does that on purpose: by compaction, deletion or expiry.
     pub by_design: Vec<Excuse>,
     /// The items about which a check cannot know, or for which the target was not seen to make its promise.
     pub not_judged: Vec<NotJudged>,
-    /// The users that logins, ACLs or quotas have held up.
-    pub users: Vec<UserRow>,
-    /// How the requests of the loads and programs have ended; `None` if that was not recorded.
-    pub exchanges: Option<Exchanges>,
-    /// The themes that the seed has drawn.
-    pub themes: Vec<String>,
     /// Whether a bug is planted at a place that the run never came to.
     pub is_plant_unreached: bool,
     /// Whether Ctrl-C stopped a simulated run before its end, at a point that no seed repeats.
@@ -406,15 +415,13 @@ pub struct RunResult {
     pub idle: Vec<IdleRow>,
     /// The findings that have no table, in the order in which they were reported.
     pub(crate) reported: Vec<VerdictReason>,
-    /// A period without faults in which too few records were acknowledged, and the cause.
-    pub(crate) shortfall: Option<Shortfall>,
     /// The programs of the user.
     pub programs: Vec<ProgramRow>,
     pub contention: Option<Contention>,
-    /// `None` for a simulated run.
-    pub real: Option<RealTarget>,
-    /// Of a workload of the OpenMessaging Benchmark. They have a file of their own.
-    pub(crate) benchmark: Option<BenchmarkFigures>,
+
+    // Computed from the fields above in `decision.rs`. Until then the verdict is inconclusive.
+    pub verdict: Verdict,
+    pub why: VerdictReasons,
 }
 
 impl RunResult {

@@ -11,7 +11,7 @@ use crate::story::check_rows;
 use crate::terminal::checks::Checks;
 use crate::terminal::judged::failure;
 use crate::terminal::page::{Style, WIDTH, push};
-use crate::verdict::Verdict;
+use crate::verdict::{Verdict, VerdictReason};
 
 /// The most partitions that a text names.
 const NAMED: usize = 8;
@@ -46,13 +46,12 @@ impl Judged {
                 _ => not_judged.push(NotJudged::new(slug, items, reason)),
             }
         }
-        let doubts = obstacles(&not_judged, &[]);
+        let doubts: Vec<_> = obstacles(&not_judged, &[]).iter().map(ToString::to_string).collect();
         let (verdict, why) = match findings.broken().count() {
-            1 => (Verdict::Safety, "1 invariant violated".to_owned()),
-            broken @ 2.. => (Verdict::Safety, format!("{broken} invariants violated")),
+            broken @ 1.. => (Verdict::Safety, VerdictReason::Violations(broken).to_string()),
             _ if findings.passed() => (Verdict::Pass, "black-box checks only".to_owned()),
             _ if !doubts.is_empty() => (Verdict::Inconclusive, doubts.join("; ")),
-            _ if unread.is_empty() => (Verdict::Inconclusive, "nothing was judged".to_owned()),
+            _ if unread.is_empty() => (Verdict::Inconclusive, VerdictReason::NothingChecked.to_string()),
             _ => (Verdict::Inconclusive, "acknowledged records were not read back".to_owned()),
         };
         Self {
