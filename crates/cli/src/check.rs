@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use chrono::NaiveDate;
 use clap::Args;
-use computer::estimate::Estimate;
 use computer::exit::USAGE;
 use history::counted;
 use scenario::units::show_duration;
@@ -16,6 +15,7 @@ use server::paths::typed;
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::night::read_known;
 use crate::arguments::values::{day, set};
+use crate::shared::estimate::Estimate;
 use crate::shared::load::{load, load_any};
 use crate::shared::terminal::Terminal;
 

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use computer::exit::USAGE;
-use computer::{columns, folder};
+use computer::folder;
 use explain::diagnosis::Diagnosis;
 use explain::played::for_report;
 use explain::waits;
-use report::{ReadError, command_options, command_places, shell_word, words_of, wrap};
+use report::{ReadError, columns, command_options, command_places, shell_word, words_of, wrap};
 use scenario::{Plan, Scenario};
 use server::paths::typed;
 
@@ -185,10 +185,8 @@ fn head(scenario: &Scenario, plan: &Plan, seed: u64, arguments: &ExplainArgument
     }
     if !plan.drawn.is_empty() {
         text.push_str("#\n");
-        let width = columns::widest(plan.drawn.iter().map(|(place, _)| place.as_str()));
-        for (place, value) in &plan.drawn {
-            text.push_str(&format!("#   {} = {value}\n", columns::pad(place, width)));
-        }
+        let rows = Vec::from_iter(plan.drawn.iter().map(|(place, value)| vec![place.clone(), value.clone()]));
+        text.extend(columns::align(&rows, " = ", 0..0).iter().map(|line| format!("#   {line}\n")));
     }
     if scenario.chaos.is_some() {
         text.push_str(&format!(

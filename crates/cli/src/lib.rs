@@ -38,7 +38,6 @@ mod why;
 use std::process::ExitCode;
 
 use clap::CommandFactory;
-use computer::estimate;
 use computer::exit::{BUG, USAGE};
 use computer::program::Program;
 
@@ -46,8 +45,8 @@ use arguments::{Cli, Command};
 use report::ReportCommand;
 use run::arguments::RunArguments;
 use serve::ServeArguments;
-use shared::answers;
 use shared::terminal::Terminal;
+use shared::{answers, estimate};
 
 const SERVE: server::Program =
     server::Program { name: "simctl serve", version: env!("CARGO_PKG_VERSION"), words: &["serve"] };
@@ -84,7 +83,7 @@ pub fn main(
         // These run nothing, or what the command that started them has accepted.
         Command::List(_) | Command::Explain(_) | Command::Run(RunArguments { one_of_many: true, .. }) => {}
         Command::Run(arguments) if run::real::is_real(arguments) => {}
-        _ => estimate::limit(cli.limits.options()),
+        _ => estimate::limit(cli.limits),
     }
     let mut terminal = Terminal::new();
     if cli.command.expand_patterns() {

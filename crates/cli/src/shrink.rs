@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use clap::Args;
 use computer::exit::INTERRUPTED;
-use computer::{folder, interrupt, pool, times};
-use report::{Verdict, command_places, words_of, wrap};
+use computer::{folder, interrupt, pool};
+use report::{Verdict, command_places, times, words_of, wrap};
 use search::child::{ChildOutcome, ChildRun, limit_with_programs};
 use search::shrink::output;
 use search::shrink::runner::{ChildRunner, failure_of};

@@ -123,7 +123,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "shrink",
         ],
     ),
-    ("computer", &["protocol", "report", "runtime", "scenario", "server", "sim"]),
+    ("computer", &["report", "runtime", "server"]),
     (
         "explain",
         &[

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use clap::Args;
-use computer::estimate;
 
 use super::values::{size, time};
 
@@ -17,10 +16,4 @@ pub struct Limits {
     /// Refuse a run that is estimated to need more CPU time
     #[arg(long, global = true, help_heading = HEADING, value_name = "TIME", value_parser = time, default_value = "2h")]
     pub max_run_cpu: Duration,
-}
-
-impl Limits {
-    pub const fn options(self) -> estimate::Limits {
-        estimate::Limits { max_run_memory: self.max_run_memory, max_run_cpu: self.max_run_cpu }
-    }
 }

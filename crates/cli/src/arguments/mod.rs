@@ -3,7 +3,7 @@
 pub mod cluster;
 pub mod commands;
 pub mod help;
-mod limits;
+pub mod limits;
 pub mod night;
 pub mod target;
 pub mod values;

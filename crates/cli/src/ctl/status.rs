@@ -1,6 +1,6 @@
 //! The responses of the control port as text for people.
 
-use computer::columns;
+use report::columns;
 use serde_json::Value;
 
 /// A value without the marks of JSON, and without anything that a terminal would obey.
@@ -18,13 +18,7 @@ fn table<'a>(rows: impl IntoIterator<Item = &'a Value>, title: &str, keys: &[&st
     let head = [title].into_iter().chain(keys[1..].iter().copied()).map(|key| key.replace('_', " ")).collect();
     let mut lines: Vec<Vec<String>> = vec![head];
     lines.extend(rows.into_iter().map(|row| keys.iter().map(|key| plain(&row[key])).collect()));
-    let widths: Vec<usize> =
-        (0..keys.len()).map(|at| columns::widest(lines.iter().map(|it| it[at].as_str()))).collect();
-    let line = |cells: &Vec<String>| {
-        let padded: Vec<String> = cells.iter().zip(&widths).map(|(cell, width)| columns::pad(cell, *width)).collect();
-        format!("{}\n", padded.join("  ").trim_end())
-    };
-    (lines.len() > 1).then(|| lines.iter().map(line).collect())
+    (lines.len() > 1).then(|| columns::align(&lines, "  ", 0..0).join("\n") + "\n")
 }
 
 /// Internal topics are left out.

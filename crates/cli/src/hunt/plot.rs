@@ -1,14 +1,12 @@
 //! The result of a hunt as a plot: for each bug the median number of seeds to find it, with its interval.
 
 use pages::odds;
-use plotters::element::DashedPathElement;
-use plotters::prelude::*;
-use plotters::style::text_anchor::HPos;
-use report::svg::{self, Area, DIM, DrawResult, GRID, Legend, SERIES};
+use report::chart::ValueAxis;
+use report::svg::{self, Canvas, DIM, GRID, HPos, Legend, SERIES, TEXT};
 
 use super::tally::Tally;
 
-const LEGEND: [(&str, RGBColor); 2] = [("all checks", SERIES[0]), ("black-box checks alone", SERIES[1])];
+const LEGEND: [&str; 2] = ["all checks", "black-box checks alone"];
 /// The end of the logarithmic axis.
 const SEEDS_MAX: f64 = 10_000.0;
 /// The first row's top, and the height of a row, in pixels.
@@ -20,47 +18,35 @@ const WIDTH: i32 = 640;
 pub fn plot(scenario: &str, tallies: &[Tally]) -> String {
     let title = format!("Seeds of {scenario} that find an injected bug: median and 95 % interval");
     let height = TOP + ROW * (tallies.len() as i32 + 2);
-    svg::render((WIDTH.unsigned_abs(), height.unsigned_abs()), &title, &|area| draw(area, tallies))
+    svg::render(WIDTH, height, &title, &|canvas| draw(canvas, tallies, height - ROW))
 }
 
-fn draw(area: &Area<'_>, tallies: &[Tally]) -> DrawResult {
-    Legend::new(LEGEND.into_iter().map(|(name, colour)| (name, colour.into())), WIDTH).draw(area, 33)?;
-    svg::label(area, "dashed: not found", (WIDTH - 40, 42), HPos::Right)?;
-    let mut chart = ChartBuilder::on(area)
-        .margin_top(TOP)
-        .margin_left(LEFT)
-        .margin_right(40)
-        .x_label_area_size(ROW)
-        .build_cartesian_2d((1.0..SEEDS_MAX).log_scale(), 0.0..1.0)?;
-    chart
-        .configure_mesh()
-        .disable_y_mesh()
-        .x_label_formatter(&|seeds| format!("{seeds:.0}"))
-        .label_style(svg::font(DIM))
-        .axis_style(TRANSPARENT)
-        .bold_line_style(GRID)
-        .light_line_style(TRANSPARENT)
-        .draw()?;
-    let column = |share: f64| {
-        let seeds = odds::seeds_to_find(share, 0.5).map_or(SEEDS_MAX, |seeds| SEEDS_MAX.min(seeds as f64));
-        chart.backend_coord(&(seeds, 0.0)).0
-    };
+fn draw(canvas: &Canvas<'_>, tallies: &[Tally], bottom: i32) {
+    Legend::new(LEGEND.into_iter().zip(SERIES.map(Into::into)), WIDTH).draw(canvas, 33);
+    canvas.label(TEXT, "dashed: not found", (WIDTH - 40, 42), HPos::Right);
+
+    let axis = ValueAxis::logarithmic(1.0, SEEDS_MAX, [LEFT, WIDTH - 40]);
+    for &seeds in &axis.ticks {
+        canvas.line(GRID, 1, &[(axis.pixel(seeds), TOP), (axis.pixel(seeds), bottom)]);
+        canvas.label(DIM, &format!("{seeds:.0}"), (axis.pixel(seeds), bottom + ROW / 2), HPos::Center);
+    }
+
+    let column = |share| axis.pixel(SEEDS_MAX.min(odds::seeds_to_find(share, 0.5).unwrap_or(u64::MAX) as f64));
     for (tally, number) in tallies.iter().zip(1..) {
         let middle = TOP + ROW * number;
-        svg::label(area, tally.plant.name, (LEFT - 12, middle), HPos::Right)?;
+        canvas.label(TEXT, tally.plant.name, (LEFT - 12, middle), HPos::Right);
         let rates = [(tally.all(), middle - 4), (tally.black_box(), middle + 4)];
-        for ((rate, y), (_, colour)) in rates.into_iter().zip(LEGEND) {
+        for ((rate, y), colour) in rates.into_iter().zip(SERIES) {
             let (low, high) = rate.interval();
             let interval = [(column(high), y), (column(low), y)];
             if rate.finds == 0 {
-                area.draw(&DashedPathElement::new(interval, 3, 3, colour))?;
+                canvas.dashed_line(colour, interval);
             } else {
-                area.draw(&PathElement::new(interval, colour))?;
-                area.draw(&Circle::new((column(rate.share()), y), 4, colour.filled()))?;
+                canvas.line(colour, 1, &interval);
+                canvas.dot(colour, 4, (column(rate.share()), y));
             }
         }
     }
-    Ok(())
 }
 
 #[cfg(test)]

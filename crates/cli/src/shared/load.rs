@@ -3,13 +3,14 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use computer::estimate::within_limits;
 use computer::shipped;
 use report::shell_word;
 use scenario::{Files, Reading, Rejection, code};
 use search::night::known::is_known_path;
 use server::input;
 use wavetank::Beside;
+
+use crate::shared::estimate::within_limits;
 
 /// Reads a scenario from a file or from the program, for a command that runs it without programs.
 pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {

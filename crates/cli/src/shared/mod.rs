@@ -2,6 +2,7 @@
 
 pub mod answers;
 pub mod commands;
+pub mod estimate;
 pub mod load;
 pub mod run_report;
 pub mod subject;

@@ -4,9 +4,8 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
-use computer::columns;
 use computer::exit::{self, USAGE};
-use report::Style;
+use report::{Style, columns};
 use unicode_width::UnicodeWidthStr;
 
 /// The two outputs and their abilities.

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use computer::times::clock;
+use report::times::clock;
 use search::sweep::engine::{Observer, Progress};
 use search::sweep::record::{self, Done};
 use search::sweep::verdict::SweepVerdict;

@@ -7,10 +7,10 @@ mod tables;
 use std::io;
 
 use clap::{Args, ValueEnum};
-use computer::times::exact_time;
 use explain::played::WITH_CAUSES;
 use explain::proof::Proof;
 use explain::waits::{self, Choice, Figure, Topic};
+use report::times::exact_time;
 use report::{Verdict, shell_word, words_of, wrap};
 
 use crate::arguments::values::record;

@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
-use computer::times::exact_time;
 use explain::played::Played;
 use explain::waits::{Account, Wait};
 use explain::way;
 use history::{Read, Send};
 use protocol::run_time::Time;
+use report::times::exact_time;
 use report::{duration, story_time, words_of, wrap};
 
 /// The columns of a line.

@@ -1,17 +1,21 @@
-//! What all plots share: the colours of the pages, a drawing area of plotters that becomes SVG, texts and a legend.
+//! What all charts share: the colours of the pages, a [`Canvas`] that becomes SVG, and a [`Legend`].
 //!
 //! A plot is drawn in the light colours, and a style sheet in it replaces them if the reader prefers dark ones. Plots
 //! are narrow, so that their texts can be read on a phone.
 
 use plotters::coord::Shift;
+use plotters::element::DashedPathElement;
 use plotters::prelude::*;
-use plotters::style::text_anchor::{HPos, Pos, VPos};
+pub use plotters::style::text_anchor::HPos;
+use plotters::style::text_anchor::{Pos, VPos};
 use unicode_width::UnicodeWidthStr;
 
 use crate::markup::legal;
 
-pub type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
-pub type DrawResult = Result<(), DrawingAreaErrorKind<std::io::Error>>;
+/// A column and a row, counted from the top left corner.
+pub type Pixel = (i32, i32);
+
+const INFALLIBLE: &str = "writing to a String cannot fail";
 
 const fn rgb(hex: u32) -> RGBColor {
     let [_, red, green, blue] = hex.to_be_bytes();
@@ -59,7 +63,7 @@ const DARK: &str = "@media (prefers-color-scheme: dark)";
 /// The font of labels. In SVG it has some 12 pixels.
 const FONT: (&str, i32) = ("system-ui, sans-serif", 15);
 /// The width of a letter in a wide font, in pixels.
-pub const LETTER: i32 = 7;
+const LETTER: i32 = 7;
 /// The height of a line of text, in pixels.
 pub const LINE: i32 = 18;
 /// The space between the edge of a plot and its texts, in pixels.
@@ -78,16 +82,18 @@ pub fn css_variables() -> String {
 }
 
 /// The SVG of a plot with this width, height and title.
-pub fn render(size: (u32, u32), title: &str, draw: &dyn Fn(&Area<'_>) -> DrawResult) -> String {
+pub fn render(width: i32, height: i32, title: &str, draw: &dyn Fn(&Canvas<'_>)) -> String {
     let mut svg = String::new();
-    let area = SVGBackend::with_string(&mut svg, size).into_drawing_area();
+    let size = (width.unsigned_abs(), height.unsigned_abs());
+    let canvas = Canvas(SVGBackend::with_string(&mut svg, size).into_drawing_area());
+    canvas.0.fill(&CARD).expect(INFALLIBLE);
+    draw(&canvas);
     let font = (FONT.0, 17).into_font().style(FontStyle::Bold).color(&TEXT);
-    area.fill(&CARD)
-        .and_then(|()| draw(&area))
-        .and_then(|()| area.draw(&Text::new(legal(title), (MARGIN, MARGIN), font)))
-        .and_then(|()| area.present())
-        .expect("a String takes everything");
-    drop(area);
+    canvas.0.draw(&Text::new(legal(title), (MARGIN, MARGIN), font)).expect(INFALLIBLE);
+    canvas.0.present().expect(INFALLIBLE);
+    drop(canvas);
+
+    // Add the dark variant of each colour that was used.
     let mut rules = String::new();
     for Colour { light, dark, .. } in PALETTE {
         for property in ["fill", "stroke"] {
@@ -100,24 +106,36 @@ pub fn render(size: (u32, u32), title: &str, draw: &dyn Fn(&Area<'_>) -> DrawRes
     svg.replacen('\n', &format!("\n<style>{DARK} {{ {rules}}}</style>\n"), 1)
 }
 
-/// The style of labels in a colour.
-pub fn font(colour: RGBColor) -> TextStyle<'static> {
-    FONT.into_font().color(&colour)
-}
-
 /// The width of a label in pixels.
 pub fn width_of(text: &str) -> i32 {
     LETTER * text.width() as i32
 }
 
-/// Writes a label whose middle line passes through `at`.
-pub fn label(area: &Area<'_>, text: &str, at: (i32, i32), anchor: HPos) -> DrawResult {
-    label_in(TEXT, area, text, at, anchor)
-}
+/// The drawing area of a chart.
+pub struct Canvas<'a>(DrawingArea<SVGBackend<'a>, Shift>);
 
-/// Like [`label`], in another colour.
-pub fn label_in(colour: RGBColor, area: &Area<'_>, text: &str, at: (i32, i32), anchor: HPos) -> DrawResult {
-    area.draw(&Text::new(legal(text), at, font(colour).pos(Pos::new(anchor, VPos::Center))))
+impl Canvas<'_> {
+    /// Writes a label whose middle line passes through `at`.
+    pub fn label(&self, colour: RGBColor, text: &str, at: Pixel, anchor: HPos) {
+        let style = FONT.into_font().color(&colour).pos(Pos::new(anchor, VPos::Center));
+        self.0.draw(&Text::new(legal(text), at, style)).expect(INFALLIBLE);
+    }
+
+    pub fn line(&self, colour: RGBColor, width: u32, pixels: &[Pixel]) {
+        self.0.draw(&PathElement::new(pixels, colour.stroke_width(width))).expect(INFALLIBLE);
+    }
+
+    pub fn dashed_line(&self, colour: RGBColor, ends: [Pixel; 2]) {
+        self.0.draw(&DashedPathElement::new(ends, 4, 4, colour)).expect(INFALLIBLE);
+    }
+
+    pub fn dot(&self, colour: impl Color, radius: i32, at: Pixel) {
+        self.0.draw(&Circle::new(at, radius, colour.filled())).expect(INFALLIBLE);
+    }
+
+    pub fn rectangle(&self, colour: impl Color, corners: [Pixel; 2]) {
+        self.0.draw(&Rectangle::new(corners, colour.filled())).expect(INFALLIBLE);
+    }
 }
 
 /// Names with their colours, in as many rows as they need.
@@ -156,13 +174,12 @@ impl<'a> Legend<'a> {
         self.entries.last().map_or(0, |last| last.y + LINE)
     }
 
-    pub fn draw(&self, area: &Area<'_>, top: i32) -> DrawResult {
+    pub fn draw(&self, canvas: &Canvas<'_>, top: i32) {
         for &LegendEntry { name, colour, x, y } in &self.entries {
             let middle = top + y + LINE / 2;
-            area.draw(&Circle::new((x + 5, middle), 5, colour.filled()))?;
-            label(area, name, (x + 14, middle), HPos::Left)?;
+            canvas.dot(colour, 5, (x + 5, middle));
+            canvas.label(TEXT, name, (x + 14, middle), HPos::Left);
         }
-        Ok(())
     }
 }
 
@@ -172,7 +189,7 @@ mod tests {
 
     #[test]
     fn every_colour_of_a_plot_has_a_dark_one() {
-        let svg = render((100, 100), "title", &|area| area.draw(&PathElement::new([(0, 0), (9, 9)], SERIES[0])));
+        let svg = render(100, 100, "title", &|canvas| canvas.line(SERIES[0], 1, &[(0, 0), (9, 9)]));
         let style = svg.lines().nth(1).unwrap();
         for rule in [r##"[fill="#FFFFFF"] { fill: #191F29 }"##, r##"[stroke="#0B6BCB"] { stroke: #62AEFF }"##] {
             assert!(style.starts_with("<style>@media") && style.contains(rule), "{style}");

@@ -353,14 +353,14 @@ fn colours_do_not_change_the_words() {
 }
 
 #[test]
-fn the_plot_of_throughput_has_an_axis_of_bytes_only_if_records_keep_their_size() {
+fn the_plot_of_throughput_shows_the_measured_bytes() {
     let mut result = result();
     for bin in &mut result.measured.bins {
         bin.bytes = bin.acked * 500;
     }
-    assert!(crate::plot::throughput(&result).contains("MB/s"));
+    let even = crate::plot::throughput(&result);
     result.measured.bins.iter_mut().rfind(|bin| bin.acked > 0).unwrap().bytes /= 2;
-    assert!(!crate::plot::throughput(&result).contains("MB/s"));
+    assert!(even.contains("MB/s") && crate::plot::throughput(&result) != even);
 }
 
 #[test]

@@ -26,6 +26,7 @@ mod lint;
 mod load_options;
 mod model;
 pub mod node;
+pub mod offered;
 mod owed;
 mod precedence;
 mod presets;

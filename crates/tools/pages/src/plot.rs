@@ -1,15 +1,13 @@
 //! Figures over a list of values as SVG, for a file or within a page of either colour scheme.
 
-use plotters::coord::ranged1d::{AsRangedCoord, ValueFormatter};
-use plotters::element::DashedPathElement;
-use plotters::prelude::*;
-use plotters::style::text_anchor::HPos;
+use report::chart::ValueAxis;
 use report::measure::{RampRow, StepRow};
-use report::svg::{self, Area, DIM, DrawResult, GRID, LINE, Legend, MARGIN, SERIES, TEXT, width_of};
+use report::svg::{self, Canvas, DIM, HPos, LINE, Legend, MARGIN, SERIES, TEXT, width_of};
 use search::figures::Unit;
 
 /// The sizes of a plot, in pixels.
 const WIDTH: i32 = 440;
+const RIGHT: i32 = WIDTH - 20;
 const LEGEND_TOP: i32 = 30;
 /// The height of the curves with their axis.
 const CURVES: i32 = 270;
@@ -32,124 +30,85 @@ pub struct Axis<'a> {
 impl Axis<'_> {
     /// A line for each series. Times have a logarithmic axis.
     pub fn plot(&self, title: &str, unit: Unit, series: &[Series<'_>]) -> String {
-        let plot = Plot { axis: self, unit, series };
-        let most = plot.figures().fold(1.0, f64::max);
-        let least = plot.figures().fold(most, f64::min).max(1.0);
-        plot.render(title, CURVES, &|area| {
-            if unit == Unit::Micros {
-                let low = 10_f64.powf(least.log10().floor());
-                let high = 10_f64.powf(most.log10().floor() + 1.0);
-                plot.curves(area, (low..high).log_scale(), low)
+        let max = all_values(series).fold(1.0, f64::max);
+        let min = all_values(series).fold(max, f64::min).max(1.0);
+        render(title, series, CURVES, &|canvas, top| {
+            let ends = [top + CURVES - 46, top + 26];
+            let axis = if unit == Unit::Micros {
+                ValueAxis::logarithmic(min, max, ends)
             } else {
-                plot.curves(area, 0.0..most * 1.05, 0.0)
+                ValueAxis::linear(max, 0.0, ends)
+            };
+            axis.draw(canvas, FIGURE..RIGHT, &|tick| unit.show(tick));
+            self.draw(canvas, top, ends[0]);
+
+            for ((_, values), colour) in series.iter().zip(SERIES) {
+                let known = values.iter().enumerate().filter_map(|(index, value)| Some((index, (*value)?)));
+                let pixels = Vec::from_iter(known.map(|(index, value)| (self.column(index), axis.pixel(value))));
+                canvas.line(colour, 2, &pixels);
+                for pixel in pixels {
+                    canvas.dot(colour, 3, pixel);
+                }
             }
         })
     }
 
     /// A bar for each series below the name of each value, for values that have no order.
     pub fn bars(&self, title: &str, unit: Unit, series: &[Series<'_>]) -> String {
-        let plot = Plot { axis: self, unit, series };
+        let max = all_values(series).fold(1.0, f64::max);
         let step = LINE + BAR * series.len() as i32 + 6;
-        plot.render(title, step * self.values.len() as i32 + 2 * MARGIN, &|area| plot.bars(area, step))
-    }
-}
+        render(title, series, step * self.values.len() as i32 + 2 * MARGIN, &|canvas, top| {
+            for (index, name) in self.values.iter().enumerate() {
+                let top = top + MARGIN + step * index as i32;
+                canvas.label(TEXT, name, (MARGIN, top + LINE / 2), HPos::Left);
 
-struct Plot<'a> {
-    axis: &'a Axis<'a>,
-    unit: Unit,
-    series: &'a [Series<'a>],
-}
-
-impl Plot<'_> {
-    fn figures(&self) -> impl Iterator<Item = f64> {
-        self.series.iter().flat_map(|(_, figures)| figures).flatten().copied()
-    }
-
-    /// The title, the legend, and below them an area of this height for `draw`.
-    fn render(&self, title: &str, height: i32, draw: &dyn Fn(&Area<'_>) -> DrawResult) -> String {
-        let names = self.series.iter().zip(SERIES).map(|((name, _), colour)| (*name, colour.into()));
-        let legend = Legend::new(names, WIDTH);
-        let top = LEGEND_TOP + legend.height();
-        svg::render((WIDTH.unsigned_abs(), (top + height).unsigned_abs()), title, &|area| {
-            legend.draw(area, LEGEND_TOP)?;
-            draw(&area.margin(top, 0, 0, 0))
+                for (((_, values), colour), number) in series.iter().zip(SERIES).zip(0..) {
+                    let Some(value) = values.get(index).copied().flatten() else { continue };
+                    let y = top + LINE + BAR * number;
+                    let end = MARGIN + (f64::from(WIDTH - MARGIN - FIGURE) * value.max(0.0) / max).round() as i32;
+                    canvas.rectangle(colour, [(MARGIN, y + 1), (end, y + BAR - 1)]);
+                    canvas.label(DIM, &unit.show(value), (end + 5, y + BAR / 2), HPos::Left);
+                }
+            }
         })
     }
 
-    /// Each value takes `step` pixels.
-    fn bars(&self, area: &Area<'_>, step: i32) -> DrawResult {
-        let most = self.figures().fold(1.0, f64::max);
-        for (index, value) in self.axis.values.iter().enumerate() {
-            let top = MARGIN + step * index as i32;
-            svg::label(area, value, (MARGIN, top + LINE / 2), HPos::Left)?;
-            for (((_, figures), colour), number) in self.series.iter().zip(SERIES).zip(0..) {
-                let Some(figure) = figures.get(index).copied().flatten() else { continue };
-                let y = top + LINE + BAR * number;
-                let end = MARGIN + (f64::from(WIDTH - MARGIN - FIGURE) * figure.max(0.0) / most).round() as i32;
-                area.draw(&Rectangle::new([(MARGIN, y + 1), (end, y + BAR - 1)], colour.filled()))?;
-                svg::label_in(DIM, area, &self.unit.show(figure), (end + 5, y + BAR / 2), HPos::Left)?;
-            }
-        }
-        Ok(())
+    /// Each value lies in the middle of an equal part of the axis.
+    fn column(&self, index: usize) -> i32 {
+        FIGURE + (f64::from(RIGHT - FIGURE) * (index as f64 + 0.5) / self.values.len().max(1) as f64) as i32
     }
 
-    /// `low` is the lower end of `range`. A value's place on the other axis is its index.
-    fn curves<Y>(&self, area: &Area<'_>, range: Y, low: f64) -> DrawResult
-    where
-        Y: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>,
-    {
-        let places = -0.5..self.axis.values.len().max(1) as f64 - 0.5;
-        let mut chart = ChartBuilder::on(area)
-            .margin_top(26)
-            .margin_right(20)
-            .margin_bottom(46)
-            .y_label_area_size(FIGURE)
-            .build_cartesian_2d(places, range)?;
-        chart
-            .configure_mesh()
-            .disable_x_mesh()
-            .y_labels(7)
-            .y_label_formatter(&|figure| self.unit.show(*figure))
-            .label_style(svg::font(DIM))
-            .axis_style(TRANSPARENT)
-            .bold_line_style(GRID)
-            .light_line_style(TRANSPARENT)
-            .draw()?;
-        let (_, top) = area.get_base_pixel();
-        let pixel = |index: usize, figure: f64| {
-            let (x, y) = chart.backend_coord(&(index as f64, figure.max(low)));
-            (x, y - top)
-        };
-        self.label_values(area, &|index| pixel(index, low))?;
-        for ((_, figures), colour) in self.series.iter().zip(SERIES) {
-            let known = figures.iter().enumerate().filter_map(|(index, figure)| Some(pixel(index, (*figure)?)));
-            let points: Vec<(i32, i32)> = known.collect();
-            for point in &points {
-                area.draw(&Circle::new(*point, 3, colour.filled()))?;
-            }
-            area.draw(&PathElement::new(points, colour.stroke_width(2)))?;
+    /// Draws as many values as fit below the row `bottom`, the name of the axis, and the mark.
+    fn draw(&self, canvas: &Canvas<'_>, top: i32, bottom: i32) {
+        let widest = self.values.iter().map(|value| width_of(value) + MARGIN).max().unwrap_or(0);
+        let every = (widest as usize * self.values.len()).div_ceil((RIGHT - FIGURE) as usize).max(1);
+        for (index, value) in self.values.iter().enumerate().step_by(every) {
+            canvas.label(DIM, value, (self.column(index), bottom + 14), HPos::Center);
         }
-        Ok(())
-    }
+        canvas.label(DIM, self.name, ((FIGURE + WIDTH) / 2, bottom + 34), HPos::Center);
 
-    /// Writes the values, their name and the mark. `foot` gives the pixel of a value on the axis.
-    fn label_values(&self, area: &Area<'_>, foot: &dyn Fn(usize) -> (i32, i32)) -> DrawResult {
-        let Axis { name, values, mark } = self.axis;
-        let widest = values.iter().map(|value| width_of(value) + MARGIN).max().unwrap_or(0);
-        let every = (widest as usize * values.len()).div_ceil((WIDTH - FIGURE - 20) as usize).max(1);
-        for (index, value) in values.iter().enumerate().step_by(every) {
-            let (x, y) = foot(index);
-            svg::label_in(DIM, area, value, (x, y + 14), HPos::Center)?;
-        }
-        if let Some((index, word)) = *mark {
-            let (x, y) = foot(index);
-            let text = format!("{word}: {}", values[index]);
-            area.draw(&DashedPathElement::new([(x, 22), (x, y)], 4, 4, TEXT))?;
+        if let Some((index, word)) = self.mark {
+            let x = self.column(index);
+            let text = format!("{word}: {}", self.values[index]);
+            canvas.dashed_line(TEXT, [(x, top + 22), (x, bottom)]);
             let left = (x - width_of(&text) / 2).min(WIDTH - MARGIN - width_of(&text)).max(MARGIN);
-            svg::label(area, &text, (left, 12), HPos::Left)?;
+            canvas.label(TEXT, &text, (left, top + 12), HPos::Left);
         }
-        svg::label_in(DIM, area, name, ((FIGURE + WIDTH) / 2, CURVES - 12), HPos::Center)
     }
+}
+
+fn all_values(series: &[Series<'_>]) -> impl Iterator<Item = f64> {
+    series.iter().flat_map(|(_, values)| values).flatten().copied().filter(|value| value.is_finite())
+}
+
+/// Draws the title and the legend. `draw` gets the first of `height` free rows below them.
+fn render(title: &str, series: &[Series<'_>], height: i32, draw: &dyn Fn(&Canvas<'_>, i32)) -> String {
+    let legend = Legend::new(series.iter().zip(SERIES).map(|((name, _), colour)| (*name, colour.into())), WIDTH);
+    let top = LEGEND_TOP + legend.height();
+    svg::render(WIDTH, top + height, title, &|canvas| {
+        legend.draw(canvas, LEGEND_TOP);
+        draw(canvas, top);
+    })
 }
 
 /// The throughput and the latency of a ramp's first steps, with the capacity marked.

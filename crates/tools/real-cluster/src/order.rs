@@ -8,10 +8,10 @@ use crate::run::{
 };
 use client::{Admin, AdminError};
 use collections::{SortedSet, StableSort};
-use computer::estimate;
 use history::counted;
 use report::{bytes, count};
 use runtime::Env;
+use scenario::offered::{Course, offered};
 use scenario::units::{show_duration, show_size};
 use scenario::{Action, At, Heal, Implementation, PhaseRate, Scenario, Target, Timers, When};
 use server::ClientFileError;
@@ -247,7 +247,7 @@ impl Order {
 
     /// Refuses loads that certainly write more than they may.
     pub fn refuse_too_much(&self) -> Result<(), OrderError> {
-        let [(_, least), _] = estimate::offered(&self.plan);
+        let (_, least) = offered(&self.plan, Course::Shortest);
         if let Some(max_bytes) = self.max_bytes
             && least > max_bytes as f64
         {
@@ -278,7 +278,7 @@ impl Order {
         for load in plan.transacting() {
             line("transacts", format!("as {}-*", self.names.real(&load.name.value)));
         }
-        let [_, (records, written)] = estimate::offered(plan);
+        let (records, written) = offered(plan, Course::Longest);
         let length = report::duration(plan.phase_starts().last().copied().unwrap_or(0));
         let limit = self.max_bytes.map_or(String::new(), |most| format!("; the limit is {}", show_size(most)));
         let amount = if follows_cluster(plan) {
@@ -448,7 +448,7 @@ fn about_rate(plan: &Scenario) -> String {
 
 /// Whether the generator makes the loads. Fails if neither it nor the usual clients can.
 fn is_generated(options: &Options, plan: &Scenario) -> Result<bool, OrderError> {
-    let [(least, _), (most, _)] = estimate::offered(plan);
+    let [least, most] = [Course::Shortest, Course::Longest].map(|course| offered(plan, course).0);
     let seconds = plan.phase_starts().last().map_or(0.0, |ns| *ns as f64 / 1e9);
     let is_fast = most > RECORDS_USUAL || most > RATE_USUAL * seconds || follows_cluster(plan);
     // Nothing ends such a run before its records fill the memory.

@@ -8,9 +8,9 @@
 use std::io;
 use std::ops::Range;
 
-use computer::times::exact_time;
 use computer::{interrupt, pool};
 use history::grouped;
+use report::times::exact_time;
 use sim::Recorded;
 
 use crate::child::ChildRun;

@@ -6,7 +6,7 @@ use collections::SortedSet;
 use computer::exit::INTERRUPTED;
 use computer::{folder, interrupt};
 use history::counted;
-use report::{Verdict, command_options, shell_word};
+use report::{Verdict, columns, command_options, shell_word};
 use scenario::{Case, Life, RequestFault};
 use search::sweep::export::junit;
 use search::sweep::record::Record;
@@ -216,15 +216,10 @@ fn table(queue: &Queue) -> Vec<String> {
         }
     }
     let requests: SortedSet<String> = tried().filter_map(|entry| request(entry.case)).collect();
-    let width = requests.iter().map(String::len).max().unwrap_or(0);
     let row = |request: &str, cells: [&str; 5], errors: &str| {
-        format!("  {request:<width$}  {}{errors}", cells.map(|cell| format!("{cell:<12}")).concat())
-            .trim_end()
-            .to_owned()
+        vec![format!("  {request}"), cells.map(|cell| columns::pad(cell, 12)).concat() + errors]
     };
-    if !requests.is_empty() {
-        lines.extend([String::new(), row("", RequestFault::WITHOUT_ERROR.map(RequestFault::word), "errors tried")]);
-    }
+    let mut rows = vec![row("", RequestFault::WITHOUT_ERROR.map(RequestFault::word), "errors tried")];
     for name in &requests {
         let mut cells = [""; 5];
         let mut errors = Vec::new();
@@ -241,7 +236,11 @@ fn table(queue: &Queue) -> Vec<String> {
             0 => format!("{tried} of {}", errors.len()),
             failed => format!("{tried} of {}, {failed} FAIL", errors.len()),
         };
-        lines.push(row(name, cells, &errors));
+        rows.push(row(name, cells, &errors));
+    }
+    if !requests.is_empty() {
+        lines.push(String::new());
+        lines.extend(columns::align(&rows, "  ", 0..0));
     }
     lines.push(String::new());
     lines

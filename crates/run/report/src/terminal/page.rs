@@ -1,8 +1,8 @@
 //! Colours, lines and tables for a terminal.
 
 use history::Seconds;
-use unicode_width::UnicodeWidthStr;
 
+use crate::columns;
 use crate::lower_bounds::marked;
 use crate::measure::Latency;
 
@@ -63,27 +63,10 @@ pub(super) fn micros(value: u64, latency: &Latency, is_bound: bool) -> String {
 
 /// Writes a table. The first `left` columns are left-aligned, the others right-aligned.
 pub fn table(out: &mut String, head: &[&str], rows: &[Vec<String>], left: usize) {
-    let mut widths: Vec<usize> = head.iter().map(|cell| cell.width()).collect();
-    for row in rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.width());
-        }
-    }
-    let gap = if widths.iter().sum::<usize>() + 2 * widths.len() > WIDTH { 1 } else { 2 };
-    let mut line = |cells: &mut dyn Iterator<Item = &str>| {
-        let mut text = String::from("  ");
-        for (index, (cell, width)) in cells.zip(&widths).enumerate() {
-            if index > 0 {
-                text.push_str(&" ".repeat(gap));
-            }
-            let pad = " ".repeat(width - cell.width());
-            if index < left { text.push_str(&format!("{cell}{pad}")) } else { text.push_str(&format!("{pad}{cell}")) }
-        }
-        push(out, &text);
-    };
-    line(&mut head.iter().copied());
-    for row in rows {
-        line(&mut row.iter().map(String::as_str));
+    let rows = [&[head.iter().map(ToString::to_string).collect()], rows].concat();
+    let is_too_wide = columns::widths(&rows).iter().sum::<usize>() + 2 * head.len() > WIDTH;
+    for line in columns::align(&rows, if is_too_wide { " " } else { "  " }, left..head.len()) {
+        push(out, &format!("  {line}"));
     }
 }
 

@@ -3,14 +3,10 @@
 use std::cmp::Reverse;
 
 use collections::{SortedMap, SortedSet};
-use plotters::style::RGBColor;
 use report::RunResult;
-use report::measure::{BIN_NS, Bin};
-use report::svg::{BAD, IDLE, SERIES, WARN};
-
-use super::panels::{Curve, FaultBand, Panel, Panels, Span};
-use super::run::{Part, Point, Run};
-use super::series::Series;
+use report::chart::{Chart, Curve, Panel, Part, Run, Series};
+use report::measure::Bin;
+use report::svg::{BAD, IDLE, SERIES};
 
 /// The most files of loads that produce, of groups, and of other readers.
 const MOST: usize = 24;
@@ -28,110 +24,71 @@ pub struct PlotFile {
 /// The plots of the busiest loads, and of the groups and other readers with the highest lag.
 pub fn of_loads(result: &RunResult) -> Vec<PlotFile> {
     let run = Run::of(result);
-    let mut plots = Plots { result, run: &run, names: FileNames::default(), files: Vec::new() };
+    let mut names = FileNames::default();
+    let mut files = Vec::new();
+    let mut add = |kind: &str, name: &str, mut panels: Vec<Panel>| {
+        panels.retain(|panel| !panel.curves.is_empty());
+        let chart = Chart::of_run(result, &format!("{kind} {name}"), panels);
+        if !chart.panels.is_empty() && !chart.seconds.is_empty() {
+            files.push(PlotFile { name: names.take(kind, name), svg: chart.svg() });
+        }
+    };
+
     let mut loads: Vec<&[Bin]> = run.bins.chunk_by(|one, next| one.load == next.load).collect();
     loads.retain(|bins| bins.iter().any(|bin| bin.offered > 0));
     loads.sort_by_cached_key(|bins| Reverse(bins.iter().map(|bin| bin.offered).sum::<u64>()));
     for bins in loads.iter().take(MOST) {
-        plots.producer(&bins[0].load);
+        add("load", &bins[0].load, producer_panels(&run, Part::Load(&bins[0].load)));
     }
+
     let mut groups = Vec::from_iter(run.groups);
     groups.sort_by_cached_key(|row| Reverse(row.lag_max()));
     for row in groups.iter().take(MOST) {
-        plots.group(&row.group);
+        let panels = [Series::Lag, Series::Consumers].map(|series| single_curve(&run, series, Part::Group(&row.group)));
+        add("group", &row.group, panels.into());
     }
-    plots.readers_without_group();
-    plots.files
+
+    for (consumer, curves) in lag_without_group(result, &run) {
+        add("load", consumer, vec![Panel::new(Series::Lag, curves)]);
+    }
+    files
 }
 
-struct Plots<'a> {
-    result: &'a RunResult,
-    run: &'a Run<'a>,
-    names: FileNames,
-    files: Vec<PlotFile>,
+fn single_curve(run: &Run<'_>, series: Series, part: Part<'_>) -> Panel {
+    Panel::new(series, vec![Curve::new("", SERIES[0], run.points(series, part))])
 }
 
-impl Plots<'_> {
-    fn producer(&mut self, load: &str) {
-        let curve = |name: &str, colour: RGBColor, series: Series| Curve {
-            name: name.to_owned(),
-            colour,
-            points: self.run.points(series, Part::Load(load)),
-        };
-        let mut rates = vec![
-            curve("offered", IDLE, Series::Offered),
-            curve("failed", BAD, Series::Errors),
-            curve("acknowledged", SERIES[0], Series::Throughput),
-        ];
-        rates.retain(|curve| curve.points.iter().any(|point| point.value > 0.0));
-        let latencies = vec![
-            curve("e2e p99", SERIES[2], Series::E2eP99),
-            curve("p99", SERIES[1], Series::P99),
-            curve("p50", SERIES[0], Series::P50),
-        ];
-        let panels = vec![
-            panel(Series::Throughput, rates),
-            Panel { title: "Latency".to_owned(), series: Series::P99, curves: latencies },
-            panel(Series::Lag, vec![curve("", SERIES[0], Series::Lag)]),
-        ];
-        self.add("load", load, panels);
-    }
-
-    fn group(&mut self, group: &str) {
-        let mut panels = Vec::new();
-        for series in [Series::Lag, Series::Consumers] {
-            let points = self.run.points(series, Part::Group(group));
-            panels.push(panel(series, vec![Curve { name: String::new(), colour: SERIES[0], points }]));
-        }
-        self.add("group", group, panels);
-    }
-
-    /// The lag of each of their topics.
-    fn readers_without_group(&mut self) {
-        let begin_ns = self.run.windows.first().map_or(0, |window| window.start_ns);
-        let mut readers: SortedMap<&str, Vec<Curve>> = SortedMap::new();
-        for row in self.result.delivery.slowest_readers(usize::MAX) {
-            let is_group = self.run.groups.iter().any(|group| group.group == row.reader);
-            if is_group || readers.len() == MOST && !readers.contains_key(row.reader.as_str()) {
-                continue;
-            }
-            let curves = readers.entry(&row.reader).or_default();
-            let Some(colour) = SERIES.get(curves.len()) else { continue };
-            let mut points = Vec::new();
-            for (records, bin) in row.lag_by_bin.iter().zip(0..) {
-                points.push(Point::of_bin(begin_ns + bin * BIN_NS, *records as f64));
-            }
-            curves.push(Curve { name: row.topic.clone(), colour: *colour, points });
-        }
-        for (reader, curves) in readers {
-            self.add("load", reader, vec![panel(Series::Lag, curves)]);
-        }
-    }
-
-    /// Adds a file, unless there is nothing to draw.
-    fn add(&mut self, kind: &str, name: &str, mut panels: Vec<Panel>) {
-        for panel in &mut panels {
-            panel.curves.retain(|curve| !curve.points.is_empty());
-        }
-        panels.retain(|panel| !panel.curves.is_empty());
-        let seconds = self.run.start()..self.run.end();
-        if panels.is_empty() || seconds.is_empty() {
-            return;
-        }
-        let plot = Panels {
-            title: format!("{kind} {name}"),
-            subtitle: format!("{}, seed {}", self.result.scenario, self.result.seed),
-            seconds,
-            phases: Span::phases(self.run, 0.0),
-            faults: vec![FaultBand { name: "faults".to_owned(), colour: WARN, spans: Span::faults(self.run, 0.0) }],
-            panels,
-        };
-        self.files.push(PlotFile { name: self.names.take(kind, name), svg: plot.svg() });
-    }
+fn producer_panels(run: &Run<'_>, load: Part<'_>) -> Vec<Panel> {
+    let curve = |name, colour, series| Curve::new(name, colour, run.points(series, load));
+    let mut rates = vec![
+        curve("offered", IDLE, Series::Offered),
+        curve("failed", BAD, Series::Errors),
+        curve("acknowledged", SERIES[0], Series::Throughput),
+    ];
+    rates.retain(|curve| curve.points.iter().any(|point| point.value > 0.0));
+    let latencies = vec![
+        curve("e2e p99", SERIES[2], Series::E2eP99),
+        curve("p99", SERIES[1], Series::P99),
+        curve("p50", SERIES[0], Series::P50),
+    ];
+    let latency = Panel::new(Series::P99, latencies).titled("Latency");
+    vec![Panel::new(Series::Throughput, rates), latency, single_curve(run, Series::Lag, load)]
 }
 
-fn panel(series: Series, curves: Vec<Curve>) -> Panel {
-    Panel { title: series.title().to_owned(), series, curves }
+/// For each consumer without a group, its lag in each topic.
+fn lag_without_group<'a>(result: &'a RunResult, run: &Run<'_>) -> SortedMap<&'a str, Vec<Curve>> {
+    let mut consumers: SortedMap<&str, Vec<Curve>> = SortedMap::new();
+    for row in result.delivery.slowest_readers(usize::MAX) {
+        let is_group = run.groups.iter().any(|group| group.group == row.reader);
+        if is_group || consumers.len() == MOST && !consumers.contains_key(row.reader.as_str()) {
+            continue;
+        }
+        let curves = consumers.entry(&row.reader).or_default();
+        if let Some(colour) = SERIES.get(curves.len()) {
+            curves.push(Curve::new(&row.topic, *colour, run.lag_of_consumer(row)));
+        }
+    }
+    consumers
 }
 
 /// The names that are given out, in small letters: some file systems do not tell those from capitals.

@@ -2,11 +2,8 @@
 
 use collections::SortedSet;
 use report::StoredResult;
+use report::chart::{Band, Chart, Curve, Panel, Part, Run, Series, Span};
 use report::svg::{SERIES, WARN};
-
-use super::panels::{Curve, FaultBand, Panel, Panels, Span};
-use super::run::{Part, Run};
-use super::series::Series;
 
 /// What is drawn if no series is chosen, as far as a run has it.
 const USUAL: [Series; 5] = [Series::Throughput, Series::P99, Series::E2eP99, Series::Lag, Series::Consumers];
@@ -93,7 +90,7 @@ pub fn overlay(runs: &[NamedRun], choice: &Choice) -> Result<String, OverlayErro
         _ => "The times and the phases are those of the first run".to_owned(),
     };
     let title = choice.title.clone();
-    Ok(Panels { title, subtitle, seconds: from..to.min(end), phases, faults: faults(&placed), panels }.svg())
+    Ok(Chart { title, subtitle, seconds: from..to.min(end), phases, faults: faults(&placed), panels }.svg())
 }
 
 /// Whether some run has each name of the choice, and each curve can have a colour.
@@ -183,31 +180,30 @@ fn panel(runs: &[Placed<'_>], choice: &Choice, series: Series) -> Panel {
             if runs.len() > 1 {
                 words.push(placed.name);
             }
-            if !points.is_empty() {
-                curves.push(Curve { name: words.join(": "), colour, points });
-            }
+            curves.push(Curve::new(&words.join(": "), colour, points));
         }
     }
-    let title = match parts[..] {
-        [Part::Load(name) | Part::Group(name)] => format!("{} of {name}", series.title()),
-        _ => series.title().to_owned(),
-    };
-    Panel { title, series, curves }
+
+    let mut panel = Panel::new(series, curves);
+    if let [Part::Load(name) | Part::Group(name)] = parts[..] {
+        panel.title += &format!(" of {name}");
+    }
+    panel
 }
 
 /// One band if all runs have the same faults, and else a band for each run, in the colour of its first curve.
-fn faults(runs: &[Placed<'_>]) -> Vec<FaultBand> {
+fn faults(runs: &[Placed<'_>]) -> Vec<Band> {
     let mut bands = Vec::new();
     for (index, (placed, colour)) in runs.iter().zip(SERIES).enumerate() {
         let spans = Span::faults(&placed.run, placed.shift);
-        bands.push(FaultBand { name: format!("faults {}", index + 1), colour, spans });
+        bands.push(Band { name: format!("faults {}", index + 1), colour, spans });
     }
     let first = &bands[0].spans;
-    let is_like_first = |band: &FaultBand| {
+    let is_like_first = |band: &Band| {
         band.spans.len() == first.len() && band.spans.iter().zip(first).all(|(own, other)| own.is_like(other))
     };
     if bands.iter().all(is_like_first) {
-        return vec![FaultBand { name: "faults".to_owned(), colour: WARN, spans: bands.swap_remove(0).spans }];
+        return vec![Band { name: "faults".to_owned(), colour: WARN, spans: bands.swap_remove(0).spans }];
     }
     bands
 }

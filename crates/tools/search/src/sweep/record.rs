@@ -2,8 +2,7 @@
 
 use std::io;
 
-use computer::times;
-use report::{Fingerprint, rules};
+use report::{Fingerprint, rules, times};
 use serde::{Deserialize, Serialize};
 
 use super::verdict::SweepVerdict;

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use collections::SortedMap;
-use computer::columns;
 use computer::exit::{INTERRUPTED, OUT_OF_TIME};
-use computer::times::clock;
 use protocol::run_time::nanos;
-use report::{bytes, count, duration, words_of, wrap};
+use report::times::clock;
+use report::{bytes, columns, count, duration, words_of, wrap};
 
 use super::figures::{Figure, Spread};
 use super::part::Part;
@@ -218,7 +217,7 @@ impl Totals {
         if self.scenarios.len() < 2 {
             return lines;
         }
-        let width = columns::widest(self.scenarios.iter().map(|scenario| scenario.name.as_str()));
+        let mut rows = Vec::new();
         for scenario in &self.scenarios {
             let mut words: Vec<String> = SweepVerdict::ALL
                 .iter()
@@ -231,9 +230,9 @@ impl Totals {
                 let most = if spread.worst.is_lower_bound { "" } else { "at most " };
                 format!("   outage {most}{} ({})", spread.worst.show(micros), spread.seed)
             });
-            let line = format!("  {}  {}{unavailable}", columns::pad(&scenario.name, width), words.join(" · "));
-            lines.push(line.trim_end().to_owned());
+            rows.push(vec![format!("  {}", scenario.name), words.join(" · ") + &unavailable]);
         }
+        lines.extend(columns::align(&rows, "  ", 0..0));
         lines
     }
 
@@ -257,19 +256,19 @@ impl Totals {
             return;
         }
         lines.extend(only.trust.iter().flat_map(|trust| wrap("  ", &words_of(trust), " ", WIDTH)));
-        let width = columns::widest(rows.iter().map(|row| row.name.as_str())).max(12);
-        let head = format!("  {} {:>10} {:>10} {:>10}  seed", columns::pad("figure", width), "median", "p99", "worst");
-        let of = format!("  ({})", conditions(only));
-        if head.len() + of.len() <= WIDTH {
-            lines.push(head + &of);
-        } else {
-            lines.extend([of, head]);
-        }
+        let head = format!("{:>10} {:>10} {:>10}  seed", "median", "p99", "worst");
+        let mut table = vec![vec![columns::pad("  figure", 14), head]];
         for FigureRow { name, cells: [median, p99, worst], seed, note } in rows {
-            let line =
-                format!("  {} {median:>10} {p99:>10} {worst:>10}  {seed:<4}  {note}", columns::pad(&name, width));
-            lines.push(line.trim_end().to_owned());
+            table.push(vec![format!("  {name}"), format!("{median:>10} {p99:>10} {worst:>10}  {seed:<4}  {note}")]);
         }
+        let mut table = columns::align(&table, " ", 0..0);
+        let of = format!("  ({})", conditions(only));
+        if table[0].len() + of.len() <= WIDTH {
+            table[0] += &of;
+        } else {
+            lines.push(of);
+        }
+        lines.extend(table);
         if !has_loads {
             lines.push(format!("  and {of_loads} figures of single loads (-v, or the page)"));
         }

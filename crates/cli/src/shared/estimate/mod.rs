@@ -3,23 +3,19 @@
 //! The prices are those of an optimized build on a shared core of a virtual machine. The limits go by them, so that a
 //! scenario is refused on all machines or on none. [`Estimate::here`] scales the time by a measurement.
 
+mod pace;
+
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use history::Seconds;
 use protocol::run_time::nanos;
-use report::count;
+use report::{count, times};
+use scenario::offered::{Course, Period, Schedule};
 use scenario::units::{show_duration, show_size};
-use scenario::{Load, Pace, PhaseRate, RateSource, RateStep, Reading, Rejection, Scenario, Spanned, Work, code};
+use scenario::{Load, Reading, Rejection, Scenario, Spanned, Work, code};
 
-use crate::{pace, times};
-
-/// The most that a run may be estimated to need.
-#[derive(Clone, Copy, Debug)]
-pub struct Limits {
-    /// In bytes.
-    pub max_run_memory: u64,
-    pub max_run_cpu: Duration,
-}
+use crate::arguments::limits::Limits;
 
 const GIB: f64 = (1u64 << 30) as f64;
 
@@ -49,10 +45,6 @@ const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9, extra_s: 0.0 };
 const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9, extra_s: 0.0 };
 const PACKED_FROM: f64 = 400e6;
 
-/// A cluster that decides the rate is taken to reach one of these.
-const GUESSED_RECORDS_PER_S: u64 = 1_000_000;
-const GUESSED_BYTES_PER_S: u64 = 500_000_000;
-
 /// A shorter run is not worth the time of a measurement.
 const MEASURED_FROM_S: f64 = 3.0;
 
@@ -73,108 +65,6 @@ struct Limit {
     most: f64,
     /// The figure that it limits.
     of: fn(&Estimate) -> f64,
-}
-
-/// Which way phases are taken to go that end by what happens in the run.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Course {
-    /// Ramps saturate at their first step, and no phase waits for its `until`.
-    Shortest,
-    Longest,
-}
-
-/// A time with one rate of the phases, in ns and thousandths of a record a second.
-struct Stretch<'a> {
-    from: u64,
-    until: u64,
-    rate: u64,
-    /// Whether the rate is the one that the cluster takes.
-    is_guess: bool,
-    paused: Vec<&'a str>,
-}
-
-fn seconds(nanos: u64) -> f64 {
-    Duration::from_nanos(nanos).as_secs_f64()
-}
-
-/// What a cluster may take of the loads with the rate of the phases, in thousandths of a record a second.
-fn guessed_rate(scenario: &Scenario) -> u64 {
-    let mut rate = GUESSED_RECORDS_PER_S;
-    for load in &scenario.loads {
-        if let Work::Produce(produce) = &load.work
-            && load.options.shape.rate == RateSource::Phases
-        {
-            rate = rate.min(GUESSED_BYTES_PER_S / produce.pace.record.max(1));
-        }
-    }
-    rate * 1_000
-}
-
-fn stretches(scenario: &Scenario, course: Course) -> Vec<Stretch<'_>> {
-    let mut stretches = Vec::new();
-    let mut paused: Vec<&str> = Vec::new();
-    let mut at = 0u64;
-    let mut rate = 0;
-    let mut capacity = 0;
-    let mut is_guess = false;
-    for phase in &scenario.phases {
-        paused.retain(|load| phase.resume.iter().all(|it| it.value != *load));
-        paused.extend(phase.pause.iter().map(|it| it.value.as_str()));
-        let ramp = phase.pacing.ramp();
-        rate = match phase.pacing.rate.as_ref().map(|rate| rate.value) {
-            Some(PhaseRate::Fixed(fixed)) => fixed,
-            Some(PhaseRate::OfCapacity(hundredths)) => (capacity as f64 * hundredths as f64 / 1e4) as u64,
-            Some(PhaseRate::Max | PhaseRate::Sustainable) => guessed_rate(scenario),
-            _ => ramp.map_or(rate, |ramp| ramp.from),
-        };
-        if phase.pacing.rate.is_some() {
-            is_guess = phase.pacing.follows_cluster();
-        }
-        let may_end_early = phase.has_condition() || phase.pacing.stops_when_saturated;
-        let end = at.saturating_add(if may_end_early && course == Course::Shortest { 0 } else { phase.length });
-        // The rest of a ramp with very many steps counts with the rate that it has by then.
-        for _ in 0..10_000 {
-            let Some(ramp) = ramp.filter(|ramp| end - at > ramp.every && rate < ramp.to) else { break };
-            stretches.push(Stretch { from: at, until: at + ramp.every, rate, is_guess, paused: paused.clone() });
-            at += ramp.every;
-            rate = ramp.after(rate);
-        }
-        stretches.push(Stretch { from: at, until: end, rate, is_guess, paused: paused.clone() });
-        at = end;
-        capacity = if ramp.is_some() { rate } else { capacity };
-    }
-    stretches
-}
-
-/// The records that the loads of a plan offer, and the bytes of their values: at least, and at most. Where the
-/// cluster decides the rate, the least is nothing and the most is a guess.
-pub fn offered(plan: &Scenario) -> [(f64, f64); 2] {
-    [Course::Shortest, Course::Longest].map(|course| {
-        let mut all_records = 0.0;
-        let mut all_bytes = 0.0;
-        let sharing = plan.loads.iter().filter(|load| load.options.shape.rate == RateSource::Phases).count().max(1);
-        let stretches = stretches(plan, course);
-        for load in &plan.loads {
-            let Work::Produce(produce) = &load.work else { continue };
-            for stretch in stretches.iter().filter(|it| !it.paused.contains(&&*load.name.value)) {
-                let step = |rate| vec![RateStep { rate, ..RateStep::default() }];
-                let steps = match &load.options.shape.rate {
-                    RateSource::Phases if stretch.is_guess && course == Course::Shortest => step(0),
-                    RateSource::Phases => step(stretch.rate / sharing as u64),
-                    RateSource::Steps(steps) => steps.clone(),
-                    _ => step(produce.pace.rate),
-                };
-                let ends = steps.iter().skip(1).map(|step| step.from).chain([u64::MAX]);
-                for (step, end) in steps.iter().zip(ends) {
-                    let time = seconds(end.min(stretch.until).saturating_sub(step.from.max(stretch.from)));
-                    let records = time * step.rate as f64 / 1e3;
-                    all_records += records;
-                    all_bytes += records * step.record.unwrap_or(produce.pace.record) as f64;
-                }
-            }
-        }
-        (all_records, all_bytes)
-    })
 }
 
 impl Estimate {
@@ -206,8 +96,8 @@ impl Estimate {
     /// The whole, and its parts with their places: the cluster over time, each topic, and each load.
     fn parts(scenario: &Scenario, course: Course) -> (Self, Vec<(Spanned<String>, Self)>) {
         let plan = &scenario.derive(1).scaled_down();
-        let stretches = stretches(plan, course);
-        let length_s = stretches.last().map_or(0.0, |last| seconds(last.until));
+        let schedule = Schedule::new(plan, course);
+        let length_s = schedule.length().as_secs_f64();
         let part =
             |what: &str, name: &Spanned<String>| Spanned::new(format!("{what} `{}`", name.value), name.span.clone());
         let mut parts = Vec::new();
@@ -224,7 +114,7 @@ impl Estimate {
             parts.push((part("the topic", &topic.name), cost));
         }
         for load in &plan.loads {
-            let own = of_load(plan, load, &stretches);
+            let own = of_load(plan, load, &schedule);
             let topic = load.written().map(|topic| topic.value.as_str());
             parts.push((part("the load", &load.name), own.times(1.0 + copies(plan, topic, plan.loads.len().min(8)))));
         }
@@ -282,8 +172,8 @@ fn copies(plan: &Scenario, topic: Option<&str>, steps: usize) -> f64 {
 }
 
 /// What the records of a load cost on their way to its readers.
-fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate {
-    let (Pace { rate: fixed, record, .. }, produce) = match &load.work {
+fn of_load(plan: &Scenario, load: &Load, schedule: &Schedule<'_>) -> Estimate {
+    let (pace, produce) = match &load.work {
         Work::Produce(produce) => (produce.pace, Some(produce)),
         Work::Echo { pace, .. } => (*pace, None),
         Work::Consume { .. } | Work::Unusual { .. } => return Estimate::default(),
@@ -292,8 +182,7 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
     let topic = produce.map(|produce| produce.topic.value.as_str());
     let partitions = topic.and_then(|topic| plan.topic(topic)).map_or(1.0, |topic| f64::from(topic.partitions));
     let readers = readers(plan, topic).count() as f64;
-    let paced = plan.loads.iter().filter(|load| load.options.shape.rate == RateSource::Phases).count().max(1);
-    let of_bursts = shape.bursts.map_or(0.0, |(records, every)| records as f64 / seconds(every));
+    let of_bursts = shape.bursts.map_or(0.0, |(records, every)| records as f64 / Seconds(every).as_f64());
     let is_packed =
         matches!(shape.content, scenario::Values::Random) && load.options.compression == protocol::batch::Codec::None;
     // A sticky producer fills one batch at a time, unless keys choose the partitions.
@@ -301,12 +190,12 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
     let has_keys = produce.is_some_and(|produce| produce.keys != scenario::Keys::None);
     let open_batches = if is_sticky && !has_keys { 1.0 } else { partitions };
     let mut unpacked = if is_packed { PACKED_FROM } else { f64::INFINITY };
-    let mut cost = |step: RateStep, nanos: u64| {
-        let rate = step.rate as f64 / 1e3 + of_bursts;
-        let records = rate * seconds(nanos);
-        let size = step.record.unwrap_or(record) as f64;
+    let cost = |period: Period| {
+        let rate = period.records_per_s + of_bursts;
+        let records = rate * period.seconds;
+        let size = period.record_bytes;
         let in_a_batch = produce.map_or(1.0, |produce| {
-            let waiting = rate / f64::from(load.clients) / open_batches * seconds(produce.linger);
+            let waiting = rate / f64::from(load.clients) / open_batches * Seconds(produce.linger).as_f64();
             (load.options.burst as f64 + waiting).min(produce.batch as f64 / size).max(1.0)
         });
         let batches = records / in_a_batch;
@@ -319,21 +208,7 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
         }
         of_records.with(RECORD_READ, records * readers).with(BATCH, batches).with(BATCH_PARTITION, batches * partitions)
     };
-    let mut sum = Estimate::default();
-    for stretch in stretches.iter().filter(|stretch| !stretch.paused.contains(&load.name.value.as_str())) {
-        let steady = |rate| [RateStep { rate, ..RateStep::default() }];
-        let steps: &[RateStep] = match &shape.rate {
-            RateSource::Steps(steps) => steps,
-            RateSource::Phases => &steady(stretch.rate / paced as u64),
-            _ => &steady(fixed),
-        };
-        let first = steps.partition_point(|step| step.from <= stretch.from).saturating_sub(1);
-        for (index, step) in steps.iter().enumerate().skip(first).take_while(|(_, step)| step.from < stretch.until) {
-            let until = steps.get(index + 1).map_or(stretch.until, |next| next.from.min(stretch.until));
-            sum = sum.plus(cost(*step, until - step.from.max(stretch.from)));
-        }
-    }
-    sum
+    schedule.periods(load, pace).into_iter().map(cost).fold(Estimate::default(), Estimate::plus)
 }
 
 /// From now on [`within_limits`] refuses what is past these limits.
@@ -363,7 +238,7 @@ pub fn within_limits(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
                 let title = format!("this run is too large: {}", whole.text());
                 reading.problems.error(code::OUT_OF_RANGE, largest.span, title)
             }
-            Course::Longest => {
+            _ => {
                 let title = format!("if no phase ends early, this run is too large: {}", whole.text());
                 reading.problems.warning(code::OUT_OF_RANGE, largest.span, title)
             }

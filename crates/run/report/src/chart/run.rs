@@ -2,31 +2,32 @@
 
 use collections::{SortedMap, StableSort};
 use history::Seconds;
-use report::measure::{BIN_NS, Bin, FaultRow, GroupRow, GroupSize, Latency, Window};
-use report::smooth::smooth;
-use report::{RunResult, StoredResult};
 
 use super::series::Series;
+use crate::measure::{BIN_NS, Bin, FaultRow, GroupRow, GroupSize, Latency, ReaderRow, Window};
+use crate::result::RunResult;
+use crate::smooth::smooth;
+use crate::stored::result::StoredResult;
 
 /// What one record in a bin adds to a rate.
 const PER_SECOND: f64 = 1e9 / BIN_NS as f64;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub(super) struct Point {
+pub struct Point {
     pub seconds: f64,
     pub value: f64,
 }
 
 impl Point {
     /// The point at the middle of the bin that begins at this instant.
-    pub fn of_bin(at_ns: u64, value: f64) -> Self {
+    fn of_bin(at_ns: u64, value: f64) -> Self {
         Self { seconds: Seconds(at_ns.saturating_add(BIN_NS / 2)).as_f64(), value }
     }
 }
 
 /// What a curve is about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Part<'a> {
+pub enum Part<'a> {
     /// All loads or groups: the sum of their rates and counts, and the worst of their latencies.
     All,
     Load(&'a str),
@@ -34,7 +35,7 @@ pub(super) enum Part<'a> {
 }
 
 /// The parts of a result that change over time.
-pub(super) struct Run<'a> {
+pub struct Run<'a> {
     pub windows: &'a [Window],
     pub faults: &'a [FaultRow],
     pub bins: &'a [Bin],
@@ -81,7 +82,7 @@ impl<'a> Run<'a> {
         match series {
             Series::Throughput => bins.smoothed(|bin| bin.acked, 1.0),
             Series::Offered => bins.smoothed(|bin| bin.offered, 1.0),
-            Series::Consumed if bins.are_read() => bins.smoothed(|bin| bin.consumed, 1.0),
+            Series::Consumed if bins.total(|bin| bin.consumed) > 0.0 => bins.smoothed(|bin| bin.consumed, 1.0),
             Series::Consumed => Vec::new(),
             Series::Errors => bins.sums(|bin| bin.errors, PER_SECOND),
             Series::Megabytes => bins.smoothed(|bin| bin.bytes, 1e-6),
@@ -97,6 +98,17 @@ impl<'a> Run<'a> {
             },
             Series::Consumers => self.consumers(part),
         }
+    }
+
+    /// The rate of a counter over all workloads, without smoothing.
+    pub(crate) fn exact_rates(&self, counter: fn(&Bin) -> u64) -> Vec<Point> {
+        Bins::of(self.bins, Part::All).sums(counter, PER_SECOND)
+    }
+
+    /// The lag of one consumer in one topic.
+    pub fn lag_of_consumer(&self, row: &ReaderRow) -> Vec<Point> {
+        let start_ns = self.windows.first().map_or(0, |window| window.start_ns);
+        row.lag_by_bin.iter().zip(0..).map(|(lag, bin)| Point::of_bin(start_ns + bin * BIN_NS, *lag as f64)).collect()
     }
 
     fn lag_of_group(&self, name: &str) -> Vec<Point> {

@@ -1,7 +1,5 @@
 //! The figures that can be drawn over time.
 
-use search::figures::Unit;
-
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Series {
@@ -53,7 +51,7 @@ impl Series {
         }
     }
 
-    pub(super) const fn title(self) -> &'static str {
+    pub const fn title(self) -> &'static str {
         match self {
             Self::Throughput => "Throughput",
             Self::Offered => "Offered rate",
@@ -70,12 +68,9 @@ impl Series {
         }
     }
 
-    pub(super) const fn unit(self) -> Unit {
-        match self {
-            Self::Throughput | Self::Offered | Self::Consumed | Self::Errors => Unit::PerSecond,
-            Self::P50 | Self::P99 | Self::Max | Self::E2eP50 | Self::E2eP99 => Unit::Micros,
-            Self::Megabytes | Self::Lag | Self::Consumers => Unit::Count,
-        }
+    /// A latency is in microseconds and has a logarithmic axis.
+    pub(super) const fn is_latency(self) -> bool {
+        matches!(self, Self::P50 | Self::P99 | Self::Max | Self::E2eP50 | Self::E2eP99)
     }
 
     /// Whether it is a rate with bursts after an outage, which would make the outage too small to see.

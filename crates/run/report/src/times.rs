@@ -6,7 +6,7 @@ use protocol::run_time::nanos;
 
 /// A time with three digits and a unit: `250ms`, `2.31s`.
 pub fn short(time: Duration) -> String {
-    report::duration(nanos(time))
+    crate::format::duration(nanos(time))
 }
 
 /// An instant of a run with its microseconds: `18.388638s`.

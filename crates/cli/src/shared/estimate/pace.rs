@@ -1,10 +1,9 @@
 //! Measures how fast this program simulates on this computer.
 
+use computer::machine::cpu_ns_of;
 use report::Build;
 use scenario::Scenario;
 use sim::{Extras, Options};
-
-use crate::machine::cpu_ns_of;
 
 const SAMPLE: &str = r#"schema = 2
 name = "pace"
