@@ -7,6 +7,14 @@ use history::WrongClock;
 use history::hosts::node_id;
 use protocol::run_time::Time;
 
+check::reasons! {
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event. The protocol rules exempt the abort of a transaction before its timeout. The timeout must be over by the
+    /// timestamps of the transaction's record, and either the timestamps are of two hosts or the clock stepped forward.
+    /// They also exempt an abort that is late by at most the timeout and one check.
+    pub LEADER_CLOCK_WRONG: Excuse = "leader-clock-wrong", "the wall clock of a leader was wrong";
+}
+
 #[derive(Default, Debug)]
 pub(crate) struct Clocks {
     /// By host: when its clock was last set, and its error then.

@@ -3,15 +3,48 @@
 //! Damage explains nothing until those bytes are read. It ends when the file is written anew or removed, which
 //! [`HostDisk::damage`] shows at each start of a process.
 
-use check::Reason;
 use history::hosts::partition_of_file;
 use protocol::{Offset, TopicPartition};
 
 use crate::run_end::HostDisk;
 
-pub(crate) const DAMAGED: Reason = Reason::excuse("a fault had damaged a file that was read");
-pub(crate) const DISK_FAILED: Reason = Reason::excuse("an operation of the disk had failed");
-pub(crate) const CUT_IN_GAP: Reason = Reason::excuse("the log was cut where compaction had left a gap");
+check::reasons! {
+    /// Each check has its own item and its own files:
+    ///
+    /// | check | item | the damaged file | tested by |
+    /// |---|---|---|---|
+    /// | C-HWSAFE, C-LOGMATCH, C-READ-HW, C-START | A cut, a high watermark or a log start of one replica | A segment or snapshot of that log. Another file of the log, or one beside the logs, if it was damaged when it was opened | `trunc_to_hw_after_damage` |
+    /// | C-DISK, C-EPOCH | One log. Its batches before the damage are still compared with each sound replica. The log counts as judged if a sound replica shares a batch with it | A file of that log, or the recovery points | `producers_lost_with_cut` |
+    /// | C-API | One lookup by time | A segment or an index of that log, on the node that responded | |
+    /// | C-RAFT-CFG | One start of a metadata log | A file of the metadata log | `snapshot_lacks_last_change_after_damage` |
+    /// | C-GRP-FOLD | One response | A file of the coordinator's log | `load_keeps_first_group_after_damage` |
+    /// | C-TXN-LSO | One log, or an open transaction in it | | `markers_wait_for_all_brokers` |
+    /// | the protocol rules | What follows from a read of damaged bytes | See below | |
+    ///
+    /// For the protocol rules, damage concerns one file. It lasts from the fault until the damaged bytes are cut off,
+    /// deleted or written anew. Each process, also a duplicate broker, begins with the damage that its own disk has.
+    /// Everything else about a damaged log is judged in full.
+    ///
+    /// | file | when it is read | what that allows |
+    /// |---|---|---|
+    /// | a segment | by a Fetch at its offsets, or below the end of a compaction that has passed the segment | No batch, a wrong batch or an unreadable batch. A wrong entry for a transaction that has a batch or its marker there |
+    /// | a segment | by an unusual client's lookup by time | A wrong offset |
+    /// | a segment | by the cleaner | The cleaner may give up the log |
+    /// | a segment | when the log is opened or cut, if the damaged batch stays in the log | Nothing. But what rests on batches from before this replica's next election is unjudged |
+    /// | an index | when the log is opened | What damage of the index's segment allows to a Fetch and to the cleaner, in that process |
+    /// | `leader-epoch-checkpoint` | when the log is opened | Nothing. But the ends of former epochs are unjudged at this replica, until its log begins behind them |
+    /// | a checkpoint of offsets | when the process starts | The offset that the file has for a partition may appear in that checkpoint, and as a high watermark |
+    /// | a snapshot of producers, or any other file | at any time | Nothing |
+    pub(crate) DAMAGED: Excuse = "corrupt-file-read", "a fault had damaged a file that was read";
+    /// | check | item | when the operation must have failed |
+    /// |---|---|---|
+    /// | C-VALID | One log that the cleaner gives up. One fenced producer. NOT_LEADER_OR_FOLLOWER in a version of the API that lacks KAFKA_STORAGE_ERROR | Meanwhile, or in the second before |
+    /// | C-OWED | One file or directory that is out of use, and stays until the next start. One segment that is not flushed after its roll | Since the second before the item was first seen, in that directory or beside the logs. A full disk counts too |
+    pub(crate) DISK_FAILED: Excuse = "disk-operation-failed", "an operation of the disk had failed";
+    /// Used by C-DISK, C-EPOCH, C-OWED. Covers one log, as `corrupt-file-read` does. A follower that has reached its
+    /// last segment need not reach its end before it appends again. Tested by `producers_lost_with_cut`.
+    pub(crate) CUT_IN_GAP: Excuse = "truncated-in-compaction-gap", "the log was cut where compaction had left a gap";
+}
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum DamagedFile {

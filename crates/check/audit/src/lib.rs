@@ -9,6 +9,7 @@
 mod batch_sizes;
 mod borders;
 mod by_partition;
+pub mod catalog;
 mod checker;
 mod clocks;
 mod compaction;
@@ -141,7 +142,7 @@ pub struct ExcusedItems {
 pub fn excused(checkers: &[Box<dyn Checker>]) -> Vec<ExcusedItems> {
     let mut all = Vec::new();
     for checker in checkers {
-        for (reason, items) in checker.excused() {
+        for (reason, items) in check::in_report_order(checker.excused()) {
             if items > 0 {
                 all.push(ExcusedItems { slug: checker.slug(), items, reason });
             }

@@ -10,6 +10,10 @@ use crate::checker::Checker;
 use crate::event::Stamped;
 use crate::run_end::RunEnd;
 
+check::rules! {
+    GIVEN_TWICE = "producer-id-unique/given-twice", "two clients were given one producer id";
+}
+
 #[derive(Default)]
 pub struct ProducerIdUnique {
     given: SortedMap<i64, Stamped>,
@@ -26,7 +30,7 @@ impl Checker for ProducerIdUnique {
         self.tally.judged += 1;
         let Some(first) = self.given.insert(id, event.clone()) else { return };
         self.tally.breach(|| {
-            let mut violation = Violation::new("two clients were given one producer id")
+            let mut violation = Violation::of(GIVEN_TWICE)
                 .with("id", id.to_string())
                 .with("first", format!("by {} at {}", first.host, Seconds(first.at_ns)))
                 .at(event);
@@ -58,9 +62,9 @@ mod tests {
             for (node, id) in (1..).zip(ids) {
                 fixture.emit(node, Observation::ProducerIdGiven { id });
             }
-            fixture.claim("C-PID")
+            fixture.violated_rule("C-PID")
         };
         assert_eq!(judge([0, 1_000, 2_000]), None);
-        assert_eq!(judge([0, 1_000, 0]).as_deref(), Some("two clients were given one producer id"));
+        assert_eq!(judge([0, 1_000, 0]).as_deref(), Some("producer-id-unique/given-twice"));
     }
 }

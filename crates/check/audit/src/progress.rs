@@ -14,6 +14,11 @@ use crate::checker::Checker;
 use crate::event::{Stamped, nodes};
 use crate::run_end::RunEnd;
 
+check::reasons! {
+    /// Used by C-LIVE. Covers one partition and its sends. Tested by `idle_follower_leaves_isr_after_damage`.
+    OUT_OF_SYNC_REPLICA_CORRUPT: Excuse = "out-of-sync-replica-corrupt", "a replica outside the ISR cannot start from its damaged disk";
+}
+
 struct CommittedState {
     at: Time,
     leader: NodeId,
@@ -68,7 +73,7 @@ impl Checker for Progress {
         let states = run.setup.partitions().filter_map(|partition| self.states.get(&partition)?.last());
         let without = states.filter(|state| state.is_well(&run.spoilt) && !state.is_well(&[]));
         for _ in without {
-            tally.excuse_judged("a replica outside the ISR cannot start from its damaged disk");
+            tally.excuse_judged(OUT_OF_SYNC_REPLICA_CORRUPT);
         }
         self.tally = tally;
         judgement

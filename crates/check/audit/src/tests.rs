@@ -185,9 +185,9 @@ impl StreamFixture {
     }
 
     /// The claim of the checker `id`, if it found a breach.
-    pub(super) fn claim(self, id: &str) -> Option<String> {
+    pub(super) fn violated_rule(self, id: &str) -> Option<String> {
         match self.judge(id) {
-            Judgement::Violated(violation) => Some(violation.claim),
+            Judgement::Violated(violation) => Some(violation.rule_name().to_owned()),
             _ => None,
         }
     }
@@ -329,10 +329,10 @@ fn an_incomplete_isr_member_breaks_c_hwsafe() {
                 },
             );
         }
-        fixture.claim("C-HWSAFE")
+        fixture.violated_rule("C-HWSAFE")
     };
     assert_eq!(join(2), None);
-    assert_eq!(join(1).as_deref(), Some("a replica came into the ISR without all that is committed"));
+    assert_eq!(join(1).as_deref(), Some("high-watermark-safe/incomplete-member"));
 }
 
 #[test]

@@ -8,7 +8,14 @@ use protocol::run_time::Time;
 
 use crate::fate::{RecordOutcome, RecordOutcomes};
 use crate::judgement::{Judgement, Violation};
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    pub(crate) GONE = "acked-durable/gone", "an acknowledged record is gone", tags: [DataLoss], also_in: ["acks-one"];
+    pub(crate) DELETED_EARLY = "acked-durable/deleted-early",
+        "an acknowledged record was deleted within the retention of its topic", tags: [DataLoss], also_in: ["acks-one"];
+}
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     judge_and_explain(run, tally, |violation, _, _| violation)
@@ -40,7 +47,7 @@ fn gone(run: &Run<'_>, send: SendRef<'_>, offset: Offset, found: Option<Value>) 
         (None, Some(read)) => format!("from the final read-back, which ends at {}", read.end.0),
         (None, None) => "with its topic, whose deletion the run has not ordered".to_owned(),
     };
-    let mut violation = Violation::new("an acknowledged record is gone")
+    let mut violation = Violation::of(GONE)
         .with(
             "record",
             format!(
@@ -61,7 +68,7 @@ fn deleted_early(run: &Run<'_>, send: SendRef<'_>, offset: Offset, at: Time) -> 
     let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
     let limits = [("retention.ms", kept.ms), ("retention.bytes", kept.bytes)].into_iter();
     let limits: Vec<String> = limits.filter_map(|(name, limit)| Some(format!("{name}={}", limit?))).collect();
-    let mut violation = Violation::new("an acknowledged record was deleted within the retention of its topic")
+    let mut violation = Violation::of(DELETED_EARLY)
         .with("record", format!("{} offset {}, sent at {}", send.partition, offset.0, Seconds(send.sent_ns)))
         .with("deleted", format!("by {}", Seconds(at.0)))
         .with("kept", if limits.is_empty() { "for the whole run".to_owned() } else { limits.join(", ") });
@@ -93,9 +100,9 @@ mod tests {
             let end = Offset(more.cast_signed() + 1);
             let read = PartitionRead { records, ..PartitionRead::new(Offset(1), end) };
             fixture.run.read_back.to_mut().partitions.insert(orders(), read);
-            fixture.claim("C-ACK")
+            fixture.violated_rule("C-ACK")
         };
-        let early = Some("an acknowledged record was deleted within the retention of its topic");
+        let early = Some("acked-durable/deleted-early");
         let ms = |ms| Some(Retention { ms: Some(ms), bytes: None });
         let bytes = |bytes| Some(Retention { ms: None, bytes: Some(bytes) });
         assert_eq!(judge(None, 100 * SECOND, 3).as_deref(), early, "seven days have not passed");

@@ -5,9 +5,13 @@ use std::ops::RangeInclusive;
 use history::Run;
 use protocol::NodeId;
 
-use crate::reason::Reason;
+use crate::reason::reasons;
 
-pub const WRONG_CLOCK: Reason = Reason::excuse("a wrong clock made it look old enough");
+reasons! {
+    /// Used by C-ACK, C-ACK1, C-CMP-KEY, C-CMP-TOMB. Covers a record or tombstone that went early by no more than the
+    /// clocks were wrong. Tested by `retention_early_after_clock_step` and `tombstones_early_after_clock_step`.
+    pub WRONG_CLOCK: Excuse = "aged-by-wrong-clock", "a wrong clock made it look old enough";
+}
 
 /// Why something may have expired.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -14,12 +14,23 @@ use protocol::{Offset, TopicPartition};
 use crate::age::{Due, WRONG_CLOCK};
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{Keyed, REPLACED_BY_PROGRAM};
-use crate::reason::Reason;
+use crate::reason::reasons;
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    GONE_EARLY = "tombstones/gone-early", "a tombstone is gone before its time", tags: [DataLoss];
+    LAST_RECORD_GONE = "compaction-keeps-last/last-record-gone", "the last record of a key is gone", tags: [DataLoss];
+    OLD_VALUE_BACK = "tombstones/old-value-back", "a deleted key has its old value again", tags: [DataLoss];
+}
+
+reasons! {
+    /// Used by C-CMP-TOMB. Covers the old value of one deleted key. Tested by `abort_outlives_marker`.
+    MISSED: Excuse = "tombstone-missed-by-replica", "a replica fetched the offset only after the tombstone's time";
+}
 
 pub const NO_KEY: &str = "no record with a key was acknowledged in a compacted topic";
 pub const NO_TOMBSTONE: &str = "no tombstone was acknowledged as the last record of its key";
-const MISSED: Reason = Reason::excuse("a replica fetched the offset only after the tombstone's time");
 
 pub(crate) fn keeps_last(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     Judge::new(run, tally, &mut Tally::default(), &|_, _| true).read_back();
@@ -98,12 +109,12 @@ impl<'a> Judge<'a> {
             }
             let replaced = keyed.may_be_replaced_by_program(partition, offset).then_some(REPLACED_BY_PROGRAM);
             let lost = keyed.lost(send, offset).or(replaced);
-            let (claim, excuse) = match keyed.deleted(send, offset, Time(run.ended_ns)) {
-                None if send.is_tombstone => ("a tombstone is gone before its time", lost),
-                None => ("the last record of a key is gone", lost),
+            let (rule, excuse) = match keyed.deleted(send, offset, Time(run.ended_ns)) {
+                None if send.is_tombstone => (GONE_EARLY, lost),
+                None => (LAST_RECORD_GONE, lost),
                 Some(_) if there.is_some() && send.is_tombstone => {
                     let missed = (self.may_have_missed)(send, offset).then_some(MISSED);
-                    ("a deleted key has its old value again", lost.or(missed))
+                    (OLD_VALUE_BACK, lost.or(missed))
                 }
                 Some(Due::ByAge) => continue,
                 Some(Due::ByWrongClock) => {
@@ -117,7 +128,7 @@ impl<'a> Judge<'a> {
                     || "no record of the key".to_owned(),
                     |(at, other)| format!("only {} at offset {}", run.show(Value::Of(other)), at.0),
                 );
-                let mut violation = Violation::new(claim)
+                let mut violation = Violation::of(rule)
                     .with(
                         "record",
                         format!(

@@ -15,7 +15,12 @@ use protocol::{Offset, TopicPartition};
 use crate::forgotten::Forgotten;
 use crate::judgement::{Judgement, Violation};
 use crate::lost::taken;
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    WRITTEN_TWICE = "no-duplicate/written-twice", "a record {} was written twice", tags: [DataLoss];
+}
 
 fn is_promised_once(run: &Run<'_>, send: SendRef<'_>) -> bool {
     send.acks == 0 || run.history.loads.get(usize::from(send.load)).is_some_and(|load| load.idempotent)
@@ -90,7 +95,8 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 
 fn twice(run: &Run<'_>, send: SendRef<'_>, partition: &TopicPartition, first: Offset, second: Offset) -> Violation {
     let whose = if send.acks == 0 { "with acks=0" } else { "of an idempotent producer" };
-    let mut violation = Violation::new(format!("a record {whose} was written twice"))
+    let mut violation = Violation::of(WRITTEN_TWICE)
+        .naming(whose)
         .with(
             "record",
             format!(
@@ -123,10 +129,10 @@ mod tests {
         fixture.sent(1, -1, SendOutcome::Unknown(7));
         fixture.read_back(values);
         change(&mut fixture);
-        fixture.claim("C-DUP")
+        fixture.violated_rule("C-DUP")
     }
 
-    const BROKEN: Option<&str> = Some("a record of an idempotent producer was written twice");
+    const BROKEN: Option<&str> = Some("no-duplicate/written-twice");
 
     #[test]
     fn a_record_has_at_most_one_place() {
@@ -153,10 +159,10 @@ mod tests {
             fixture.sent(0, 0, SendOutcome::Ok(Offset::NONE));
             fixture.sent(1, 0, SendOutcome::Ok(Offset::NONE));
             fixture.read_back(values);
-            fixture.claim("C-DUP")
+            fixture.violated_rule("C-DUP")
         };
         assert_eq!(judge(&[1]), None, "it may be lost");
-        assert_eq!(judge(&[0, 1, 0]).as_deref(), Some("a record with acks=0 was written twice"));
+        assert_eq!(judge(&[0, 1, 0]).as_deref(), Some("no-duplicate/written-twice"));
     }
 
     #[test]

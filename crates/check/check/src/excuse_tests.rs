@@ -55,13 +55,13 @@ impl Fixture {
             Judgement::Held { judged } => judged,
             Judgement::NothingToJudge { .. } => 0,
         };
-        Some((judged, tally.excused.into_keys().map(|reason| reason.why).collect()))
+        Some((judged, tally.excused.into_keys().map(|reason| reason.id).collect()))
     }
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is compared with outcomes")]
 fn excused(judged: u64, why: impl Into<crate::Reason>) -> Outcome {
-    Some((judged, vec![why.into().why]))
+    Some((judged, vec![why.into().id]))
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn a_duplicate_needs_a_leader_that_forgot_its_producer_between_the_copies() {
     };
     // C-DUP counts records, of which one is excused; C-ORD counts their copies.
     for (id, judged) in [("C-DUP", 2), ("C-ORD", 3)] {
-        assert_eq!(twice(id, 0, 2, 3, 5), excused(judged, "the producer had expired on the leader"));
+        assert_eq!(twice(id, 0, 2, 3, 5), excused(judged, "producer-expired-on-leader"));
         assert_eq!(twice(id, 1, 2, 3, 5), None, "it forgot another producer");
         assert_eq!(twice(id, 0, 2, 4, 5), None, "it forgot it later");
         assert_eq!(twice(id, 0, 2, 3, 0), None, "the record did not exist yet");
@@ -165,7 +165,7 @@ fn a_record_may_be_given_up_only_with_a_repeat_that_was_refused_after_an_expiry(
         fixture.facts().forgotten.extend(facts);
         fixture.outcome("C-LIVE").map(|(_, reasons)| reasons)
     };
-    assert_eq!(given_up(|_, _| {}), Some(vec!["the producer had expired on the leader"]));
+    assert_eq!(given_up(|_, _| {}), Some(vec!["producer-expired-on-leader"]));
     assert_eq!(given_up(|sends, _| sends[0].outcome = SendOutcome::Unknown(-1)), None, "nothing was refused");
     assert_eq!(given_up(|sends, _| sends[1].outcome = SendOutcome::Failed(-1)), None, "it could be sent again");
     assert_eq!(given_up(|sends, _| sends[1].client = 1), None, "of another producer");
@@ -322,7 +322,7 @@ fn a_lookup_may_find_only_a_marker_that_is_new_enough() {
         read.lookups.push(Lookup { asked: Some(Timestamp(5)), offset: Offset(offset), timestamp: Timestamp(time) });
         fixture.outcome("C-TIME")
     };
-    assert_eq!(found(1, 6), excused(0, "it found the offset of a transaction's marker"));
+    assert_eq!(found(1, 6), excused(0, "lookup-found-marker"));
     assert_eq!([found(1, 4), found(3, 9), found(0, 6)], [None, None, None]);
 }
 
@@ -340,7 +340,7 @@ fn an_overload_excuses_only_partitions_that_it_reached_and_that_got_records() {
         }
         fixture.outcome("C-LIVE")
     };
-    let overloaded = excused(0, "it depends on a link or machine that was full before any fault");
+    let overloaded = excused(0, "overload");
     assert_eq!(unread(1, 0, true), overloaded);
     assert_eq!(unread(1, 1, false), overloaded, "the history does not say what it reached");
     assert_eq!((unread(0, 0, true), unread(1, 1, true)), (None, None));
@@ -360,7 +360,7 @@ fn a_send_waits_without_end_only_in_version_1_for_a_topic_that_stays_deleted() {
         history.transactions.push(Transaction { sends: vec![0], has_own_epoch, ..Transaction::default() });
         fixture.outcome("C-LIVE").map(|(_, reasons)| reasons)
     };
-    assert_eq!(waits("audit", true, false), Some(vec!["its transaction waits for a topic that stays deleted"]));
+    assert_eq!(waits("audit", true, false), Some(vec!["transaction-waits-for-deleted-topic"]));
     assert_eq!(waits("audit", true, true), None, "in version 2 the send times out");
     assert_eq!(waits("audit", false, false), None, "the topic was not deleted");
     assert_eq!(waits("orders", true, false), None, "the topic was created again");
@@ -378,7 +378,7 @@ fn only_the_offsets_of_a_program_may_hold_its_records() {
         fixture.facts().of_programs.push(Offset(of_program)..Offset(of_program + 1));
         fixture.outcome("C-PHANTOM")
     };
-    assert_eq!(outcome(1, Value::Foreign), excused(1, "a program sent the record at this offset"));
+    assert_eq!(outcome(1, Value::Foreign), excused(1, "sent-by-program"));
     assert_eq!([outcome(0, Value::Foreign), outcome(2, Value::Foreign), outcome(1, Value::Of(1))], [None, None, None]);
 }
 

@@ -16,12 +16,21 @@ use crate::age::{Due, WRONG_CLOCK, is_due};
 use crate::keyed::{COMPACTED, Keyed};
 use crate::lost::{ID_CROSSED, taken_acknowledged};
 use crate::premise::missing;
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
 use crate::sizes::Sizes;
 
-pub(crate) const TOPIC_DELETED: Reason = Reason::by_design("its topic was deleted");
-pub(crate) const UNREAD: Reason = Reason::unjudged("its partition could not be read back that far");
-pub(crate) const UNSEEN: Reason = Reason::by_design("it was deleted when it was due, and nobody saw it then");
+reasons! {
+    /// Used by C-ACK, C-ACK1, C-READ-HW. Covers records that the read-back cannot have. The run itself must have
+    /// deleted the topic. Tested by `wrong_offset_after_removal`.
+    pub(crate) TOPIC_DELETED: ByDesign = "record-topic-deleted", "its topic was deleted";
+    /// Used by C-ACK, C-ACK1, C-READ-HW. Covers records that the read-back cannot have. C-LIVE checks a partition that
+    /// cannot be read.
+    pub(crate) UNREAD: Unjudged = "read-back-incomplete", "its partition could not be read back that far";
+    /// Used by C-ACK, C-ACK1, C-READ-HW. Covers a deleted record that could not be read from the disk when the log
+    /// start passed it. All other deleted records are judged, with their age at that moment. Tested by
+    /// `retention_early` and `wrong_offset_with_short_retention`.
+    pub(crate) UNSEEN: ByDesign = "deleted-before-observed", "it was deleted when it was due, and nobody saw it then";
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecordOutcome {

@@ -10,18 +10,41 @@ use protocol::{ErrorCode, Offset, TopicPartition};
 
 use crate::age::is_due;
 use crate::lost::{copies, taken};
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
+
+reasons! {
+    /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
+    /// Used by C-DUP, C-ORD. The expiry must be due by the clock of the leader's host. Tested by
+    /// `repeats_stored_with_short_expiry`, `producer_expires_early` and `no_dedup_window`.
+    ///
+    /// Used by C-LIVE. Covers one record that was given up within its bound, with an unknown outcome. It must have
+    /// ended together with a record of the same producer and partition that got OUT_OF_ORDER_SEQUENCE_NUMBER. While
+    /// that other record waited, the leader stored the producer's first batch since the expiry, and then refused a
+    /// batch.
+    PRODUCER_EXPIRED_ON_LEADER: ByDesign = "producer-expired-on-leader", "the producer had expired on the leader";
+    /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
+    /// Used by C-DUP, C-ORD, C-DISK. Tested by `repeats_stored_after_retention`.
+    PRODUCER_BELOW_LOG_START: ByDesign = "producer-below-log-start", "the producer's batches were below the start of the leader's log";
+    /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
+    /// Used by C-DUP, C-ORD.
+    PRODUCER_IN_EARLIER_TOPIC: ByDesign = "producer-in-earlier-topic", "the producer's batches were in an earlier topic of the name";
+    /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
+    /// Used by C-DUP, C-ORD. A log that was cut counts too, since a [leader reads no further back](docs/kafka.md#logs).
+    /// The producer's last batch is never covered.
+    PRODUCER_BEYOND_RECOVERY_SCAN: ByDesign = "producer-beyond-recovery-scan", "the producer's batches were more than 4 MiB before the end of an opened log";
+    /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
+    /// Used by C-DUP, C-ORD.
+    PRODUCER_LOST_IN_ELECTION: Excuse = "producer-lost-in-election", "the producer's batches were lost in an election";
+}
 
 /// What reports say of the items that are excused for this cause.
 pub const fn reason(cause: Forgetting) -> Reason {
     match cause {
-        Forgetting::Expiry => Reason::by_design("the producer had expired on the leader"),
-        Forgetting::LogStart => Reason::by_design("the producer's batches were below the start of the leader's log"),
-        Forgetting::NewTopic => Reason::by_design("the producer's batches were in an earlier topic of the name"),
-        Forgetting::FarBack => {
-            Reason::by_design("the producer's batches were more than 4 MiB before the end of an opened log")
-        }
-        _ => Reason::excuse("the producer's batches were lost in an election"),
+        Forgetting::Expiry => PRODUCER_EXPIRED_ON_LEADER,
+        Forgetting::LogStart => PRODUCER_BELOW_LOG_START,
+        Forgetting::NewTopic => PRODUCER_IN_EARLIER_TOPIC,
+        Forgetting::FarBack => PRODUCER_BEYOND_RECOVERY_SCAN,
+        _ => PRODUCER_LOST_IN_ELECTION,
     }
 }
 

@@ -8,11 +8,18 @@ use protocol::TopicPartition;
 
 use crate::groups::{commits, fencing, members, owners, reads};
 use crate::judgement::{Finding, Judgement};
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
 use crate::table::Check;
-use crate::tally::{Excused, Tally};
+use crate::tally::{Excused, Tally, in_report_order};
 use crate::transactions::{self, Judged};
 use crate::{acknowledged, compaction, duplicates, latest, observed, order, progress, timestamps, vanished};
+
+reasons! {
+    /// Used by C-ACK on a history. Counts the missing records that were not sent with acks=all.
+    pub(crate) UNPROTECTED: ByDesign = "acks-one-not-durable", "a record that is acknowledged with acks=1 may be lost with its leader";
+    /// Used by C-DUP on a history. Counts the duplicates that no guarantee rules out.
+    NOT_IDEMPOTENT: ByDesign = "not-idempotent", "a producer without idempotence may write a record again";
+}
 
 /// A black-box check. It adds to a tally that may already hold what the events of the nodes have shown.
 pub type Judge = fn(&Run<'_>, &mut Tally) -> Judgement;
@@ -87,7 +94,7 @@ impl Findings {
     pub fn add(&mut self, id: &str, judgement: Judgement, excused: Excused) {
         let Check { id, slug, unit, .. } = *Check::of(id).expect("a row of the table");
         self.checks.push(Finding { id, slug, unit, judgement });
-        for (reason, items) in excused {
+        for (reason, items) in in_report_order(excused) {
             self.set(SetAside { slug, items, reason });
         }
     }
@@ -119,10 +126,6 @@ impl Findings {
         self.set_aside.retain(|aside| aside.reason != reason);
     }
 }
-
-pub(crate) const UNPROTECTED: Reason =
-    Reason::by_design("a record that is acknowledged with acks=1 may be lost with its leader");
-const NOT_IDEMPOTENT: Reason = Reason::by_design("a producer without idempotence may write a record again");
 
 /// Runs all black-box checks on a history.
 pub fn judge(run: &Run<'_>) -> Findings {

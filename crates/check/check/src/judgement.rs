@@ -4,7 +4,14 @@ use std::ops::Deref;
 use std::panic::Location;
 use std::sync::Arc;
 
+use collections::StableSort;
 use protocol::{Offset, TopicPartition};
+
+use crate::rule::Rule;
+
+/// The label of the evidence line that holds the name of the violated [`Rule`]. Users construct [`Violation`] and the
+/// report's row with all their fields, so neither type can gain a field for it.
+pub const RULE_LABEL: &str = "rule name";
 
 /// The result of one check.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -63,6 +70,33 @@ pub struct Violation {
 }
 
 impl Violation {
+    /// A violation of a declared rule, without evidence yet.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn of(rule: &Rule) -> Self {
+        Self::new(rule.message).with(RULE_LABEL, rule.name)
+    }
+
+    /// Fills in the next `{}` of the rule's message.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn naming(mut self, text: &str) -> Self {
+        self.claim = self.claim.replacen("{}", text, 1);
+        self
+    }
+
+    /// The name under which the violated rule is declared; empty for a violation from [`Self::new`].
+    #[doc(hidden)]
+    pub fn rule_name(&self) -> &str {
+        self.evidence.iter().find(|(label, _)| *label == RULE_LABEL).map_or("", |(_, name)| name)
+    }
+
+    /// The evidence without the rule's name.
+    #[doc(hidden)]
+    pub fn details(&self) -> impl Iterator<Item = &(&'static str, String)> {
+        self.evidence.iter().filter(|(label, _)| *label != RULE_LABEL)
+    }
+
     /// A violation that has only its claim yet.
     #[track_caller]
     pub fn new(claim: impl Into<String>) -> Self {
@@ -100,6 +134,8 @@ impl Violation {
     #[must_use]
     pub fn with(mut self, label: &'static str, text: impl Into<String>) -> Self {
         self.evidence.push((label, text.into()));
+        // The rule's name stays last, so that it does not shift the other lines.
+        self.evidence.stable_sort_by_key(|(label, _)| *label == RULE_LABEL);
         self
     }
 }

@@ -9,11 +9,17 @@ use protocol::{Offset, TopicPartition};
 use crate::age::{Due, is_due};
 use crate::lost::{ID_CROSSED, taken};
 use crate::mistaken;
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
 
-pub(crate) const COMPACTED: Reason = Reason::by_design("compaction passed it after a later record had its key");
-pub(crate) const REPLACED_BY_PROGRAM: Reason =
-    Reason::by_design("compaction passed it, and a program had written behind it");
+reasons! {
+    /// Used by C-ACK, C-ACK1, C-CONT, C-READ-HW. Covers a missing record of a compacted topic. The later record may be
+    /// a late copy of the missing one. For C-GRP-LOSS, C-TXN-ISO and C-EOS it covers a record that nobody got or
+    /// copied. Tested by `short_key_hash`.
+    pub(crate) COMPACTED: ByDesign = "compacted", "compaction passed it after a later record had its key";
+    /// Used by C-ACK, C-ACK1, C-CONT, C-READ-HW, C-CMP-KEY, C-CMP-TOMB. Covers a missing record of a compacted topic
+    /// that a program writes to.
+    pub(crate) REPLACED_BY_PROGRAM: ByDesign = "compacted-after-program-write", "compaction passed it, and a program had written behind it";
+}
 
 /// How many records behind a missing one are searched for its copy.
 const COPY_WITHIN: usize = 1_000;

@@ -14,8 +14,13 @@ use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
 use crate::lost::{copies, elections, reason};
+use crate::rule::rules;
 use crate::shown::{Shown, ShownEnd};
 use crate::tally::Tally;
+
+rules! {
+    FOR_CLIENTS = "latest-never-back/for-clients", "the end of a partition went back for clients";
+}
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     judge_with(run, tally, |_| None)
@@ -49,7 +54,7 @@ pub fn judge_with<'a>(
         returned.note(now, response.at_ns, response.offset);
         let Some(ShownEnd { epoch, at, end }) = higher else { continue };
         tally.breach_unless(excuse, || {
-            let mut violation = Violation::new("the end of a partition went back for clients")
+            let mut violation = Violation::of(FOR_CLIENTS)
                 .with("shown", format!("{} at {} in epoch {epoch}", end.0, Seconds(at.0)))
                 .with(
                     "then",

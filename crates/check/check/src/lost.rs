@@ -14,20 +14,49 @@ use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::premise::guards_records;
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
 
-pub const UNCLEAN: Reason = Reason::excuse("an unclean election took the offset");
-pub const FROM_DISK: Reason = Reason::excuse("a replica that had lost the offset from its disk was elected");
-const COPY: Reason = Reason::excuse("a power failure took a copy of the offset");
-
-/// The reason for what a [`history::Rollback`] leaves unjudged.
-pub const GROUP_CROSSED: Reason = Reason::unjudged("the group has crossed a border");
-/// The same for a transaction that a loss has upset.
-pub const ID_CROSSED: Reason = Reason::unjudged("the transactional id has crossed a border");
+reasons! {
+    /// Used by C-ACK, C-ACK1, C-OFF, C-CONT, C-READ-HW, C-HWMONO, C-DUP, C-CMP-KEY, C-CMP-TOMB, C-LOGMATCH,
+    /// C-LEADERCOMP. Covers the committed offsets that a new leader lacked, for records that were sent by then. This
+    /// includes offsets that a replaced leader is seen to commit afterwards, also a leader whose duplicate broker has
+    /// taken over. For C-TIME it covers the timestamp of one record at such an offset, which may be the timestamp of an
+    /// earlier copy.
+    ///
+    /// The topic must allow the election, or a client must have asked for it. C-ISR judges that no complete replica
+    /// could lead. For C-HWSAFE this reason covers a member of the ISR that lacks committed offsets and follows a later
+    /// leader. Tested by `unclean_before_isr`.
+    pub UNCLEAN: Excuse = "unclean-election", "an unclean election took the offset";
+    /// Covers the same offsets as `unclean-election`. This needs `keep = "nothing"`, and a power failure, a wipe or
+    /// damage of that log. When a duplicate broker or its original takes over, the offsets count as lost from the first
+    /// batch that differs. With eligible leader replicas, a crash counts only after `min.insync.replicas` replicas have
+    /// crashed. A stop with an offline log directory is a crash, too. A duplicate broker that is elected beside a
+    /// former leader also lacks what its original confirms to that leader afterwards, or commits as that leader. Tested
+    /// by `last_replica_standing` and `unclean_start_commits_all`.
+    pub FROM_DISK: Excuse = "elected-after-disk-loss", "a replica that had lost the offset from its disk was elected";
+    /// Covers an offset of which the history lists a lost copy.
+    COPY: Excuse = "copy-lost-in-power-failure", "a power failure took a copy of the offset";
+    /// Used by C-GRP-EXCL, C-GRP-OFF, C-GRP-FENCE, C-EOS, C-TXN-ATOM. Covers an assignment, a commit, a generation or a
+    /// copy. Tested by `unclean_leader_forgets_groups`. The C-SHR checks use it for the steps of a [share
+    /// group](docs/protocol-checks.md#share-groups). See [permitted data
+    /// loss](docs/checks.md#the-ledger-and-its-borders).
+    pub GROUP_CROSSED: Unjudged = "group-lost-data", "the group has crossed a border";
+    /// Used by all C-TXN checks, C-EOS, C-CMP-TXN, C-GRP-OFF, C-GRP-LOSS, C-GRP-COVER, C-API. Covers a transaction and
+    /// its offsets. Tested by `unclean_leader_forgets_transactions` and `fence_abort_no_bump_after_cut`.
+    ///
+    /// Used by C-ACK, C-OFF, C-CMP-KEY, C-CMP-TOMB. Covers a record whose offset had kept an earlier record with the
+    /// same producer, epoch and sequence number. It also covers a record that compaction removed for a record whose
+    /// marker was then lost.
+    pub ID_CROSSED: Unjudged = "transactional-id-lost-data", "the transactional id has crossed a border";
+    /// Used by all C-TXN checks, C-EOS, C-CMP-TXN, C-GRP-OFF, C-GRP-LOSS. Covers the violations of one transaction of
+    /// version 1, which then count for C-TXN-V1. An EndTxn, Produce, TxnOffsetCommit or marker of the transaction's
+    /// epoch must have been read after the producer had gone on. Tested by `shared_epoch_abort_commits`.
+    LATE_VERSION_1_REQUEST: Excuse = "late-version-1-request", "a late request of version 1 reached the transaction";
+}
 
 /// What reports say of the items of an upset transaction.
 pub(crate) const fn upset_reason(by: UpsetBy) -> Reason {
-    if matches!(by, UpsetBy::Loss) { ID_CROSSED } else { Reason::excuse(by.reason()) }
+    if matches!(by, UpsetBy::Loss) { ID_CROSSED } else { LATE_VERSION_1_REQUEST }
 }
 
 /// What reports say of the items that an election excuses.

@@ -10,8 +10,24 @@ use crate::judgement::{Judgement, Violation};
 use crate::keyed::{COMPACTED, Keyed};
 use crate::lost::{ID_CROSSED, taken};
 use crate::mistaken;
-use crate::reason::Reason;
+use crate::reason::reasons;
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    TWO_RECORDS = "one-value-per-offset/two-records", "two different records were seen at one offset", tags: [DataLoss, Offsets];
+    pub(crate) STEP_BACK = "no-gap-no-step-back/step-back", "a consumer stepped back", tags: [DataLoss];
+    GAP = "no-gap-no-step-back/gap", "a consumer left a gap", tags: [DataLoss];
+    READ_BACK_STEP_BACK = "no-gap-no-step-back/read-back-step-back", "the final read-back steps back", tags: [DataLoss];
+    READ_BACK_GAP = "no-gap-no-step-back/read-back-gap", "the final read-back has a gap", tags: [DataLoss];
+    FORBIDDEN_RECORD = "no-phantom/forbidden-record", "a record was read that must not be there", tags: [DataLoss];
+}
+
+reasons! {
+    /// Used by C-PHANTOM. Covers a record that no load wrote. A leader must have written a batch there that a
+    /// [program](docs/testing.md) had sent.
+    SENT_BY_PROGRAM: ByDesign = "sent-by-program", "a program sent the record at this offset";
+}
 
 const NOTHING_SEEN: &str = "nothing was acknowledged or read";
 
@@ -91,7 +107,7 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 *first = (value, source);
             }
             tally.breach_unless(lost(known).or_else(|| lost(value)), || {
-                let mut violation = Violation::new("two different records were seen at one offset")
+                let mut violation = Violation::of(TWO_RECORDS)
                     .with("offset", format!("{partition} offset {}", offset.0))
                     .with("first", format!("{} by {}", run.show(known), where_from.shown()))
                     .with("then", format!("{} by {}", run.show(value), source.shown()));
@@ -154,8 +170,8 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let compacted = keyed.may_skip(partition, before, read.offset, Time(read.at_ns)).then_some(COMPACTED);
         let excuse = compacted.or_else(|| taken(run, partition, around, run.history.sent_ns(value)));
         tally.breach_unless(excuse, || {
-            let claim = if read.offset <= before { "a consumer stepped back" } else { "a consumer left a gap" };
-            let mut violation = Violation::new(claim)
+            let rule = if read.offset <= before { STEP_BACK } else { GAP };
+            let mut violation = Violation::of(rule)
                 .with("reader", run.history.client(read.load, read.client))
                 .with("offsets", format!("{partition}: {} after {}", read.offset.0, before.0));
             violation.partition = Some(partition.clone());
@@ -180,9 +196,9 @@ fn read_back_in_order(partition: &TopicPartition, read: &PartitionRead, is_whole
     let mut next = read.start;
     for offset in read.records.iter().map(|(offset, _)| *offset).chain(end) {
         if offset < next {
-            tally.breach(|| Violation::new("the final read-back steps back").with_place("again", (partition, offset)));
+            tally.breach(|| Violation::of(READ_BACK_STEP_BACK).with_place("again", (partition, offset)));
         } else if offset > next && is_whole {
-            tally.breach(|| Violation::new("the final read-back has a gap").with_place("missing", (partition, next)));
+            tally.breach(|| Violation::of(READ_BACK_GAP).with_place("missing", (partition, next)));
         }
         next = offset.plus(1);
     }
@@ -208,17 +224,14 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         };
         if let Some(why) = wrong {
             let is_of_program = value == Value::Foreign && run.log_facts.of(partition).is_of_program(offset);
-            tally.breach_unless(
-                is_of_program.then_some(Reason::by_design("a program sent the record at this offset")),
-                || {
-                    let mut violation = Violation::new("a record was read that must not be there")
-                        .with("record", format!("{partition} offset {}: {}", offset.0, run.show(value)))
-                        .with("why", why);
-                    violation.partition = Some(partition.clone());
-                    violation.at_ns = read_at.map(|at| at.0);
-                    violation
-                },
-            );
+            tally.breach_unless(is_of_program.then_some(SENT_BY_PROGRAM), || {
+                let mut violation = Violation::of(FORBIDDEN_RECORD)
+                    .with("record", format!("{partition} offset {}: {}", offset.0, run.show(value)))
+                    .with("why", why);
+                violation.partition = Some(partition.clone());
+                violation.at_ns = read_at.map(|at| at.0);
+                violation
+            });
         }
     };
     for read in run.history.reads.iter() {

@@ -3,20 +3,31 @@
 use history::{Run, StuckClass};
 use protocol::TopicPartition;
 
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
 
-pub(crate) const OVERLOAD: Reason = Reason::excuse("it depends on a link or machine that was full before any fault");
+reasons! {
+    /// Used by C-LIVE for one partition and its sends, and wherever `partition-not-recovered` is used. See
+    /// [Overload](docs/excuses.md#overload).
+    pub(crate) OVERLOAD: Excuse = "overload", "it depends on a link or machine that was full before any fault";
+    /// Used by C-GRP-COVER, C-GRP-LIVE, C-TXN-LSO. Covers a partition without an owner, a member without a place, and a
+    /// transaction that hangs. Tested by `markers_wait_for_all_brokers`. The item's own partition, or the partition of
+    /// its coordinator, takes no records in the end. Or the coordinator is still loading a log with a damaged segment.
+    PARTITION_NOT_RECOVERED: Excuse = "partition-not-recovered", "a partition that it needs had not recovered";
+    /// Used by C-GRP-COVER, C-GRP-LIVE, C-TXN-LSO. Covers a partition without an owner, a member without a place, and a
+    /// transaction that hangs. Tested by `markers_wait_for_all_brokers`.
+    CONTROLLERS_NOT_RECOVERED: Excuse = "controllers-not-recovered", "the controllers had not recovered";
+}
 
 /// The excuse for something that has not ended, and that `needs` some partitions to take records.
-pub fn obstacle(run: &Run<'_>, needs: impl Fn(&TopicPartition) -> bool) -> Option<&'static str> {
+pub fn obstacle(run: &Run<'_>, needs: impl Fn(&TopicPartition) -> bool) -> Option<Reason> {
     let stuck = || run.stuck.iter().filter(|stuck| !stuck.in_core);
     if stuck().filter_map(|stuck| stuck.partition.as_ref()).chain(&run.halted).any(&needs) {
-        Some("a partition that it needs had not recovered")
+        Some(PARTITION_NOT_RECOVERED)
     } else if stuck().any(|stuck| stuck.partition.is_none() || stuck.class == StuckClass::NoQuorum) {
-        Some("the controllers had not recovered")
+        Some(CONTROLLERS_NOT_RECOVERED)
     } else {
         let is_overloaded = run.may_be_overloaded_anywhere() || run.log_facts.overloaded.iter().any(needs);
-        is_overloaded.then_some(OVERLOAD.why)
+        is_overloaded.then_some(OVERLOAD)
     }
 }
 

@@ -16,7 +16,12 @@ use protocol::{Offset, TopicPartition};
 use crate::forgotten::Forgotten;
 use crate::judgement::{Judgement, Violation};
 use crate::lost::taken;
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    OTHER_ORDER = "producer-order/other-order", "records of one producer lie in another order than they were sent in", tags: [DataLoss];
+}
 
 /// Whether the producers of a load are promised an order.
 fn ordered(load: &LoadInfo) -> bool {
@@ -96,7 +101,7 @@ fn out_of_order(run: &Run<'_>, first: (SendRef<'_>, Offset), then: (SendRef<'_>,
         let seen = if send.outcome == SendOutcome::Ok(offset) { "acknowledged" } else { "found" };
         format!("at {}, {seen} at offset {}", Seconds(send.sent_ns), offset.0)
     };
-    let mut violation = Violation::new("records of one producer lie in another order than they were sent in")
+    let mut violation = Violation::of(OTHER_ORDER)
         .with("producer", format!("{} to {}", run.history.client(first.0.load, first.0.client), first.0.partition))
         .with("first sent", line(first))
         .with("then sent", line(then));
@@ -120,10 +125,10 @@ mod tests {
             fixture.acknowledged(id, *offset);
         }
         change(&mut fixture);
-        fixture.claim("C-ORD")
+        fixture.violated_rule("C-ORD")
     }
 
-    const BROKEN: Option<&str> = Some("records of one producer lie in another order than they were sent in");
+    const BROKEN: Option<&str> = Some("producer-order/other-order");
 
     #[test]
     fn rising_offsets_are_in_order() {
@@ -173,7 +178,7 @@ mod tests {
                     .change(id as usize, |send| send.connection = Some((NodeId(1), opened)));
             }
             fixture.read_back(&values);
-            fixture.claim("C-ORD")
+            fixture.violated_rule("C-ORD")
         };
         assert_eq!(judge([0, 1, 2], [7, 7, 7], 1), None);
         assert_eq!(judge([0, 2, 1], [7, 7, 7], 1).as_deref(), BROKEN);

@@ -1,54 +1,47 @@
 //! Why a check does not judge an item: the cluster was not seen to make the promise.
 //!
-//! Reports list such an item as not judged. To add a premise, add its reason to [`REASONS`] and to docs/targets.md.
+//! Reports list such an item as not judged. To add a premise, declare its reason in this file.
 
 use history::{PartitionRead, Premise, Run, SendOutcome, SendRef};
 use protocol::{ErrorCode, TopicPartition};
 
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
 
-const TIMESTAMP_TYPE: Reason = Reason::unjudged("the topic's message.timestamp.type is not known");
-const NEWEST_LOOKUP: Reason =
-    Reason::unjudged("a broker has no ListOffsets 7, which the lookup of the newest record needs");
-const RETENTION: Reason = Reason::doubtful("the record was deleted, and the topic's retention.bytes is not known");
-const CLEAN_ELECTIONS: Reason = Reason::doubtful(
-    "a replica outside the ISR was elected, and unclean.leader.election.enable is not known to be false",
-);
-const SEVERAL_COPIES: Reason =
-    Reason::doubtful("a leader was elected after the ISR had one member, and min.insync.replicas is not known");
-const ENOUGH_REPLICAS: Reason = Reason::doubtful("the ISR lacked a replica, and min.insync.replicas is not known");
-const NO_GROUP_RIGHT: Reason = Reason::doubtful("the members were refused with GROUP_AUTHORIZATION_FAILED");
-const NO_TOPIC_RIGHT: Reason = Reason::doubtful("the members were refused with TOPIC_AUTHORIZATION_FAILED");
-const SESSION: Reason = Reason::doubtful(
-    "the members were refused with INVALID_SESSION_TIMEOUT (see group.min.session.timeout.ms and its max)",
-);
-const GROUP_SIZE: Reason = Reason::doubtful("the members were refused with GROUP_MAX_SIZE_REACHED");
-const GROUP_PROTOCOL: Reason = Reason::doubtful("the members were refused with UNSUPPORTED_VERSION");
-const ASSIGNOR: Reason = Reason::doubtful("the members were refused with UNSUPPORTED_ASSIGNOR");
-pub(crate) const NO_READ_RIGHT: Reason = Reason::doubtful("the read-back was refused with TOPIC_AUTHORIZATION_FAILED");
-const NO_WRITE_RIGHT: Reason = Reason::doubtful("the record was refused for want of a right");
-
-/// All reasons.
-pub const REASONS: &[Reason] = &[
-    TIMESTAMP_TYPE,
-    NEWEST_LOOKUP,
-    RETENTION,
-    CLEAN_ELECTIONS,
-    SEVERAL_COPIES,
-    ENOUGH_REPLICAS,
-    NO_GROUP_RIGHT,
-    NO_TOPIC_RIGHT,
-    SESSION,
-    GROUP_SIZE,
-    GROUP_PROTOCOL,
-    ASSIGNOR,
-    NO_READ_RIGHT,
-    NO_WRITE_RIGHT,
-];
+reasons! {
+    /// Covers a record with another timestamp than its producer's.
+    TIMESTAMP_TYPE: Unjudged = "timestamp-type-unknown", "the topic's message.timestamp.type is not known";
+    /// Covers the lookup of the newest record.
+    NEWEST_LOOKUP: Unjudged = "max-timestamp-unsupported", "a broker has no ListOffsets 7, which the lookup of the newest record needs";
+    /// Covers an acknowledged record below the start of its log.
+    RETENTION: Doubtful = "retention-unknown", "the record was deleted, and the topic's retention.bytes is not known";
+    /// Covers the offsets that the election may have taken, if it was not the scenario that allowed it.
+    CLEAN_ELECTIONS: Doubtful = "unclean-election-setting-unknown",
+        "a replica outside the ISR was elected, and unclean.leader.election.enable is not known to be false";
+    /// Covers the offsets that the election may have taken.
+    SEVERAL_COPIES: Doubtful = "elected-after-single-replica-isr", "a leader was elected after the ISR had one member, and min.insync.replicas is not known";
+    /// Covers a late record of that partition, with `keep = "service"`.
+    ENOUGH_REPLICAS: Doubtful = "min-isr-unknown", "the ISR lacked a replica, and min.insync.replicas is not known";
+    /// Covers a member in `rebalance-ends`; in `all-owned` a partition all of whose readers were refused.
+    NO_GROUP_RIGHT: Doubtful = "group-access-denied", "the members were refused with GROUP_AUTHORIZATION_FAILED";
+    /// Covers the same members and partitions as `group-access-denied`.
+    NO_TOPIC_RIGHT: Doubtful = "topic-access-denied", "the members were refused with TOPIC_AUTHORIZATION_FAILED";
+    /// Covers the same members and partitions as `group-access-denied`.
+    SESSION: Doubtful = "session-timeout-refused", "the members were refused with INVALID_SESSION_TIMEOUT (see group.min.session.timeout.ms and its max)";
+    /// Covers the same members and partitions as `group-access-denied`.
+    GROUP_SIZE: Doubtful = "group-size-refused", "the members were refused with GROUP_MAX_SIZE_REACHED";
+    /// Covers the same members and partitions as `group-access-denied`.
+    GROUP_PROTOCOL: Doubtful = "group-protocol-unsupported", "the members were refused with UNSUPPORTED_VERSION";
+    /// Covers the same members and partitions as `group-access-denied`.
+    ASSIGNOR: Doubtful = "assignor-unsupported", "the members were refused with UNSUPPORTED_ASSIGNOR";
+    /// Covers a partition in `progress`.
+    pub(crate) NO_READ_RIGHT: Doubtful = "read-back-denied", "the read-back was refused with TOPIC_AUTHORIZATION_FAILED";
+    /// Covers a record that was refused with TOPIC_ or CLUSTER_AUTHORIZATION_FAILED, with `keep = "service"`.
+    NO_WRITE_RIGHT: Doubtful = "write-denied", "the record was refused for want of a right";
+}
 
 /// Whether a check that judged nothing gives a missing premise as the reason.
 pub fn is_missing(why: &str) -> bool {
-    REASONS.iter().any(|reason| reason.why == why)
+    REASONS.iter().any(|(reason, _)| reason.why == why)
 }
 
 impl Reason {

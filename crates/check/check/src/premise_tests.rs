@@ -21,12 +21,17 @@ impl Fixture {
 
     /// The reasons for which a check has not judged items. `None` if it found a breach.
     fn not_judged(&self, id: &str) -> Option<Vec<&'static str>> {
-        if self.claim(id).is_some() {
+        if self.violated_rule(id).is_some() {
             return None;
         }
         let slug = crate::Check::of(id).expect("a check of this id").slug;
         let reasons = judge(&self.run).set_aside.into_iter().filter(|it| it.slug == slug).map(|it| it.reason);
-        Some(reasons.filter(|reason| REASONS.contains(reason)).map(|reason| reason.why).collect())
+        Some(
+            reasons
+                .filter(|reason| REASONS.iter().any(|(premise, _)| premise == reason))
+                .map(|reason| reason.id)
+                .collect(),
+        )
     }
 
     fn read_mut(&mut self) -> &mut PartitionRead {
@@ -36,7 +41,7 @@ impl Fixture {
 
 #[expect(clippy::unnecessary_wraps, reason = "it is compared with outcomes")]
 fn for_want_of(premise: Premise) -> Option<Vec<&'static str>> {
-    Some(vec![Reason::without(premise).why])
+    Some(vec![Reason::without(premise).id])
 }
 
 /// Two records were acknowledged, and the read-back has these.
@@ -46,13 +51,6 @@ fn two(read_back: &[u64]) -> Fixture {
     fixture.acknowledged(1, 1);
     fixture.read_back(read_back);
     fixture
-}
-
-#[test]
-fn the_manual_has_each_reason() {
-    for reason in REASONS {
-        assert!(include_str!("../../../../docs/targets.md").contains(reason.why), "{}", reason.why);
-    }
 }
 
 #[test]

@@ -17,10 +17,32 @@ use crate::forgotten;
 use crate::judgement::{Judgement, Violation};
 use crate::obstacle::OVERLOAD;
 use crate::premise::{NO_READ_RIGHT, denied, is_denied, missing};
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
+use crate::rule::rules;
 use crate::tally::Tally;
 
-const NO_TOPIC: Reason = Reason::by_design("its transaction waits for a topic that stays deleted");
+rules! {
+    NO_RECOVERY = "progress/no-recovery", "the cluster did not recover after the faults";
+    LATE_ACKNOWLEDGEMENT = "progress/late-acknowledgement", "a record was not acknowledged in time although enough replicas were reachable";
+    CORE = "progress/core", "a sufficient core did not recover while the other nodes were frozen";
+}
+
+reasons! {
+    /// Used by C-LIVE. Covers a send without an outcome in a transaction of version 1. Kafka's producer also repeats
+    /// AddPartitionsToTxn without end.
+    NO_TOPIC: ByDesign = "transaction-waits-for-deleted-topic", "its transaction waits for a topic that stays deleted";
+    /// Used by C-LIVE. Covers one partition and its sends. It needs `keep = "nothing"`, or else `quorum-loss`. Tested
+    /// by `idle_follower_leaves_isr_after_damage`.
+    NO_QUORUM: Excuse = "no-quorum", "no majority of the controllers could act";
+    /// Used by C-LIVE. Covers one partition and its sends. It needs `keep = "nothing"`. Tested by
+    /// `idle_follower_leaves_isr_after_damage`.
+    NO_ELIGIBLE_LEADER: Excuse = "no-eligible-leader", "no replica that may be elected could act";
+    /// Used by C-LIVE. Covers one partition and its sends. It needs `keep = "nothing"`. Tested by
+    /// `idle_follower_leaves_isr_after_damage`.
+    NEEDED_REPLICA_CORRUPT: Excuse = "needed-replica-corrupt", "a replica that it needs has a damaged disk";
+    /// Used by C-LIVE. Covers one partition and its sends.
+    STALL_ALLOWED_BY_HISTORY: Excuse = "stall-allowed-by-history", "the history allows it to be stuck";
+}
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     judge_with(run, tally, |_| None)
@@ -106,11 +128,11 @@ fn without_topic(run: &Run<'_>) -> SortedSet<u64> {
 /// Why a partition need not have recovered, if its class is allowed.
 fn excuse(stuck: &Stuck) -> Option<Reason> {
     stuck.allowed.then_some(match stuck.class {
-        StuckClass::NoQuorum => Reason::excuse("no majority of the controllers could act"),
-        StuckClass::NoEligibleLeader => Reason::excuse("no replica that may be elected could act"),
-        StuckClass::RottenData => Reason::excuse("a replica that it needs has a damaged disk"),
+        StuckClass::NoQuorum => NO_QUORUM,
+        StuckClass::NoEligibleLeader => NO_ELIGIBLE_LEADER,
+        StuckClass::RottenData => NEEDED_REPLICA_CORRUPT,
         StuckClass::Overload => OVERLOAD,
-        StuckClass::Bug => Reason::excuse("the history allows it to be stuck"),
+        StuckClass::Bug => STALL_ALLOWED_BY_HISTORY,
     })
 }
 
@@ -123,7 +145,7 @@ fn not_recovered(
 ) -> Violation {
     let healed = Seconds(recovery.healed_ns);
     let bound = Seconds(recovery.bound_ns);
-    let mut violation = Violation::new("the cluster did not recover after the faults")
+    let mut violation = Violation::of(NO_RECOVERY)
         .with("stuck", format!("{partition} {problem}"))
         .with("bound", format!("healed at {healed}, bound {bound:.1}, run ended at {}", Seconds(run.ended_ns)));
     violation.evidence.extend(stuck.map(|stuck| ("class", format!("{}: {}", stuck.class, stuck.why))));
@@ -158,13 +180,9 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload
                 SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),
                 outcome => outcome.to_string(),
             };
-            let mut violation =
-                Violation::new("a record was not acknowledged in time although enough replicas were reachable")
-                    .with(
-                        "record",
-                        format!("{}, to be sent at {}: {became}", send.partition, Seconds(send.intended_ns)),
-                    )
-                    .with("bound", format!("{:.1}", Seconds(nanos(bound))));
+            let mut violation = Violation::of(LATE_ACKNOWLEDGEMENT)
+                .with("record", format!("{}, to be sent at {}: {became}", send.partition, Seconds(send.intended_ns)))
+                .with("bound", format!("{:.1}", Seconds(nanos(bound))));
             violation.partition = Some(send.partition.clone());
             violation.at_ns = Some(due(send).0);
             violation
@@ -177,7 +195,7 @@ fn judge_core(core: &CoreEnd, tally: &mut Tally, overload: Overload<'_>) {
     tally.judged += core.stuck.len().max(1) as u64;
     for stuck in &core.stuck {
         tally.breach_unless(excuse(stuck).or_else(|| overload(stuck.partition.as_ref()?)), || {
-            let mut violation = Violation::new("a sufficient core did not recover while the other nodes were frozen")
+            let mut violation = Violation::of(CORE)
                 .with("stuck", stuck.partition.as_ref().map_or("the cluster".to_owned(), ToString::to_string))
                 .with("class", format!("{}: {}", stuck.class, stuck.why))
                 .with("bound", format!("healed at {}, bound {:.1}", Seconds(core.healed_ns), Seconds(core.bound_ns)));

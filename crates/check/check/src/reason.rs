@@ -14,30 +14,20 @@ pub enum ReasonKind {
     Doubtful,
 }
 
-/// A reason for which items are set aside. A plain sentence converts to an excuse.
+/// A reason for which items are set aside. Declare it with [`reasons!`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub struct Reason {
-    /// The end of a sentence.
+    /// Its identifier in `result.json` and in regression scenarios, such as `unclean-election`. It never changes.
+    pub id: &'static str,
+    /// What a report prints, as the end of a sentence.
     pub why: &'static str,
     pub kind: ReasonKind,
 }
 
 impl Reason {
-    pub const fn by_design(why: &'static str) -> Self {
-        Self { why, kind: ReasonKind::ByDesign }
-    }
-
-    pub const fn excuse(why: &'static str) -> Self {
-        Self { why, kind: ReasonKind::Excuse }
-    }
-
-    pub const fn unjudged(why: &'static str) -> Self {
-        Self { why, kind: ReasonKind::Unjudged }
-    }
-
-    pub const fn doubtful(why: &'static str) -> Self {
-        Self { why, kind: ReasonKind::Doubtful }
+    pub const fn new(id: &'static str, why: &'static str, kind: ReasonKind) -> Self {
+        Self { id, why, kind }
     }
 
     /// Whether the check says nothing about such an item.
@@ -50,14 +40,24 @@ impl Reason {
     }
 }
 
-impl From<&'static str> for Reason {
-    fn from(why: &'static str) -> Self {
-        Self::excuse(why)
-    }
-}
+/// A reason with the doc comment of its declaration.
+pub type DocumentedReason = (Reason, &'static str);
 
-impl PartialEq<&str> for Reason {
-    fn eq(&self, why: &&str) -> bool {
-        self.why == *why
-    }
+/// Declares the reasons of a file as constants, and lists them in `REASONS` for the crate's `catalog.rs`.
+///
+/// ```text
+/// check::reasons! {
+///     /// The items that it covers, and the event that the run must show. This appears in docs/reasons.md.
+///     EXPIRED: ByDesign = "offset-expired", "the offset had expired";
+/// }
+/// ```
+#[macro_export]
+macro_rules! declare_reasons {
+    ($($(#[doc = $doc:literal])+ $vis:vis $constant:ident: $kind:ident = $id:literal, $why:literal;)+) => {
+        $($vis const $constant: $crate::reason::Reason =
+            $crate::reason::Reason::new($id, $why, $crate::reason::ReasonKind::$kind);)+
+
+        pub(crate) const REASONS: &[$crate::reason::DocumentedReason] = &[$(($constant, concat!($($doc, "\n"),+))),+];
+    };
 }
+pub use declare_reasons as reasons;

@@ -1,12 +1,20 @@
 //! Counts how often a promise was judged and broken, and keeps the first breach.
 
-use collections::SortedMap;
+use collections::{SortedMap, StableSort};
 
 use crate::judgement::{Judgement, Violation};
+use crate::premise;
 use crate::reason::Reason;
 
 /// How many items were set aside for each reason, of whatever kind.
 pub type Excused = SortedMap<Reason, u64>;
+
+/// The counts in the order in which reports list them: alphabetically by message.
+pub fn in_report_order(excused: Excused) -> Vec<(Reason, u64)> {
+    let mut rows = Vec::from_iter(excused);
+    rows.stable_sort_by_key(|(reason, _)| reason.why);
+    rows
+}
 
 #[derive(Default, Debug)]
 #[non_exhaustive]
@@ -35,19 +43,19 @@ impl Tally {
     }
 
     /// Counts an item that breaks the promise: as excused if it has an `excuse`, else as judged and as a breach.
-    pub fn count_breach(&mut self, excuse: Option<impl Into<Reason>>, violation: impl FnOnce() -> Violation) {
+    pub fn count_breach(&mut self, excuse: Option<Reason>, violation: impl FnOnce() -> Violation) {
         self.judged += 1;
         self.breach_unless(excuse, violation);
     }
 
     /// Moves an item that was counted as judged to the excused ones.
-    pub fn excuse_judged(&mut self, why: impl Into<Reason>) {
+    pub fn excuse_judged(&mut self, why: Reason) {
         self.judged = self.judged.saturating_sub(1);
         self.excuse(1, why);
     }
 
     /// An item that was counted as judged breaks the promise, unless it has an excuse.
-    pub fn breach_unless(&mut self, excuse: Option<impl Into<Reason>>, violation: impl FnOnce() -> Violation) {
+    pub fn breach_unless(&mut self, excuse: Option<Reason>, violation: impl FnOnce() -> Violation) {
         match excuse {
             Some(why) => self.excuse_judged(why),
             None => self.breach(violation),
@@ -65,7 +73,9 @@ impl Tally {
             Some(first) => Judgement::Violated(Box::new(Violation { count: self.broken, ..first })),
             None if self.excused.is_empty() => Judgement::held(self.judged, nothing),
             None => {
-                let unjudged = self.excused.keys().find(|reason| reason.leaves_unjudged());
+                // A missing premise comes first, because the report then lists the whole check as not judged.
+                let unjudged = self.excused.keys().filter(|reason| reason.leaves_unjudged());
+                let unjudged = unjudged.min_by_key(|reason| !premise::is_missing(reason.why));
                 Judgement::held(self.judged, unjudged.map_or("every item was excused", |reason| reason.why))
             }
         }

@@ -50,13 +50,13 @@ impl Fixture {
         let slug = crate::Check::of(id).expect("a check of this id").slug;
         let findings = judge(&self.run);
         let items = findings.set_aside.iter().filter(|it| it.slug == slug).map(|it| it.items).sum();
-        self.claim(id).is_none().then_some(items)
+        self.violated_rule(id).is_none().then_some(items)
     }
 
     /// The claim of the check `id`, if it found a breach.
-    pub(crate) fn claim(&self, id: &str) -> Option<String> {
+    pub(crate) fn violated_rule(&self, id: &str) -> Option<String> {
         match self.judge(id) {
-            Judgement::Violated(violation) => Some(violation.claim),
+            Judgement::Violated(violation) => Some(violation.rule_name().to_owned()),
             _ => None,
         }
     }
@@ -108,7 +108,7 @@ fn a_send_without_an_outcome_after_the_bound_breaks_c_live() {
         fixture.run.recovery = Some(Recovery::new(0, bound_ns, 0));
         fixture.sent(0, -1, outcome);
         fixture.read_back(&[]);
-        fixture.claim("C-LIVE")
+        fixture.violated_rule("C-LIVE")
     };
     assert!(claim(98, SendOutcome::Unresolved).is_some());
     assert_eq!(claim(99, SendOutcome::Unresolved), None);
@@ -128,7 +128,7 @@ fn only_a_transaction_of_version_1_may_wait_for_a_topic_that_stays_deleted() {
         if !is_back {
             fixture.run.setup.topics.clear();
         }
-        fixture.claim("C-LIVE").is_some()
+        fixture.violated_rule("C-LIVE").is_some()
     };
     assert_eq!([breaks(false, false), breaks(true, false), breaks(false, true)], [false, true, true]);
 }
@@ -216,7 +216,7 @@ proptest::proptest! {
         for keep in ["nothing", "committed"] {
             match history::file::read(parts.concat().replace("nothing", keep).as_bytes()) {
                 Ok(run) => assert_eq!(judge(&run).checks.len(), 25),
-                Err(error) => assert!(error.to_string().starts_with("line "), "{error}"),
+                Err(error) => assert!(error.to_string().starts_with("exactly-once/copied-twice"), "{error}"),
             }
         }
     }
@@ -229,10 +229,10 @@ fn a_read_back_lacks_no_record_at_its_beginning_or_its_end() {
         let mut read = sample::read_back(&[0, 1, 2]);
         change(&mut read);
         fixture.run.read_back.to_mut().partitions.insert(orders(), read);
-        fixture.claim("C-CONT").unwrap_or_default()
+        fixture.violated_rule("C-CONT").unwrap_or_default()
     };
     assert_eq!(claim(|_| {}), "");
-    assert!(claim(|read| read.records[2].0 = Offset(1)).contains("steps back"));
+    assert!(claim(|read| read.records[2].0 = Offset(1)).contains("no-gap-no-step-back/read-back-step-back"));
     for change in
         [|it: &mut history::PartitionRead| it.records.clear(), |it: &mut history::PartitionRead| it.end = Offset(4)]
     {
@@ -256,5 +256,5 @@ fn lost_records_with_acks_one_are_counted_as_excused() {
     let findings = judge(&fixture.run);
     assert!(findings.passed() && matches!(findings.excused[..], [("acked-durable", 2, _)]), "{findings:?}");
     fixture.run.history.to_mut().sends.change(2, |send| send.acks = -1);
-    assert!(fixture.claim("C-ACK").is_some(), "with acks=all the same loss is not excused");
+    assert!(fixture.violated_rule("C-ACK").is_some(), "with acks=all the same loss is not excused");
 }

@@ -11,8 +11,31 @@ use protocol::{Offset, Timestamp, TopicPartition};
 use crate::judgement::{Judgement, Violation};
 use crate::lost::taken;
 use crate::premise::missing;
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    CHANGED = "timestamps/changed", "a record does not have the timestamp that it was given", tags: [DataLoss];
+    LOOKUP = "timestamps/lookup", "a lookup by time did not find the first record that is new enough";
+}
+
+reasons! {
+    /// Used by C-TIME. Covers the timestamp of one copy of a record, if the response did not say which topic of that
+    /// name took the record. The outcome must be unknown, without an error code. The record must be in a later topic of
+    /// the name, and that partition must have it once more with the given timestamp.
+    TIMESTAMP_OF_DUPLICATE: Excuse = "timestamp-of-duplicate", "another copy of the record has that timestamp";
+    /// Used by C-TIME. Covers one lookup. Tested by `lookup_late_with_transactions` and `lookup_late_when_compacted`.
+    NEWER_RECORD_MAYBE_UNCOMMITTED: Unjudged = "newer-record-maybe-uncommitted", "a newer record may not have been committed";
+    /// Used by C-TIME. Covers one lookup. Tested by `lookup_late_with_transactions` and `lookup_late_when_compacted`.
+    LOOKUP_FOUND_MARKER: ByDesign = "lookup-found-marker", "it found the offset of a transaction's marker";
+    /// Used by C-TIME. Covers one lookup that found a record which came after the read-back. A consumer must have got
+    /// the record at that offset, with that timestamp, since the read-back began. No earlier record may be new enough
+    /// for the lookup. Only real clusters and histories need this reason.
+    RECORD_AFTER_READ_BACK: Excuse = "record-after-read-back", "a consumer got that record behind the end of the read-back";
+    /// Used by C-TIME. Covers one lookup. Only real clusters and histories need this reason.
+    COMPACTED_AFTER_READ_BACK: Unjudged = "compacted-after-read-back", "the log was compacted after it was read";
+}
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     for (partition, read) in &run.read_back.partitions {
@@ -38,11 +61,10 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     send.is_some_and(|it| it.outcome == SendOutcome::Unknown(-1) && *it.partition != *partition);
                 let mut all = read.records.iter().zip(&read.times);
                 let is_copy = lacks_offset && all.any(|((_, it), at)| it == value && *at == stamped);
-                let excuse = excuse
-                    .or_else(|| is_copy.then_some(Reason::excuse("another copy of the record has that timestamp")));
+                let excuse = excuse.or_else(|| is_copy.then_some(TIMESTAMP_OF_DUPLICATE));
                 let excuse = excuse.or_else(|| missing(run, partition, Premise::TimestampType));
                 tally.breach_unless(excuse, || {
-                    let mut violation = Violation::new("a record does not have the timestamp that it was given")
+                    let mut violation = Violation::of(CHANGED)
                         .with("record", format!("{partition} offset {}: {}", offset.0, run.show(*value)))
                         .with("given", format!("{} ms", stamped.0))
                         .with("read", format!("{} ms", time.0));
@@ -85,7 +107,7 @@ fn excuse(
         send.partition == partition && is_open && (send.timestamp == Timestamp::NONE || send.timestamp > time)
     };
     if lookup.asked.is_none() && lookup.offset.is_none() && run.history.sends.iter().any(is_newer) {
-        return Some(Reason::unjudged("a newer record may not have been committed"));
+        return Some(NEWER_RECORD_MAYBE_UNCOMMITTED);
     }
     let is_better = match lookup.asked {
         Some(asked) => lookup.timestamp >= asked && (offset.is_none() || lookup.offset < offset),
@@ -96,20 +118,20 @@ fn excuse(
         && read.at(lookup.offset).is_none()
         && is_better
     {
-        return Some(Reason::by_design("it found the offset of a transaction's marker"));
+        return Some(LOOKUP_FOUND_MARKER);
     }
     // A request that nobody waits for may arrive so late that the log grows between the reading and the lookup.
     let wanted = lookup.asked.unwrap_or(lookup.timestamp);
     if read.times.iter().all(|it| *it < wanted)
         && first_late(run, partition, read.end, wanted) == Some((lookup.offset, lookup.timestamp))
     {
-        return Some(Reason::excuse("a consumer got that record behind the end of the read-back"));
+        return Some(RECORD_AFTER_READ_BACK);
     }
     let facts = &run.log_facts;
     let cleaning = facts.of(&named(partition)).cleanings.last();
     let is_cleaned = cleaning.is_some_and(|(at_ns, end)| Some(*at_ns) >= run.read_back.began_ns && offset < *end);
     (run.setup.compacted(partition).is_some() && (is_cleaned || !facts.are_complete))
-        .then_some(Reason::unjudged("the log was compacted after it was read"))
+        .then_some(COMPACTED_AFTER_READ_BACK)
 }
 
 /// The first record from `end` on that is new enough, among those that consumers got since the read-back began.
@@ -137,7 +159,7 @@ fn right_lookup(read: &PartitionRead, asked: Option<Timestamp>) -> (Offset, Time
 fn wrong_lookup(partition: &TopicPartition, lookup: &Lookup, right: (Offset, Timestamp)) -> Violation {
     let shown = |(offset, time): (Offset, Timestamp)| format!("offset {}, of {} ms", offset.0, time.0);
     let asked = lookup.asked.map_or_else(|| "the newest".to_owned(), |time| format!("{} ms or later", time.0));
-    let mut violation = Violation::new("a lookup by time did not find the first record that is new enough")
+    let mut violation = Violation::of(LOOKUP)
         .with("request", format!("{partition}: {asked}"))
         .with("returned", shown((lookup.offset, lookup.timestamp)))
         .with("right", shown(right));
@@ -171,14 +193,14 @@ mod tests {
         let offset = Offset(returned_offset);
         let timestamp = Timestamp(returned_time);
         read.lookups.push(Lookup { asked: asked.map(Timestamp), offset, timestamp });
-        fixture.claim("C-TIME")
+        fixture.violated_rule("C-TIME")
     }
 
     #[test]
     fn records_keep_their_timestamps() {
         assert_eq!(judge([5, 9, 7], None, 1, 9), None);
         let claim = judge([5, 9, 8], None, 1, 9);
-        assert_eq!(claim.as_deref(), Some("a record does not have the timestamp that it was given"));
+        assert_eq!(claim.as_deref(), Some("timestamps/changed"));
     }
 
     #[test]
@@ -231,7 +253,7 @@ mod tests {
             let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
             read.times = vec![Timestamp(5)];
             read.lookups.push(Lookup { asked: None, offset: Offset::NONE, timestamp: Timestamp::NONE });
-            fixture.claim("C-TIME")
+            fixture.violated_rule("C-TIME")
         };
         assert_eq!(judge(SendOutcome::Unknown(7)), None);
         assert!(judge(SendOutcome::Failed(7)).is_some());
@@ -282,6 +304,6 @@ mod tests {
             assert_eq!(judge([5, 9, 7], asked, offset, time), None, "{asked:?}");
         }
         let claim = judge([5, 9, 7], Some(6), 2, 7);
-        assert_eq!(claim.as_deref(), Some("a lookup by time did not find the first record that is new enough"));
+        assert_eq!(claim.as_deref(), Some("timestamps/lookup"));
     }
 }

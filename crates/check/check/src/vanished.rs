@@ -6,7 +6,12 @@ use crate::fate::{TOPIC_DELETED, UNREAD, UNSEEN, is_beyond};
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{COMPACTED, Keyed, REPLACED_BY_PROGRAM};
 use crate::lost::taken;
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    pub(crate) READ_RECORD_GONE = "reads-below-high-watermark/read-record-gone", "a record that a consumer has read is gone", tags: [DataLoss];
+}
 
 /// Checks that every record that a consumer has read is in the log at the end, or was there when the log's start passed
 /// it. Reads during the read-back do not count: a request that was given up may still arrive behind it. (C-OFF judges
@@ -35,7 +40,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 .or((read.offset < last.start).then_some(UNSEEN));
             tally.breach_unless(excuse, || {
                 let client = history.client(read.load, read.client);
-                let mut violation = Violation::new("a record that a consumer has read is gone")
+                let mut violation = Violation::of(READ_RECORD_GONE)
                     .with("record", format!("{partition} offset {}", read.offset.0))
                     .with("read", format!("by {client} at {}", Seconds(read.at_ns)))
                     .with("missing", format!("from the final read-back, which ends at {}", end.0));

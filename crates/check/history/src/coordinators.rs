@@ -84,13 +84,3 @@ pub enum UpsetBy {
     /// A log lost a committed batch, marker or state of the transaction.
     Loss,
 }
-
-impl UpsetBy {
-    /// The reason for an excuse.
-    pub const fn reason(self) -> &'static str {
-        match self {
-            Self::LateRequest => "a late request of version 1 reached the transaction",
-            Self::Loss => "a log lost a committed part of the transaction",
-        }
-    }
-}

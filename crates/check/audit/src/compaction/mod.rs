@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use check::age::is_due;
 use check::compaction::{Judge, NO_KEY, NO_TOMBSTONE, View};
-use check::{Excused, Judgement, Reason, Tally, Violation};
+use check::{Excused, Judgement, Tally, Violation};
 use collections::{SortedMap, SortedSet};
 use history::topics::named;
 use history::{Run, SendRef, Setup};
@@ -46,10 +46,23 @@ use markers::Markers;
 #[cfg(test)]
 mod tests;
 
+check::rules! {
+    ABOVE_HIGH_WATERMARK = "compaction-keeps-last/above-high-watermark", "a log was compacted above the high watermark", tags: [DataLoss];
+    MARKER_EXPIRES = "tombstones/marker-expires", "compaction has begun to expire the marker of a transaction whose records are left", tags: [Transaction];
+    OLD_VALUE_LEFT = "tombstones/old-value-left", "compaction has left the old value of a deleted key", tags: [DataLoss];
+    REPLACED_RECORD_LEFT = "compaction-keeps-last/replaced-record-left", "compaction has left a record that a later one replaces";
+}
+
+check::reasons! {
+    /// Used by C-CMP-TOMB. Covers one marker that has a delete horizon and stands behind records of its transaction.
+    /// This replica must have copied the marker after a cleaning had passed it, to its present disk or to the disk of
+    /// its duplicate broker. A cleaning by a superseded process counts once that process leads or is the node again.
+    /// Tested by `cleaner_forgets_between_segments`.
+    COPIED_LATE: ByDesign = "marker-copied-late", "a replica copied the marker when it may have been compacted";
+}
+
 /// The file in which a broker says up to where its logs are clean.
 const CLEANED: &str = "cleaner-offset-checkpoint";
-
-const COPIED_LATE: Reason = Reason::by_design("a replica copied the marker when it may have been compacted");
 
 /// The checkers. The first one feeds and judges both, so it must be the first to see events and to finish.
 pub(crate) fn checkers(setup: &Setup, disks: ParsedDisks) -> [Box<dyn Checker>; 2] {
@@ -160,7 +173,7 @@ impl Memory {
         let committed = known::of(&mut self.committed, partition).0.max(own);
         if end > committed {
             self.keeps_last.breach(|| {
-                Violation::new("a log was compacted above the high watermark")
+                Violation::of(ABOVE_HIGH_WATERMARK)
                     .with("log", format!("{partition} on {}, below {}", event.host, end.0))
                     .with("committed", format!("below {}", committed.0))
                     .at(event)
@@ -239,18 +252,16 @@ impl Memory {
                 let is_copied = self.is_late_copy(disk, &log.partition, offset);
                 self.tombstones.count_breach(is_copied.then_some(COPIED_LATE), || Violation {
                     partition: Some(log.partition.clone()),
-                    ..Violation::new(
-                        "compaction has begun to expire the marker of a transaction whose records are left",
-                    )
-                    .with("marker", format!("{} offset {offset} on the disk of {}", log.partition, disk.host))
+                    ..Violation::of(MARKER_EXPIRES)
+                        .with("marker", format!("{} offset {offset} on the disk of {}", log.partition, disk.host))
                 });
             }
             self.keeps_last.judged += 1;
             for Leftover { offset, later, is_deleted } in leftovers(&records, start.0..end.0) {
                 let (tally, violation) = if is_deleted {
-                    (&mut self.tombstones, Violation::new("compaction has left the old value of a deleted key"))
+                    (&mut self.tombstones, Violation::of(OLD_VALUE_LEFT))
                 } else {
-                    (&mut self.keeps_last, Violation::new("compaction has left a record that a later one replaces"))
+                    (&mut self.keeps_last, Violation::of(REPLACED_RECORD_LEFT))
                 };
                 tally.breach(|| Violation {
                     partition: Some(log.partition.clone()),

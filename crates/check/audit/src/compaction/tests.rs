@@ -37,18 +37,14 @@ fn run(sends: &[(u64, i64, bool, u64)], left: &[i64]) -> StreamFixture {
 fn the_last_record_of_each_key_stays() {
     let sends = [(1, 0, false, 1), (2, 1, false, 1), (1, 2, false, 2)];
     for id in ["C-CMP-KEY", "C-ACK", "C-CONT"] {
-        assert_eq!(run(&sends, &[1, 2]).claim(id), None, "{id}");
-        assert_eq!(run(&sends, &[0, 1, 2]).claim(id), None, "{id}: nothing need be compacted");
+        assert_eq!(run(&sends, &[1, 2]).violated_rule(id), None, "{id}");
+        assert_eq!(run(&sends, &[0, 1, 2]).violated_rule(id), None, "{id}: nothing need be compacted");
     }
     for left in [&[0, 1][..], &[0, 2], &[]] {
-        let claim = run(&sends, left).claim("C-CMP-KEY");
-        assert_eq!(claim.as_deref(), Some("the last record of a key is gone"), "{left:?}");
+        let claim = run(&sends, left).violated_rule("C-CMP-KEY");
+        assert_eq!(claim.as_deref(), Some("compaction-keeps-last/last-record-gone"), "{left:?}");
     }
-    assert_eq!(
-        run(&sends, &[2]).claim("C-ACK").as_deref(),
-        Some("an acknowledged record is gone"),
-        "no other has key 2"
-    );
+    assert_eq!(run(&sends, &[2]).violated_rule("C-ACK").as_deref(), Some("acked-durable/gone"), "no other has key 2");
 }
 
 #[test]
@@ -56,20 +52,21 @@ fn an_unacknowledged_record_must_be_there_to_replace_another() {
     let story = |left: &[i64]| {
         let mut fixture = run(&[(1, 0, false, 1), (1, 1, false, 2)], left);
         fixture.run.history.sends.change(1, |send| send.outcome = SendOutcome::Unknown(7));
-        fixture.claim("C-CMP-KEY")
+        fixture.violated_rule("C-CMP-KEY")
     };
     assert_eq!(story(&[1]), None);
-    assert_eq!(story(&[]).as_deref(), Some("the last record of a key is gone"));
+    assert_eq!(story(&[]).as_deref(), Some("compaction-keeps-last/last-record-gone"));
 }
 
 #[test]
 fn tombstones_stay_for_their_time() {
-    let story =
-        |at, left: &[i64]| run(&[(1, 0, false, 1), (1, 1, true, at), (2, 2, false, 3)], left).claim("C-CMP-TOMB");
+    let story = |at, left: &[i64]| {
+        run(&[(1, 0, false, 1), (1, 1, true, at), (2, 2, false, 3)], left).violated_rule("C-CMP-TOMB")
+    };
     assert_eq!(story(55, &[1, 2]), None);
-    assert_eq!(story(55, &[2]).as_deref(), Some("a tombstone is gone before its time"));
+    assert_eq!(story(55, &[2]).as_deref(), Some("tombstones/gone-early"));
     assert_eq!(story(20, &[2]), None, "its time is over");
-    assert_eq!(story(20, &[0, 2]).as_deref(), Some("a deleted key has its old value again"));
+    assert_eq!(story(20, &[0, 2]).as_deref(), Some("tombstones/old-value-back"));
 }
 
 #[test]
@@ -82,9 +79,9 @@ fn a_replica_may_miss_a_tombstone_that_is_gone() {
         let leader_epoch = LeaderEpoch(1);
         fixture
             .emit(3, Observation::Appended { partition: orders(), base, last, leader_epoch, crc: 7, producer: None });
-        fixture.claim("C-CMP-TOMB")
+        fixture.violated_rule("C-CMP-TOMB")
     };
-    assert_eq!(story(25).as_deref(), Some("a deleted key has its old value again"));
+    assert_eq!(story(25).as_deref(), Some("tombstones/old-value-back"));
     assert_eq!(story(31), None);
 }
 
@@ -94,10 +91,10 @@ fn only_committed_records_are_compacted() {
         let mut fixture = StreamFixture::compacted(10_000);
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 5, &[1, 2]);
         fixture.emit(2, Observation::LogCleaned { partition: orders(), end: Offset(end) });
-        fixture.claim("C-CMP-KEY")
+        fixture.violated_rule("C-CMP-KEY")
     };
     assert_eq!(story(5), None);
-    assert_eq!(story(6).as_deref(), Some("a log was compacted above the high watermark"));
+    assert_eq!(story(6).as_deref(), Some("compaction-keeps-last/above-high-watermark"));
 }
 
 fn memory() -> Memory {

@@ -24,7 +24,11 @@ use crate::groups::witness::Shared;
 use crate::ledger::Log;
 use crate::stopwatch::{SLACK, Stopwatches};
 
-const BORDER: Reason = Reason::unjudged("a partition that the client relied on has had a border");
+check::reasons! {
+    /// Used by C-API. Covers one response that a loss would explain. The border must have been open at some time since
+    /// the client relied on the partition.
+    BORDER: Unjudged = "client-partition-lost-data", "a partition that the client relied on has had a border";
+}
 
 /// What has happened to the requests of one host. Each time is that of the last such event.
 #[derive(Default)]

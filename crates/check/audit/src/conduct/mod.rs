@@ -4,19 +4,20 @@
 //! check excuses a surprise only if it has seen such an event. One that a loss would explain is not judged behind a
 //! border. `outside` judges on real brokers, whose events nobody sees.
 
-mod evidence;
+pub(crate) mod evidence;
 mod leaders;
-mod outside;
+pub(crate) mod outside;
 #[cfg(test)]
 mod tests;
 mod violation;
 mod wall_clocks;
 
-use check::{Excused, Judgement, Tally, Violation};
+use check::{Excused, Judgement, Reason, Tally, Violation};
 use runtime::Fact;
 use runtime::surprise::{Excuse, Surprise};
 
 use crate::checker::Checker;
+use crate::clocks::LEADER_CLOCK_WRONG;
 use crate::damage::DAMAGED;
 use crate::event::{Stamped, StampedFact};
 use crate::groups::witness::Shared;
@@ -24,6 +25,34 @@ use crate::run_end::RunEnd;
 use evidence::Evidence;
 pub use outside::{ClusterChanges, judge_from_outside};
 use violation::violation;
+
+check::reasons! {
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    CLIENT_STATE_EXPIRED: Excuse = "client-state-expired", "what the client relied on had expired";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    REQUESTS_REORDERED: Excuse = "requests-reordered", "a request arrived behind a later one";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    SLOW_REQUEST: Excuse = "slow-request", "a request was long on its way";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    REQUEST_FORWARDED_TWICE: Excuse = "request-forwarded-twice", "a controller got a forwarded request twice";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    STALE_LEADER_RESPONDED: Excuse = "stale-leader-responded", "a leader that had been replaced responded";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    NEW_LEADER_BEHIND: Excuse = "new-leader-behind", "the high watermark of a new leader was behind";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    STATE_LOST_IN_FAILOVER: Excuse = "state-lost-in-failover", "a failover took what was only in memory";
+    /// Used by C-API. Covers one response by which a member has lost its place or its partitions. Since the member's
+    /// admission, the coordinator must have written GROUP_MAX_SIZE_REACHED in response to a JoinGroup with that
+    /// member's id, and no fault may have forced that error. Whether the group was full is not checked.
+    GROUP_FULL: Excuse = "group-full", "a full group had refused the JoinGroup of that member";
+}
 
 pub(crate) struct ApiConduct {
     evidence: Evidence,
@@ -63,18 +92,18 @@ const fn is_of_timer(excuse: Excuse) -> bool {
     matches!(excuse, FastTimer { .. } | SlowTimer { .. } | SlowSession { .. } | SessionRenewed { .. })
 }
 
-const fn reason(excuse: Excuse) -> &'static str {
+const fn reason(excuse: Excuse) -> Reason {
     match excuse {
-        Excuse::Expiry => "what the client relied on had expired",
-        Excuse::LateRequest => "a request arrived behind a later one",
-        Excuse::SlowRequest => "a request was long on its way",
-        Excuse::RepeatedForward => "a controller got a forwarded request twice",
-        Excuse::FormerLeader | Excuse::FormerLeaderEarlier => "a leader that had been replaced responded",
-        Excuse::NewLeader | Excuse::NewLeaderEarlier { .. } => "the high watermark of a new leader was behind",
-        Excuse::TurnedAway { .. } => "a full group had refused the JoinGroup of that member",
-        Excuse::DamagedSegment => DAMAGED.why,
-        Excuse::ClockMoved { .. } => "the wall clock of a leader was wrong",
-        _ => "a failover took what was only in memory",
+        Excuse::Expiry => CLIENT_STATE_EXPIRED,
+        Excuse::LateRequest => REQUESTS_REORDERED,
+        Excuse::SlowRequest => SLOW_REQUEST,
+        Excuse::RepeatedForward => REQUEST_FORWARDED_TWICE,
+        Excuse::FormerLeader | Excuse::FormerLeaderEarlier => STALE_LEADER_RESPONDED,
+        Excuse::NewLeader | Excuse::NewLeaderEarlier { .. } => NEW_LEADER_BEHIND,
+        Excuse::TurnedAway { .. } => GROUP_FULL,
+        Excuse::DamagedSegment => DAMAGED,
+        Excuse::ClockMoved { .. } => LEADER_CLOCK_WRONG,
+        _ => STATE_LOST_IN_FAILOVER,
     }
 }
 

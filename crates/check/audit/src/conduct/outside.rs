@@ -10,10 +10,16 @@ use runtime::surprise::{Exchange, Excuse, Surprise};
 
 use super::violation::violation;
 
-const CHANGED: Reason = Reason::unjudged("a change of leaders would explain the response, and there may have been one");
-const DAMAGED: Reason = Reason::unjudged("a loss of data would explain the response, and a fault may have caused one");
-const DELAYED: Reason = Reason::unjudged("a delay would explain the response, and the client has seen one");
-const EXPIRED: Reason = Reason::unjudged("an expiry would explain the response, and the scenario shortens a lifetime");
+check::reasons! {
+    /// Used by C-API on a real cluster. Covers one unexpected response.
+    CHANGED: Unjudged = "possible-leader-change", "a change of leaders would explain the response, and there may have been one";
+    /// Used by C-API on a real cluster. Covers one unexpected response.
+    DAMAGED: Unjudged = "possible-data-loss", "a loss of data would explain the response, and a fault may have caused one";
+    /// Used by C-API on a real cluster. Covers one unexpected response.
+    DELAYED: Unjudged = "possible-delay", "a delay would explain the response, and the client has seen one";
+    /// Used by C-API on a real cluster. Covers one unexpected response.
+    EXPIRED: Unjudged = "possible-expiry", "an expiry would explain the response, and the scenario shortens a lifetime";
+}
 
 /// What may have happened in a real cluster beside the requests of its clients.
 #[derive(Clone, Default, Debug)]
@@ -46,7 +52,7 @@ pub fn judge_from_outside(
             Some(reason) => text += &format!("not judged: {} ({})\n", violation.claim, reason.why),
             None => text += &format!("FAIL: {}\n", violation.claim),
         }
-        for (label, words) in &violation.evidence {
+        for (label, words) in violation.details() {
             text += &format!("  {label:<12}{words}\n");
         }
         tally.breach_unless(doubt, || violation);

@@ -24,7 +24,6 @@ pub(crate) mod records;
 
 use std::sync::Arc;
 
-use check::Reason;
 use check::forgotten::reason;
 use check::{Excused, Judgement, Tally, Violation};
 use collections::{SortedMap, SortedSet};
@@ -47,7 +46,29 @@ use crate::run_end::{HostDisk, RunEnd};
 #[cfg(test)]
 mod tests;
 
-const CLEANED: Reason = Reason::by_design("compaction had passed the gap in a topic that a program created");
+check::rules! {
+    GAP = "recovery-sound/gap", "a log has a gap that compaction has not passed", tags: [DataLoss];
+    LOG_START = "recovery-sound/log-start", "a log does not begin where its disk says";
+    LONGEST_PREFIX = "recovery-sound/longest-prefix", "a recovered log is not the longest valid prefix of what its disk held", tags: [DataLoss];
+    FSYNCED_BYTES = "recovery-sound/fsynced-bytes", "a recovered log lacks bytes that were fsynced", tags: [DataLoss];
+    PRODUCERS = "recovery-sound/producers", "a broker's producers are not those of its log";
+    LAST_BATCH_OF_PRODUCER = "recovery-sound/last-batch-of-producer", "a compacted log lacks the last batch of a producer";
+    TRAILING_BYTES = "recovery-sound/trailing-bytes", "a log holds bytes behind its last valid batch at the end";
+    SEQUENCE_IN_LOG = "recovery-sound/sequence-in-log", "a log holds a batch of a producer that does not follow the one before", tags: [DataLoss];
+    PRODUCER_SNAPSHOT = "recovery-sound/producer-snapshot", "a snapshot of producers is not what its log says";
+    INDEX = "recovery-sound/index", "an index gives another result than a scan of its segment";
+    REPLICAS_DIFFER = "recovery-sound/replicas-differ", "two replicas differ before a batch that both hold", tags: [DataLoss];
+}
+
+check::reasons! {
+    /// Used by C-DISK. Covers one gap in the offsets of a topic that the scenario does not declare. A gap that reaches
+    /// above the cleaned offset of its partition fails the check, and so do sequence numbers of a producer that skip
+    /// there.
+    CLEANED: ByDesign = "gap-in-program-topic", "compaction had passed the gap in a topic that a program created";
+    /// Used by C-DISK. Covers a producer's state, sequence or last batch that is missing. The producer must have
+    /// expired behind that batch. Tested by `producers_expire_at_start`.
+    PRODUCER_EXPIRED_ON_REPLICA: ByDesign = "producer-expired-on-replica", "the producer had expired on a replica";
+}
 
 /// What is known about one partition's log on one node.
 #[derive(Debug, Default)]
@@ -141,7 +162,7 @@ impl RecoverySound {
         let bases = log.batches.iter().map(|batch| batch.base).chain([log.end]);
         for (from, to) in ends.zip(bases).filter(|(from, to)| from < to) {
             self.tally.count_breach((to <= cleaned).then_some(CLEANED), || {
-                Violation::new("a log has a gap that compaction has not passed")
+                Violation::of(GAP)
                     .with("log", format!("{} on {host}", log.partition))
                     .with("gap", format!("offsets {} to {}", from.0, to.0 - 1))
                     .with("compacted", format!("below {}", cleaned.0))
@@ -171,7 +192,7 @@ impl RecoverySound {
         let begins = checkpointed.map_or(first, |checkpointed| checkpointed.max(first));
         if let Some(start) = start.filter(|start| *start != begins && !damaged) {
             self.tally.breach(|| {
-                Violation::new("a log does not begin where its disk says")
+                Violation::of(LOG_START)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("first segment", first.0.to_string())
                     .with("checkpoint", checkpointed.map_or_else(|| "no entry".to_owned(), |at| at.0.to_string()))
@@ -181,7 +202,7 @@ impl RecoverySound {
         }
         if if damaged { end < expected } else { end != expected } {
             self.tally.breach(|| {
-                Violation::new("a recovered log is not the longest valid prefix of what its disk held")
+                Violation::of(LONGEST_PREFIX)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("on disk", format!("offsets {} to {}", first.0, found.0))
                     .with("behind them", stray.unwrap_or_else(|| "nothing".to_owned()))
@@ -194,7 +215,7 @@ impl RecoverySound {
             let is_in_gap =
                 cut == Some(durable) && self.cleaned.get(partition).is_some_and(|cleaned| durable <= *cleaned);
             self.tally.breach_unless(is_in_gap.then_some(CUT_IN_GAP), || {
-                Violation::new("a recovered log lacks bytes that were fsynced")
+                Violation::of(FSYNCED_BYTES)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("durable", format!("below {}", durable.0))
                     .with("recovered", format!("up to {}", end.0))
@@ -210,7 +231,7 @@ impl RecoverySound {
         let Some((first, _)) = known.found.filter(|(_, found)| *found == end && !known.damaged) else { return };
         if let Some(difference) = producers.differ(known_now, first == Offset::ZERO) {
             self.tally.breach(|| {
-                Violation::new("a broker's producers are not those of its log")
+                Violation::of(PRODUCERS)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("differs", difference)
                     .at(event)
@@ -241,18 +262,17 @@ impl RecoverySound {
         let gone =
             written.into_iter().flatten().filter(|(id, at)| **at >= log.first && !log.producers.ends(**id, **at));
         let (expired, gone): (Vec<_>, Vec<_>) = gone.partition(|(id, at)| log.producers.has_expired(**id, **at));
-        self.tally
-            .excuse(expired.len() + log.producers.excused, Reason::by_design("the producer had expired on a replica"));
+        self.tally.excuse(expired.len() + log.producers.excused, PRODUCER_EXPIRED_ON_REPLICA);
         if let Some((id, at)) = gone.first() {
             self.tally.breach(|| {
-                Violation::new("a compacted log lacks the last batch of a producer")
+                Violation::of(LAST_BATCH_OF_PRODUCER)
                     .with("log", format!("{} on {host}", log.partition))
                     .with("batch", format!("of producer {id}, up to offset {}", at.0))
             });
         }
         if let Some(stray) = &log.stray {
             self.tally.breach(|| {
-                Violation::new("a log holds bytes behind its last valid batch at the end")
+                Violation::of(TRAILING_BYTES)
                     .with("log", format!("{} on {host}", log.partition))
                     .with("bytes", stray.clone())
             });
@@ -266,23 +286,21 @@ impl RecoverySound {
                 instrument::sometimes!("duplicate_batch_after_log_start");
             }
             self.tally.breach_unless(is_deleted.then_some(reason(Forgetting::LogStart)), || {
-                Violation::new("a log holds a batch of a producer that does not follow the one before")
+                Violation::of(SEQUENCE_IN_LOG)
                     .with("log", format!("{} on {host}", log.partition))
                     .with("batch", wrong.clone())
             });
         }
         if let Some(wrong) = &log.wrong_snapshot {
             self.tally.breach(|| {
-                Violation::new("a snapshot of producers is not what its log says")
+                Violation::of(PRODUCER_SNAPSHOT)
                     .with("log", format!("{} on {host}", log.partition))
                     .with("snapshot", wrong.clone())
             });
         }
         if let Some(wrong) = log.wrong_index.first() {
             self.tally.breach(|| {
-                Violation::new("an index gives another result than a scan of its segment")
-                    .with("log", format!("{} on {host}", log.partition))
-                    .with("entry", wrong.clone())
+                Violation::of(INDEX).with("log", format!("{} on {host}", log.partition)).with("entry", wrong.clone())
             });
         }
     }
@@ -306,7 +324,7 @@ impl RecoverySound {
         let cleaned = self.cleaned.get(&a.1.partition).copied().unwrap_or(Offset::ZERO);
         let Some(difference) = reader::difference(a.1, b.1, cleaned) else { return };
         self.tally.breach(|| {
-            Violation::new("two replicas differ before a batch that both hold")
+            Violation::of(REPLICAS_DIFFER)
                 .with("log", format!("{} on {} and {}", a.1.partition, a.0, b.0))
                 .with("differ", difference)
         });

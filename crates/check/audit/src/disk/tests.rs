@@ -66,7 +66,7 @@ const EXCUSED: Option<&str> = Some("every item was excused");
 
 fn claim(judgement: Judgement) -> Option<String> {
     match judgement {
-        Judgement::Violated(violation) => Some(violation.claim),
+        Judgement::Violated(violation) => Some(violation.rule_name().to_owned()),
         Judgement::Held { .. } => None,
         Judgement::NothingToJudge { why } => Some(why),
     }
@@ -76,12 +76,12 @@ fn claim(judgement: Judgement) -> Option<String> {
 fn a_recovered_log_must_match_its_disk() {
     let two = [batch(0, 3, 1, 7), batch(3, 2, 1, 8)].concat();
     assert_eq!(restart(two.clone(), 5, None, 5), None);
-    let claim = "a recovered log is not the longest valid prefix of what its disk held";
+    let claim = "recovery-sound/longest-prefix";
     assert_eq!(restart(two.clone(), 0, None, 3).as_deref(), Some(claim));
     assert_eq!(restart(two.clone(), 0, None, 6).as_deref(), Some(claim));
     let torn = two[..two.len() - 1].to_vec();
     assert_eq!(restart(torn.clone(), 3, None, 3), None);
-    assert_eq!(restart(torn.clone(), 5, None, 3).as_deref(), Some("a recovered log lacks bytes that were fsynced"));
+    assert_eq!(restart(torn.clone(), 5, None, 3).as_deref(), Some("recovery-sound/fsynced-bytes"));
     assert_eq!(restart(torn, 5, Some(3), 3), None, "it may have been cut");
 }
 
@@ -97,7 +97,7 @@ fn only_a_cut_in_a_compacted_gap_may_be_forgotten() {
     };
     assert_eq!(story(6, 5).as_deref(), EXCUSED);
     for (cleaned, cut) in [(4, 5), (6, 7)] {
-        assert_eq!(story(cleaned, cut).as_deref(), Some("a recovered log lacks bytes that were fsynced"));
+        assert_eq!(story(cleaned, cut).as_deref(), Some("recovery-sound/fsynced-bytes"));
     }
 }
 
@@ -116,7 +116,7 @@ fn damaged(bytes: Vec<u8>, from: u64, end: i64) -> Option<String> {
 fn a_damaged_log_must_keep_what_precedes_the_damage() {
     let parts = [batch(0, 3, 1, 7), batch(3, 2, 1, 8), batch(5, 1, 1, 9)];
     let second = parts[0].len() as u64;
-    let claim = "a recovered log is not the longest valid prefix of what its disk held";
+    let claim = "recovery-sound/longest-prefix";
     // The base offset of the second batch, which no CRC covers: it says 259, and the next batch shows that it was 3.
     let mut corrupt = parts.concat();
     corrupt[parts[0].len() + 6] ^= 1;
@@ -162,7 +162,7 @@ fn a_log_without_a_topic_id_may_begin_anew() {
     };
     assert_eq!(story("partition.metadata", 0).as_deref(), EXCUSED);
     assert_eq!(story("leader-epoch-checkpoint", 3).as_deref(), EXCUSED);
-    let claim = "a recovered log is not the longest valid prefix of what its disk held";
+    let claim = "recovery-sound/longest-prefix";
     assert_eq!(story("leader-epoch-checkpoint", 0).as_deref(), Some(claim), "it is made anew from the batches");
 }
 
@@ -178,7 +178,7 @@ fn a_log_damaged_during_its_opening_is_not_judged() {
     };
     assert_eq!(story("t-0/00000000000000000000.log").as_deref(), EXCUSED);
     assert_eq!(story("recovery-point-offset-checkpoint").as_deref(), EXCUSED);
-    let claim = "a recovered log is not the longest valid prefix of what its disk held";
+    let claim = "recovery-sound/longest-prefix";
     assert_eq!(story("t-1/00000000000000000000.log").as_deref(), Some(claim), "of another log");
     assert_eq!(story("replication-offset-checkpoint").as_deref(), Some(claim), "it has no say in recovery");
 }
@@ -198,7 +198,7 @@ fn final_disks_must_be_whole_and_replicas_equal() {
     assert_eq!(end(vec![disk(1, &[(SEGMENT, all.clone())]), disk(2, &[(SEGMENT, behind)])]), None);
 
     let other = [a.clone(), batch(3, 2, 1, 80), c.clone()].concat();
-    let differ = "two replicas differ before a batch that both hold";
+    let differ = "recovery-sound/replicas-differ";
     assert_eq!(end(vec![disk(1, &[(SEGMENT, all.clone())]), disk(2, &[(SEGMENT, other)])]).as_deref(), Some(differ));
     let d = batch(6, 1, 2, 10);
     let gap = [a.clone(), c, d.clone()].concat();
@@ -206,7 +206,7 @@ fn final_disks_must_be_whole_and_replicas_equal() {
     assert_eq!(end(vec![disk(1, &[(SEGMENT, gap)]), disk(2, &[(SEGMENT, all.clone())])]).as_deref(), Some(differ));
     // A tail of another epoch that is not cut yet is no contradiction.
     let tail = [a, batch(3, 9, 0, 1)].concat();
-    let stray = "a log holds bytes behind its last valid batch at the end";
+    let stray = "recovery-sound/trailing-bytes";
     assert_eq!(end(vec![disk(1, &[(SEGMENT, tail)])]).as_deref(), Some(stray), "an epoch below the one before");
 
     let mut zeros = all;
@@ -223,7 +223,7 @@ fn a_damaged_log_equals_a_sound_one_before_the_damage() {
         other.damage.push(Damage { path: format!("t-0/{file}"), from, to: from + 1, word: "bit_rot" });
         end(vec![disk(1, &[(SEGMENT, log(7))]), other])
     };
-    let differ = Some("two replicas differ before a batch that both hold");
+    let differ = Some("recovery-sound/replicas-differ");
     assert_eq!(judge(SEGMENT, 2).as_deref(), differ);
     assert_eq!(judge("00000000000000000000.index", 0).as_deref(), differ);
     assert_eq!(judge(SEGMENT, 0), None);
@@ -263,7 +263,7 @@ fn an_index_entry_that_names_no_batch_is_found() {
         end(vec![disk(1, &files)])
     };
     assert_eq!(with([0, 0, 0, 4, 0, 0, 0, 62]), None);
-    let wrong = "an index gives another result than a scan of its segment";
+    let wrong = "recovery-sound/index";
     assert_eq!(with([0, 0, 0, 4, 0, 0, 0, 61]).as_deref(), Some(wrong));
     assert_eq!(with([0, 0, 0, 3, 0, 0, 0, 62]).as_deref(), Some(wrong));
 }
@@ -332,7 +332,7 @@ fn an_undeclared_topic_may_have_gaps_only_below_the_cleaned_offset() {
         let run = RunEnd { disks: vec![disk(1, &[(SEGMENT, log)])], ..RunEnd::default() };
         (claim(checker.finish(&run)), checker.excused().get(&CLEANED).copied())
     };
-    let broken = Some("a log has a gap that compaction has not passed".to_owned());
+    let broken = Some("recovery-sound/gap".to_owned());
     assert_eq!(story(0, 9), (None, Some(3)));
     assert_eq!(story(0, 8), (broken.clone(), Some(2)));
     assert_eq!(story(1, 9), (broken, None), "another partition was cleaned");
@@ -379,7 +379,7 @@ fn the_last_batch_of_a_producer_stays() {
         }
         claim(checker.finish(&RunEnd { disks: vec![disk(1, &[(SEGMENT, left)])], ..RunEnd::default() }))
     };
-    let gone = Some("a compacted log lacks the last batch of a producer");
+    let gone = Some("recovery-sound/last-batch-of-producer");
     assert_eq!(story([of_producer(1, 1), batch(2, 1, 1, 9)].concat(), None), None);
     assert_eq!(story([of_producer(0, 0), batch(2, 1, 1, 9)].concat(), None).as_deref(), gone);
     assert_eq!(story([of_producer(0, 0), batch(2, 1, 1, 9)].concat(), Some(1)), None, "it was cut");
@@ -407,7 +407,7 @@ fn the_checkpoint_may_raise_the_log_start() {
         );
         claim(checker.finish(&RunEnd::default()))
     };
-    let wrong = Some("a log does not begin where its disk says");
+    let wrong = Some("recovery-sound/log-start");
     assert_eq!(opened(None, 3), None);
     assert_eq!(opened(None, 4).as_deref(), wrong);
     assert_eq!(opened(Some("0\n2\nother 0 4\nt 0 4\n"), 4), None);
@@ -434,7 +434,7 @@ fn a_time_index_names_the_first_matching_batch() {
             &[(SEGMENT, first), ("00000000000000000000.timeindex", index), ("00000000000000000004.log", timed(4, 1))],
         )])
     };
-    let wrong = Some("an index gives another result than a scan of its segment");
+    let wrong = Some("recovery-sound/index");
     assert_eq!(entries(&[]), None, "it may be in the writing");
     assert_eq!(entries(&[(50, 0), (70, 1)]), None);
     assert_eq!(entries(&[(70, 2)]).as_deref(), wrong, "not the first");

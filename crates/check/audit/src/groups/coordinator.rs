@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use check::{Reason, StoryLine, Tally, Violation};
+use check::{StoryLine, Tally, Violation};
 use collections::{SortedMap, SortedSet};
 use history::Seconds;
 use protocol::batch::Batch;
@@ -23,10 +23,21 @@ use crate::groups::requests::Requests;
 use crate::groups::revocations::Revocations;
 use crate::groups::table::{Item, Key, StoredOffset, Table, value};
 
+check::rules! {
+    EARLY = "offsets-expire/early", "{} expired too early", tags: [DataLoss];
+    LATE = "offsets-expire/late", "{} does not expire", also_in: ["ids-expire"];
+    ID_EARLY = "ids-expire/early", "{} expired too early";
+}
+
+check::reasons! {
+    /// Used by C-GRP-EXP. Covers one batch of tombstones that are not due. This coordinator, in this epoch, must have
+    /// answered the deletion with COORDINATOR_NOT_AVAILABLE, or the client must have closed the connection. No
+    /// tombstone may have been written for that deletion before. Any other response to the deletion ends the reason.
+    TIMED_OUT: ByDesign = "deletion-timed-out", "a deletion had timed out while its tombstones waited for the log";
+}
+
 /// Something is overdue if it was due at the ends of so many intervals in a row.
 const INTERVALS: u8 = 4;
-
-const TIMED_OUT: Reason = Reason::by_design("a deletion had timed out while its tombstones waited for the log");
 
 /// What a record has changed.
 pub enum Change {
@@ -247,7 +258,8 @@ impl Coordinator {
     fn judge_removal(&self, key: &Key, early: Option<String>, step: &Step<'_>, tally: &mut Tally) {
         tally.judged += 1;
         if let Some(why) = early {
-            let violation = Violation::new(format!("{} expired too early", kind(key)));
+            let rule = if key.item == Item::Transaction { ID_EARLY } else { EARLY };
+            let violation = Violation::of(rule).naming(kind(key));
             tally.breach(|| {
                 let mut violation = self.described(violation, key, step);
                 let StampedFact { after, at_ns, host, .. } = step.fact;
@@ -284,7 +296,7 @@ impl Coordinator {
                     let intervals = before.get(key).map_or(1, |intervals| intervals.saturating_add(1));
                     self.overdue.insert(key.clone(), intervals);
                     if intervals == INTERVALS {
-                        let violation = Violation::new(format!("{} does not expire", kind(key)));
+                        let violation = Violation::of(LATE).naming(kind(key));
                         let since = format!("for {} times {}ms", INTERVALS - 1, self.interval.as_millis());
                         tally.breach(|| self.described(violation, key, step).with("due", since));
                     }

@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
-use check::{Reason, Tally};
+use check::Tally;
 use collections::SortedMap;
 use protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDeleteRequest, OffsetDeleteResponse};
 use protocol::{ApiKey, ErrorCode, Str};
 use runtime::WireMessage;
 
-const UNANSWERED: Reason = Reason::unjudged("the deletion that asked for the tombstones got no response");
+check::reasons! {
+    /// Used by C-GRP-EXP. Covers one batch of tombstones that are not due. The deletion's connection, the process or
+    /// the run must have ended before a response.
+    UNANSWERED: Unjudged = "deletion-unanswered", "the deletion that asked for the tombstones got no response";
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct RequestId {

@@ -15,16 +15,16 @@
 //! | `table`, `log` | the records of coordinators |
 
 pub mod checkers;
-mod coordinator;
+pub(crate) mod coordinator;
 mod crossings;
-mod deletions;
+pub(crate) mod deletions;
 mod due;
 pub mod log;
 mod members;
-mod rebalance;
+pub(crate) mod rebalance;
 mod requests;
 mod revocations;
-mod state;
+pub(crate) mod state;
 mod succession;
 pub mod table;
 pub mod witness;

@@ -18,6 +18,10 @@ use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
 use crate::stopwatch::Stopwatches;
 
+check::rules! {
+    LONG_WAIT = "rebalance-ends/long-wait", "a group waited too long for its members", tags: [Group];
+}
+
 const JOIN_PHASE: &str = "PreparingRebalance";
 const SYNC_PHASE: &str = "CompletingRebalance";
 
@@ -114,7 +118,7 @@ impl RebalanceEnds {
         if at > deadline.at {
             self.tally.breach(|| {
                 let took = format!("{}, the timeouts allow {}", Seconds(nanos(at - since)), Seconds(nanos(most)));
-                Violation::new("a group waited too long for its members")
+                Violation::of(LONG_WAIT)
                     .with("took", format!("{took}; the host's stopwatch {deadline}"))
                     .at(&waiting.since)
             });

@@ -5,7 +5,6 @@
 //!
 //! A run asks again until nothing has changed between the responses and its reading of the disks.
 
-use check::Reason;
 use check::groups::steps::NO_GROUP;
 use check::{Excused, Judgement, Tally, Violation};
 use collections::{SortedMap, SortedSet};
@@ -31,6 +30,18 @@ use crate::groups::log::{LogRecord, records};
 use crate::groups::table::{Item, Key, Table, value};
 use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
+
+check::rules! {
+    LOG_UNREADABLE = "coordinator-state/log-unreadable", "the log of groups cannot be read";
+    RECORD_UNREADABLE = "coordinator-state/record-unreadable", "a record of groups cannot be read";
+    RESPONSE_DIFFERS = "coordinator-state/response-differs", "a coordinator's response differs from its log";
+}
+
+check::reasons! {
+    /// Used by C-GRP-FOLD. Covers the partitions of a topic that one response does not name at all, if all else is
+    /// equal.
+    DESCRIBED_TOPIC_DELETED: ByDesign = "described-topic-deleted", "a topic was deleted before the group was described";
+}
 
 type Partitions = SortedSet<(Uuid, i32)>;
 
@@ -180,9 +191,7 @@ impl CoordinatorState {
                         }
                     }
                     Err(why) => {
-                        self.tally.breach(|| {
-                            Violation::new("the log of groups cannot be read").with("where", why.to_string())
-                        });
+                        self.tally.breach(|| Violation::of(LOG_UNREADABLE).with("where", why.to_string()));
                     }
                 }
             }
@@ -218,8 +227,7 @@ impl Checker for CoordinatorState {
             let is_readable = key.zip(record.value.as_ref()).is_none_or(|(key, bytes)| is_readable(&key.item, bytes));
             if table.take(OFFSETS_TOPIC, record).is_none() || !is_readable {
                 self.tally.breach(|| {
-                    Violation::new("a record of groups cannot be read")
-                        .with_place("record", (partition, Offset(record.offset)))
+                    Violation::of(RECORD_UNREADABLE).with_place("record", (partition, Offset(record.offset)))
                 });
             }
         }
@@ -230,9 +238,7 @@ impl Checker for CoordinatorState {
                 GroupAnswer::Consumer(described) => consumers_differ(&table, &group, described, &[]),
                 GroupAnswer::None => None,
             };
-            let deleted = self
-                .lacks_only_deleted(&table, end)
-                .then_some(Reason::by_design("a topic was deleted before the group was described"));
+            let deleted = self.lacks_only_deleted(&table, end).then_some(DESCRIBED_TOPIC_DELETED);
             let offsets = offsets_differ(&table, end).map(|difference| (difference, None));
             let Some((difference, excuse)) = offsets.or(members.map(|difference| (difference, deleted))) else {
                 self.tally.judged += 1;
@@ -245,9 +251,7 @@ impl Checker for CoordinatorState {
                 is_damaged && logs.get(partition).is_none_or(|(leads, _)| !leads)
             });
             self.tally.count_breach(excuse.or(is_damaged.then_some(DAMAGED)), || {
-                Violation::new("a coordinator's response differs from its log")
-                    .with("group", end.name.as_str())
-                    .with("difference", difference)
+                Violation::of(RESPONSE_DIFFERS).with("group", end.name.as_str()).with("difference", difference)
             });
         }
         self.tally.verdict(NO_GROUP)

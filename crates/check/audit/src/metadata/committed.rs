@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, OnceLock};
 
-use check::Reason;
 use collections::SortedMap;
 use protocol::{NodeId, Offset};
 use runtime::{SpinGuard, SpinLock};
@@ -10,7 +9,11 @@ use runtime::{SpinGuard, SpinLock};
 use crate::metadata::log::{self, Batch, ReadError, Snapshot};
 use crate::run_end::{HostDisk, RunEnd};
 
-pub(super) const BEYOND: Reason = Reason::unjudged("no disk has the committed metadata log that far");
+check::reasons! {
+    /// Used by C-META, C-ISR. Covers the states behind the part of the log that can be read. Tested by
+    /// `snapshot_lacks_last_change_after_damage`.
+    pub(super) BEYOND: Unjudged = "metadata-log-incomplete", "no disk has the committed metadata log that far";
+}
 
 /// The committed batches of the metadata log, and whether these are all.
 pub(super) type CommittedLog = Result<(Vec<Batch>, bool), UnreadableLog>;

@@ -33,6 +33,15 @@ use crate::run_end::{HostDisk, RunEnd};
 use crate::topics::Topics;
 use crate::words::{hosts, hosts_of};
 
+check::rules! {
+    OLDER_STATE = "isr-sound/older-state", "a broker went back to an older state of a partition";
+    TWO_LEADERS = "isr-sound/two-leaders", "two brokers lead a partition in one epoch";
+    MEMBER_NOT_COUNTED = "isr-sound/member-not-counted", "a leader does not count a member of the controller's ISR";
+    COMMITTED_ISR = "isr-sound/committed-isr", "the controller committed an ISR that is not sound";
+    FORMER_PROCESS = "isr-sound/former-process", "a broker joined an ISR because of its former process";
+    UNCOMMITTED_STATE = "isr-sound/uncommitted-state", "a broker applied a state of a partition that the controller never committed";
+}
+
 /// What a broker's replica reported last, within the life of its process.
 #[derive(Debug)]
 struct BrokerView {
@@ -125,7 +134,7 @@ impl IsrSound {
         if back {
             let before = (said.leader_epoch, said.partition_epoch);
             self.tally.breach(|| {
-                Violation::new("a broker went back to an older state of a partition")
+                Violation::of(OLDER_STATE)
                     .with("replica", format!("{partition} on {}", event.host))
                     .with("before", format!("leader epoch {}, partition epoch {}", before.0, before.1))
                     .with(
@@ -147,7 +156,7 @@ impl IsrSound {
         let leader = *self.leaders.entry((partition.clone(), epoch)).or_insert(event.node);
         if leader != event.node {
             self.tally.breach(|| {
-                Violation::new("two brokers lead a partition in one epoch")
+                Violation::of(TWO_LEADERS)
                     .with("partition", format!("{partition}, epoch {epoch}: nodes {leader} and {}", event.node))
                     .at(event)
             });
@@ -193,7 +202,7 @@ impl IsrSound {
         self.tally.judged += 1;
         if let Some(missing) = known.isr.iter().find(|member| !said.maximal.contains(member)) {
             self.tally.breach(|| {
-                Violation::new("a leader does not count a member of the controller's ISR")
+                Violation::of(MEMBER_NOT_COUNTED)
                     .with("partition", format!("{partition}, epoch {}", known.leader_epoch))
                     .with("controller's ISR", hosts(&known.isr).to_string())
                     .with(
@@ -336,7 +345,7 @@ impl IsrSound {
                 if let Some(why) = unsound(state, topic, partition, has_elr).or_else(|| self.unproven(state, partition))
                 {
                     self.tally.breach(|| {
-                        let mut violation = Violation::new("the controller committed an ISR that is not sound")
+                        let mut violation = Violation::of(COMMITTED_ISR)
                             .with("partition", format!("{}/{number} at offset {}", topic.name, offset.0))
                             .with(
                                 "state",
@@ -397,7 +406,7 @@ impl IsrSound {
                     self.tally.judged += 1;
                     if asked_at < *since {
                         self.tally.breach(|| {
-                            let mut violation = Violation::new("a broker joined an ISR because of its former process")
+                            let mut violation = Violation::of(FORMER_PROCESS)
                                 .with("partition", format!("{partition}, leader epoch {}", after.leader_epoch))
                                 .with("asked for", format!("at {}", Seconds(asked_at.0)))
                                 .with(
@@ -435,7 +444,7 @@ impl IsrSound {
                 if states.iter().find(same).is_none() {
                     let is_later = states.last().is_some_and(|last| last.leader_epoch <= applied.leader_epoch.0);
                     self.tally.breach_unless((is_later && !is_all).then_some(BEYOND), || {
-                        Violation::new("a broker applied a state of a partition that the controller never committed")
+                        Violation::of(UNCOMMITTED_STATE)
                             .with("replica", format!("{partition} on {}", applied.event.host))
                             .at(&applied.event)
                     });

@@ -6,13 +6,13 @@
 //! created. C-ISR ([`isr`]): the partition states that the controller committed are sound, and brokers apply only
 //! these.
 
-mod committed;
+pub(crate) mod committed;
 pub mod isr;
 mod log;
-mod moves;
+pub(crate) mod moves;
 pub mod replay;
-mod same;
-mod unclean;
+pub(crate) mod same;
+pub(crate) mod unclean;
 
 use crate::checker::Checker;
 use committed::Committed;

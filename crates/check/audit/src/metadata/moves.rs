@@ -7,6 +7,12 @@ use protocol::TopicPartition;
 use crate::metadata::replay::MetadataPartition;
 use crate::words::hosts_of;
 
+check::rules! {
+    FORGOTTEN_REPLICA = "isr-sound/forgotten-replica", "a reassignment no longer waits for a new replica that is not in sync";
+    EARLY_REASSIGNMENT = "isr-sound/early-reassignment", "a reassignment ended before its replicas were in sync";
+    LAST_REPLICA_REMOVED = "isr-sound/last-replica-removed", "a reassignment removed the last replica that could be elected";
+}
+
 /// The violation if the step from one state to the next stops waiting for a replica too early. A new replica must be
 /// in sync, and all replicas must be if there are fewer than before.
 pub(super) fn ended_early(
@@ -27,9 +33,9 @@ pub(super) fn ended_early(
         after.replicas.iter().find(|id| (is_smaller || !old.contains(id)) && !is_moving(id) && !was_in_sync(id))?;
 
     let violation = if after.replicas.iter().any(is_moving) {
-        Violation::new("a reassignment no longer waits for a new replica that is not in sync")
+        Violation::of(FORGOTTEN_REPLICA)
     } else {
-        Violation::new("a reassignment ended before its replicas were in sync")
+        Violation::of(EARLY_REASSIGNMENT)
     };
     let mut violation = violation
         .with("partition", format!("{partition}: from {} to {}", hosts_of(&old), hosts_of(&after.replicas)))
@@ -49,7 +55,7 @@ pub(super) fn removed_last_copy(
         return None;
     }
 
-    let mut violation = Violation::new("a reassignment removed the last replica that could be elected")
+    let mut violation = Violation::of(LAST_REPLICA_REMOVED)
         .with("partition", format!("{partition}: from {} to {}", hosts_of(&before.replicas), hosts_of(&after.replicas)))
         .with("in sync or eligible", hosts_of(&complete).to_string());
     violation.partition = Some(partition.clone());

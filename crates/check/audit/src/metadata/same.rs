@@ -17,6 +17,15 @@ use crate::metadata::replay::{self, MetadataState};
 use crate::run_end::{HostDisk, RunEnd};
 use crate::words::Listed;
 
+check::rules! {
+    LOG_UNREADABLE = "metadata-same/log-unreadable", "the metadata log cannot be read";
+    CONTRADICTION = "metadata-same/contradiction", "a metadata record contradicts those before it";
+    SNAPSHOT = "metadata-same/snapshot", "a snapshot does not hold what the log says";
+    INSIDE_BATCH = "metadata-same/inside-batch", "a node's metadata end inside a batch";
+    IMAGE = "metadata-same/image", "a node's metadata do not match the log";
+    HALF_CREATED_TOPIC = "metadata-same/half-created-topic", "a topic is half created";
+}
+
 /// Why a snapshot does not hold what the log says.
 #[derive(Debug, thiserror::Error)]
 enum SnapshotError {
@@ -89,7 +98,7 @@ impl Checker for SameMetadata {
         let batches = match log.of(run, self.high_watermark.0) {
             Ok((batches, _)) => batches,
             Err(why) => {
-                tally.breach(|| Violation::new("the metadata log cannot be read").with("log", why.to_string()));
+                tally.breach(|| Violation::of(LOG_UNREADABLE).with("log", why.to_string()));
                 return tally.verdict(nothing);
             }
         };
@@ -110,10 +119,7 @@ impl Checker for SameMetadata {
             state.begin();
             for (offset, record) in &batch.records {
                 if let Err(why) = state.apply(record) {
-                    tally.breach(|| {
-                        Violation::new("a metadata record contradicts those before it")
-                            .with("record", format!("offset {}: {why}", offset.0))
-                    });
+                    tally.breach(|| Violation::of(CONTRADICTION).with("record", format!("offset {}: {why}", offset.0)));
                     return tally.verdict(nothing);
                 }
             }
@@ -126,7 +132,7 @@ impl Checker for SameMetadata {
                 tally.judged += 1;
                 if let Err(why) = holds(&snapshot, &state) {
                     tally.breach(|| {
-                        let violation = Violation::new("a snapshot does not hold what the log says")
+                        let violation = Violation::of(SNAPSHOT)
                             .with("snapshot", format!("{} on {host}", snapshot.path))
                             .with("but", why.to_string());
                         match self.written.iter().find(|(end, _)| *end == snapshot.end) {
@@ -147,7 +153,7 @@ impl Checker for SameMetadata {
         for claim in claims.into_values().flatten() {
             tally.judged += 1;
             tally.breach_unless((claim.offset > end).then_some(BEYOND), || {
-                Violation::new("a node's metadata end inside a batch")
+                Violation::of(INSIDE_BATCH)
                     .with("node", format!("{}: its {} ends at offset {}", claim.event.host, claim.what, claim.offset.0))
                     .at(&claim.event)
             });
@@ -172,7 +178,7 @@ fn holds(snapshot: &Snapshot, state: &MetadataState) -> Result<(), SnapshotError
 }
 
 fn differs(claim: &Claim) -> Violation {
-    Violation::new("a node's metadata do not match the log")
+    Violation::of(IMAGE)
         .with("node", format!("{}: its {} at offset {}", claim.event.host, claim.what, claim.offset.0))
         .with("not", "the replay of the log up to there".to_owned())
         .at(&claim.event)
@@ -190,7 +196,7 @@ fn half_created(state: &MetadataState, batch: &Batch, run: &RunEnd, tally: &mut 
         let all = wanted.is_none_or(|wanted| topic.partitions.len() as i32 >= wanted.partitions);
         if !numbered || !all {
             tally.breach(|| {
-                Violation::new("a topic is half created").with(
+                Violation::of(HALF_CREATED_TOPIC).with(
                     "topic",
                     format!(
                         "{} has partitions {} at offset {}",
@@ -208,7 +214,7 @@ fn half_created(state: &MetadataState, batch: &Batch, run: &RunEnd, tally: &mut 
         && let Some(topic) = state.topics.values().find(empty)
     {
         tally.breach(|| {
-            Violation::new("a topic is half created")
+            Violation::of(HALF_CREATED_TOPIC)
                 .with("topic", format!("{} has no partition at offset {}", topic.name, batch.last.0))
         });
     }

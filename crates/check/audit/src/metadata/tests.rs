@@ -202,7 +202,7 @@ impl MetadataFixture {
 
     fn claims(&mut self) -> [Option<String>; 2] {
         self.judge().map(|judgement| match judgement {
-            Judgement::Violated(violation) => Some(violation.claim),
+            Judgement::Violated(violation) => Some(violation.rule_name().to_owned()),
             _ => None,
         })
     }
@@ -237,7 +237,7 @@ fn a_sound_metadata_log_is_accepted() {
 
 #[test]
 fn metadata_that_differ_from_the_replay_are_found() {
-    let differs = "a node's metadata do not match the log";
+    let differs = "metadata-same/image";
     assert_eq!(MetadataFixture::new().image(1).meta().as_deref(), Some(differs));
     let mut fixture = MetadataFixture::new();
     let offset = Offset(fixture.next - 1);
@@ -252,12 +252,12 @@ fn metadata_that_differ_from_the_replay_are_found() {
     let mut fixture = MetadataFixture::new();
     let offset = Offset(fixture.next - 2);
     fixture.emit(2, Observation::ImageApplied { offset, digest });
-    assert_eq!(fixture.meta().as_deref(), Some("a node's metadata end inside a batch"));
+    assert_eq!(fixture.meta().as_deref(), Some("metadata-same/inside-batch"));
 }
 
 #[test]
 fn a_half_created_topic_is_found() {
-    let half = Some("a topic is half created");
+    let half = Some("metadata-same/half-created-topic");
     let fixture = || {
         let mut fixture = MetadataFixture::new();
         fixture.image(0);
@@ -267,12 +267,12 @@ fn a_half_created_topic_is_found() {
     assert_eq!(fixture().batch(&[other()]).meta().as_deref(), half);
     assert_eq!(fixture().batch(&[partition(1)]).meta(), None, "a partition may be added");
     assert_eq!(fixture().batch(&[partition(2)]).meta().as_deref(), half, "partition 1 is missing");
-    assert_eq!(fixture().batch(&[topic()]).meta().as_deref(), Some("a metadata record contradicts those before it"));
+    assert_eq!(fixture().batch(&[topic()]).meta().as_deref(), Some("metadata-same/contradiction"));
 }
 
 #[test]
 fn an_unsound_committed_isr_is_found() {
-    let unsound = Some("the controller committed an ISR that is not sound");
+    let unsound = Some("isr-sound/committed-isr");
     let after = |records: &[Record]| {
         let mut fixture = MetadataFixture::new();
         fixture.batch(records);
@@ -297,19 +297,19 @@ fn the_last_isr_member_may_be_fenced_and_reelected() {
     assert_eq!(fixture.isr(), None);
     let mut fixture = MetadataFixture::new();
     fixture.batch(&[isr(&[1, 2])]).batch(&[elect(-1, &[1, 2]), changed(1, 1, 1, 0)]);
-    assert_eq!(fixture.isr().as_deref(), Some("the controller committed an ISR that is not sound"), "not among others");
+    assert_eq!(fixture.isr().as_deref(), Some("isr-sound/committed-isr"), "not among others");
 }
 
 #[test]
 fn two_leaders_in_one_epoch_are_found() {
     let mut fixture = MetadataFixture::new();
     fixture.role(1, ReplicaRole::Leader, 0).role(2, ReplicaRole::Leader, 0);
-    assert_eq!(fixture.isr().as_deref(), Some("two brokers lead a partition in one epoch"));
+    assert_eq!(fixture.isr().as_deref(), Some("isr-sound/two-leaders"));
 }
 
 #[test]
 fn a_running_broker_must_not_apply_older_states() {
-    let back = Some("a broker went back to an older state of a partition");
+    let back = Some("isr-sound/older-state");
     let fixture = || {
         let mut fixture = MetadataFixture::new();
         fixture.batch(&[elect(2, &[2, 3]), elect(1, &[1, 2, 3])]);
@@ -327,7 +327,7 @@ fn a_running_broker_must_not_apply_older_states() {
 
 #[test]
 fn a_committed_member_unknown_to_its_leader_is_found() {
-    let uncounted = Some("a leader does not count a member of the controller's ISR");
+    let uncounted = Some("isr-sound/member-not-counted");
     let fixture = || {
         let mut fixture = MetadataFixture::new();
         fixture.batch(&[isr(&[1, 2])]).batch(&[isr(&[1, 2, 3])]);
@@ -346,7 +346,7 @@ fn a_committed_member_unknown_to_its_leader_is_found() {
 
 #[test]
 fn an_uncommitted_state_is_found() {
-    let never = Some("a broker applied a state of a partition that the controller never committed");
+    let never = Some("isr-sound/uncommitted-state");
     assert_eq!(MetadataFixture::new().role(2, ReplicaRole::Leader, 0).isr().as_deref(), never, "another leader");
     assert_eq!(MetadataFixture::new().role(2, ReplicaRole::Follower, 1).isr().as_deref(), never, "another epoch");
     assert_eq!(MetadataFixture::new().counts(1, (0, 0), &[1, 2], &[1, 2]).isr().as_deref(), never, "another ISR");
@@ -367,7 +367,7 @@ fn a_request_for_a_former_process_is_found() {
         fixture.batch(&[isr(&[1, 2, 3])]).counts(1, (0, 2), &[1, 2, 3], &[1, 2, 3]);
         fixture.isr()
     };
-    assert_eq!(restarted(false).as_deref(), Some("a broker joined an ISR because of its former process"));
+    assert_eq!(restarted(false).as_deref(), Some("isr-sound/former-process"));
     assert_eq!(restarted(true), None);
 }
 
@@ -385,8 +385,8 @@ fn assign(replicas: &[i32], adding: &[i32], removing: &[i32]) -> PartitionChange
 
 #[test]
 fn a_reassignment_that_stops_waiting_is_found() {
-    let ended = Some("a reassignment ended before its replicas were in sync");
-    let forgotten = Some("a reassignment no longer waits for a new replica that is not in sync");
+    let ended = Some("isr-sound/early-reassignment");
+    let forgotten = Some("isr-sound/forgotten-replica");
     for (next, claim) in [
         (assign(&[1, 2, 4, 3], &[], &[]), ended),
         (assign(&[1, 2, 4, 3], &[], &[3]), forgotten),

@@ -9,6 +9,10 @@ use protocol::TopicPartition;
 use crate::metadata::replay::{MetadataPartition, MetadataState};
 use crate::topics::Topics;
 
+check::rules! {
+    NEEDLESS_UNCLEAN_ELECTION = "isr-sound/needless-unclean-election", "an unclean leader was elected although a complete replica could lead";
+}
+
 /// The violations of the last batch. `history` has every state of every partition so far. `is_proposed` says whether
 /// the leader of a state has asked to add a node to its ISR.
 pub(super) fn needless(
@@ -28,7 +32,7 @@ pub(super) fn needless(
         }
         let can_lead = |id: i32| state.brokers.get(&id).is_some_and(|broker| broker.can_lead(after));
         let passed = passed_over(before, after, can_lead)?;
-        let mut violation = Violation::new("an unclean leader was elected although a complete replica could lead")
+        let mut violation = Violation::of(NEEDLESS_UNCLEAN_ELECTION)
             .with("election", format!("{partition}: {} leads epoch {}", HostOf(after.leader), after.leader_epoch))
             .with("but", format!("{} was in sync or eligible, and is not fenced", HostOf(passed)));
         violation.partition = Some(partition);

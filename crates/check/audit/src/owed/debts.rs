@@ -5,7 +5,7 @@ use std::fmt::Arguments;
 use std::sync::Arc;
 use std::time::Duration;
 
-use check::{Event, Reason, StoryLine, Tally, Violation};
+use check::{Event, Reason, Rule, StoryLine, Tally, Violation};
 use collections::SortedMap;
 use history::Seconds;
 use protocol::TopicPartition;
@@ -16,6 +16,16 @@ use crate::damage::DISK_FAILED;
 use crate::owed::model::cluster::Cluster;
 use crate::survey::Survey;
 
+check::reasons! {
+    /// Used by C-OWED, which derives pending work from the committed metadata.
+    FORKED: Unjudged = "metadata-log-diverged", "the nodes have not applied one sound metadata log";
+    /// Used by C-OWED. Covers pending work that ended before its deadline: the log was truncated; a role, a setting or
+    /// a clock changed; or the process ended or began to stop.
+    NOT_DUE: ByDesign = "work-not-due", "the work was not due yet when its circumstances changed or the run ended";
+    /// Used by C-OWED. Like `work-not-due`, but only a fault had kept the work from becoming due.
+    HINDERED: Unjudged = "work-delayed-by-fault", "a fault held the work up until its circumstances changed or the run ended";
+}
+
 /// How long a host that nothing hinders may work on what has become due.
 pub const WORK: Duration = Duration::from_millis(500);
 
@@ -24,11 +34,6 @@ pub const WORK_EACH: Duration = Duration::from_millis(2);
 
 /// How often a debt may be put off since a survey last showed more urgent work.
 const PUT_OFF_AT_MOST: u8 = 3;
-
-const FORKED: Reason = Reason::unjudged("the nodes have not applied one sound metadata log");
-
-const NOT_DUE: Reason = Reason::by_design("the work was not due yet when its circumstances changed or the run ended");
-const HINDERED: Reason = Reason::unjudged("a fault held the work up until its circumstances changed or the run ended");
 
 /// Those whose state can end a debt that was not paid.
 pub struct Parties {
@@ -93,7 +98,7 @@ pub fn mixed(hash: u64, numbers: &[i64]) -> u64 {
     numbers.iter().fold(hash, |hash, number| mix64(hash ^ number.cast_unsigned()))
 }
 
-/// A host in one survey. It knows what a debt is about, so a rule gives only its claim, its period and its figures.
+/// A host in one survey. It knows what a debt is about, so a rule gives only its rule, its period and its figures.
 #[derive(Clone, Copy)]
 pub struct Debtor<'a> {
     debts: &'a RefCell<Debts>,
@@ -257,10 +262,10 @@ impl<'a> Debtor<'a> {
 
     /// Notes something undone, which the host may leave so for `period`. `detail` has the figures that show it.
     #[track_caller]
-    pub fn owes(&self, period: Duration, claim: &'static str, detail: Arguments<'_>) {
+    pub fn owes(&self, period: Duration, rule: &Rule, detail: Arguments<'_>) {
         let now = self.survey.at;
         let Debts { open, tally } = &mut *self.debts.borrow_mut();
-        let debt = open.entry(self.named(claim).identity).or_insert_with(|| self.new_debt(period));
+        let debt = open.entry(self.named(rule.name).identity).or_insert_with(|| self.new_debt(period));
         debt.seen_at = now;
         if self.is_outranked {
             debt.times_put_off = 0;
@@ -278,7 +283,7 @@ impl<'a> Debtor<'a> {
             return tally.excuse(1, why);
         }
         debt.is_counted = true;
-        let mut violation = Violation::new(claim);
+        let mut violation = Violation::of(rule);
         violation.evidence.extend(self.partition.map(|partition| ("partition", partition.to_string())));
         let violation = violation
             .with("undone", detail.to_string())

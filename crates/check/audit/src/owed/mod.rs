@@ -10,30 +10,28 @@
 //! | `node` | a node at the instant of a survey |
 //! | `model` | what is known from events and facts |
 
-mod debts;
+pub(crate) mod debts;
 mod model;
-mod node;
-mod rules;
+pub(crate) mod node;
+pub(crate) mod rules;
 #[cfg(test)]
 mod tests;
 
 use std::cell::RefCell;
 
-use check::{Excused, Judgement, Reason, Violation};
+use check::{Excused, Judgement, Violation};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::RunEnd;
 use crate::survey::Survey;
-use crate::takeovers::DiskChange;
+use crate::takeovers::{DiskChange, SUPERSEDED};
 use debts::{Debtor, Debts};
 use model::cluster::Cluster;
 use model::directory::directories;
 use model::process::Stage;
 use model::settings::Settings;
 use node::{Node, Nodes, circumstances};
-
-const SUPERSEDED: Reason = Reason::unjudged("another process had taken the node's id");
 
 #[derive(Default)]
 pub struct WorkDone {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use check::Reason;
 use collections::SortedMap;
 use history::topics::name_of;
 use protocol::run_time::Time;
@@ -20,8 +19,12 @@ use crate::owed::model::replica::Replica;
 use crate::owed::model::settings::{LogSettings, Settings};
 use crate::survey::{HostSurvey, Survey};
 
-pub const DAMAGED: Reason = Reason::unjudged("a fault has changed bytes that the work may need");
-pub const FEW_FILES: Reason = Reason::unjudged("the process may have had no file descriptor left");
+check::reasons! {
+    /// Used by C-OWED. Covers overdue work if the process may have read corrupt bytes of the log or checkpoint.
+    pub DAMAGED: Unjudged = "work-needs-corrupt-file", "a fault has changed bytes that the work may need";
+    /// Used by C-OWED. Covers overdue work that needs a file descriptor, if `hardware.open_files` is set.
+    pub FEW_FILES: Unjudged = "file-descriptors-limited", "the process may have had no file descriptor left";
+}
 
 /// The longest pause between two attempts to connect: `reconnect.backoff.max.ms` with its jitter.
 pub const RECONNECT: Duration = Duration::from_millis(1_200);

@@ -11,6 +11,12 @@ use crate::event::Stamped;
 use crate::quorum::shadow::{QuorumBatch, QuorumShadow};
 use crate::run_end::RunEnd;
 
+check::rules! {
+    TWO_BATCHES = "quorum-logs-equal/two-batches", "one offset and epoch of the metadata log holds two batches", tags: [DataLoss, Offsets];
+    LOGS_DIFFER = "quorum-logs-equal/logs-differ", "two logs of the quorum differ below both high watermarks", tags: [DataLoss, Quorum];
+    CUT_BELOW_HIGH_WATERMARK = "quorum-logs-equal/cut-below-high-watermark", "a node cut its metadata log below its own high watermark", tags: [DataLoss];
+}
+
 #[derive(Debug, Default)]
 pub struct LogsEqual {
     shadow: QuorumShadow,
@@ -38,7 +44,7 @@ impl LogsEqual {
             }
             Some((known, _)) if *known == batch => {}
             Some((known, line)) => {
-                let mut violation = Violation::new("one offset and epoch of the metadata log holds two batches")
+                let mut violation = Violation::of(TWO_BATCHES)
                     .with("first", format!("{known} on {}", line.host))
                     .with("then", format!("{batch} on {}", event.host));
                 violation.story.push(line.clone());
@@ -59,7 +65,7 @@ impl LogsEqual {
                 }
                 Some((known, _)) if *known == batch => {}
                 Some((known, line)) => {
-                    let mut violation = Violation::new("two logs of the quorum differ below both high watermarks")
+                    let mut violation = Violation::of(LOGS_DIFFER)
                         .with("first", format!("{known} committed on {}", line.host))
                         .with("then", format!("{batch} committed on {}", event.host));
                     violation.story.push(line.clone());
@@ -96,7 +102,7 @@ impl Checker for LogsEqual {
         if let Observation::QuorumTruncated { end } = event.what {
             let known = self.shadow.node(event.node).map_or(Offset::NONE, |log| log.high_watermark);
             if end < known {
-                let violation = Violation::new("a node cut its metadata log below its own high watermark")
+                let violation = Violation::of(CUT_BELOW_HIGH_WATERMARK)
                     .with("node", format!("{} cut to {end}, its high watermark was {known}", event.host));
                 self.tally.breach(|| violation.at(event));
             }

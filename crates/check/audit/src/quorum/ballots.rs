@@ -12,6 +12,11 @@ use crate::event::Stamped;
 use crate::quorum::shadow::QuorumShadow;
 use crate::quorum::voter_sets::VoterSets;
 
+check::rules! {
+    VOTES_NOT_DURABLE = "one-quorum-leader/votes-not-durable", "the quorum elected a leader with votes that were not durable", tags: [Quorum];
+    OLDER_LOG = "one-quorum-leader/older-log", "a voter elected a leader whose log is older than its own";
+}
+
 /// The epoch of a log's last batch, and the log's end.
 type LogEnd = (LeaderEpoch, Offset);
 
@@ -87,7 +92,7 @@ impl Ballots {
         votes().find(|vote| vote.voter == leader)?;
         let election = format!("{} leads epoch {epoch}", HostOf(leader.0));
         if 2 * votes().count() <= voters.len() {
-            let violation = Violation::new("the quorum elected a leader with votes that were not durable");
+            let violation = Violation::of(VOTES_NOT_DURABLE);
             return Some(
                 violation
                     .with("election", election)
@@ -97,7 +102,7 @@ impl Ballots {
         let own = self.log_of(leader)?;
         let (voter, newer) = votes().find_map(|vote| Some((vote.voter, vote.log.filter(|log| *log > own)?)))?;
         Some(
-            Violation::new("a voter elected a leader whose log is older than its own")
+            Violation::of(OLDER_LOG)
                 .with("election", format!("{election}; its log ended at {} in epoch {}", own.1, own.0))
                 .with("voter", format!("{}, whose log ended at {} in epoch {}", HostOf(voter.0), newer.1, newer.0)),
         )

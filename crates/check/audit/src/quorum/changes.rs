@@ -13,6 +13,15 @@ use crate::quorum::shadow::QuorumShadow;
 use crate::quorum::voter_sets::{VoterSet, VoterSets};
 use crate::words::hosts;
 
+check::rules! {
+    OBSERVER_STANDS = "one-quorum-leader/observer-stands", "a node that is no voter stands for election";
+    OTHER_VOTERS = "one-quorum-leader/other-voters", "an epoch of the quorum begins with other voters than its log has", tags: [Quorum];
+    REMOVED_VOTER_REJOINS = "one-quorum-leader/removed-voter-rejoins", "a removed voter asks to be added again without a restart";
+    CHANGE_NOT_COMMITTED = "one-quorum-leader/change-not-committed", "a change of the voters was confirmed and is not committed";
+    TWO_CHANGES = "one-quorum-leader/two-changes", "more than one voter changes at once";
+    OVERLAPPING_CHANGES = "one-quorum-leader/overlapping-changes", "the voters change before the last ones are committed";
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Change {
     node: NodeId,
@@ -52,7 +61,7 @@ impl Changes {
             Observation::QuorumState { role: QuorumRole::Prospective | QuorumRole::Candidate, .. }
                 if !sets.holds_itself_for_voter(event.node) =>
             {
-                let violation = Violation::new("a node that is no voter stands for election");
+                let violation = Violation::of(OBSERVER_STANDS);
                 return Some(violation.with("its voters", names(sets.of(event.node))).at(event));
             }
             Observation::QuorumAppended { base, epoch, .. } => {
@@ -60,7 +69,7 @@ impl Changes {
                 let (_, former) = sets.named(before.epoch, before.last)?;
                 let present = sets.at(epoch, base);
                 if before.epoch != epoch && former != present {
-                    let violation = Violation::new("an epoch of the quorum begins with other voters than its log has");
+                    let violation = Violation::of(OTHER_VOTERS);
                     return Some(violation.with("log", names(former)).with("leader", names(present)).at(event));
                 }
             }
@@ -90,13 +99,13 @@ impl Changes {
                 _ = self.have_voted.insert(fact.node)
             }
             Fact::JoinAsked if self.have_voted.contains(&fact.node) => {
-                let violation = Violation::new("a removed voter asks to be added again without a restart");
+                let violation = Violation::of(REMOVED_VOTER_REJOINS);
                 return Some(at(violation, fact, "asks to join the quorum".to_owned()));
             }
             &Fact::VoterChangeConfirmed { node, directory, is_added } => {
                 let change = Change { node, directory, is_added };
                 let Some(index) = self.unconfirmed.iter().position(|known| *known == change) else {
-                    let violation = Violation::new("a change of the voters was confirmed and is not committed");
+                    let violation = Violation::of(CHANGE_NOT_COMMITTED);
                     let what = if is_added { "added" } else { "removed" };
                     return Some(at(violation, fact, format!("reads that {} is {what}", HostOf(node.0))));
                 };
@@ -120,11 +129,11 @@ impl Changes {
             }
         }
         if changes > 1 {
-            return Some(Violation::new("more than one voter changes at once").with("before", names(former)));
+            return Some(Violation::of(TWO_CHANGES).with("before", names(former)));
         }
         let committed = self.shadow.node(leader).map_or(Offset::NONE, |log| log.high_watermark);
         (committed <= since).then(|| {
-            Violation::new("the voters change before the last ones are committed")
+            Violation::of(OVERLAPPING_CHANGES)
                 .with("before", format!("{} at offset {since}; the high watermark is {committed}", names(former)))
         })
     }

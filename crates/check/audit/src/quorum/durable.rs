@@ -12,6 +12,11 @@ use crate::quorum::voter_sets::VoterSets;
 use crate::run_end::RunEnd;
 use crate::words::hosts;
 
+check::rules! {
+    NOT_ON_MAJORITY = "quorum-durable/not-on-majority", "a committed metadata record is not durable on a majority", tags: [DataLoss];
+    MISSING_AT_END = "quorum-durable/missing-at-end", "a committed metadata record is missing from the disks at the end", tags: [DataLoss];
+}
+
 #[derive(Debug)]
 pub struct Durable {
     sets: VoterSets,
@@ -60,7 +65,7 @@ impl Durable {
         let members = voters.keys().filter(|node| self.sets.is_among(**node, voters));
         let have: Vec<NodeId> = members.filter(durable).copied().collect();
         if have.len() <= voters.len() / 2 {
-            let mut violation = Violation::new("a committed metadata record is not durable on a majority")
+            let mut violation = Violation::of(NOT_ON_MAJORITY)
                 .with("record", format!("{batch}, committed on {}", line.host))
                 .with("durable on", format!("{} of {} voters, {when}", hosts(&have), voters.len()));
             violation.story.push(line.clone());
@@ -85,7 +90,7 @@ impl Durable {
             let on: Vec<NodeId> = logs.iter().filter(|(_, log)| log.has(&batch)).map(|(node, _)| *node).collect();
             if on.len() <= voters.len() / 2 {
                 self.tally.breach(|| {
-                    Violation::new("a committed metadata record is missing from the disks at the end")
+                    Violation::of(MISSING_AT_END)
                         .with("record", batch.to_string())
                         .with("on the disks of", format!("{} of {} voters", hosts(&on), voters.len()))
                 });

@@ -14,6 +14,19 @@ use crate::quorum::pre_vote::PreVotes;
 use crate::quorum::voter_sets::VoterSets;
 use crate::run_end::{HostDisk, RunEnd};
 
+check::rules! {
+    EPOCH_BACK = "one-quorum-leader/epoch-back", "a node's quorum epoch went back", tags: [Quorum];
+    VOTE_FORGOTTEN = "one-quorum-leader/vote-forgotten", "a vote was forgotten";
+    TWO_VOTES = "one-quorum-leader/two-votes", "a node voted twice in one epoch";
+    LEADS_AFTER_RESTART = "one-quorum-leader/leads-after-restart", "a node leads an epoch of the quorum again after a restart", tags: [Quorum];
+    TWO_LEADERS = "one-quorum-leader/two-leaders", "two nodes lead one epoch of the quorum", tags: [Quorum];
+}
+
+check::reasons! {
+    /// Used by C-RAFT-ELECT. Covers the epoch and the votes of one node. Tested by `vote_not_persisted_after_wipe`.
+    QUORUM_STATE_LOST: Excuse = "quorum-state-lost", "the file with a node's epoch and vote was damaged or replaced";
+}
+
 #[derive(Debug, Default)]
 pub struct OneLeader {
     /// The leader of each epoch, and where it was first seen.
@@ -48,7 +61,7 @@ impl OneLeader {
         if let Some(before) = self.nodes.insert(event.node, VoterView { epoch, line })
             && before.epoch > epoch
         {
-            let mut violation = Violation::new("a node's quorum epoch went back")
+            let mut violation = Violation::of(EPOCH_BACK)
                 .with("node", format!("{} was in epoch {}, now {epoch}", event.host, before.epoch));
             violation.story.push(before.line);
             self.tally.breach(|| violation.at(event));
@@ -65,8 +78,8 @@ impl OneLeader {
             }
             Some((former, _)) if *former == voted || (voted.is_none() && leads) => {}
             Some((former, line)) => {
-                let claim = if voted.is_none() { "a vote was forgotten" } else { "a node voted twice in one epoch" };
-                let mut violation = Violation::new(claim)
+                let rule = if voted.is_none() { VOTE_FORGOTTEN } else { TWO_VOTES };
+                let mut violation = Violation::of(rule)
                     .with("vote", format!("{} voted for {former} in epoch {epoch}, now for {voted}", event.host));
                 violation.story.push(line.clone());
                 self.tally.breach(|| violation.at(event));
@@ -76,7 +89,7 @@ impl OneLeader {
 
     fn forgets(&mut self, node: NodeId) {
         let had_state = self.nodes.remove(&node).is_some();
-        self.tally.excuse(usize::from(had_state), "the file with a node's epoch and vote was damaged or replaced");
+        self.tally.excuse(usize::from(had_state), QUORUM_STATE_LOST);
         self.votes.retain(|(voter, _), _| *voter != node);
     }
 
@@ -84,9 +97,7 @@ impl OneLeader {
         // The process before may have written records in this epoch that are lost here, and that others have.
         if self.written.contains(&(event.node, epoch)) {
             self.tally.breach(|| {
-                Violation::new("a node leads an epoch of the quorum again after a restart")
-                    .with("epoch", format!("{epoch} on {}", event.host))
-                    .at(event)
+                Violation::of(LEADS_AFTER_RESTART).with("epoch", format!("{epoch} on {}", event.host)).at(event)
             });
         }
         let line = StoryLine::of(event);
@@ -95,8 +106,8 @@ impl OneLeader {
             (event.node, line)
         });
         if *leader != event.node {
-            let mut violation = Violation::new("two nodes lead one epoch of the quorum")
-                .with("epoch", format!("{epoch}: nodes {leader} and {}", event.node));
+            let mut violation =
+                Violation::of(TWO_LEADERS).with("epoch", format!("{epoch}: nodes {leader} and {}", event.node));
             violation.story.push(first.clone());
             self.tally.breach(|| violation.at(event));
         }

@@ -15,6 +15,12 @@ use crate::quorum::shadow::QuorumShadow;
 use crate::quorum::voter_sets::VoterSets;
 use crate::run_end::RunEnd;
 
+check::rules! {
+    BACK = "quorum-high-watermark/back", "the quorum leader's high watermark went back", tags: [Quorum];
+    OLDER_EPOCH = "quorum-high-watermark/older-epoch", "the quorum's leader committed a record of an older epoch by counting", tags: [Quorum];
+    ABOVE_MAJORITY = "quorum-high-watermark/above-majority", "the quorum's high watermark is above the logs of a majority", tags: [Quorum];
+}
+
 #[derive(Debug)]
 pub struct TrueHighWatermark {
     sets: VoterSets,
@@ -37,13 +43,12 @@ impl TrueHighWatermark {
     fn moved(&mut self, event: &Stamped, epoch: LeaderEpoch, before: Offset, offset: Offset) {
         self.tally.judged += 1;
         if offset < before {
-            let violation = Violation::new("the quorum leader's high watermark went back")
-                .with("node", format!("{}: {before} -> {offset}", event.host));
+            let violation = Violation::of(BACK).with("node", format!("{}: {before} -> {offset}", event.host));
             self.tally.breach(|| violation.at(event));
         }
         let last = self.shadow.node(event.node).and_then(|log| log.at(offset.plus(-1)));
         if let Some(last) = last.filter(|last| last.epoch != epoch) {
-            let violation = Violation::new("the quorum's leader committed a record of an older epoch by counting")
+            let violation = Violation::of(OLDER_EPOCH)
                 .with("high watermark", format!("{offset} on {}, which leads epoch {epoch}", event.host))
                 .with("last record below", last.to_string());
             self.tally.breach(|| violation.at(event));
@@ -52,7 +57,7 @@ impl TrueHighWatermark {
         let members = voters.keys().filter(|node| self.sets.is_among(**node, voters));
         let have = members.filter(|node| self.shadow.node(**node).is_some_and(|log| log.end >= offset)).count();
         if have <= voters.len() / 2 {
-            let violation = Violation::new("the quorum's high watermark is above the logs of a majority")
+            let violation = Violation::of(ABOVE_MAJORITY)
                 .with("high watermark", format!("{offset} on {}", event.host))
                 .with("logs", format!("{have} of {} voters have that much", voters.len()));
             self.tally.breach(|| violation.at(event));

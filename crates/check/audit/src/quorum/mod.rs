@@ -5,16 +5,16 @@
 //! Each checker derives its own shadow of the logs from the stream ([`shadow`]). [`durable`] also reads the disks at
 //! the end ([`disk`]). Each majority is one of the voters that are in force ([`voter_sets`]).
 
-mod agree;
-mod ballots;
-mod changes;
+pub(crate) mod agree;
+pub(crate) mod ballots;
+pub(crate) mod changes;
 mod disk;
-mod durable;
-mod elect;
-mod high_watermark;
-mod pre_vote;
+pub(crate) mod durable;
+pub(crate) mod elect;
+pub(crate) mod high_watermark;
+pub(crate) mod pre_vote;
 mod shadow;
-mod starts;
+pub(crate) mod starts;
 mod voter_sets;
 
 use history::Setup;

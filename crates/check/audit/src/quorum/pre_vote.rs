@@ -1,7 +1,7 @@
 //! A part of C-RAFT-ELECT: a voter begins a new epoch only if a majority has lost the leader (KIP-996). Otherwise one
 //! voter with a bad link ends the epoch of a sound leader again and again.
 
-use check::Violation;
+use check::{Reason, Violation};
 use history::Seconds;
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
@@ -10,6 +10,16 @@ use runtime::observation::{Observation, QuorumRole};
 use crate::event::Stamped;
 use crate::quorum::voter_sets::VoterSets;
 use crate::words::hosts;
+
+check::rules! {
+    NEEDLESS_ELECTION = "one-quorum-leader/needless-election", "a voter began a new epoch although no majority had lost the leader";
+}
+
+check::reasons! {
+    /// Used by C-RAFT-ELECT. Covers an epoch that a leader begins itself while the log does not name the voters, until
+    /// that process has committed again as the next leader. Tested by `no_prevote_after_naming`.
+    KRAFT_VERSION_UPGRADE: Excuse = "kraft-version-upgrade", "the leader was ordered to name the voters in the log";
+}
 
 #[derive(Debug, Default)]
 pub struct PreVotes {
@@ -47,7 +57,7 @@ impl PreVotes {
     }
 
     /// Takes an event. Returns the violation if it is one, and its excuse if it has one.
-    pub fn observe(&mut self, event: &Stamped, sets: &VoterSets) -> Option<(Violation, Option<&'static str>)> {
+    pub fn observe(&mut self, event: &Stamped, sets: &VoterSets) -> Option<(Violation, Option<Reason>)> {
         let is_order = matches!(&event.what, Observation::FaultBegan { what, .. } if what == "upgrade kraft.version");
         if is_order && self.naming == Naming::NotOrdered {
             self.naming = Naming::Ordered;
@@ -90,11 +100,11 @@ impl PreVotes {
         let voting = self.voters.iter().filter(|it| asked.contains_key(&it.id) && sets.holds_itself_for_voter(it.id));
         let attached: Vec<NodeId> = voting.filter(|it| it.is_attached && it.since < lost_at).map(|it| it.id).collect();
         (2 * attached.len() >= asked.len()).then(|| {
-            let violation = Violation::new("a voter began a new epoch although no majority had lost the leader")
+            let violation = Violation::of(NEEDLESS_ELECTION)
                 .with("voter", format!("{} lost it at {}", event.host, Seconds(lost_at.0)))
                 .with("others", format!("{} have had it all the time", hosts(&attached)))
                 .at(event);
-            (violation, names.then_some("the leader was ordered to name the voters in the log"))
+            (violation, names.then_some(KRAFT_VERSION_UPGRADE))
         })
     }
 }

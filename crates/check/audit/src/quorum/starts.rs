@@ -15,6 +15,17 @@ use crate::run_end::{HostDisk, RunEnd, is_metadata_dir};
 use crate::takeovers::Takeovers;
 use crate::words::Listed;
 
+check::rules! {
+    MISSING = "snapshot-at-start/missing", "no snapshot stands for what a metadata log has not", tags: [DataLoss];
+    LEADER_REPLACED_LOG = "snapshot-at-start/leader-replaced-log", "a leader of the quorum replaced its log by a snapshot", tags: [Quorum];
+    MISSING_AT_END = "snapshot-at-start/missing-at-end", "no snapshot stands for what a metadata log has not at the end", tags: [DataLoss];
+}
+
+check::reasons! {
+    /// Used by C-RAFT-CFG. Covers one start of a metadata log. The twin is a duplicate broker.
+    SNAPSHOTS_BEFORE_TAKEOVER: Excuse = "snapshots-before-takeover", "the process wrote snapshots before it took over from its twin";
+}
+
 #[derive(Debug, Default)]
 pub struct SnapshotAtStart {
     /// The ends of the snapshots of each node.
@@ -39,9 +50,8 @@ impl SnapshotAtStart {
         if !is_known {
             let is_unseen = self.unseen.get(&event.node).is_some_and(|seen| seen.is_none_or(|seen| start < seen));
             let is_trimmed = matches!(event.what, Observation::QuorumTrimmed { .. });
-            let excuse =
-                (is_unseen && is_trimmed).then_some("the process wrote snapshots before it took over from its twin");
-            let violation = Violation::new("no snapshot stands for what a metadata log has not")
+            let excuse = (is_unseen && is_trimmed).then_some(SNAPSHOTS_BEFORE_TAKEOVER);
+            let violation = Violation::of(MISSING)
                 .with("log", format!("that of {} begins at {}", event.host, start.0))
                 .with("snapshots", format!("end at {}", Listed(&*known)));
             self.tally.breach_unless(excuse, || violation.at(event));
@@ -76,7 +86,7 @@ impl Checker for SnapshotAtStart {
             Observation::QuorumReset { start } => {
                 self.begins(event, start, true);
                 if self.leads.contains(&event.node) {
-                    let violation = Violation::new("a leader of the quorum replaced its log by a snapshot")
+                    let violation = Violation::of(LEADER_REPLACED_LOG)
                         .with("leader", format!("{}, log from {}", event.host, start.0));
                     self.tally.breach(|| violation.at(event));
                 }
@@ -101,8 +111,7 @@ impl Checker for SnapshotAtStart {
                 let mut dirs = disk.damage.iter().filter_map(|damage| Some(damage.path.rsplit_once('/')?.0));
                 let excuse = dirs.any(is_metadata_dir).then_some(DAMAGED);
                 self.tally.breach_unless(excuse, || {
-                    Violation::new("no snapshot stands for what a metadata log has not at the end")
-                        .with("log", format!("that of {} begins at {}", disk.host, first.0))
+                    Violation::of(MISSING_AT_END).with("log", format!("that of {} begins at {}", disk.host, first.0))
                 });
             }
         }

@@ -71,7 +71,7 @@ impl QuorumFixture {
     /// The claim of each violated checker.
     fn verdicts(&mut self) -> Vec<(&'static str, String)> {
         let judge = |checker: &mut Box<dyn Checker>| match checker.finish(&self.run) {
-            Judgement::Violated(violation) => Some((checker.id(), violation.claim)),
+            Judgement::Violated(violation) => Some((checker.id(), violation.rule_name().to_owned())),
             _ => None,
         };
         self.checkers.iter_mut().filter_map(judge).collect()
@@ -101,17 +101,17 @@ fn no_events_mean_nothing_to_judge() {
 fn two_leaders_of_one_epoch_are_found() {
     let mut fixture = QuorumFixture::new();
     fixture.state(1, QuorumRole::Leader, 3, 1, -1).state(2, QuorumRole::Leader, 3, 2, -1);
-    assert_eq!(fixture.verdicts(), [("C-RAFT-ELECT", "two nodes lead one epoch of the quorum".to_owned())]);
+    assert_eq!(fixture.verdicts(), [("C-RAFT-ELECT", "one-quorum-leader/two-leaders".to_owned())]);
 }
 
 #[test]
 fn changed_and_forgotten_votes_are_found() {
     let mut fixture = QuorumFixture::new();
     fixture.state(3, QuorumRole::Unattached, 3, -1, 1).state(3, QuorumRole::Unattached, 3, -1, 2);
-    assert_eq!(fixture.verdicts(), [("C-RAFT-ELECT", "a node voted twice in one epoch".to_owned())]);
+    assert_eq!(fixture.verdicts(), [("C-RAFT-ELECT", "one-quorum-leader/two-votes".to_owned())]);
     let mut fixture = QuorumFixture::new();
     fixture.state(3, QuorumRole::Unattached, 3, -1, 1).state(3, QuorumRole::Unattached, 3, -1, -1);
-    assert_eq!(fixture.verdicts(), [("C-RAFT-ELECT", "a vote was forgotten".to_owned())]);
+    assert_eq!(fixture.verdicts(), [("C-RAFT-ELECT", "one-quorum-leader/vote-forgotten".to_owned())]);
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn only_a_vote_lost_by_its_disk_may_be_forgotten() {
         fixture.verdicts()
     };
     assert_eq!(story("d/__cluster_metadata-0/quorum-state"), []);
-    let back = ("C-RAFT-ELECT", "a node's quorum epoch went back".to_owned());
+    let back = ("C-RAFT-ELECT", "one-quorum-leader/epoch-back".to_owned());
     assert_eq!(story("d/orders-0/00000000000000000000.log"), [back]);
 }
 
@@ -151,7 +151,7 @@ fn a_leader_may_begin_one_epoch_to_name_the_voters() {
             fixture.state(1, QuorumRole::Leader, epoch, 1, 1).high_watermark(1, 0);
             fixture.state(1, QuorumRole::Candidate, epoch + 1, -1, 1);
         }
-        fixture.verdicts().iter().any(|(_, claim)| claim.contains("no majority had lost the leader"))
+        fixture.verdicts().iter().any(|(_, claim)| claim.contains("one-quorum-leader/needless-election"))
     };
     assert!(!is_found("upgrade kraft.version", 1));
     assert!(is_found("upgrade kraft.version", 2));
@@ -179,7 +179,7 @@ fn a_leader_that_was_killed_or_replaced_begins_another_epoch_only_if_the_voters_
                 fixture.state(1, QuorumRole::Follower, epoch + 1, 2, 1);
             }
         }
-        fixture.verdicts().iter().any(|(_, claim)| claim.contains("no majority had lost the leader"))
+        fixture.verdicts().iter().any(|(_, claim)| claim.contains("one-quorum-leader/needless-election"))
     };
     for is_killed in [true, false] {
         assert!(!is_found(false, is_killed));
@@ -191,7 +191,7 @@ fn a_leader_that_was_killed_or_replaced_begins_another_epoch_only_if_the_voters_
 fn a_decreasing_epoch_is_found() {
     let mut fixture = QuorumFixture::new();
     fixture.state(1, QuorumRole::Follower, 3, 2, -1).state(1, QuorumRole::Unattached, 2, -1, -1);
-    assert_eq!(fixture.verdicts(), [("C-RAFT-ELECT", "a node's quorum epoch went back".to_owned())]);
+    assert_eq!(fixture.verdicts(), [("C-RAFT-ELECT", "one-quorum-leader/epoch-back".to_owned())]);
 }
 
 #[test]
@@ -199,7 +199,7 @@ fn an_offset_written_twice_in_an_epoch_is_found() {
     let mut fixture = QuorumFixture::new();
     fixture.append(1, 0, 0, 1, 10).append(1, 1, 1, 1, 11);
     fixture.emit(1, Observation::QuorumOpened { start: Offset(0), end: Offset(1) }).append(1, 1, 3, 1, 12);
-    let claim = "one offset and epoch of the metadata log holds two batches";
+    let claim = "quorum-logs-equal/two-batches";
     assert_eq!(fixture.verdicts(), [("C-RAFT-MATCH", claim.to_owned())]);
 }
 
@@ -216,7 +216,7 @@ fn different_committed_logs_are_found() {
     let mut fixture = QuorumFixture::committed();
     fixture.append(3, 0, 0, 1, 10).append(3, 1, 4, 2, 99).flush(3, 5).high_watermark(3, 5);
     let claims: Vec<String> = fixture.verdicts().into_iter().map(|(_, claim)| claim).collect();
-    assert_eq!(claims, ["two logs of the quorum differ below both high watermarks"]);
+    assert_eq!(claims, ["quorum-logs-equal/logs-differ"]);
 }
 
 #[test]
@@ -225,7 +225,10 @@ fn only_a_log_that_is_opened_empty_has_lost_its_batches_to_a_snapshot() {
         let mut fixture = QuorumFixture::committed();
         fixture.append(3, 0, 0, 1, 10).append(3, 1, 4, 2, 99).flush(3, 5);
         fixture.emit(3, Observation::QuorumOpened { start: Offset(start), end: Offset(5) }).high_watermark(3, 5);
-        assert_eq!(fixture.verdicts().iter().any(|(_, claim)| claim.starts_with("two logs")), differs);
+        assert_eq!(
+            fixture.verdicts().iter().any(|(_, claim)| claim.starts_with("quorum-logs-equal/logs-differ")),
+            differs
+        );
     }
 }
 
@@ -233,20 +236,14 @@ fn only_a_log_that_is_opened_empty_has_lost_its_batches_to_a_snapshot() {
 fn a_commit_on_a_single_disk_is_found() {
     let mut fixture = QuorumFixture::new();
     fixture.append(1, 0, 0, 1, 10).append(2, 0, 0, 1, 10).flush(1, 1).high_watermark(1, 1);
-    assert_eq!(
-        fixture.verdicts(),
-        [("C-RAFT-DUR", "a committed metadata record is not durable on a majority".to_owned())]
-    );
+    assert_eq!(fixture.verdicts(), [("C-RAFT-DUR", "quorum-durable/not-on-majority".to_owned())]);
 }
 
 #[test]
 fn a_commit_lost_by_a_majority_is_found() {
     let mut fixture = QuorumFixture::committed();
     fixture.emit(2, Observation::QuorumOpened { start: Offset(0), end: Offset(1) });
-    assert_eq!(
-        fixture.verdicts(),
-        [("C-RAFT-DUR", "a committed metadata record is not durable on a majority".to_owned())]
-    );
+    assert_eq!(fixture.verdicts(), [("C-RAFT-DUR", "quorum-durable/not-on-majority".to_owned())]);
 }
 
 #[test]
@@ -264,7 +261,7 @@ fn a_high_watermark_counting_an_older_epoch_is_found() {
         fixture.append(node, 5, 5, 1, 20).flush(node, 6);
     }
     fixture.state(2, QuorumRole::Leader, 2, 2, -1).high_watermark(2, 6);
-    let claim = "the quorum's leader committed a record of an older epoch by counting";
+    let claim = "quorum-high-watermark/older-epoch";
     assert_eq!(fixture.verdicts(), [("C-RAFT-HW", claim.to_owned())]);
     for node in [1, 2] {
         fixture.append(node, 6, 6, 2, 21).flush(node, 7);
@@ -277,7 +274,7 @@ fn a_high_watermark_counting_an_older_epoch_is_found() {
 fn a_decreasing_high_watermark_is_found() {
     let mut fixture = QuorumFixture::committed();
     fixture.high_watermark(1, 1);
-    assert_eq!(fixture.verdicts(), [("C-RAFT-HW", "the quorum leader's high watermark went back".to_owned())]);
+    assert_eq!(fixture.verdicts(), [("C-RAFT-HW", "quorum-high-watermark/back".to_owned())]);
 }
 
 /// The bytes of a batch whose records are never read.
@@ -315,7 +312,7 @@ fn a_commit_missing_from_the_final_disks_is_found() {
     };
     assert_eq!(run(vec![disk(1, &batch), disk(2, &batch), disk(3, &[])]), []);
     let torn = &batch[..batch.len() - 1];
-    let claim = "a committed metadata record is missing from the disks at the end";
+    let claim = "quorum-durable/missing-at-end";
     assert_eq!(run(vec![disk(1, &batch), disk(2, torn), disk(3, &[])]), [("C-RAFT-DUR", claim.to_owned())]);
 }
 
@@ -359,15 +356,12 @@ fn a_majority_is_one_of_the_voters_in_force() {
 
 #[test]
 fn voters_that_change_too_fast_are_found() {
-    assert_eq!(claims_after(|it| it.names(1, 1, &[1], &[1])), ["more than one voter changes at once"]);
+    assert_eq!(claims_after(|it| it.names(1, 1, &[1], &[1])), ["one-quorum-leader/two-changes"]);
     assert_eq!(
         claims_after(|it| it.names(1, 1, &[1, 2], &[1]).names(1, 2, &[1], &[1])),
-        ["the voters change before the last ones are committed"]
+        ["one-quorum-leader/overlapping-changes"]
     );
-    assert_eq!(
-        claims_after(|it| it.names(2, 1, &[1, 2], &[1])),
-        ["an epoch of the quorum begins with other voters than its log has"]
-    );
+    assert_eq!(claims_after(|it| it.names(2, 1, &[1, 2], &[1])), ["one-quorum-leader/other-voters"]);
 }
 
 #[test]
@@ -376,6 +370,6 @@ fn a_change_is_confirmed_only_after_its_commit() {
     assert!(claims_after(|it| it.names(1, 1, &[1, 2], &[1, 2]).high_watermark(1, 2).fact(-1, confirmed())).is_empty());
     assert_eq!(
         claims_after(|it| it.names(1, 1, &[1, 2], &[1, 2]).fact(-1, confirmed())),
-        ["a change of the voters was confirmed and is not committed"]
+        ["one-quorum-leader/change-not-committed"]
     );
 }

@@ -15,6 +15,18 @@ use crate::ledger::Ledger;
 use crate::replication::memory::{Acked, Memory};
 use check::Reason;
 
+check::rules! {
+    NOT_IN_LOG = "acks-one/not-in-log", "a batch was acknowledged with acks=1 that its leader's log did not have", tags: [DataLoss];
+    GONE_WITHOUT_REASON = "acks-one/gone-without-reason", "a record acknowledged with acks=1 is gone without a reason", tags: [DataLoss];
+}
+
+check::reasons! {
+    /// Used by C-ACK1. Covers an uncommitted record. Tested by `wrong_offset_with_acks_one`.
+    ACKNOWLEDGEMENT_NOT_OBSERVED: Unjudged = "acknowledgement-not-observed", "no leader was seen to acknowledge it";
+    /// Used by C-ACK1. Covers an uncommitted record. Tested by `wrong_offset_with_acks_one`.
+    ELECTED_BEFORE_REPLICATION: ByDesign = "elected-before-replication", "a leader was elected before it had copied the record";
+}
+
 /// Whether a record with `acks=1` may be gone.
 enum Absence {
     Excused(Reason),
@@ -40,7 +52,7 @@ impl Memory {
         let seen = ledger.logs.get(partition).and_then(|log| log.first_seen.get(&(base, epoch)));
         if seen.is_none_or(|seen| seen.last != last) {
             self.acks_one.breach(|| {
-                Violation::new("a batch was acknowledged with acks=1 that its leader's log did not have")
+                Violation::of(NOT_IN_LOG)
                     .with("batch", format!("{partition} offsets {} to {}, epoch {epoch}", base.0, last.0))
                     .at(event)
             });
@@ -66,7 +78,7 @@ impl Memory {
                 }
             };
             self.acks_one.breach(|| {
-                let mut violation = Violation::new("a record acknowledged with acks=1 is gone without a reason")
+                let mut violation = Violation::of(GONE_WITHOUT_REASON)
                     .with("record", format!("{} offset {}", send.partition, offset.0))
                     .with(
                         "acknowledged",
@@ -82,7 +94,7 @@ impl Memory {
 
     /// Judges an acknowledged record that is gone.
     fn absence(&self, ledger: &Ledger, send: SendRef<'_>, offset: Offset) -> Absence {
-        let unseen = Absence::Excused(Reason::unjudged("no leader was seen to acknowledge it"));
+        let unseen = Absence::Excused(ACKNOWLEDGEMENT_NOT_OBSERVED);
         let Some(known) = self.partitions.get(send.partition) else { return unseen };
         let batches = known.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
         let mut timely = batches.filter(|acked| (Time(send.sent_ns)..=Time(send.done_ns)).contains(&acked.at));
@@ -94,7 +106,7 @@ impl Memory {
         let mut later = log.began.iter().filter(|(epoch, _)| **epoch > acked.epoch);
         if later.any(|(_, began)| *began <= (acked.epoch, offset)) {
             instrument::sometimes!("acks_one_lost");
-            return Absence::Excused(Reason::by_design("a leader was elected before it had copied the record"));
+            return Absence::Excused(ELECTED_BEFORE_REPLICATION);
         }
         Absence::Wrong(acked, "every leader since has had it")
     }

@@ -8,6 +8,11 @@ use crate::event::Stamped;
 use crate::ledger::{Contradiction, Elected, Ledger};
 use crate::replication::memory::{Memory, committed, shown};
 
+check::rules! {
+    LACKS_RECORDS = "leader-complete/lacks-records", "a new leader lacks committed records", tags: [DataLoss];
+    OTHER_RECORDS = "leader-complete/other-records", "a new leader holds other records than those committed", tags: [DataLoss];
+}
+
 impl Memory {
     /// C-LEADERCOMP: a new leader has everything that was committed or acknowledged before.
     pub(super) fn leader_is_complete(
@@ -32,14 +37,14 @@ impl Memory {
         let missing = known.contradicts(replica, ..owed);
         if end < owed {
             self.complete.breach(|| {
-                Violation::new("a new leader lacks committed records")
+                Violation::of(LACKS_RECORDS)
                     .with("election", format!("{partition}: {} leads epoch {epoch}", event.host))
                     .with("missing", format!("offsets {} to {}", end.0, owed.0 - 1))
                     .at(event)
             });
         } else if let Some(Contradiction { base, mark, held }) = missing {
             self.complete.breach(|| {
-                Violation::new("a new leader holds other records than those committed")
+                Violation::of(OTHER_RECORDS)
                     .with("election", format!("{partition}: {} leads epoch {epoch}", event.host))
                     .with("committed", committed(base, mark))
                     .with("held", shown(held))

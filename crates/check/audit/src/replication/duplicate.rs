@@ -5,7 +5,6 @@
 //! It also notes when a leader stores or refuses a batch of a producer that it has forgotten. Only that excuses a
 //! duplicate, or records out of order.
 
-use check::Reason;
 use check::Violation;
 use check::age::is_due;
 use check::forgotten::reason;
@@ -21,6 +20,17 @@ use crate::event::{Stamped, StampedFact};
 use crate::ledger::Ledger;
 use crate::replication::memory::{Expiry, Memory, PartitionMemory};
 use crate::shadow::Held;
+
+check::rules! {
+    REPEAT_REFUSED = "no-duplicate/repeat-refused", "a leader refused a repeat of a batch that it had to know";
+    PRODUCER_FORGOTTEN = "no-duplicate/producer-forgotten", "a replica forgot a producer before its time";
+}
+
+check::reasons! {
+    /// Used by C-DUP. Covers one refusal of a batch that begins like one of its producer's last five batches. The batch
+    /// is no repeat.
+    DIFFERENT_LAST_SEQUENCE: ByDesign = "different-last-sequence", "the refused batch had another last sequence number";
+}
 
 /// The default of `producer.id.expiration.ms`.
 const EXPIRATION_MS: u64 = 86_400_000;
@@ -104,11 +114,9 @@ impl Memory {
             Held::Batch(held) => held.last.plus(1) != at.plus(records.into()),
             Held::Unseen | Held::Nothing => false,
         };
-        let other = records
-            .is_some_and(ends_elsewhere)
-            .then_some(Reason::by_design("the refused batch had another last sequence number"));
+        let other = records.is_some_and(ends_elsewhere).then_some(DIFFERENT_LAST_SEQUENCE);
         self.no_duplicate.breach_unless(excuse.or(other), || {
-            Violation::new("a leader refused a repeat of a batch that it had to know")
+            Violation::of(REPEAT_REFUSED)
                 .with(
                     "batch",
                     format!("of producer {} epoch {}, sequence {}", batch.id, batch.epoch, batch.base_sequence),
@@ -152,7 +160,7 @@ impl Memory {
                 }
                 self.no_duplicate.breach(|| Violation {
                     at_ns: Some(at.0),
-                    ..Violation::new("a replica forgot a producer before its time")
+                    ..Violation::of(PRODUCER_FORGOTTEN)
                         .with_place("batch", (send.partition, offset))
                         .with("sent", format!("at {}", Seconds(send.intended_ns)))
                         .with("expired", format!("on {} at {}, not after {limit_ms} ms", host_of(*node), Seconds(at.0)))
@@ -181,7 +189,7 @@ mod tests {
                 checker.observe_fact(&fact);
             }
             fixture.emit(1, Observation::OutOfOrder { partition: orders(), batch, next: Offset(1) });
-            fixture.claim("C-DUP").is_some()
+            fixture.violated_rule("C-DUP").is_some()
         };
         assert_eq!([1, 2].map(breaks), [true, false]);
     }
@@ -239,17 +247,13 @@ mod tests {
             }
             let next = Offset(cut.unwrap_or(8) + on_the_way);
             fixture.emit(1, Observation::OutOfOrder { partition: orders(), batch: batch(sequence), next });
-            fixture.claim("C-DUP")
+            fixture.violated_rule("C-DUP")
         };
         assert_eq!(refused(2, None, 0), None);
         assert_eq!(refused(8, None, 0), None);
         for sequence in 3..8 {
             let claim = refused(sequence, None, 0);
-            assert_eq!(
-                claim.as_deref(),
-                Some("a leader refused a repeat of a batch that it had to know"),
-                "{sequence}"
-            );
+            assert_eq!(claim.as_deref(), Some("no-duplicate/repeat-refused"), "{sequence}");
         }
         assert_eq!(refused(7, Some(7), 0), None, "it was cut");
         assert_eq!(refused(3, None, 1), None, "another batch is on its way into the log, and makes six");

@@ -20,7 +20,7 @@ fn excuses(mut fixture: StreamFixture, id: &str) -> Option<Vec<&'static str>> {
     crate::gather_facts(&mut fixture.checkers, &mut fixture.run);
     let checker = fixture.checkers.iter_mut().find(|checker| checker.id() == id).expect("a checker");
     let is_broken = matches!(checker.finish(&fixture.run), Judgement::Violated(_));
-    (!is_broken).then(|| checker.excused().into_keys().map(|reason| reason.why).collect())
+    (!is_broken).then(|| checker.excused().into_keys().map(|reason| reason.id).collect())
 }
 
 fn reopen(fixture: &mut StreamFixture, node: i32, how: ProcessEnd, end: i64) {
@@ -57,7 +57,7 @@ fn an_unclean_election_takes_only_what_its_leader_lacks() {
         excuses(fixture, id)
     };
     for id in ["C-ACK", "C-LEADERCOMP"] {
-        assert_eq!(elect(id, true, 3, &[0]), Some(vec![UNCLEAN.why]));
+        assert_eq!(elect(id, true, 3, &[0]), Some(vec![UNCLEAN.id]));
         assert_eq!(elect(id, false, 3, &[0]), None, "the topic forbids it");
         assert_eq!(elect(id, true, 2, &[0]), None, "the leader was in sync");
     }
@@ -79,7 +79,7 @@ fn an_election_that_takes_effect_after_the_next_one_lowers_the_end_and_takes_no_
         fixture.read_back(left);
         excuses(fixture, id)
     };
-    assert_eq!(late("C-HWMONO", 1, &[0, 1]), Some(vec![UNCLEAN.why]));
+    assert_eq!(late("C-HWMONO", 1, &[0, 1]), Some(vec![UNCLEAN.id]));
     assert_eq!(late("C-HWMONO", 0, &[0, 1]), None, "the late leader had offset 0");
     assert_eq!(late("C-ACK", 1, &[0, 1]), Some(vec![]));
     assert_eq!(late("C-ACK", 1, &[0]), None, "the last leader had offset 1");
@@ -96,10 +96,10 @@ fn a_loss_from_a_disk_needs_harm_and_the_election_of_that_replica() {
         fixture.read_back(&[0]);
         excuses(fixture, "C-ACK")
     };
-    assert_eq!(lose(false, &[2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK.why]));
+    assert_eq!(lose(false, &[2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK.id]));
     assert_eq!(lose(false, &[2], ProcessEnd::PowerLost, 1), None, "the leader has lost nothing");
     assert_eq!(lose(false, &[2], ProcessEnd::Killed, 2), None, "the page cache stays");
-    assert_eq!(lose(true, &[1, 2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK.why]));
+    assert_eq!(lose(true, &[1, 2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK.id]));
     assert_eq!(lose(true, &[2, 3], ProcessEnd::PowerLost, 2), None, "node 1 is still eligible");
 }
 
@@ -114,7 +114,7 @@ fn a_member_may_lack_only_what_it_has_lost() {
         fixture.high_watermark(1, ReplicaRole::Leader, 1, to, &[1, 2]);
         excuses(fixture, "C-HWSAFE")
     };
-    assert_eq!(advance(2), Some(vec!["the member had the offsets until its disk lost them"]));
+    assert_eq!(advance(2), Some(vec!["isr-member-lost-disk"]));
     assert_eq!(advance(3), None);
 }
 
@@ -137,7 +137,7 @@ fn a_former_process_counts_only_for_what_it_copied_and_outside_the_controllers_i
         fixture.high_watermark(1, ReplicaRole::Leader, 1, to, &[1, 2]);
         excuses(fixture, "C-HWSAFE")
     };
-    assert_eq!(advance("b2", 2, &[1]), Some(vec!["the member's former process had copied the offsets"]));
+    assert_eq!(advance("b2", 2, &[1]), Some(vec!["copied-by-former-process"]));
     assert_eq!(advance("b2", 3, &[1]), None);
     assert_eq!(advance("b3", 2, &[1]), None);
     assert_eq!(advance("b2", 2, &[1, 2]), None, "the twin may be elected");
@@ -178,7 +178,7 @@ fn a_takeover_excuses_only_the_batches_that_its_disk_had_in_another_epoch() {
                 &Stamped { id: 9, at_ns: 9, host: Arc::from(host), node: NodeId(1), cause: 0, what },
             );
         }
-        memory.matching.excused.get(&OTHER_DISK.into()).copied()
+        memory.matching.excused.get(&OTHER_DISK).copied()
     };
     assert_eq!([2, 1].map(excused), [Some(2), None]);
 }
@@ -206,7 +206,7 @@ fn an_original_that_returns_with_a_longer_log_takes_only_what_its_twin_had_inste
         fixture.read_back(left);
         excuses(fixture, "C-ACK")
     };
-    assert_eq!(elect(2, &[0]), Some(vec![FROM_DISK.why]));
+    assert_eq!(elect(2, &[0]), Some(vec![FROM_DISK.id]));
     assert_eq!(elect(2, &[]), None, "both disks had offset 0");
     assert_eq!(elect(1, &[0]), None, "both disks had offset 1");
 }
@@ -273,7 +273,7 @@ fn damage_excuses_only_its_own_log() {
         let what = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
         uncommitted(|fixture| fixture.emit(2, what))
     };
-    assert_eq!(rot("orders-0/00000000000000000000.log"), Some(vec!["a fault had damaged a file that was read"]));
+    assert_eq!(rot("orders-0/00000000000000000000.log"), Some(vec!["corrupt-file-read"]));
     assert_eq!(rot("orders-1/00000000000000000000.log"), None);
     assert_eq!(uncommitted(|fixture| reopen(fixture, 2, ProcessEnd::PowerLost, 1)), None);
 }
@@ -303,7 +303,7 @@ fn a_repeat_is_stored_only_after_a_due_expiry_on_the_leader() {
         fixture.read_back(&[0, 0]);
         excuses(fixture, "C-DUP")
     };
-    let expired = Some(vec!["the producer had expired on the leader"]);
+    let expired = Some(vec!["producer-expired-on-leader"]);
     assert_eq!(repeat(1, 3 * SECOND, 0), expired);
     assert_eq!(repeat(1, 2 * SECOND, 1_000_000_000), expired, "its clock was ahead");
     assert_eq!(repeat(1, 2 * SECOND, 0), None, "it was not due");
@@ -321,7 +321,7 @@ fn a_former_leader_may_count_only_what_an_unclean_election_took_from_a_member() 
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 3, &[1, 2]);
         excuses(fixture, "C-HWSAFE")
     };
-    assert_eq!(advance(true, 3), Some(vec![UNCLEAN.why]));
+    assert_eq!(advance(true, 3), Some(vec![UNCLEAN.id]));
     assert_eq!(advance(true, 1), None, "the member still follows the former leader");
     assert_eq!(advance(false, 3), None, "the topic forbids the election");
 }
@@ -375,7 +375,7 @@ fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_e
     );
     assert_eq!(sent_at((SECOND, SECOND), 1, 4, 1, ReplicaRole::Leader), None, "that commit was of other offsets");
     assert_eq!(sent_at((SECOND + 1, SECOND + 2), 3, 4, 1, ReplicaRole::Leader), None, "it was sent after that commit");
-    assert_eq!(committed_up_to(4, 1, ReplicaRole::Leader), Some(vec![UNCLEAN.why]));
+    assert_eq!(committed_up_to(4, 1, ReplicaRole::Leader), Some(vec![UNCLEAN.id]));
     assert_eq!(committed_up_to(3, 1, ReplicaRole::Leader), None);
     assert_eq!(committed_up_to(4, 3, ReplicaRole::Leader), None);
     assert_eq!(committed_up_to(4, 1, ReplicaRole::Follower), None);

@@ -8,6 +8,10 @@ use crate::event::Stamped;
 use crate::ledger::Ledger;
 use crate::replication::memory::Memory;
 
+check::rules! {
+    HIGH_WATERMARK = "latest-never-back/high-watermark", "a leader's high watermark went back within its epoch";
+}
+
 impl Memory {
     /// Judges a leader's high watermark. This is called before the shadow takes the event.
     pub(super) fn leader_never_back(
@@ -25,7 +29,7 @@ impl Memory {
         let before = known.map_or(from, |replica| replica.high_watermark.max(from));
         if to < before {
             self.latest.breach(|| {
-                Violation::new("a leader's high watermark went back within its epoch")
+                Violation::of(HIGH_WATERMARK)
                     .with("leader", format!("{partition} at {}, epoch {epoch}", event.host))
                     .with("high watermark", format!("{} -> {}", before.0, to.0))
                     .at(event)

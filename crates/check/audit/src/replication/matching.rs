@@ -12,6 +12,11 @@ use crate::ledger::{FirstAppend, Ledger};
 use crate::replication::memory::{Memory, shown};
 use crate::shadow::{Held, HeldBatch};
 
+check::rules! {
+    OTHER_BYTES = "log-matching/other-bytes", "two batches have the same offset and the same leader epoch but different bytes", tags: [DataLoss, Offsets];
+    REPLICAS_DIFFER = "log-matching/replicas-differ", "two replicas differ below the high watermark of both", tags: [DataLoss];
+}
+
 impl Memory {
     /// Checks that equal offset and epoch mean equal bytes, on whichever replica and at any time.
     pub(super) fn first_seen(
@@ -30,7 +35,7 @@ impl Memory {
         self.matching.judged += 1;
         if (last, crc) != (mark.last, mark.crc) {
             self.matching.breach(|| {
-                Violation::new("two batches have the same offset and the same leader epoch but different bytes")
+                Violation::of(OTHER_BYTES)
                     .with("batch", format!("{partition} offset {} epoch {}", base.0, mark.epoch))
                     .with("first", format!("on {}: up to {}, crc {crc:08x}", HostOf(node.0), last.0))
                     .with("then", format!("on {}: up to {}, crc {:08x}", event.host, mark.last.0, mark.crc))
@@ -72,7 +77,7 @@ impl Memory {
             let excuse =
                 known.replaced(replica.leader_epoch, base).map(reason).or(replica.is_damaged().then_some(DAMAGED));
             self.matching.breach_unless(excuse, || {
-                Violation::new("two replicas differ below the high watermark of both")
+                Violation::of(REPLICAS_DIFFER)
                     .with("batch", format!("{partition} offset {}", base.0))
                     .with("committed", format!("up to {}, epoch {}, crc {:08x}", mark.last.0, mark.epoch, mark.crc))
                     .with("held", format!("{}: {}", event.host, shown(held)))

@@ -19,6 +19,12 @@ use crate::ledger::{Change, Ledger};
 use crate::replication::starts;
 use crate::shadow::{Held, HeldBatch};
 
+check::reasons! {
+    /// Used by C-LOGMATCH. Covers the batches of one replica when a duplicate broker or the original takes over. It
+    /// begins at the first batch that this process was seen to hold in another epoch.
+    pub(super) OTHER_DISK: Excuse = "takeover-with-other-batch", "a process took over whose disk had another batch there";
+}
+
 /// A batch that a leader acknowledged.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Acked {
@@ -75,8 +81,6 @@ impl PartitionMemory {
         facts.starts.extend(passed.map(|start| LogStart::new(start.node, from, start.at_ns)));
     }
 }
-
-pub(super) const OTHER_DISK: &str = "a process took over whose disk had another batch there";
 
 pub(super) struct Memory {
     pub(super) setup: Setup,

@@ -3,16 +3,16 @@
 //! They share one [`Memory`], and ask the [ledger](crate::ledger) what is committed. [`checkers`] returns one
 //! [`Checker`] for each promise; the first one feeds the memory and the ledger.
 
-mod acks_one;
-mod complete;
-mod duplicate;
+pub(crate) mod acks_one;
+pub(crate) mod complete;
+pub(crate) mod duplicate;
 mod facts;
-mod latest;
-mod matching;
-mod memory;
-mod readable;
-mod safe;
-mod start;
+pub(crate) mod latest;
+pub(crate) mod matching;
+pub(crate) mod memory;
+pub(crate) mod readable;
+pub(crate) mod safe;
+pub(crate) mod start;
 mod starts;
 
 use std::sync::Arc;

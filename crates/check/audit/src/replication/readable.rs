@@ -14,6 +14,12 @@ use crate::event::Stamped;
 use crate::ledger::{Contradiction, Ledger};
 use crate::replication::memory::{Memory, committed, shown};
 
+check::rules! {
+    SERVED_ABOVE = "reads-below-high-watermark/served-above", "a consumer was given records above the high watermark of who served it", tags: [DataLoss];
+    UNCOMMITTED = "reads-below-high-watermark/uncommitted", "a consumer got records that no leader has committed", tags: [DataLoss];
+    OTHER_RECORDS = "reads-below-high-watermark/other-records", "a consumer got other records than those that were committed", tags: [DataLoss];
+}
+
 impl Memory {
     /// Judges a fetch: a consumer got the batches with these offsets while the high watermark was this one.
     pub(super) fn served(
@@ -32,15 +38,12 @@ impl Memory {
         let own = high_watermark.min(replica.peak);
         if to > own {
             return self.readable.breach(|| {
-                Violation::new("a consumer was given records above the high watermark of who served it")
-                    .with("fetch", fetch())
-                    .with("high watermark", own.0.to_string())
-                    .at(event)
+                Violation::of(SERVED_ABOVE).with("fetch", fetch()).with("high watermark", own.0.to_string()).at(event)
             });
         }
         if to > readable_end {
             return self.readable.breach_unless(replica.is_damaged().then_some(DAMAGED), || {
-                Violation::new("a consumer got records that no leader has committed")
+                Violation::of(UNCOMMITTED)
                     .with("fetch", fetch())
                     .with("committed", format!("below {}", readable_end.0))
                     .at(event)
@@ -49,7 +52,7 @@ impl Memory {
         let Some(known) = known else { return };
         if let Some(Contradiction { base, mark, held }) = known.contradicts(replica, from..to) {
             self.readable.breach_unless(known.replaced(replica.last_epoch(), base).map(reason), || {
-                Violation::new("a consumer got other records than those that were committed")
+                Violation::of(OTHER_RECORDS)
                     .with("fetch", fetch())
                     .with("committed", committed(base, mark))
                     .with("given", shown(held))

@@ -12,8 +12,24 @@ use crate::ledger::{CommittedIsr, Ledger};
 use crate::replication::memory::{Advance, Memory};
 use crate::words::hosts;
 
-const LOST: &str = "the member had the offsets until its disk lost them";
-const FORMER: &str = "the member's former process had copied the offsets";
+check::rules! {
+    PASSED_MEMBER = "high-watermark-safe/passed-member", "the high watermark passed what a member of the maximal ISR does not have";
+    BELOW_MIN_ISR = "high-watermark-safe/below-min-isr", "the high watermark advanced with fewer in-sync replicas than min.insync.replicas";
+    COMMITTED_CUT = "high-watermark-safe/committed-cut", "a member of the ISR cut committed records", tags: [DataLoss];
+    INCOMPLETE_MEMBER = "high-watermark-safe/incomplete-member", "a replica came into the ISR without all that is committed";
+}
+
+check::reasons! {
+    /// Used by C-HWSAFE. Covers a member of the ISR that lacks committed offsets. Tested by
+    /// `diverging_fetch_counts_after_wipe`.
+    LOST: Excuse = "isr-member-lost-disk", "the member had the offsets until its disk lost them";
+    /// Used by C-HWSAFE. Covers a member of the ISR that lacks committed offsets. Tested by
+    /// `diverging_fetch_counts_after_wipe`.
+    ISR_MEMBER_REMOVED: Excuse = "isr-member-removed", "the member's replica was removed";
+    /// Used by C-HWSAFE. Covers a member whose duplicate broker lacks committed offsets. The former process must have
+    /// appended them in the leader's epoch after the takeover, and the controller's ISR must be without that node.
+    FORMER: Excuse = "copied-by-former-process", "the member's former process had copied the offsets";
+}
 
 impl Memory {
     /// Checks that every member of the maximal ISR has what the high watermark passes, and that there are enough
@@ -52,17 +68,17 @@ impl Memory {
                     Some(known) if is_ahead => known.replaced(epoch, end).map(reason),
                     _ => None,
                 };
-                let lost = replica.is_some_and(|replica| replica.has_lost(to)).then_some(LOST.into()).or(replaced);
+                let lost = replica.is_some_and(|replica| replica.has_lost(to)).then_some(LOST).or(replaced);
                 // A leader that has not heard of a twin counts the process that goes on fetching.
                 let copied =
                     self.partitions.get(partition).and_then(|known| known.superseded_ends.get(&(*node, epoch)));
-                let former = (copied.is_some_and(|copied| to <= *copied) && is_removed()).then_some(FORMER.into());
-                (lost.or(former).or(has_left().then_some("the member's replica was removed".into())), *node, end)
+                let former = (copied.is_some_and(|copied| to <= *copied) && is_removed()).then_some(FORMER);
+                (lost.or(former).or(has_left().then_some(ISR_MEMBER_REMOVED)), *node, end)
             })
         });
         if let Some((excuse, node, end)) = behind.min() {
             self.safe.breach_unless(excuse, || {
-                Violation::new("the high watermark passed what a member of the maximal ISR does not have")
+                Violation::of(PASSED_MEMBER)
                     .with("advance", format!("{partition} to {} at {} in epoch {epoch}", to.0, event.host))
                     .with("member", format!("{}, whose log ends at {}", HostOf(node.0), end.0))
                     .at(event)
@@ -71,7 +87,7 @@ impl Memory {
         if members.clone().count() < min_isr as usize {
             let members: Vec<NodeId> = members.copied().collect();
             self.safe.breach(|| {
-                Violation::new("the high watermark advanced with fewer in-sync replicas than min.insync.replicas")
+                Violation::of(BELOW_MIN_ISR)
                     .with("advance", format!("{partition} to {} in epoch {epoch}", to.0))
                     .with("isr", format!("{}, min.insync.replicas {min_isr}", hosts(&members)))
                     .at(event)
@@ -101,7 +117,7 @@ impl Memory {
         if to < committed.min(replica.end) {
             self.safe.judged += 1;
             self.safe.breach_unless(replica.is_damaged().then_some(DAMAGED), || {
-                Violation::new("a member of the ISR cut committed records")
+                Violation::of(COMMITTED_CUT)
                     .with("member", format!("{partition}: {} in epoch {}", event.host, replica.leader_epoch))
                     .with("log", format!("cut to {}, offsets below {} are committed", to.0, committed.0))
                     .at(event)
@@ -132,7 +148,7 @@ impl Memory {
             let end = replica.end;
             if end < committed {
                 self.safe.breach_unless(replica.has_lost(committed).then_some(LOST), || {
-                    Violation::new("a replica came into the ISR without all that is committed")
+                    Violation::of(INCOMPLETE_MEMBER)
                         .with("member", format!("{partition}: {} in epoch {epoch}", HostOf(node.0)))
                         .with("log", format!("ends at {}, offsets below {} are committed", end.0, committed.0))
                         .at(event)

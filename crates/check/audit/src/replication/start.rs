@@ -11,7 +11,7 @@
 
 use std::ops::RangeInclusive;
 
-use check::Violation;
+use check::{Reason, Violation};
 use collections::SortedMap;
 use history::hosts::host_of;
 use history::{ClientId, Deletion, PartitionIndex, Seconds};
@@ -28,7 +28,28 @@ use crate::replication::starts::{Fall, Raise};
 use crate::run_end::{HostDisk, RunEnd};
 use crate::shadow::Replica;
 
-const UNCLEAN_STOP: &str = "the replica had forgotten its log start in an unclean stop";
+check::rules! {
+    BACK_OVER_CLEAN_STOP = "log-start-monotone/back-over-clean-stop", "a log start went back over a clean stop";
+    ABOVE_HIGH_WATERMARK = "log-start-monotone/above-high-watermark", "a log start lies above the replica's high watermark";
+    DELETED_RECORDS_BACK = "log-start-monotone/deleted-records-back", "records that were deleted are there again", tags: [DataLoss];
+    DELETION_FORGOTTEN = "log-start-monotone/deletion-forgotten", "a leader forgot a deletion that it had confirmed", tags: [DataLoss];
+    BACK = "log-start-monotone/back", "a log start went back";
+}
+
+check::reasons! {
+    /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
+    /// `log_start_not_stored`. This never covers the leader that confirmed the deletion.
+    UNCLEAN_STOP: Excuse = "log-start-lost-in-crash", "the replica had forgotten its log start in an unclean stop";
+    /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
+    /// `log_start_not_stored`. No replica may have served the record since.
+    FETCHED_BEFORE_DELETION: Excuse = "fetched-before-deletion", "the consumer had fetched the record before it was deleted";
+    /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
+    /// `log_start_not_stored`.
+    OUT_OF_SYNC_DURING_DELETION: Excuse = "out-of-sync-during-deletion", "the replica was not in sync when the records were deleted";
+    /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
+    /// `log_start_not_stored`.
+    LOG_CHANGED_SINCE_DELETION: Excuse = "log-changed-since-deletion", "the replica's log was damaged, replaced or cut since";
+}
 
 /// A deletion that was confirmed.
 struct Confirmed<'a> {
@@ -75,15 +96,12 @@ impl Memory {
             self.starts.fell(event.node, partition, Fall { at: event.at(), to: start, is_forgotten: !is_damaged });
             // A process that exits may have had no space for the marker of a clean shutdown or for the log starts.
             let is_clean = clean && self.starts.clean.contains(&event.node);
-            self.log_start.breach_unless(
-                is_damaged.then_some(DAMAGED).or((!is_clean).then_some(UNCLEAN_STOP.into())),
-                || {
-                    Violation::new("a log start went back over a clean stop")
-                        .with("log", format!("{partition} on {}", event.host))
-                        .with("start", format!("{} -> {}", before.0, start.0))
-                        .at(event)
-                },
-            );
+            self.log_start.breach_unless(is_damaged.then_some(DAMAGED).or((!is_clean).then_some(UNCLEAN_STOP)), || {
+                Violation::of(BACK_OVER_CLEAN_STOP)
+                    .with("log", format!("{partition} on {}", event.host))
+                    .with("start", format!("{} -> {}", before.0, start.0))
+                    .at(event)
+            });
         }
     }
 
@@ -105,7 +123,7 @@ impl Memory {
         let high_watermark = replica.map_or(Offset::NONE, |replica| replica.high_watermark);
         if to > high_watermark {
             self.log_start.breach(|| {
-                Violation::new("a log start lies above the replica's high watermark")
+                Violation::of(ABOVE_HIGH_WATERMARK)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("start", format!("{}, high watermark {}", to.0, high_watermark.0))
                     .at(event)
@@ -143,14 +161,14 @@ impl Memory {
                 // Retention may have deleted more already.
                 let was_deleted = raises.any(|raise| raise.at <= it.answered_at && raise.to >= it.deletion.below);
                 let is_buffered = was_deleted && sources(it.answered_at).next().is_none();
-                let buffered = is_buffered.then_some("the consumer had fetched the record before it was deleted");
+                let buffered = is_buffered.then_some(FETCHED_BEFORE_DELETION);
                 (sources(Time::ZERO).find_map(|node| self.unaware(ledger, node, it, at)).or(buffered), it)
             });
             if let Some((excuse, confirmed)) = excused.min_by_key(|(excuse, _)| *excuse) {
                 tally.breach_unless(excuse, || Violation {
                     at_ns: Some(at.0),
                     ..confirmed
-                        .about(Violation::new("records that were deleted are there again"))
+                        .about(Violation::of(DELETED_RECORDS_BACK))
                         .with("then", format!("{what} {} at {}", offset.0, Seconds(at.0)))
                 });
             }
@@ -208,12 +226,12 @@ impl Memory {
     }
 
     /// Why a node need not know of a deletion at this time.
-    fn unaware(&self, ledger: &Ledger, node: NodeId, confirmed: &Confirmed<'_>, at: Time) -> Option<&'static str> {
+    fn unaware(&self, ledger: &Ledger, node: NodeId, confirmed: &Confirmed<'_>, at: Time) -> Option<Reason> {
         if self.was_outside(ledger, node, confirmed) {
-            return Some("the replica was not in sync when the records were deleted");
+            return Some(OUT_OF_SYNC_DURING_DELETION);
         }
         let fall = self.fall(node, confirmed).filter(|fall| fall.at <= at)?;
-        Some(if fall.is_forgotten { UNCLEAN_STOP } else { "the replica's log was damaged, replaced or cut since" })
+        Some(if fall.is_forgotten { UNCLEAN_STOP } else { LOG_CHANGED_SINCE_DELETION })
     }
 
     /// Checks that the leader which confirmed a deletion has not forgotten it in a crash.
@@ -226,7 +244,7 @@ impl Memory {
             self.log_start.breach(|| Violation {
                 at_ns: Some(at.0),
                 ..confirmed
-                    .about(Violation::new("a leader forgot a deletion that it had confirmed"))
+                    .about(Violation::of(DELETION_FORGOTTEN))
                     .with("then", format!("{} opens the log from {} at {}", host_of(leader), to.0, Seconds(at.0)))
             });
         }
@@ -235,9 +253,7 @@ impl Memory {
     /// A start that went back before `now` did not belong to a log that begins anew.
     pub(super) fn start_went_back(&mut self, now: Time) {
         if let Some((before, event)) = self.starts.back.take_if(|(_, event)| event.at() < now) {
-            self.log_start.breach(|| {
-                Violation::new("a log start went back").with("start", format!("it was {}", before.0)).at(&event)
-            });
+            self.log_start.breach(|| Violation::of(BACK).with("start", format!("it was {}", before.0)).at(&event));
         }
     }
 }

@@ -34,11 +34,11 @@ fn only_a_removed_replica_may_lack_its_log() {
         }
         fixture.emit(3, Observation::LogRemoved { partition: orders() });
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2, 3]);
-        fixture.claim("C-HWSAFE")
+        fixture.violated_rule("C-HWSAFE")
     };
     assert_eq!(claim(&[1, 2], false), None);
     assert_eq!(claim(&[1, 2, 3], true), None, "the topic is gone");
-    let broken = "the high watermark passed what a member of the maximal ISR does not have";
+    let broken = "high-watermark-safe/passed-member";
     assert_eq!(claim(&[1, 2, 3], false).as_deref(), Some(broken));
 }
 
@@ -56,16 +56,16 @@ fn a_fetch_above_the_high_watermark_is_found() {
     let mut fixture = committed(Keep::Committed);
     fixture.append(1, 1, 1, 0xbb);
     fixture.served(1, 0, 2, 1);
-    let claim = "a consumer was given records above the high watermark of who served it";
-    assert_eq!(fixture.claim("C-READ-HW").as_deref(), Some(claim));
+    let claim = "reads-below-high-watermark/served-above";
+    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some(claim));
 }
 
 #[test]
 fn a_fetch_above_the_present_high_watermark_is_found() {
     let mut fixture = committed(Keep::Committed);
     fixture.served_under(1, 0, 0, 1, 1);
-    let claim = "a consumer was given records above the high watermark of who served it";
-    assert_eq!(fixture.claim("C-READ-HW").as_deref(), Some(claim));
+    let claim = "reads-below-high-watermark/served-above";
+    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some(claim));
 }
 
 #[test]
@@ -74,8 +74,8 @@ fn a_follower_serving_uncommitted_records_is_found() {
     fixture.append(2, 1, 1, 0xbb);
     fixture.high_watermark(2, ReplicaRole::Follower, 1, 2, &[]);
     fixture.served(2, 0, 2, 1);
-    let claim = "a consumer got records that no leader has committed";
-    assert_eq!(fixture.claim("C-READ-HW").as_deref(), Some(claim));
+    let claim = "reads-below-high-watermark/uncommitted";
+    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some(claim));
 }
 
 #[test]
@@ -85,8 +85,8 @@ fn a_fetch_with_other_records_is_found() {
     fixture.append(2, 0, 2, 0xee);
     fixture.high_watermark(2, ReplicaRole::Follower, 2, 1, &[]);
     fixture.served(2, 0, 1, 2);
-    let claim = "a consumer got other records than those that were committed";
-    assert_eq!(fixture.claim("C-READ-HW").as_deref(), Some(claim));
+    let claim = "reads-below-high-watermark/other-records";
+    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some(claim));
 }
 
 #[test]
@@ -107,8 +107,8 @@ fn a_lost_record_that_was_read_is_found() {
         });
         fixture
     };
-    let claim = "a record that a consumer has read is gone";
-    assert_eq!(read(Keep::Committed).claim("C-READ-HW").as_deref(), Some(claim));
+    let claim = "reads-below-high-watermark/read-record-gone";
+    assert_eq!(read(Keep::Committed).violated_rule("C-READ-HW").as_deref(), Some(claim));
     assert!(held(read(Keep::Nothing), "C-READ-HW"));
     let mut late = read(Keep::Committed);
     late.run.read_back.began_ns = Some(8);
@@ -133,12 +133,12 @@ fn rising_ends_and_deposed_leaders_are_accepted() {
 
 #[test]
 fn a_decreasing_end_is_found_across_leaders() {
-    let claim = "the end of a partition went back for clients";
+    let claim = "latest-never-back/for-clients";
     for (epoch, asked) in [(1, 12), (2, 12), (2, 11)] {
         let mut fixture = StreamFixture::new(Keep::Committed);
         fixture.latest(5, 1, 10, 11);
         fixture.latest(4, epoch, asked, 20);
-        assert_eq!(fixture.claim("C-HWMONO").as_deref(), Some(claim), "epoch {epoch}");
+        assert_eq!(fixture.violated_rule("C-HWMONO").as_deref(), Some(claim), "epoch {epoch}");
     }
     let mut fixture = StreamFixture::new(Keep::Committed);
     fixture.latest(5, 1, 10, 13);
@@ -155,20 +155,20 @@ fn a_temporarily_decreasing_end_is_found() {
         fixture.emit(1, Observation::Note { what: String::new() });
     }
     fixture.served(1, 0, 5, 1);
-    assert_eq!(fixture.claim("C-HWMONO").as_deref(), Some("the end of a partition went back for clients"));
+    assert_eq!(fixture.violated_rule("C-HWMONO").as_deref(), Some("latest-never-back/for-clients"));
 }
 
 #[test]
 fn an_end_below_known_records_is_found() {
-    let claim = "the end of a partition went back for clients";
+    let claim = "latest-never-back/for-clients";
     let mut fixture = committed(Keep::Committed);
     fixture.answered(1, 0, 0, -1, 1);
     fixture.latest(0, 2, 50, 51);
-    assert_eq!(fixture.claim("C-HWMONO").as_deref(), Some(claim));
+    assert_eq!(fixture.violated_rule("C-HWMONO").as_deref(), Some(claim));
     let mut fixture = committed(Keep::Committed);
     fixture.served(1, 0, 1, 1);
     fixture.latest(0, 2, 50, 51);
-    assert_eq!(fixture.claim("C-HWMONO").as_deref(), Some(claim));
+    assert_eq!(fixture.violated_rule("C-HWMONO").as_deref(), Some(claim));
     let mut fixture = committed(Keep::Committed);
     fixture.answered(1, 0, 0, 1, 1);
     fixture.latest(0, 2, 50, 51);
@@ -182,9 +182,9 @@ fn a_high_watermark_decreasing_in_its_epoch_is_found() {
         fixture.append(1, 1, 1, 0xbb);
         fixture.role(2, ReplicaRole::Leader, 2, 1);
         fixture.high_watermark(node, role, epoch, 0, &[1, 2, 3]);
-        fixture.claim("C-HWMONO")
+        fixture.violated_rule("C-HWMONO")
     };
-    let claim = "a leader's high watermark went back within its epoch";
+    let claim = "latest-never-back/high-watermark";
     assert_eq!(back(1, ReplicaRole::Leader, 1).as_deref(), Some(claim));
     assert_eq!(back(3, ReplicaRole::Follower, 1), None, "a follower takes its leader's");
     assert_eq!(back(2, ReplicaRole::Leader, 2), None, "a new leader begins with what it had as follower");
@@ -197,11 +197,11 @@ fn an_acknowledgement_before_the_append_is_found() {
     let mut fixture = committed(Keep::Committed);
     fixture.answered(1, 0, 0, 1, 1);
     assert!(held(fixture, "C-ACK1"));
-    let claim = "a batch was acknowledged with acks=1 that its leader's log did not have";
+    let claim = "acks-one/not-in-log";
     for (base, last, epoch) in [(1, 1, 1), (0, 1, 1), (0, 0, 2)] {
         let mut fixture = committed(Keep::Committed);
         fixture.answered(1, base, last, 1, epoch);
-        assert_eq!(fixture.claim("C-ACK1").as_deref(), Some(claim));
+        assert_eq!(fixture.violated_rule("C-ACK1").as_deref(), Some(claim));
     }
 }
 
@@ -214,12 +214,12 @@ fn lost_after(then: impl FnOnce(&mut StreamFixture)) -> Option<String> {
     fixture.answered(1, 1, 1, 1, 1);
     then(&mut fixture);
     fixture.read_back(&[0]);
-    fixture.claim("C-ACK1")
+    fixture.violated_rule("C-ACK1")
 }
 
 #[test]
 fn a_record_with_acks_one_is_lost_only_with_its_leader() {
-    let gone = "a record acknowledged with acks=1 is gone without a reason";
+    let gone = "acks-one/gone-without-reason";
     assert_eq!(lost_after(|_| {}).as_deref(), Some(gone));
     assert_eq!(lost_after(|fixture| fixture.role(2, ReplicaRole::Leader, 2, 1)), None);
     let killed = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
@@ -270,14 +270,14 @@ fn a_log_start_may_rise_to_the_high_watermark() {
 fn a_log_start_above_the_high_watermark_is_found() {
     let mut fixture = started();
     moved(&mut fixture, 3, 6);
-    assert_eq!(fixture.claim("C-START").as_deref(), Some("a log start lies above the replica's high watermark"));
+    assert_eq!(fixture.violated_rule("C-START").as_deref(), Some("log-start-monotone/above-high-watermark"));
 }
 
 #[test]
 fn a_decreasing_log_start_is_found() {
     let mut fixture = started();
     moved(&mut fixture, 3, 2);
-    assert_eq!(fixture.claim("C-START").as_deref(), Some("a log start went back"));
+    assert_eq!(fixture.violated_rule("C-START").as_deref(), Some("log-start-monotone/back"));
     let mut fixture = started();
     moved(&mut fixture, 3, 2);
     fixture.at_the_same_instant(1, Observation::Truncating { partition: orders(), to: Offset::ZERO });
@@ -294,10 +294,10 @@ fn a_cut_may_lower_the_log_start() {
         let mut fixture = started();
         truncated(&mut fixture, 1, 9, to);
         fixture.at_the_same_instant(1, Observation::LogStart { partition: orders(), from: Offset(3), to: Offset(2) });
-        fixture.claim("C-START")
+        fixture.violated_rule("C-START")
     };
     assert_eq!(cut(2), None);
-    assert_eq!(cut(3).as_deref(), Some("a log start went back"));
+    assert_eq!(cut(3).as_deref(), Some("log-start-monotone/back"));
 }
 
 #[test]
@@ -306,11 +306,11 @@ fn only_an_unclean_stop_may_forget_a_log_start() {
         let mut fixture = started();
         fixture.emit(1, Observation::ProcessEnded { how, why: String::new() });
         opened(&mut fixture, start, how == ProcessEnd::Exited);
-        fixture.claim("C-START")
+        fixture.violated_rule("C-START")
     };
     assert_eq!(restart(ProcessEnd::Exited, 3), None);
     assert_eq!(restart(ProcessEnd::Killed, 0), None);
-    let claim = "a log start went back over a clean stop";
+    let claim = "log-start-monotone/back-over-clean-stop";
     assert_eq!(restart(ProcessEnd::Exited, 0).as_deref(), Some(claim));
 }
 
@@ -327,12 +327,12 @@ fn deleted(then: impl FnOnce(&mut StreamFixture)) -> Option<String> {
     fixture.read_back(&[0, 1, 2, 3]);
     fixture.run.read_back.partitions.get_mut(&orders()).expect("read back").start = Offset(2);
     then(&mut fixture);
-    fixture.claim("C-START")
+    fixture.violated_rule("C-START")
 }
 
 #[test]
 fn deleted_records_are_not_served_later() {
-    let claim = Some("records that were deleted are there again");
+    let claim = Some("log-start-monotone/deleted-records-back");
     let read = |offset, at_ns| {
         move |fixture: &mut StreamFixture| {
             fixture.read(offset, offset.cast_unsigned());
@@ -371,7 +371,7 @@ fn a_slow_consumer_may_process_deleted_records_that_nobody_served_since() {
     };
     assert_eq!([served(48, 2), served(48, 3)], [None, None]);
     for (at_ns, start) in [(51, 2), (51, 3), (48, 1)] {
-        assert_eq!(served(at_ns, start).as_deref(), Some("records that were deleted are there again"));
+        assert_eq!(served(at_ns, start).as_deref(), Some("log-start-monotone/deleted-records-back"));
     }
 }
 
@@ -402,8 +402,8 @@ fn only_a_replica_that_missed_or_forgot_a_deletion_may_undo_it() {
     };
     assert_eq!(back(Some(2), 2), None);
     assert_eq!(back(None, 3), None, "it was not in sync");
-    assert_eq!(back(Some(3), 2).as_deref(), Some("records that were deleted are there again"));
-    assert_eq!(back(Some(1), 2).as_deref(), Some("a leader forgot a deletion that it had confirmed"));
+    assert_eq!(back(Some(3), 2).as_deref(), Some("log-start-monotone/deleted-records-back"));
+    assert_eq!(back(Some(1), 2).as_deref(), Some("log-start-monotone/deletion-forgotten"));
 }
 
 // C-LEADERCOMP
@@ -430,5 +430,5 @@ fn a_late_leader_must_have_earlier_commits() {
     let mut fixture = a_later_leader_committed_more(3);
     truncated(&mut fixture, 1, 1, 0);
     fixture.role(1, ReplicaRole::Leader, 2, 0);
-    assert_eq!(fixture.claim("C-LEADERCOMP").as_deref(), Some("a new leader lacks committed records"));
+    assert_eq!(fixture.violated_rule("C-LEADERCOMP").as_deref(), Some("leader-complete/lacks-records"));
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use check::Event;
-use check::Reason;
 use protocol::batch::Batch;
 use protocol::messages::{FetchRequest, FetchSnapshotRequest};
 use protocol::run_time::Time;
@@ -43,6 +42,13 @@ use crate::rules::transactions::state::Transactions;
 use crate::rules::unanswered;
 use crate::rules::write::Write;
 use crate::run_end::RunEnd;
+
+check::reasons! {
+    /// Used by C-VALID. Covers one response that [`force_error`](docs/faults.md#forced-errors) has made. The other
+    /// rules pass over the response and its request. For the checks of groups and transactions that request exempts
+    /// nothing, since no coordinator saw it.
+    FORCED_RESPONSE: Unjudged = "forced-response", "a fault forced the response";
+}
 
 /// How often the rules look for what is overdue.
 const TICK: Duration = Duration::from_millis(250);
@@ -205,8 +211,7 @@ impl Dispatcher {
         match &fact.what {
             Fact::MessageWritten(message) if message.frame.is_answer => {
                 self.connections.written(message);
-                self.tallies.get_mut()[Promise::Valid as usize]
-                    .excuse(1, Reason::unjudged("a fault forced the response"));
+                self.tallies.get_mut()[Promise::Valid as usize].excuse(1, FORCED_RESPONSE);
             }
             Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at()),
             _ => {}

@@ -18,6 +18,17 @@ use crate::rules::reasons::TOO_LARGE;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::Or;
 
+check::rules! {
+    /// Applies to the APIs of partitions, groups and transactions. No UNKNOWN_SERVER_ERROR, except for a compressed
+    /// batch that does not expand and a change that is too large for its coordinator's log. A replica gives no error of
+    /// coordinators, and a coordinator none of replicas.
+    UNKNOWN_ERROR = "valid-accepted/unknown-error", "a response has an error that clients of its API cannot handle";
+    /// Applies to the APIs with lists of partitions. Each partition has one result.
+    PARTITIONS_OF_RESPONSE = "valid-accepted/partitions-of-response", "a response does not name each partition of its request once";
+    /// Applies to the APIs of groups and transactions. Checks the coordinator's role.
+    NOT_COORDINATOR = "stale-refused/not-coordinator", "a broker that is not the coordinator accepted a request";
+}
+
 /// What a request and its response say of one partition.
 pub struct Paired<'a, A, B> {
     pub key: Key,
@@ -93,7 +104,7 @@ impl<'a> Exchange<'a> {
                 Promise::Valid,
                 error != ErrorCode::UnknownServerError && !foreign.contains(&error),
                 excuse,
-                "a response has an error that clients of its API cannot handle",
+                UNKNOWN_ERROR,
                 format_args!("{error}"),
             );
         }
@@ -126,7 +137,7 @@ impl<'a> Exchange<'a> {
         self.require(
             Promise::Valid,
             wrong.is_none(),
-            "a response does not name each partition of its request once",
+            PARTITIONS_OF_RESPONSE,
             format_args!("{}", Or(wrong.as_ref(), "none")),
         );
         pairs
@@ -151,7 +162,7 @@ impl<'a> Exchange<'a> {
             self.require(
                 Promise::Fence,
                 replica.is_some_and(|replica| replica.role.ever(self.read_at, Role::leads)),
-                "a broker that is not the coordinator accepted a request",
+                NOT_COORDINATOR,
                 format_args!("it does not lead {home}"),
             );
         }

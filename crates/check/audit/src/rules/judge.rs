@@ -5,7 +5,7 @@ use std::fmt::Arguments;
 use std::sync::Arc;
 use std::time::Duration;
 
-use check::{Event, Reason, StoryLine, Tally, Violation};
+use check::{Event, Reason, Rule, StoryLine, Tally, Violation};
 use history::Seconds;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
@@ -16,7 +16,10 @@ use crate::rules::model::cluster::{Cluster, Node};
 pub use crate::stopwatch::SLACK;
 use crate::stopwatch::{Deadline, Restart, Stopwatch, TIMER_STEP};
 
-const DISK_FULL: Reason = Reason::unjudged("a wait has no bound while the host's disk is full");
+check::reasons! {
+    /// Used by C-PROMPT. Covers a step that comes late while the disk is full.
+    DISK_FULL: Unjudged = "disk-full", "a wait has no bound while the host's disk is full";
+}
 
 /// The checks of this folder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -45,7 +48,7 @@ pub enum Promise {
 /// By [`Promise`].
 pub type Tallies = RefCell<[Tally; 19]>;
 
-/// Judges one step of one node. It knows what the step is about, so a rule gives only its claim and its figures.
+/// Judges one step of one node. It knows what the step is about, so a rule gives only its constant and its figures.
 #[derive(Clone, Copy)]
 pub struct Judge<'a> {
     pub cluster: &'a Cluster,
@@ -105,8 +108,8 @@ impl<'a> Judge<'a> {
 
     /// Judges one rule. `detail` has the figures that show a breach.
     #[track_caller]
-    pub fn require(&self, promise: Promise, holds: bool, claim: &str, detail: Arguments<'_>) {
-        self.require_unless(promise, holds, None, claim, detail);
+    pub fn require(&self, promise: Promise, holds: bool, rule: &Rule, detail: Arguments<'_>) {
+        self.require_unless(promise, holds, None, rule, detail);
     }
 
     /// Like [`Self::require`]. `excuse` names an observed event that allows a breach.
@@ -116,29 +119,29 @@ impl<'a> Judge<'a> {
         promise: Promise,
         holds: bool,
         excuse: Option<Reason>,
-        claim: &str,
+        rule: &Rule,
         detail: Arguments<'_>,
     ) {
         if holds {
             self.tallies.borrow_mut()[promise as usize].judged += 1;
         } else {
-            self.breach_unless(promise, excuse, claim, detail);
+            self.breach_unless(promise, excuse, rule, detail);
         }
     }
 
     #[cold]
     #[track_caller]
-    fn breach_unless(&self, promise: Promise, excuse: Option<Reason>, claim: &str, detail: Arguments<'_>) {
+    fn breach_unless(&self, promise: Promise, excuse: Option<Reason>, rule: &Rule, detail: Arguments<'_>) {
         match excuse {
             Some(why) => self.excuse(promise, why),
-            None => self.breach(promise, self.violation(claim, detail)),
+            None => self.breach(promise, self.violation(rule, detail)),
         }
     }
 
     /// Judges that the host's stopwatch shows no more than `bound` and [`SLACK`] since a time.
     #[track_caller]
-    pub fn within(&self, since: Time, bound: Duration, claim: &str, detail: Arguments<'_>) {
-        self.within_unless(since, bound, None, claim, detail);
+    pub fn within(&self, since: Time, bound: Duration, rule: &Rule, detail: Arguments<'_>) {
+        self.within_unless(since, bound, None, rule, detail);
     }
 
     /// Like [`Self::within`]. `excuse` names an observed event after which the node may owe nothing.
@@ -148,7 +151,7 @@ impl<'a> Judge<'a> {
         since: Time,
         bound: Duration,
         excuse: Option<Reason>,
-        claim: &str,
+        rule: &Rule,
         detail: Arguments<'_>,
     ) {
         if self.now > since + bound + SLACK && self.stopwatch().is_disk_full() {
@@ -158,11 +161,11 @@ impl<'a> Judge<'a> {
             if self.node.too_large_at >= Some(since) && self.now > self.stopwatch().deadline(since, bound, []).at {
                 instrument::sometimes!("deadline_extended_by_large_change");
             }
-            return self.require(Promise::Prompt, true, claim, detail);
+            return self.require(Promise::Prompt, true, rule, detail);
         }
         let deadline = self.deadline(since, bound);
         let detail = format_args!("{detail}; due at {}; the host's stopwatch {deadline}", Seconds((since + bound).0));
-        self.require_unless(Promise::Prompt, false, excuse, claim, detail);
+        self.require_unless(Promise::Prompt, false, excuse, rule, detail);
     }
 
     /// Whether the node may act as late as `at` on a wait that began at `since` and may take `bound`.
@@ -187,8 +190,8 @@ impl<'a> Judge<'a> {
     /// Describes a breach. Only a later step may prove it: see [`Self::breach`].
     #[cold]
     #[track_caller]
-    pub fn violation(&self, claim: &str, detail: Arguments<'_>) -> Violation {
-        let mut violation = Violation::new(claim);
+    pub fn violation(&self, rule: &Rule, detail: Arguments<'_>) -> Violation {
+        let mut violation = Violation::of(rule);
         violation.partition = self.partition.cloned();
         violation.evidence.extend(self.partition.map(|partition| ("partition", partition.to_string())));
         let names = self.names.iter().flatten().filter(|(_, name)| !name.is_empty());

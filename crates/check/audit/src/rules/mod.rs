@@ -9,22 +9,22 @@
 //! | `ruling`, `reasons` | why an item is not judged, and why one is excused |
 //! | `model` | what is known of nodes and logs |
 
-mod access;
+pub(crate) mod access;
 mod connections;
-mod dispatch;
-mod exchange;
-mod groups;
-mod judge;
-mod model;
-mod partitions;
+pub(crate) mod dispatch;
+pub(crate) mod exchange;
+pub(crate) mod groups;
+pub(crate) mod judge;
+pub(crate) mod model;
+pub(crate) mod partitions;
 mod parts;
 mod queue;
-mod quorum;
-mod reasons;
-mod ruling;
-mod shares;
-mod transactions;
-mod unanswered;
+pub(crate) mod quorum;
+pub(crate) mod reasons;
+pub(crate) mod ruling;
+pub(crate) mod shares;
+pub(crate) mod transactions;
+pub(crate) mod unanswered;
 mod write;
 
 #[cfg(test)]

@@ -10,6 +10,38 @@ use crate::rules::model::limits::Limits;
 use crate::rules::model::lineage::View;
 use crate::rules::model::log::Log;
 use crate::rules::model::replica::Replica;
+use crate::takeovers::SUPERSEDED;
+
+check::reasons! {
+    /// The log was there before the run, a duplicate broker leads before it has copied a batch, a damaged replica has
+    /// led, or the key has had more than 128 values since.
+    LOG_CONTENT_UNKNOWN: Unjudged = "log-content-unknown", "it is not known which batches the log had there";
+    /// See `corrupt-file-read`.
+    STATE_FROM_CORRUPT_FILE: Unjudged = "state-from-corrupt-file", "the replica had derived its state from damaged bytes";
+    /// The rule needs one state for the whole window.
+    CHANGED_DURING_REQUEST: Unjudged = "changed-during-request", "a role, a log, a protocol or a quota changed during the step";
+    /// Nothing tells which partition stores the group or producer.
+    COORDINATOR_PARTITION_UNKNOWN: Unjudged = "coordinator-partition-unknown", "no record of the group or the producer had been written";
+    /// For the transaction's entry in the list of aborted ones. The rules of the last stable offset judge that the
+    /// transaction was served.
+    MARKER_UNKNOWN: Unjudged = "marker-unknown", "the replica has no marker of the transaction";
+    /// From a failed append of the group's coordinator to the group's next rebalance.
+    GROUP_PHASE_UNKNOWN: Unjudged = "group-phase-unknown", "the phase of the classic group is not known";
+    /// For the rest of that session.
+    FETCH_SESSION_UNKNOWN: Unjudged = "fetch-session-unknown", "requests of the fetch session overlapped, or one got no response";
+    /// The message has no topic id, or an id that no record has. Or a response of the quorum names no partition and no
+    /// error.
+    TOPIC_UNKNOWN: Unjudged = "topic-unknown", "it is not known which topic the message means";
+    /// For example, when the other partitions of a Produce request were refused.
+    EARLIER_STEP_UNKNOWN: Unjudged = "earlier-step-unknown", "the step on which the rule rests was not observed";
+    /// Covers one message or record that a protocol rule needs.
+    UNDECODABLE: Unjudged = "undecodable", "the message or the record cannot be decoded";
+    /// Covers a protocol rule that needs a timeout or a limit of the node.
+    NODE_PROPERTIES_UNKNOWN: Unjudged = "node-properties-unknown", "the properties of the node are not known";
+    /// An acknowledgement of a share group has failed in its write or at a change of leaders, or the response lacks its
+    /// partition.
+    REQUEST_OUTCOME_UNKNOWN: Unjudged = "request-outcome-unknown", "the response does not tell whether the request has acted";
+}
 
 pub type Ruling<T = ()> = Result<T, Skip>;
 
@@ -41,21 +73,21 @@ pub enum Unknown {
 
 impl From<Unknown> for Reason {
     fn from(unknown: Unknown) -> Self {
-        Self::unjudged(match unknown {
-            Unknown::Log => "it is not known which batches the log had there",
-            Unknown::Damage => "the replica had derived its state from damaged bytes",
-            Unknown::Change => "a role, a log, a protocol or a quota changed during the step",
-            Unknown::Unwritten => "no record of the group or the producer had been written",
-            Unknown::Marker => "the replica has no marker of the transaction",
-            Unknown::Phase => "the phase of the classic group is not known",
-            Unknown::Session => "requests of the fetch session overlapped, or one got no response",
-            Unknown::Topic => "it is not known which topic the message means",
-            Unknown::Past => "the step on which the rule rests was not observed",
-            Unknown::Message => "the message or the record cannot be decoded",
-            Unknown::Limits => "the properties of the node are not known",
-            Unknown::Superseded => "another process had taken the node's id",
-            Unknown::Outcome => "the response does not tell whether the request has acted",
-        })
+        match unknown {
+            Unknown::Log => LOG_CONTENT_UNKNOWN,
+            Unknown::Damage => STATE_FROM_CORRUPT_FILE,
+            Unknown::Change => CHANGED_DURING_REQUEST,
+            Unknown::Unwritten => COORDINATOR_PARTITION_UNKNOWN,
+            Unknown::Marker => MARKER_UNKNOWN,
+            Unknown::Phase => GROUP_PHASE_UNKNOWN,
+            Unknown::Session => FETCH_SESSION_UNKNOWN,
+            Unknown::Topic => TOPIC_UNKNOWN,
+            Unknown::Past => EARLIER_STEP_UNKNOWN,
+            Unknown::Message => UNDECODABLE,
+            Unknown::Limits => NODE_PROPERTIES_UNKNOWN,
+            Unknown::Superseded => SUPERSEDED,
+            Unknown::Outcome => REQUEST_OUTCOME_UNKNOWN,
+        }
     }
 }
 

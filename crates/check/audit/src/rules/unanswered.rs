@@ -13,6 +13,12 @@ use crate::rules::judge::Judge;
 use crate::rules::model::limits::millis;
 use crate::rules::ruling::{OrSkip, Ruling, Skip};
 
+check::rules! {
+    /// Time limit for a request whose connection is closed: `MaxWaitMs`; the timeout of DeleteRecords, and of Produce
+    /// outside transactions; 500 ms if the request waits for no other node.
+    NO_RESPONSE = "answered-in-time/no-response", "a request got no response in its time";
+}
+
 /// The connection of a request ends. `free_at` is when the client had read all earlier responses.
 pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_at: Time) -> Ruling {
     // A process that has ended owes no response.
@@ -37,7 +43,6 @@ pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_at: Time) -> Ruling 
         _ => return Err(Skip::NoItem),
     };
     let detail = format_args!("it may wait for {}", Seconds(nanos(bound)));
-    let claim = "a request got no response in its time";
-    judge.within(free_at.max(read_at), bound, claim, detail);
+    judge.within(free_at.max(read_at), bound, NO_RESPONSE, detail);
     Ok(())
 }

@@ -25,8 +25,23 @@ use crate::groups::witness::Witness;
 use crate::run_end::{HostDisk, RunEnd};
 use crate::transactions::stuck::why_no_marker;
 
-/// The excuse for what a replica lacks because its node is down.
-const DOWN: &str = "the replica's node cannot start, because its disk is damaged";
+check::rules! {
+    EPOCH_BACK = "markers/epoch-back", "the epoch of a producer goes back in a log";
+    FORMER_COORDINATOR = "markers/former-coordinator", "a log took the marker of a former coordinator", tags: [Transaction];
+    NO_MARKER = "lso-advances/no-marker", "a transaction hangs: no marker follows its batch", tags: [Transaction], also_in: ["version-1-hole"];
+    WRONG_OUTCOME = "markers/wrong-outcome",
+        "the marker behind a batch has the wrong outcome", tags: [DataLoss, Transaction], also_in: ["compaction-keeps-view", "version-1-hole"];
+    IMPOSSIBLE_STEP = "markers/impossible-step", "a transaction took a step that does not exist", tags: [Transaction];
+    NEVER_COMPLETE = "lso-advances/never-complete", "a transaction hangs: it is decided and never complete", tags: [Transaction];
+}
+
+check::reasons! {
+    /// Used by C-TXN-MARK. Covers one batch whose epoch goes back. A replica must have forgotten that producer between
+    /// the two batches. Tested by `short_expiry_takes_any_marker`.
+    PRODUCER_EXPIRED_BETWEEN_BATCHES: ByDesign = "producer-expired-between-batches", "the producer had expired between the two batches";
+    /// Used by C-TXN-LSO. Covers one log, or an open transaction in it. Tested by `markers_wait_for_all_brokers`.
+    DOWN: Excuse = "node-cannot-start", "the replica's node cannot start, because its disk is damaged";
+}
 
 /// The last record of a transactional id.
 struct LastState {
@@ -87,9 +102,7 @@ impl Replica<'_> {
             |batch: &DiskBatch| Some(ledger.logs.get(partition)?.first_seen.get(&(batch.base, batch.epoch))?.at);
         let between = appended_at(&before?).unwrap_or(Time::ZERO)..=appended_at(batch).unwrap_or(Time::NEVER);
         let mut expiries = self.witness.forgotten.get(&(partition.clone(), producer))?.iter();
-        expiries
-            .any(|at| between.contains(at))
-            .then_some(Reason::by_design("the producer had expired between the two batches"))
+        expiries.any(|at| between.contains(at)).then_some(PRODUCER_EXPIRED_BETWEEN_BATCHES)
     }
 
     fn markers(&self, disks: &[HostDisk], tallies: &mut Tallies) {
@@ -110,9 +123,7 @@ impl Replica<'_> {
             let before = written.last[0].replace(*batch);
             if epoch < std::mem::replace(&mut written.epoch, epoch) {
                 let excuse = if may_expire { self.expired(id, before, batch) } else { None };
-                tallies.of(Check::Markers).count_breach(excuse, || {
-                    self.at(Violation::new("the epoch of a producer goes back in a log"), batch.base)
-                });
+                tallies.of(Check::Markers).count_breach(excuse, || self.at(Violation::of(EPOCH_BACK), batch.base));
             }
             if !is_marker {
                 written.open.extend((!is_empty).then_some((batch.base, epoch)));
@@ -122,7 +133,7 @@ impl Replica<'_> {
             let before = written.last[1].replace(*batch);
             if coordinator_epoch < std::mem::replace(&mut written.coordinator_epoch, coordinator_epoch) {
                 tallies.of(Check::Markers).count_breach(self.expired(id, before, batch), || {
-                    self.at(Violation::new("a log took the marker of a former coordinator"), batch.base)
+                    self.at(Violation::of(FORMER_COORDINATOR), batch.base)
                 });
             } else {
                 tallies.of(Check::Markers).judged += 1;
@@ -140,7 +151,7 @@ impl Replica<'_> {
             } else if self.witness.crossings.has_producer_crossed(*id) {
                 tallies.of(Check::Stable).excuse(1, ID_CROSSED);
             } else {
-                let violation = self.at(Violation::new("a transaction hangs: no marker follows its batch"), base);
+                let violation = self.at(Violation::of(NO_MARKER), base);
                 self.facts.hangs(tallies, &self.log.partition, |it| it.producer == (*id, epoch), violation);
             }
         }
@@ -156,7 +167,7 @@ impl Replica<'_> {
         if facts.is_committed(index) == Some(!commits) {
             let check = if self.log.compacted { Check::Compaction } else { Check::Markers };
             let says = format!("{} at offset {at}", if commits { "COMMIT" } else { "ABORT" });
-            let violation = Violation::new("the marker behind a batch has the wrong outcome");
+            let violation = Violation::of(WRONG_OUTCOME);
             facts.breach(tallies, check, index, self.at(violation, base).with("marker", says));
         } else {
             tallies.of(Check::Compaction).judged += u64::from(self.log.compacted);
@@ -178,7 +189,7 @@ impl Replica<'_> {
             tallies.of(Check::Markers).judged += 1;
             if !ORDER[before].1.contains(&next) {
                 let step = format!("{} after {}", ORDER[next].0, ORDER[before].0);
-                let violation = Violation::new("a transaction took a step that does not exist");
+                let violation = Violation::of(IMPOSSIBLE_STEP);
                 tallies.of(Check::Markers).breach(|| self.at(violation, Offset(record.offset)).with("step", step));
             }
         }
@@ -192,7 +203,7 @@ impl Replica<'_> {
             };
             let excuse = self.is_down.then_some(DOWN).or_else(|| obstacle(self.facts.run, needs));
             tallies.of(Check::Stable).count_breach(excuse, || {
-                let violation = Violation::new("a transaction hangs: it is decided and never complete");
+                let violation = Violation::of(NEVER_COMPLETE);
                 self.at(violation, Offset(*offset)).with("state", ORDER[*number].0)
             });
         }

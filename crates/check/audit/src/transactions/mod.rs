@@ -1,7 +1,7 @@
 //! The checks of transactions in a simulated run: the black-box checks, and `logs` for markers and states on the disks.
 
-mod logs;
-mod stuck;
+pub(crate) mod logs;
+pub(crate) mod stuck;
 
 use std::sync::Arc;
 

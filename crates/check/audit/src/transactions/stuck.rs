@@ -2,12 +2,19 @@
 
 use std::ops::Range;
 
+use check::Reason;
 use history::hosts::partition_of_file;
 use protocol::{Offset, TopicPartition};
 
 use crate::disk::parsed::unreported;
 use crate::ledger::Ledger;
 use crate::run_end::HostDisk;
+
+check::reasons! {
+    /// Used by C-TXN-LSO. Covers one open transaction of a follower. The transaction's marker must be committed beyond
+    /// the end of the follower's log.
+    MARKER_BEHIND_CORRUPT_SEGMENT: Excuse = "marker-behind-corrupt-segment", "the follower's log ends in a damaged segment of its leader, which has the marker";
+}
 
 /// The excuse for a transaction that is `open` from its first batch to the end of a replica's log.
 pub fn why_no_marker(
@@ -16,7 +23,7 @@ pub fn why_no_marker(
     partition: &TopicPartition,
     producer: i64,
     open: Range<Offset>,
-) -> Option<&'static str> {
+) -> Option<Reason> {
     let mut later = ledger.logs.get(partition)?.committed_from(open.start.plus(1));
     let ((marker, _), _) = later.find(|(_, batch)| batch.marker_of() == Some(producer))?;
     if marker < open.end {
@@ -29,7 +36,7 @@ pub fn why_no_marker(
     };
     let segment = leader.files.keys().filter_map(|path| base(path)).filter(|base| *base <= open.end).max()?;
     let is_damaged = unreported(leader).any(|damage| base(&damage.path) == Some(segment));
-    is_damaged.then_some("the follower's log ends in a damaged segment of its leader, which has the marker")
+    is_damaged.then_some(MARKER_BEHIND_CORRUPT_SEGMENT)
 }
 
 #[cfg(test)]

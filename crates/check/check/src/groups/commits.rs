@@ -10,7 +10,13 @@ use crate::groups::steps::{NO_GROUP, by_group, facts_of};
 use crate::judgement::{Judgement, Violation};
 use crate::lost::{GROUP_CROSSED, upset_reason};
 use crate::reason::Reason;
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    NEVER_COMMITTED = "commit-durable/never-committed", "a group has an offset that was not committed", tags: [DataLoss, Group, Offsets];
+    GONE = "commit-durable/gone", "a committed offset is gone", tags: [DataLoss, Offsets];
+}
 
 /// A commit that may have been written.
 #[derive(Clone, Copy, Debug)]
@@ -170,9 +176,9 @@ fn judge(run: &Run<'_>, group: &str, partition: &TopicPartition, register: Regis
         let excuse = is_expired(last).then_some(EXPIRED).or(doubt.map(|(_, why)| why));
         tally.count_breach(excuse.or(is_former.then_some(GROUP_CROSSED)), || {
             let mut violation = if response.offset > last.map(|last| last.offset) {
-                Violation::new("a group has an offset that was not committed")
+                Violation::of(NEVER_COMMITTED)
             } else {
-                Violation::new("a committed offset is gone")
+                Violation::of(GONE)
             };
             violation.partition = Some(partition.clone());
             violation.at_ns = Some(response.asked_at.0);

@@ -11,10 +11,15 @@ use protocol::run_time::Time;
 use protocol::topics::OFFSETS_TOPIC;
 
 use crate::groups::steps::facts_of;
-use crate::reason::Reason;
+use crate::reason::reasons;
 
-/// The reason for what [`has_expired`] excuses.
-pub(crate) const EXPIRED: Reason = Reason::by_design("the offset had expired");
+reasons! {
+    /// Used by C-GRP-OFF, C-EOS. Covers a response without an offset, or a second copy of a record. The coordinator
+    /// must have written the tombstone of that offset after the commit, and C-GRP-EXP must have found it due. Tested by
+    /// `retention_counts_from_commit`, `offsets_expire_in_rebalance`, `memberless_offsets_never_expire`,
+    /// `memberless_offsets_dropped` and `id_expires_from_start`.
+    pub(crate) EXPIRED: ByDesign = "offset-expired", "the offset had expired";
+}
 
 /// The times in which a group had no members.
 fn absences(sizes: &[(u64, u32)]) -> Vec<Range<Time>> {

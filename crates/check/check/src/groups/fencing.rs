@@ -9,8 +9,23 @@ use crate::groups::expiry::removals;
 use crate::groups::steps::{by_group, facts_of};
 use crate::judgement::{Judgement, Violation};
 use crate::lost::GROUP_CROSSED;
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    OLD_GENERATION = "zombie-commit-rejected/old-generation", "a group took a commit of a generation that was over", tags: [Group, Offsets];
+}
+
+reasons! {
+    /// Used by C-GRP-FENCE. Covers a commit with a lower generation than one from before the expiry. The commit is
+    /// still judged by the generations since. The group's tombstone must have been found due. Tested by
+    /// `empty_group_restarts_generations`.
+    GROUP_EXPIRED: ByDesign = "group-expired", "the group had expired";
+    /// Used by C-GRP-FENCE. Covers a commit in a history file whose line has no generation. No injected bug tests it,
+    /// since a simulated run records every generation.
+    COMMIT_WITHOUT_GENERATION: Unjudged = "commit-without-generation", "the commit was recorded without its generation";
+}
 
 /// The generations of a group. They begin again when it expires or loses its records.
 #[derive(Default)]
@@ -47,7 +62,7 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
     for (group, steps) in by_group(history) {
         let mut beginnings = Vec::new();
         for at in removals(run, group, &steps) {
-            beginnings.push((at, Reason::by_design("the group had expired")));
+            beginnings.push((at, GROUP_EXPIRED));
         }
         for rollback in &facts_of(run, group).rollbacks {
             // The new coordinator counts anew at once, and the former one may go on until the border closes.
@@ -64,13 +79,13 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
             match &step.what {
                 GroupAct::Assigned { .. } => generations.assign(step),
                 GroupAct::Committed { outcome: CommitOutcome::Done, .. } if step.epoch == GroupStep::NO_EPOCH => {
-                    tally.excuse(1, Reason::unjudged("the commit was recorded without its generation"));
+                    tally.excuse(1, COMMIT_WITHOUT_GENERATION);
                 }
                 GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => {
                     let commit = Commit { step, offsets, sent_at: Time(*sent_ns) };
                     let mut later = generations.assigned.iter().rev().take_while(|(_, highest)| *highest > step.epoch);
                     if let Some((newer, _)) = later.find(|(newer, _)| commit.is_fenced_by(history, newer)) {
-                        tally.count_breach(None::<Reason>, || commit.violation(history, group, newer));
+                        tally.count_breach(None, || commit.violation(history, group, newer));
                     } else if let Some((_, why)) = generations.began
                         && generations.former > Some(step.epoch)
                     {
@@ -115,7 +130,7 @@ impl Commit<'_> {
     fn violation(&self, history: &History, group: &str, newer: &GroupStep) -> Violation {
         let by = history.host(self.step.client_id());
         let other = history.host(newer.client_id());
-        let mut violation = Violation::new("a group took a commit of a generation that was over")
+        let mut violation = Violation::of(OLD_GENERATION)
             .with("group", group)
             .with("commit", format!("by {by} in generation {}, sent at {}", self.step.epoch, Seconds(self.sent_at.0)))
             .with(

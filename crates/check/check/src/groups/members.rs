@@ -7,8 +7,19 @@ use protocol::ErrorName;
 use crate::groups::refusals;
 use crate::groups::steps::{nothing_in_the_end, obstacle_of};
 use crate::judgement::{Judgement, Violation};
-use crate::reason::Reason;
+use crate::reason::reasons;
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    CLIENT_WITHOUT_PLACE = "rebalance-ends/client-without-place", "a client has no place in its group in the end", tags: [Group];
+}
+
+reasons! {
+    /// Used by C-GRP-LIVE. Covers a member without a place whose last step was to leave. No injected bug tests it,
+    /// since such a member asks nothing of a broker.
+    MEMBER_LEFT: ByDesign = "member-left", "the member had left, and did not try to join again";
+}
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
@@ -35,12 +46,10 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             }
             _ => format!("it was a member for certain at {}", Seconds(step.heard_ns)),
         };
-        let has_left = (step.what == GroupAct::Left)
-            .then_some(Reason::by_design("the member had left, and did not try to join again"));
-        tally.count_breach(has_left.or_else(|| obstacle_of(run, &group.name).map(Reason::excuse)), || {
-            let mut violation = Violation::new("a client has no place in its group in the end")
-                .with("member", history.host(client))
-                .with("last", why);
+        let has_left = (step.what == GroupAct::Left).then_some(MEMBER_LEFT);
+        tally.count_breach(has_left.or_else(|| obstacle_of(run, &group.name)), || {
+            let mut violation =
+                Violation::of(CLIENT_WITHOUT_PLACE).with("member", history.host(client)).with("last", why);
             violation.at_ns = Some(step.heard_ns);
             violation
         });

@@ -15,8 +15,42 @@ use crate::groups::refusals;
 use crate::groups::steps::{NO_GROUP, by_group, facts_of, nothing_in_the_end, obstacle_of, transacts};
 use crate::judgement::{Judgement, Violation};
 use crate::lost::{GROUP_CROSSED, ID_CROSSED};
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
+use crate::rule::rules;
 use crate::tally::Tally;
+
+rules! {
+    TWO_OWNERS = "one-owner/two-owners", "two members of a group owned one partition", tags: [Group];
+    READ_WITHOUT_OWNER = "one-owner/read-without-owner", "a group read a partition that no member owned", tags: [Group];
+    NO_OWNER = "all-owned/no-owner", "a partition has no owner, long after everything has healed";
+}
+
+reasons! {
+    /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. Only
+    /// with KIP-848. A broker must have read the two heartbeats in that order. Tested by `full_heartbeat_releases`.
+    HEARTBEATS_REORDERED: Excuse = "heartbeats-reordered", "a heartbeat of the first owner arrived behind a later one";
+    /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. Only
+    /// with KIP-848, and although the first owner's heartbeats arrive. The coordinator must have written the member's
+    /// tombstone a rebalance timeout, by its own clock, after the record that took partitions from the member. Tested
+    /// by `revocation_ends_early`.
+    REVOCATION_TIMED_OUT: ByDesign = "revocation-timed-out", "the first owner was removed, since it had not given up partitions in time";
+    /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. The
+    /// assignment may be early by as much as the coordinator's monotonic clock gained in this session. Tested by
+    /// `sessions_end_early`.
+    COORDINATOR_CLOCK_FAST: Excuse = "coordinator-clock-fast", "the coordinator's clock had gained the rest of the session";
+    /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. The
+    /// assignment may come before the session has ended, if a member joined with a shorter `max.poll.interval.ms`.
+    /// Tested by `join_phase_ends_early`.
+    REBALANCE_TIMED_OUT: ByDesign = "rebalance-timed-out", "the rebalance timeout had passed since the first owner was heard";
+    /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. The
+    /// first owner's heartbeats must have fallen into a time with two coordinators, or with a coordinator that was
+    /// loading. A coordinator that lacked a record of the group, other than an offset, counts too, until a coordinator
+    /// began that has the record. Tested by `successor_hears_anybody`.
+    STALE_COORDINATOR: Excuse = "stale-coordinator", "a former or a loading coordinator may have answered the heartbeats";
+    /// Used by C-GRP-COVER. Covers one partition that nobody was left to take. Only real clusters and histories need
+    /// this reason.
+    REVOKED_AFTER_END: Unjudged = "revoked-after-end", "its owner gave it up only after the groups had ended";
+}
 
 /// The session on which a member of a group can rely.
 fn session_of(run: &Run<'_>, steps: &[&GroupStep]) -> Duration {
@@ -49,22 +83,22 @@ fn excuse(
     // With KIP-848 a heartbeat says which partitions its member has. A late one releases those that it has got since.
     let since = one.from - session..=two.from;
     if facts.late_heartbeats.iter().any(|(at_ns, client)| *client == one.owner && since.contains(&Time(*at_ns))) {
-        return Some(Reason::excuse("a heartbeat of the first owner arrived behind a later one"));
+        return Some(HEARTBEATS_REORDERED);
     }
     let owned = one.granted_at..=two.from;
     if facts.missed_revocations.iter().any(|(at_ns, client)| *client == one.owner && owned.contains(&Time(*at_ns))) {
-        return Some(Reason::by_design("the first owner was removed, since it had not given up partitions in time"));
+        return Some(REVOCATION_TIMED_OUT);
     }
     let fast =
         facts.fast_clocks.iter().filter(|(time, _)| one.heard_at < Time(time.end) && Time(time.start) < two.from);
     let by_coordinator = fast.fold(two.from, |at, (_, gained_ns)| at + Duration::from_nanos(*gained_ns));
     if one.heard_at + session <= by_coordinator {
-        return Some(Reason::excuse("the coordinator's clock had gained the rest of the session"));
+        return Some(COORDINATOR_CLOCK_FAST);
     }
     // A member that does not hear of a rebalance is removed when that times out, which may be before its session ends.
     let timeout = facts.rebalance_timeout.filter(|(_, named_ns)| Time(*named_ns) <= two.from);
     if timeout.is_some_and(|(it, _)| one.heard_at + Duration::from_nanos(it) <= by_coordinator) {
-        return Some(Reason::by_design("the rebalance timeout had passed since the first owner was heard"));
+        return Some(REBALANCE_TIMED_OUT);
     }
     // A coordinator that lacks an assignment does not know what the member owns, until that member has reached it.
     let forgets = |rollback: &Rollback, ownership: &Ownership| {
@@ -104,7 +138,7 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let certain = overlaps(facts);
         // By the assignment that made the second owner.
         let second = |overlap: &Overlap| (overlap.second.owner, overlap.second.from);
-        let former = Reason::excuse("a former or a loading coordinator may have answered the heartbeats");
+        let former = STALE_COORDINATOR;
         let mut excused: SortedMap<_, _> =
             overlaps(&GroupFacts::default()).iter().map(|it| (second(it), former)).collect();
         for overlap in &certain {
@@ -116,7 +150,7 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             excused.remove(&second(overlap));
             tally.breach(|| {
                 let partition = run.history.partitions[*partition as usize].clone();
-                let mut violation = Violation::new("two members of a group owned one partition")
+                let mut violation = Violation::of(TWO_OWNERS)
                     .with("partition", format!("{partition} of group {group}"))
                     .with("first", shown(&run.history, one))
                     .with("second", shown(&run.history, two));
@@ -180,7 +214,7 @@ fn reads_have_owners(history: &History, group: &str, steps: &[&GroupStep], tally
         let (owners, ended_at) = &owners[read.partition as usize];
         if owners.is_empty() && *ended_at != Some(Time(read.at_ns)) {
             tally.breach(|| {
-                let violation = Violation::new("a group read a partition that no member owned")
+                let violation = Violation::of(READ_WITHOUT_OWNER)
                     .with_place("read", (history.partition_of(read), read.offset))
                     .with("reader", format!("{} of group {group}", history.host(read.client_id())));
                 Violation { at_ns: Some(read.at_ns), ..violation }
@@ -222,30 +256,20 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             if owned.contains(&index) && kept.contains(&index) {
                 tally.judged += 1;
             } else if owned.contains(&index) {
-                tally.excuse(1, Reason::unjudged("its owner gave it up only after the groups had ended"));
+                tally.excuse(1, REVOKED_AFTER_END);
             } else if let Some(why) = refusals::of_readers(run, &refused, group, &partition.topic) {
                 tally.excuse(1, why);
             } else {
-                tally.count_breach(
-                    obstacle.map(Reason::excuse).or(undecided.contains(&index).then_some(ID_CROSSED)),
-                    || {
-                        let members =
-                            ownerships.present.keys().map(|(_, owner)| *owner).collect::<SortedSet<_>>().len();
-                        let mut violation =
-                            Violation::new("a partition has no owner, long after everything has healed")
-                                .with("partition", format!("{partition} of group {group}"))
-                                .with(
-                                    "group",
-                                    format!(
-                                        "{} with {}",
-                                        counted(members, "member"),
-                                        counted(owned.len(), "partition")
-                                    ),
-                                );
-                        violation.partition = Some(partition.clone());
-                        violation
-                    },
-                );
+                tally.count_breach(obstacle.or(undecided.contains(&index).then_some(ID_CROSSED)), || {
+                    let members = ownerships.present.keys().map(|(_, owner)| *owner).collect::<SortedSet<_>>().len();
+                    let mut violation =
+                        Violation::of(NO_OWNER).with("partition", format!("{partition} of group {group}")).with(
+                            "group",
+                            format!("{} with {}", counted(members, "member"), counted(owned.len(), "partition")),
+                        );
+                    violation.partition = Some(partition.clone());
+                    violation
+                });
             }
         }
     }

@@ -13,13 +13,33 @@ use crate::groups::steps::{NO_GROUP, by_group};
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{COMPACTED, Keyed};
 use crate::lost::{legally_lost, upset_reason};
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
+use crate::rule::rules;
 use crate::tally::Tally;
 
-/// The reason for a record that has taken the place of a lost one.
-pub(crate) const REPLACED: Reason = Reason::excuse("the log had lost the records at this offset");
+rules! {
+    PASSED_OVER = "at-least-once/passed-over", "a group passed over a record", tags: [DataLoss, Group];
+    COMMIT_BEYOND_END = "at-least-once/commit-beyond-end", "a group committed an offset beyond the end of the log", tags: [Group, Offsets];
+}
 
-const RESET: Reason = Reason::by_design("auto.offset.reset=latest had moved the group past the record");
+reasons! {
+    /// Used by C-GRP-LOSS, C-EOS. Covers a record that nobody got or copied, and a commit beyond the end of a log. An
+    /// election must have lost that offset. C-TXN-ISO prints the reason of that election instead. Tested by the
+    /// injected bugs of `unclean-election` and `elected-after-disk-loss`.
+    pub(crate) REPLACED: Excuse = "offset-reused-after-loss", "the log had lost the records at this offset";
+    /// Used by C-GRP-LOSS. Covers an unread record between the position that was out of range, or 0 after any other
+    /// reset, and the end of the log at which a member went on. The member must have reported that reset. This check
+    /// does not judge whether the broker was right to cause it. Tested by
+    /// `a_reset_covers_only_the_offsets_that_it_passed`.
+    RESET: ByDesign = "offset-reset-to-latest", "auto.offset.reset=latest had moved the group past the record";
+    /// Used by C-GRP-LOSS, C-EOS. Covers a record of the read-back that nobody got or copied. A replica must have
+    /// deleted the record before the group's first read or commit behind it.
+    DELETED_BEFORE_CONSUMED: ByDesign = "deleted-before-consumed", "the log's start had passed the record before the group did";
+    /// Used by C-GRP-LOSS. Covers an unread record of a topic that was created again. The record must be below the
+    /// group's first read in the new topic, or below its position in the former topic. The run must have shown those
+    /// reads. Tested by `offsets_ahead_after_deletion`.
+    OFFSET_FROM_EARLIER_TOPIC: ByDesign = "offset-from-earlier-topic", "the group went on at its offset in a former topic of this name";
+}
 
 /// An offset that a member has committed or read.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,9 +141,7 @@ pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl 
     move |offset| {
         let start = facts.deletion_of(offset)?;
         let passed = advances.get(advances.partition_point(|it| it.offset <= offset));
-        passed
-            .is_none_or(|it| it.at >= Time(start.at_ns))
-            .then_some(Reason::by_design("the log's start had passed the record before the group did"))
+        passed.is_none_or(|it| it.at >= Time(start.at_ns)).then_some(DELETED_BEFORE_CONSUMED)
     }
 }
 
@@ -166,7 +184,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     None
                 };
                 let excuse = (*offset < inherited)
-                    .then_some(Reason::by_design("the group went on at its offset in a former topic of this name"))
+                    .then_some(OFFSET_FROM_EARLIER_TOPIC)
                     .or_else(|| resets.iter().any(|reset| reset.passed.contains(offset)).then_some(RESET))
                     .or_else(|| keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                     .or_else(|| legally_lost(run, partition, *offset, history.sent_ns(*value)).then_some(REPLACED))
@@ -174,7 +192,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     .or_else(|| deleted_first(*offset));
                 tally.count_breach(excuse, || {
                     let end = progress.end.0;
-                    let mut violation = Violation::new("a group passed over a record")
+                    let mut violation = Violation::of(PASSED_OVER)
                         .with("record", format!("{partition} offset {}, group {group}", offset.0))
                         .with("group", format!("it is at offset {end}, and no member got the record"));
                     violation.partition = Some(partition.clone());
@@ -197,7 +215,7 @@ fn within_logs(run: &Run<'_>, group: &str, steps: &[&GroupStep], tally: &mut Tal
             continue;
         }
         tally.count_breach(legally_lost(run, partition, offset.plus(-1), 0).then_some(REPLACED), || {
-            let violation = Violation::new("a group committed an offset beyond the end of the log")
+            let violation = Violation::of(COMMIT_BEYOND_END)
                 .with_place("committed", (partition, offset))
                 .with("group", format!("{group}, at {}", Seconds(sent_at.0)))
                 .with("end", back.end.0.to_string());

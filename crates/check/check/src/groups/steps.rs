@@ -7,6 +7,7 @@ use history::{GroupFacts, GroupStep, History, Run, Transaction};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 use crate::obstacle::{may_be_home, obstacle};
+use crate::reason::Reason;
 
 /// Why there is nothing to judge in a run without groups.
 pub const NO_GROUP: &str = "no load is in a group";
@@ -38,7 +39,7 @@ pub(crate) fn transacts(history: &History, group: &str) -> bool {
 }
 
 /// Why the members of a group could not go on in the end. Those of a pipeline also wait for their transactions.
-pub(crate) fn obstacle_of(run: &Run<'_>, group: &str) -> Option<&'static str> {
+pub(crate) fn obstacle_of(run: &Run<'_>, group: &str) -> Option<Reason> {
     let transacts = transacts(&run.history, group);
     obstacle(run, |partition| {
         let is_needed = |it: &Transaction| {

@@ -7,10 +7,16 @@ use protocol::TopicPartition;
 use super::count::Count;
 use super::model::{Log, Observed, Run};
 use super::outcome::{RunOutcome, outcomes};
+use crate::acknowledged::{DELETED_EARLY, GONE};
 use crate::fate::{self, RecordOutcomes};
 use crate::judge::{Findings, UNPROTECTED};
+use crate::reason::reasons;
 
-const ELECTED: &str = "a later leader epoch began at or below the record's offset";
+reasons! {
+    /// Used by C-ACK1. Covers counted records that are missing from the read-back.
+    ELECTED: Excuse = "acks-one-lost-in-election", "a later leader epoch began at or below the record's offset";
+}
+
 const NO_ACKS_ONE: &str = "no record that was acknowledged with acks=1 was read back";
 
 /// Adds both checks. Returns how many records are lost, even if no promise covers them.
@@ -99,15 +105,14 @@ fn of_writer(
             }
             RunOutcome::DeletedEarly => {
                 lost += run.count;
-                let claim = "an acknowledged record was deleted within the retention of its topic";
-                count.add_breach(run.count, claim, (log, run.offset), who);
+                count.add_breach(run.count, DELETED_EARLY, (log, run.offset), who);
             }
             RunOutcome::Replaced | RunOutcome::Missing => {
                 lost += run.count;
                 let began = epochs.iter().copied().filter(|start| *start >= kept_end).min();
                 let excused = began.map_or(0, |start| run.end().saturating_sub(start).min(run.count));
                 count.tally.excuse(excused as usize, ELECTED);
-                count.add_breach(run.count - excused, "an acknowledged record is gone", (log, run.offset), who);
+                count.add_breach(run.count - excused, GONE, (log, run.offset), who);
             }
         }
     }

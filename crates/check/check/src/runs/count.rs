@@ -5,6 +5,7 @@ use protocol::Offset;
 use super::model::Log;
 use crate::judge::Findings;
 use crate::judgement::{Judgement, Violation};
+use crate::rule::Rule;
 use crate::tally::Tally;
 
 #[derive(Default)]
@@ -19,13 +20,13 @@ impl Count {
     pub(super) fn add_breach(
         &mut self,
         records: u64,
-        claim: &str,
+        rule: &Rule,
         (log, offset): (&Log, u64),
         who: (&'static str, &str),
     ) {
         if records > 0 {
             self.broken += records;
-            let violation = Violation::new(claim);
+            let violation = Violation::of(rule);
             self.tally
                 .breach(|| violation.with_place("record", (&log.partition, Offset(offset as i64))).with(who.0, who.1));
         }

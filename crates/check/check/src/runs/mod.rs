@@ -1,18 +1,22 @@
 //! The black-box checks for the load generator. They judge runs of records, so that a record takes no memory.
 
-mod acknowledged;
+pub(crate) mod acknowledged;
 mod count;
 #[cfg(test)]
 mod equivalence;
 mod model;
 mod numbers;
-mod outcome;
+pub(crate) mod outcome;
 #[cfg(test)]
 mod tests;
 
 use collections::StableSort;
 
 use crate::judge::Findings;
+use crate::observed::STEP_BACK;
+use crate::reason::reasons;
+use crate::rule::rules;
+use crate::vanished::READ_RECORD_GONE;
 use count::Count;
 use numbers::Numbers;
 use outcome::{RunOutcome, outcomes};
@@ -20,8 +24,22 @@ use outcome::{RunOutcome, outcomes};
 pub use acknowledged::judge_acks_one;
 pub use model::{FOREIGN, Log, Observed, Reading, Run, Writer};
 
-const NEW_LEADER: &str = "a leader epoch began at or above the offset, and its high watermark may have been behind";
-const REPEATED: &str = "a producer without idempotence has sent the record again";
+rules! {
+    TWO_COUNTED_RECORDS = "one-value-per-offset/two-counted-records", "an offset has had two different records", tags: [DataLoss, Offsets];
+    READ_ABOVE = "reads-below-high-watermark/read-above", "a consumer has read a record above the high watermark", tags: [DataLoss];
+    SKIPPED_OFFSETS = "no-gap-no-step-back/skipped-offsets", "a consumer skipped offsets", tags: [DataLoss, Offsets];
+    NEVER_SENT = "no-phantom/never-sent", "a record was read that nobody has sent there", tags: [DataLoss];
+    FAILED_SEND = "no-phantom/failed-send", "a record was read whose send had certainly failed", tags: [DataLoss];
+    THERE_TWICE = "no-duplicate/there-twice", "a record is there twice", tags: [DataLoss];
+    BEHIND_LATER_RECORD = "producer-order/behind-later-record", "a record lies behind one that its producer sent later", tags: [DataLoss];
+}
+
+reasons! {
+    /// Used by C-READ-HW. Covers counted records that were read above the high watermark of a response.
+    NEW_LEADER: Excuse = "read-before-leader-change", "a leader epoch began at or above the offset, and its high watermark may have been behind";
+    /// Used by C-DUP, C-ORD. Covers counted records that are duplicated or out of order.
+    REPEATED: Excuse = "retried-without-idempotence", "a producer without idempotence has sent the record again";
+}
 
 /// Runs the checks. Also returns how many acknowledged records are lost, even if no promise covers them.
 pub fn judge(seen: &Observed) -> (Findings, u64) {
@@ -58,11 +76,9 @@ fn reads(seen: &Observed) -> (Count, Count) {
             match outcome {
                 RunOutcome::There => one_value.tally.judged += count,
                 RunOutcome::Excused(why) => one_value.tally.excuse(count as usize, why),
-                RunOutcome::Replaced => {
-                    one_value.add_breach(count, "an offset has had two different records", (log, offset), who)
-                }
+                RunOutcome::Replaced => one_value.add_breach(count, TWO_COUNTED_RECORDS, (log, offset), who),
                 RunOutcome::Missing | RunOutcome::DeletedEarly => {
-                    committed.add_breach(count, "a record that a consumer has read is gone", (log, offset), who);
+                    committed.add_breach(count, READ_RECORD_GONE, (log, offset), who);
                 }
             }
         }
@@ -75,12 +91,7 @@ fn reads(seen: &Observed) -> (Count, Count) {
                 committed.tally.judged = committed.tally.judged.saturating_sub(count);
                 committed.tally.excuse(count as usize, NEW_LEADER);
             } else {
-                committed.add_breach(
-                    count,
-                    "a consumer has read a record above the high watermark",
-                    (log, early.start),
-                    who,
-                );
+                committed.add_breach(count, READ_ABOVE, (log, early.start), who);
             }
         }
     }
@@ -117,9 +128,8 @@ fn no_gap_no_step_back(seen: &Observed) -> Count {
                 count.tally.excuse_judged(why);
                 continue;
             }
-            let claim =
-                if pair[0].end() < pair[1].offset { "a consumer skipped offsets" } else { "a consumer stepped back" };
-            count.add_breach(1, claim, (&seen.logs[log], pair[1].offset), ("read by", name));
+            let rule = if pair[0].end() < pair[1].offset { SKIPPED_OFFSETS } else { STEP_BACK };
+            count.add_breach(1, rule, (&seen.logs[log], pair[1].offset), ("read by", name));
         }
     }
     count
@@ -135,15 +145,10 @@ fn no_phantom(seen: &Observed) -> Count {
             let sent = writer.map_or(0, |writer| writer.sent.saturating_sub(run.sequence).min(run.count));
             let log = &seen.logs[log];
             let who = ("read by", name);
-            count.add_breach(
-                run.count - sent,
-                "a record was read that nobody has sent there",
-                (log, run.offset + sent),
-                who,
-            );
+            count.add_breach(run.count - sent, NEVER_SENT, (log, run.offset + sent), who);
             if let Some((refused, first)) = writer.and_then(|_| failed[run.writer as usize].among(run.sequences())) {
                 let offset = run.offset + (first - run.sequence);
-                count.add_breach(refused, "a record was read whose send had certainly failed", (log, offset), who);
+                count.add_breach(refused, FAILED_SEND, (log, offset), who);
             }
         }
     }
@@ -152,7 +157,6 @@ fn no_phantom(seen: &Observed) -> Count {
 
 /// C-DUP and C-ORD.
 fn copies_and_order(seen: &Observed) -> (Count, Count) {
-    const DISORDER: &str = "a record lies behind one that its producer sent later";
     let mut once = Count::default();
     let mut in_order = Count::default();
     let mut found = vec![Numbers::default(); seen.writers.len()];
@@ -173,12 +177,12 @@ fn copies_and_order(seen: &Observed) -> (Count, Count) {
             copies += records;
             once.tally.judged -= excused;
             once.tally.excuse(excused as usize, REPEATED);
-            once.add_breach(records - excused, "a record is there twice", (log, offset), who);
+            once.add_breach(records - excused, THERE_TWICE, (log, offset), who);
         }
         if writer.is_idempotent {
             let early = found[index].end().saturating_sub(run.sequence).min(run.count);
             in_order.tally.judged += run.count;
-            in_order.add_breach(early - copies, DISORDER, (log, run.offset), who);
+            in_order.add_breach(early - copies, BEHIND_LATER_RECORD, (log, run.offset), who);
         }
         found[index].insert(run.sequences());
     }
@@ -198,7 +202,7 @@ fn copies_and_order(seen: &Observed) -> (Count, Count) {
             };
             in_order.tally.judged += run.count - excused;
             in_order.tally.excuse(excused as usize, REPEATED);
-            in_order.add_breach(late - excused, DISORDER, (log, run.offset), ("sent by", &writer.name));
+            in_order.add_breach(late - excused, BEHIND_LATER_RECORD, (log, run.offset), ("sent by", &writer.name));
             newest = newest.max(run.sequence);
         }
     }

@@ -5,10 +5,12 @@ use protocol::Offset;
 
 use super::model::{Log, Mark, Run};
 use crate::premise::guards_records;
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
 
-const EXPIRED: Reason =
-    Reason::by_design("it was old enough, or had enough bytes behind it, when the log start had passed it");
+reasons! {
+    /// Covers counted records that retention was allowed to delete.
+    EXPIRED: ByDesign = "deleted-by-retention", "it was old enough, or had enough bytes behind it, when the log start had passed it";
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum RunOutcome {

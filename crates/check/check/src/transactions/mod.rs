@@ -8,9 +8,9 @@
 //! | `facts` | what the others share, and what excuses a transaction |
 
 mod facts;
-mod outcomes;
-mod pipelines;
-mod reads;
+pub(crate) mod outcomes;
+pub(crate) mod pipelines;
+pub(crate) mod reads;
 
 #[cfg(test)]
 mod tests;

@@ -10,7 +10,28 @@ use super::facts::{Check, Facts, Tallies, Visibility};
 use crate::groups::steps::facts_of;
 use crate::judgement::Violation;
 use crate::lost::{GROUP_CROSSED, ID_CROSSED};
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
+use crate::rule::rules;
+
+rules! {
+    STAYS_BEHIND = "lso-advances/stays-behind",
+        "a transaction hangs: the last stable offset stays behind", tags: [Offsets, Transaction], also_in: ["version-1-hole"];
+    HIDDEN_LATER = "txn-atomic/hidden-later",
+        "a record of a transaction was visible, and is hidden in the end", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    TORN = "txn-atomic/torn", "a transaction is torn: only a part of it is visible", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    ABORTED_VISIBLE = "txn-atomic/aborted-visible", "an aborted transaction is visible", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    COMMITTED_LOST = "txn-atomic/committed-lost", "a committed transaction is lost", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    GROUP_OFFSET = "txn-atomic/group-offset",
+        "a group has the wrong offset after a transaction", tags: [DataLoss, Group, Offsets, Transaction], also_in: ["version-1-hole"];
+    NO_NEW_EPOCH = "producer-fenced/no-new-epoch", "the end of a transaction gave its producer no new epoch", tags: [Transaction];
+    RECORD_TAKEN = "producer-fenced/record-taken", "a leader took a record of a fenced producer", tags: [DataLoss];
+    COMMITTED = "producer-fenced/committed", "a fenced producer committed", tags: [DataLoss];
+}
+
+reasons! {
+    /// Used by C-TXN-ATOM. Covers a missing offset. Tested by `aborted_offsets_kept_after_deletion`.
+    OFFSET_DELETED_WITH_TOPIC: ByDesign = "offset-deleted-with-topic", "the offset was deleted with its topic";
+}
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
@@ -51,7 +72,7 @@ pub(crate) fn judge_stable(facts: &Facts<'_>, tallies: &mut Tallies) {
             tallies.of(Check::Stable).judged += 1;
             continue;
         };
-        let violation = Violation::new("a transaction hangs: the last stable offset stays behind")
+        let violation = Violation::of(STAYS_BEHIND)
             .with_place("stable below", (partition, view.end))
             .with_place("last record", (partition, *last));
         // The first record of the transaction is at the last stable offset, unless it was deleted.
@@ -69,20 +90,17 @@ fn records(transaction: &Transaction, seen: Visibility<'_>) -> Option<Violation>
     let (shown, shown_ns) = seen.shown.unzip();
     let when_shown = |violation: Violation| Some(Violation { at_ns: shown_ns.flatten(), ..violation });
     match (shown, seen.hidden) {
-        (Some(shown), Some(hidden)) if shown == hidden => when_shown(
-            Violation::new("a record of a transaction was visible, and is hidden in the end")
-                .with_place("record", shown),
-        ),
-        (Some(shown), Some(hidden)) => Some(
-            Violation::new("a transaction is torn: only a part of it is visible")
-                .with_place("visible", shown)
-                .with_place("hidden", hidden),
-        ),
+        (Some(shown), Some(hidden)) if shown == hidden => {
+            when_shown(Violation::of(HIDDEN_LATER).with_place("record", shown))
+        }
+        (Some(shown), Some(hidden)) => {
+            Some(Violation::of(TORN).with_place("visible", shown).with_place("hidden", hidden))
+        }
         (Some(shown), None) if transaction.asked_ns.is_none() => {
-            when_shown(Violation::new("an aborted transaction is visible").with_place("visible", shown))
+            when_shown(Violation::of(ABORTED_VISIBLE).with_place("visible", shown))
         }
         (None, Some(hidden)) if transaction.committed_ns.is_some() => {
-            Some(Violation::new("a committed transaction is lost").with_place("hidden", hidden))
+            Some(Violation::of(COMMITTED_LOST).with_place("hidden", hidden))
         }
         _ => None,
     }
@@ -99,12 +117,12 @@ fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> O
     let shown = |offset: Option<Offset>| offset.map_or("none".to_owned(), |offset| offset.to_string());
     (found != right).then(|| {
         let overwritten = shown(bookmark.overwritten);
-        let violation = Violation::new("a group has the wrong offset after a transaction")
+        let violation = Violation::of(GROUP_OFFSET)
             .with("written", format!("{} in the transaction, then {overwritten} by a plain commit", bookmark.written))
             .with("found", format!("{} instead of {}", shown(found), shown(right)));
         let mut partitions = history.partitions.iter().zip(&history.gone);
         let is_deleted = found.is_none() && partitions.any(|(it, gone)| *gone && *it == bookmark.partition);
-        let excuse = is_deleted.then_some(Reason::by_design("the offset was deleted with its topic"));
+        let excuse = is_deleted.then_some(OFFSET_DELETED_WITH_TOPIC);
         (violation, excuse.or((!group.rollbacks.is_empty()).then_some(GROUP_CROSSED)))
     })
 }
@@ -117,10 +135,7 @@ fn fence(
     next: Option<&Takeover>,
 ) -> Option<(Violation, i16)> {
     if transaction.has_own_epoch && transaction.shares_epoch {
-        return Some((
-            Violation::new("the end of a transaction gave its producer no new epoch"),
-            transaction.producer.1,
-        ));
+        return Some((Violation::of(NO_NEW_EPOCH), transaction.producer.1));
     }
     let next = next?;
     let mut sends = transaction.sends.iter().map(|id| facts.run.history.sends.at(*id as usize));
@@ -129,8 +144,8 @@ fn fence(
         _ => None,
     });
     let violation = match late {
-        Some(place) => Violation::new("a leader took a record of a fenced producer").with_place("record", place),
-        None if is_committed? && transaction.asked_ns? > next.at_ns => Violation::new("a fenced producer committed"),
+        Some(place) => Violation::of(RECORD_TAKEN).with_place("record", place),
+        None if is_committed? && transaction.asked_ns? > next.at_ns => Violation::of(COMMITTED),
         None => return None,
     };
     let epoch = next.producer.1;

@@ -15,7 +15,20 @@ use crate::groups::steps::facts_of;
 use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
 use crate::lost::{GROUP_CROSSED, legally_lost, upset_reason};
-use crate::reason::Reason;
+use crate::reason::{Reason, reasons};
+use crate::rule::rules;
+
+rules! {
+    COPIED_TWICE = "exactly-once/copied-twice", "a pipeline copied a record twice", tags: [DataLoss], also_in: ["version-1-hole"];
+    COPY_WITHOUT_OFFSET = "exactly-once/copy-without-offset", "a copy was committed without its offset", tags: [DataLoss, Offsets], also_in: ["version-1-hole"];
+    OFFSET_WITHOUT_COPY = "exactly-once/offset-without-copy", "an offset was committed without a copy of its record", tags: [DataLoss, Offsets];
+}
+
+reasons! {
+    /// Used by C-EOS. Covers a second copy of a record. The topic must have been deleted before the second copy. Tested
+    /// by `aborted_offsets_kept_after_deletion`.
+    INPUT_TOPIC_RECREATED: ByDesign = "input-topic-recreated", "a topic of this name was deleted with its offsets";
+}
 
 /// The offsets of a partition that may have been copied, each with the last transaction that certainly did so.
 type Copied = SortedMap<Offset, Option<usize>>;
@@ -99,12 +112,10 @@ impl Pipeline<'_> {
         let is_deleted =
             history.gone[index] && self.named_until[index] < again.began_ns || !is_first_of_its_name(&place.0.topic);
         let excuse = self.excuse(place, first, Time(again.began_ns));
-        if let Some(why) =
-            excuse.or(is_deleted.then_some(Reason::by_design("a topic of this name was deleted with its offsets")))
-        {
+        if let Some(why) = excuse.or(is_deleted.then_some(INPUT_TOPIC_RECREATED)) {
             return tallies.of(Check::Once).excuse(1, why);
         }
-        let violation = Violation::new("a pipeline copied a record twice")
+        let violation = Violation::of(COPIED_TWICE)
             .with_place("record", place)
             .with("again", format!("by {} at {}", again.id, Seconds(again.began_ns)));
         let by = if self.facts.upsets[second].is_some() { second } else { first };
@@ -127,8 +138,7 @@ impl Pipeline<'_> {
             if let Some(why) = self.excuse((partition, offset), by, Time::NEVER) {
                 tallies.of(Check::Once).excuse(1, why);
             } else {
-                let violation =
-                    Violation::new("a copy was committed without its offset").with_place("record", (partition, offset));
+                let violation = Violation::of(COPY_WITHOUT_OFFSET).with_place("record", (partition, offset));
                 facts.breach(tallies, Check::Once, by, violation.with("group", &place));
             }
         }
@@ -142,9 +152,7 @@ impl Pipeline<'_> {
                 .or_else(|| facts.upsets[facts.writer(*value)?.0].map(upset_reason))
                 .or_else(|| deleted_first(*offset));
             tallies.of(Check::Once).count_breach(excuse, || {
-                Violation::new("an offset was committed without a copy of its record")
-                    .with_place("record", (partition, *offset))
-                    .with("group", &place)
+                Violation::of(OFFSET_WITHOUT_COPY).with_place("record", (partition, *offset)).with("group", &place)
             });
         }
     }

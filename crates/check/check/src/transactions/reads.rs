@@ -15,6 +15,17 @@ use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
 use crate::lost::{ID_CROSSED, legally_lost};
 use crate::reason::Reason;
+use crate::rule::rules;
+
+rules! {
+    PLAIN_RECORD_HIDDEN = "read-committed/plain-record-hidden", "read_committed hides a record that is in no transaction", tags: [DataLoss, Transaction];
+    ABORTED_READ = "read-committed/aborted-read",
+        "read_committed returned a record of an aborted transaction", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    OPEN_READ = "read-committed/open-read",
+        "read_committed returned a record of an open transaction", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    SKIPPED = "read-committed/skipped", "a consumer skipped a record that it had to get", tags: [DataLoss];
+    CYCLE = "no-cycle/cycle", "transactions depend on each other in a circle";
+}
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
@@ -55,8 +66,7 @@ fn plain_records(facts: &Facts<'_>, tallies: &mut Tallies) {
             if is_there && view.lacks(*offset) {
                 let excuse = facts.keyed.may_be_gone(*send, *offset, Time(run.ended_ns)).then_some(COMPACTED);
                 tallies.of(Check::Isolation).count_breach(excuse, || {
-                    Violation::new("read_committed hides a record that is in no transaction")
-                        .with_place("hidden", (partition, *offset))
+                    Violation::of(PLAIN_RECORD_HIDDEN).with_place("hidden", (partition, *offset))
                 });
             }
         }
@@ -77,10 +87,8 @@ fn too_early(facts: &Facts<'_>, read: Read) -> Option<(Blame, Violation)> {
     }
     let (index, writer) = facts.writer(read.value)?;
     let violation = match writer.asked_ns {
-        None => Violation::new("read_committed returned a record of an aborted transaction"),
-        Some(asked_ns) if read.at_ns < asked_ns => {
-            Violation::new("read_committed returned a record of an open transaction")
-        }
+        None => Violation::of(ABORTED_READ),
+        Some(asked_ns) if read.at_ns < asked_ns => Violation::of(OPEN_READ),
         Some(_) => return None,
     };
     Some((Blame::Transaction(index), violation))
@@ -110,7 +118,7 @@ fn skipped(facts: &Facts<'_>, before: Offset, read: Read) -> Option<(Blame, Viol
         Blame::Transaction(index) => u8::from(facts.upsets[*index].is_some()),
         Blame::Log(excuse) => 2 * u8::from(excuse.is_some()),
     })?;
-    let violation = Violation::new("a consumer skipped a record that it had to get");
+    let violation = Violation::of(SKIPPED);
     Some((blame, violation.with_place("skipped", (partition, offset))))
 }
 
@@ -136,8 +144,7 @@ fn cycles(facts: &Facts<'_>, tallies: &mut Tallies) {
                     let cycle = path.iter().skip_while(|it| **it != next).map(|it| &transactions[*it]);
                     let cycle: Vec<String> =
                         cycle.take(8).map(|it| format!("{} of {}", it.id, Seconds(it.began_ns))).collect();
-                    let violation =
-                        Violation::new("transactions depend on each other in a circle").with("cycle", cycle.join(", "));
+                    let violation = Violation::of(CYCLE).with("cycle", cycle.join(", "));
                     return facts.breach(tallies, Check::Cycle, next, violation);
                 }
                 Some(next) => path.push(next),

@@ -42,9 +42,9 @@ fn fixture(visible: &[u64]) -> Fixture {
 }
 
 /// The claim of a check after a change of the second transaction.
-fn claim(check: &str, mut fixture: Fixture, change: fn(&mut Transaction)) -> String {
+fn violated_rule(check: &str, mut fixture: Fixture, change: fn(&mut Transaction)) -> String {
     change(&mut fixture.run.history.to_mut().transactions[1]);
-    fixture.claim(check).unwrap_or_default()
+    fixture.violated_rule(check).unwrap_or_default()
 }
 
 const ALL: &[u64] = &[0, 1, 2, 3];
@@ -56,7 +56,7 @@ fn aborted(it: &mut Transaction) {
 
 #[test]
 fn a_transaction_is_visible_as_a_whole_and_as_its_producer_was_told() {
-    let atomic = |visible, change| claim("C-TXN-ATOM", fixture(visible), change);
+    let atomic = |visible, change| violated_rule("C-TXN-ATOM", fixture(visible), change);
     assert_eq!(atomic(ALL, |_| {}), "");
     assert_eq!(atomic(&[0, 1], aborted), "");
     assert_eq!(atomic(&[0, 1], |it| it.committed_ns = None), "");
@@ -69,7 +69,7 @@ fn a_transaction_is_visible_as_a_whole_and_as_its_producer_was_told() {
 fn a_record_that_was_read_and_is_hidden_in_the_end_is_not_called_torn() {
     let mut fixture = fixture(&[0, 1]);
     fixture.read(2, 2);
-    assert!(claim("C-TXN-ATOM", fixture, |it| it.committed_ns = None).contains("was visible, and is hidden"));
+    assert!(violated_rule("C-TXN-ATOM", fixture, |it| it.committed_ns = None).contains("txn-atomic/hidden-later"));
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn read_committed_returns_exactly_what_is_committed() {
         for id in read {
             fixture.read(id.cast_signed(), *id);
         }
-        claim("C-TXN-ISO", fixture, change)
+        violated_rule("C-TXN-ISO", fixture, change)
     };
     assert_eq!(isolation(ALL, |_| {}), "");
     assert!(isolation(&[0, 1, 3], |_| {}).contains("skipped"));
@@ -92,10 +92,10 @@ fn a_replaced_producer_commits_no_more() {
     let fence = |change| {
         let mut fixture = fixture(ALL);
         fixture.run.history.to_mut().takeovers.push(Takeover { producer: (7, 3), at_ns: 50 });
-        claim("C-TXN-FENCE", fixture, change)
+        violated_rule("C-TXN-FENCE", fixture, change)
     };
     assert_eq!(fence(|it| it.asked_ns = Some(49)), "");
-    assert_eq!(fence(|it| it.asked_ns = Some(51)), "a fenced producer committed");
+    assert_eq!(fence(|it| it.asked_ns = Some(51)), "producer-fenced/committed");
 }
 
 fn input(id: u64) -> Input {
@@ -104,10 +104,10 @@ fn input(id: u64) -> Input {
 
 #[test]
 fn no_transaction_reads_what_depends_on_it() {
-    assert_eq!(claim("C-TXN-CYCLE", fixture(ALL), |it| it.inputs = vec![input(0)]), "");
+    assert_eq!(violated_rule("C-TXN-CYCLE", fixture(ALL), |it| it.inputs = vec![input(0)]), "");
     let mut ahead = fixture(ALL);
     ahead.run.history.to_mut().transactions[0].inputs = vec![input(2)];
-    assert!(claim("C-TXN-CYCLE", ahead, |_| {}).contains("circle"));
+    assert!(violated_rule("C-TXN-CYCLE", ahead, |_| {}).contains("no-cycle/cycle"));
 }
 
 #[test]
@@ -126,12 +126,12 @@ fn a_pipeline_copies_each_record_below_its_offset_once() {
             Offset(start),
             20,
         ));
-        claim("C-EOS", fixture, |_| {})
+        violated_rule("C-EOS", fixture, |_| {})
     };
     assert_eq!(once(1, 2, 0), "");
     assert!(once(0, 1, 0).contains("twice"));
-    assert!(once(1, 1, 0).contains("without its offset"));
-    assert!(once(2, 3, 1).contains("without a copy"));
+    assert!(once(1, 1, 0).contains("exactly-once/copy-without-offset"));
+    assert!(once(2, 3, 1).contains("exactly-once/offset-without-copy"));
     assert_eq!(once(2, 3, 2), "", "retention has deleted the record first");
 }
 
@@ -171,21 +171,24 @@ fn the_reading_with_read_committed_is_judged_like_the_other() {
         fixture
     };
     assert!(crate::judge(&changed(|_| {}).run).passed());
-    assert!(changed(|view| view.records[0].1 = Value::Of(1)).claim("C-OFF").is_some());
-    assert!(changed(|view| view.records[0].1 = Value::Foreign).claim("C-PHANTOM").is_some());
-    assert!(changed(|view| view.records.push((Offset(3), Value::Of(3)))).claim("C-CONT").is_some());
+    assert!(changed(|view| view.records[0].1 = Value::Of(1)).violated_rule("C-OFF").is_some());
+    assert!(changed(|view| view.records[0].1 = Value::Foreign).violated_rule("C-PHANTOM").is_some());
+    assert!(changed(|view| view.records.push((Offset(3), Value::Of(3)))).violated_rule("C-CONT").is_some());
     let late = changed(|view| *view = history::PartitionRead::new(Offset(4), Offset(4)));
     assert_eq!(crate::judge(&late.run).unread, [orders()]);
-    assert!(claim("C-TXN-ISO", fixture(&[0, 1, 2]), |it| it.sends = vec![2]).contains("in no transaction"));
+    assert!(
+        violated_rule("C-TXN-ISO", fixture(&[0, 1, 2]), |it| it.sends = vec![2])
+            .contains("read-committed/plain-record-hidden")
+    );
 }
 
 #[test]
 fn a_record_that_was_read_is_missing_between_markers() {
     let mut fixture = fixture(ALL);
     fixture.read(1, 1);
-    assert_eq!(fixture.claim("C-READ-HW"), None);
+    assert_eq!(fixture.violated_rule("C-READ-HW"), None);
     fixture.run.read_back.to_mut().partitions.get_mut(&orders()).unwrap().records.remove(1);
-    assert!(fixture.claim("C-READ-HW").is_some());
+    assert!(fixture.violated_rule("C-READ-HW").is_some());
 }
 
 #[test]
@@ -199,7 +202,7 @@ fn a_torn_transaction_needs_its_own_late_request_or_loss() {
         fixture.run.setup.keep = Keep::Nothing;
         let elsewhere = TopicPartition::new("audit", 0);
         fixture.run.losses.push(Loss { node: NodeId(1), partition: elsewhere, from: Offset(0), to: Offset(9), at_ns });
-        (fixture.excused("C-TXN-ATOM"), fixture.claim("C-TXN-V1").is_some())
+        (fixture.excused("C-TXN-ATOM"), fixture.violated_rule("C-TXN-V1").is_some())
     };
     assert_eq!(judge(50, UpsetBy::LateRequest, false), (Some(1), true));
     assert_eq!(judge(49, UpsetBy::LateRequest, false), (None, false), "it reached the first transaction");

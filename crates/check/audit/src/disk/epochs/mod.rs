@@ -33,6 +33,15 @@ use crate::run_end::{HostDisk, RunEnd};
 #[cfg(test)]
 mod tests;
 
+check::rules! {
+    EPOCH_OF_BATCH = "epoch-cache-sound/epoch-of-batch", "a batch was appended with an epoch that its log does not allow";
+    START_OF_EPOCH = "epoch-cache-sound/start-of-epoch", "a leader's epoch does not begin at the end of its log, or is not the highest";
+    END_OF_EPOCH = "epoch-cache-sound/end-of-epoch", "a leader reports a wrong end of an epoch";
+    ENDLESS_TRUNCATION = "epoch-cache-sound/endless-truncation", "a follower truncates again and again, and cuts nothing";
+    FILE_UNREADABLE = "epoch-cache-sound/file-unreadable", "a file of leader epochs is no such file";
+    FILE_DIFFERS = "epoch-cache-sound/file-differs", "a file of leader epochs does not match its log, and recovery would not correct it";
+}
+
 const POINTS: &str = "recovery-point-offset-checkpoint";
 
 /// Why a file is no list of leader epochs.
@@ -162,7 +171,7 @@ impl Epochs {
             return;
         };
         self.tally.breach(|| {
-            Violation::new("a batch was appended with an epoch that its log does not allow")
+            Violation::of(EPOCH_OF_BATCH)
                 .with("batch", format!("{partition} offset {} epoch {epoch} on {}", base.0, event.host))
                 .with("but", contradiction)
                 .at(event)
@@ -178,7 +187,7 @@ impl Epochs {
         log.assign(epoch, start);
         if last >= epoch || certain && start != end {
             self.tally.breach(|| {
-                Violation::new("a leader's epoch does not begin at the end of its log, or is not the highest")
+                Violation::of(START_OF_EPOCH)
                     .with("leader", format!("{partition} on {}: epoch {epoch} from {}", event.host, start.0))
                     .with("log", format!("ends at {} in epoch {last}", end.0))
                     .at(event)
@@ -203,7 +212,7 @@ impl Epochs {
         self.tally.judged += 1;
         if truth != reported && !is_forgotten {
             self.tally.breach(|| {
-                Violation::new("a leader reports a wrong end of an epoch")
+                Violation::of(END_OF_EPOCH)
                     .with("request", format!("{partition} on {}: the end of epoch {asked}", event.host))
                     .with("returned", format!("epoch {} ends at {}", reported.0, reported.1))
                     .with("log", format!("epoch {} ends at {}", truth.0, truth.1))
@@ -220,7 +229,7 @@ impl Epochs {
         let epochs = log.role.0 + 1;
         if cuts > epochs + 1 {
             self.tally.breach(|| {
-                Violation::new("a follower truncates again and again, and cuts nothing")
+                Violation::of(ENDLESS_TRUNCATION)
                     .with("log", format!("{partition} on {}: {cuts} times", event.host))
                     .at(event)
             });
@@ -318,11 +327,9 @@ impl Epochs {
         let entries = match parse(content) {
             Ok(entries) => entries,
             Err(why) if whole => {
-                return self.tally.breach(|| {
-                    Violation::new("a file of leader epochs is no such file")
-                        .with("log", whose())
-                        .with("file", why.to_string())
-                });
+                return self
+                    .tally
+                    .breach(|| Violation::of(FILE_UNREADABLE).with("log", whose()).with("file", why.to_string()));
             }
             // The broker builds the file again from the batches.
             Err(_) => return,
@@ -336,7 +343,7 @@ impl Epochs {
         let recovered = recover(entries.clone(), &log.batches, from, log.end);
         if let Some(why) = contradiction(&recovered, log) {
             self.tally.breach(|| {
-                Violation::new("a file of leader epochs does not match its log, and recovery would not correct it")
+                Violation::of(FILE_DIFFERS)
                     .with("log", whose())
                     .with("recovery point", point.0.to_string())
                     .with("file", listed(&entries))

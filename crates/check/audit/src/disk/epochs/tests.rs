@@ -47,14 +47,14 @@ impl EpochFixture {
         self.emit(Observation::EpochEnd { partition: orders(), asked, epoch, end })
     }
 
-    fn claim(&mut self) -> Option<String> {
+    fn violated_rule(&mut self) -> Option<String> {
         claim(&mut self.0)
     }
 }
 
 fn claim(epochs: &mut Epochs) -> Option<String> {
     match epochs.tally.verdict("nothing") {
-        Judgement::Violated(violation) => Some(violation.claim),
+        Judgement::Violated(violation) => Some(violation.rule_name().to_owned()),
         Judgement::Held { .. } => None,
         Judgement::NothingToJudge { why } => Some(why),
     }
@@ -71,29 +71,29 @@ fn leader() -> EpochFixture {
 fn rising_epochs_are_accepted() {
     let mut fixture = leader();
     fixture.append(10, 12, 5).answered(3, 3, 10).answered(2, 1, 5).answered(5, 5, 13).answered(4, 3, 10);
-    assert_eq!(fixture.claim(), None);
+    assert_eq!(fixture.violated_rule(), None);
 }
 
 #[test]
 fn a_batch_with_an_impossible_epoch_is_found() {
-    let wrong = "a batch was appended with an epoch that its log does not allow";
-    assert_eq!(leader().append(10, 10, 2).claim().as_deref(), Some(wrong));
-    assert_eq!(leader().append(10, 10, 6).claim().as_deref(), Some(wrong));
+    let wrong = "epoch-cache-sound/epoch-of-batch";
+    assert_eq!(leader().append(10, 10, 2).violated_rule().as_deref(), Some(wrong));
+    assert_eq!(leader().append(10, 10, 6).violated_rule().as_deref(), Some(wrong));
     let mut cut = leader();
     let partition = orders();
     let from = Offset(10);
     let to = Offset(5);
     cut.emit(Observation::Truncated { partition, from, to, leader_epoch: LeaderEpoch(5) }).append(5, 6, 2);
-    assert_eq!(cut.claim(), None, "what was above has been cut");
+    assert_eq!(cut.violated_rule(), None, "what was above has been cut");
 }
 
 #[test]
 fn a_leader_with_a_wrong_epoch_start_is_found() {
-    let wrong = "a leader's epoch does not begin at the end of its log, or is not the highest";
+    let wrong = "epoch-cache-sound/start-of-epoch";
     let lead = |epoch, start| {
         let mut fixture = EpochFixture::default();
         fixture.role(ReplicaRole::Follower, 3, 0).append(0, 4, 3).role(ReplicaRole::Leader, epoch, start);
-        fixture.claim()
+        fixture.violated_rule()
     };
     assert_eq!(lead(4, 5), None);
     assert_eq!(lead(4, 4).as_deref(), Some(wrong));
@@ -103,9 +103,13 @@ fn a_leader_with_a_wrong_epoch_start_is_found() {
 
 #[test]
 fn a_wrong_end_of_an_epoch_is_found() {
-    let wrong = "a leader reports a wrong end of an epoch";
+    let wrong = "epoch-cache-sound/end-of-epoch";
     for (asked, epoch, end) in [(3, 3, 9), (2, 2, 5), (2, 3, 10), (1, 1, 10), (5, 5, 9)] {
-        assert_eq!(leader().answered(asked, epoch, end).claim().as_deref(), Some(wrong), "{asked} {epoch} {end}");
+        assert_eq!(
+            leader().answered(asked, epoch, end).violated_rule().as_deref(),
+            Some(wrong),
+            "{asked} {epoch} {end}"
+        );
     }
     let mut unseen = leader();
     unseen.emit(Observation::LogOpened {
@@ -116,7 +120,7 @@ fn a_wrong_end_of_an_epoch_is_found() {
         producers: Vec::new(),
     });
     unseen.role(ReplicaRole::Leader, 7, 20).answered(3, 3, 9);
-    assert_eq!(unseen.claim(), None, "what is in the log is not known");
+    assert_eq!(unseen.violated_rule(), None, "what is in the log is not known");
 }
 
 /// Batches of five records each: (base, epoch).
@@ -176,7 +180,7 @@ fn a_correct_or_correctable_epoch_file_is_accepted() {
 
 #[test]
 fn an_epoch_file_beyond_correction_is_found() {
-    let wrong = "a file of leader epochs does not match its log, and recovery would not correct it";
+    let wrong = "epoch-cache-sound/file-differs";
     for at_end in [false, true] {
         assert_eq!(file("0\n2\n1 0\n3 10\n", 20, at_end).as_deref(), Some(wrong), "an epoch is missing");
         assert_eq!(file("0\n3\n1 0\n2 10\n4 15\n", 15, at_end).as_deref(), Some(wrong), "another epoch");
@@ -187,7 +191,7 @@ fn an_epoch_file_beyond_correction_is_found() {
 
 #[test]
 fn an_unordered_or_torn_epoch_file_is_found() {
-    let wrong = "a file of leader epochs is no such file";
+    let wrong = "epoch-cache-sound/file-unreadable";
     for text in [
         "0\n2\n1 0\n1 10\n",
         "0\n2\n3 0\n1 10\n",

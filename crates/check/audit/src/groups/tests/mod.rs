@@ -164,7 +164,7 @@ impl Scene {
     fn judge(&mut self, id: &str) -> Verdict {
         let checker = self.checkers.iter_mut().find(|checker| checker.id() == id).unwrap();
         match checker.finish(&self.end) {
-            Judgement::Violated(violation) => Verdict::Violated { claim: violation.claim },
+            Judgement::Violated(violation) => Verdict::Violated { claim: violation.rule_name().to_owned() },
             _ => Verdict::Holds { excused: checker.excused().values().sum() },
         }
     }
@@ -355,7 +355,7 @@ fn a_group_expires_only_without_offsets() {
         (scene.judge("C-GRP-EXP"), scene.history().group_facts["billing"].removed.len())
     };
     assert_eq!(judge(true), (Verdict::Holds { excused: 0 }, 1));
-    assert_eq!(judge(false), (Verdict::Violated { claim: "a group expired too early".to_owned() }, 0));
+    assert_eq!(judge(false), (Verdict::Violated { claim: "offsets-expire/early".to_owned() }, 0));
 }
 
 #[test]
@@ -370,7 +370,7 @@ fn what_is_due_has_to_expire() {
         scene.judge("C-GRP-EXP")
     };
     assert_eq!((judge(135, false), judge(200, true)), (Verdict::Holds { excused: 0 }, Verdict::Holds { excused: 0 }));
-    assert_eq!(judge(140, false), Verdict::Violated { claim: "an offset does not expire".to_owned() });
+    assert_eq!(judge(140, false), Verdict::Violated { claim: "offsets-expire/late".to_owned() });
 }
 
 #[test]
@@ -393,7 +393,7 @@ fn a_transactional_id_has_to_expire_once_its_last_record_is_committed() {
         scene.judge("C-TXN-EXP")
     };
     assert!(matches!(judge(0), Verdict::Holds { .. }));
-    assert_eq!(judge(1), Verdict::Violated { claim: "a transactional id does not expire".to_owned() });
+    assert_eq!(judge(1), Verdict::Violated { claim: "offsets-expire/late".to_owned() });
 }
 
 #[test]

@@ -12,6 +12,15 @@ use crate::owed::model::cluster::directory_of;
 use crate::owed::model::metadata::Registered;
 use crate::owed::node::{DAMAGED, FEW_FILES, Node};
 
+check::rules! {
+    /// A broker must take each role and epoch of the metadata.
+    ROLE = "work-done/role", "a broker does not take the role that its metadata give it";
+    /// Period: `log.segment.delete.delay.ms`. Stray directories stay, as in Kafka.
+    REPLICA_DIRECTORY = "work-done/replica-directory", "the directory of a removed replica is not deleted";
+    /// A broker must remove logs that were deleted or moved.
+    UNASSIGNED_LOG = "work-done/unassigned-log", "a broker keeps a log that its metadata do not assign to it";
+}
+
 pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)]) {
     let id = node.process.node.0;
     let mut logs = SortedMap::new();
@@ -40,16 +49,15 @@ pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>
         let topic = node.cluster.topics.get(topic_id).unwrap_or(&partition.topic);
         let in_history = TopicPartition::new(topic.clone(), partition.partition);
         let debtor = node.debtor.on(log.map_or(&in_history, |log| log.partition)).in_state(&[changed.0]);
-        let claim = "a broker does not take the role that its metadata give it";
         match log {
             Some(log) => {
                 let detail = format_args!("its replica is in epoch {}, its metadata in {epoch}", log.replica.epoch);
-                debtor.owes(Duration::ZERO, claim, detail);
+                debtor.owes(Duration::ZERO, ROLE, detail);
             }
             None => debtor
                 .unless(node.cluster.is_damaged(node.name(), &directory_of(partition)), DAMAGED)
                 .unless(node.host.has_file_limit, FEW_FILES)
-                .owes(Duration::ZERO, claim, format_args!("it has not opened its log for epoch {epoch}")),
+                .owes(Duration::ZERO, ROLE, format_args!("it has not opened its log for epoch {epoch}")),
         }
     }
 }
@@ -60,8 +68,11 @@ pub fn remove_logs(node: &Node<'_>) {
     for (name, directory) in node.directories {
         let debtor = node.debtor.named(name);
         if name.ends_with("-delete") {
-            let claim = "the directory of a removed replica is not deleted";
-            debtor.tried_once_in(name).owes(node.settings.delete_delay(), claim, format_args!("{name} is still there"));
+            debtor.tried_once_in(name).owes(
+                node.settings.delete_delay(),
+                REPLICA_DIRECTORY,
+                format_args!("{name} is still there"),
+            );
         } else if let Some(partition) = partition_of(name).filter(|it| it.topic != METADATA_TOPIC) {
             let changed = match metadata.named(&partition.topic, partition.partition) {
                 Some(it) if it.state.replicas.contains(&node.process.node.0) => continue,
@@ -69,9 +80,8 @@ pub fn remove_logs(node: &Node<'_>) {
                 None => metadata.last_deletion(&partition.topic),
             };
             if node.has_read(changed) {
-                let claim = "a broker keeps a log that its metadata do not assign to it";
                 let debtor = debtor.on(&partition).in_state(&[directory.files[0].id]);
-                debtor.owes(Duration::ZERO, claim, format_args!("{name} is still there"));
+                debtor.owes(Duration::ZERO, UNASSIGNED_LOG, format_args!("{name} is still there"));
             }
         }
     }

@@ -9,6 +9,14 @@ use crate::owed::model::cluster::directory_of;
 use crate::owed::node::{DAMAGED, Log, Node};
 use crate::words::Or;
 
+check::rules! {
+    /// Applies to the high watermark, the recovery point and the log start. Period: the file's interval. Not checked:
+    /// the checkpoints of a clean stop.
+    CHECKPOINT = "work-done/checkpoint", "a checkpoint stays behind its log";
+    /// Period: the file's interval.
+    CHECKPOINT_ENTRY = "work-done/checkpoint-entry", "a checkpoint keeps the entry of a log that is gone";
+}
+
 const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
 const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 const LOG_STARTS: &str = "log-start-offset-checkpoint";
@@ -63,14 +71,13 @@ pub fn write(node: &Node<'_>) {
                 // After a cut the log passes the stored offset again, and the file may get just that once more.
                 debtor
                     .in_state(&[stored.map_or(-1, |offset| offset.0), restored.0, i64::from(stored < Some(due))])
-                    .owes(interval, "a checkpoint stays behind its log", detail);
+                    .owes(interval, CHECKPOINT, detail);
             }
         }
         for partition in offsets.keys() {
             if !node.directories.contains_key(directory_of(partition).as_str()) {
-                let claim = "a checkpoint keeps the entry of a log that is gone";
                 let debtor = debtor.on(partition).unless(node.cluster.is_damaged(node.name(), file), DAMAGED);
-                debtor.owes(interval, claim, format_args!("{file} names {partition}"));
+                debtor.owes(interval, CHECKPOINT_ENTRY, format_args!("{file} names {partition}"));
             }
         }
     }

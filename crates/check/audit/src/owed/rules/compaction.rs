@@ -2,16 +2,26 @@
 
 use std::time::Duration;
 
-use check::Reason;
 use protocol::Offset;
 
 use crate::disk::reader::checkpointed;
 use crate::owed::node::{DAMAGED, Log, Node};
 use crate::owed::rules::checkpoints;
 
-const GIVEN_UP: Reason = Reason::by_design("the cleaner leaves a log alone after an error");
+check::rules! {
+    /// The cleaner must compact by `min.cleanable.dirty.ratio` and `max.compaction.lag.ms`, and advance its checkpoint.
+    /// Period: `log.cleaner.backoff.ms` and a cleaning, also after the cleaner has given up another log, or could have
+    /// cleaned one that was removed or truncated. Not checked: that tombstones and markers go in the end.
+    COMPACTION = "work-done/compaction", "a log is not compacted when that is due";
+}
 
-const OTHERS_FIRST: Reason = Reason::by_design("the cleaner was busy with other logs");
+check::reasons! {
+    /// Used by C-OWED. Covers the compaction of a log that the cleaner has given up. C-VALID checks that decision.
+    GIVEN_UP: ByDesign = "log-uncleanable", "the cleaner leaves a log alone after an error";
+    /// Used by C-OWED. Covers a log while the cleaner has been busy with others in the last 0.5 s. The log's period
+    /// then begins again, at most three times since a dirtier log was last due.
+    OTHERS_FIRST: ByDesign = "cleaner-busy", "the cleaner was busy with other logs";
+}
 
 /// A log whose compaction is due.
 struct Due<'a> {
@@ -56,7 +66,7 @@ pub fn compact(node: &Node<'_>, cleaning: Duration) {
             .outranked_if(due.ratio() < highest_ratio)
             .unless(log.replica.has_cleaner_given_up, GIVEN_UP)
             .unless(log.is_damaged || checkpoints::is_damaged(node, checkpoints::CLEANER), DAMAGED)
-            .owes(period, "a log is not compacted when that is due", detail);
+            .owes(period, COMPACTION, detail);
     }
 }
 

@@ -14,6 +14,15 @@ use crate::owed::model::metadata::Registered;
 use crate::owed::model::settings::millis;
 use crate::owed::node::Node;
 
+check::rules! {
+    /// Period: none, or the interval of unclean elections. The election of the last known leader is left to C-LIVE.
+    ELECTION = "work-done/election", "the controller elects no leader although there is a candidate";
+    /// Period: `leader.imbalance.check.interval.seconds`.
+    PREFERRED_LEADER = "work-done/preferred-leader", "the controller does not elect a preferred leader";
+    /// Period: none.
+    REASSIGNMENT = "work-done/reassignment", "the controller does not end a reassignment that is complete";
+}
+
 pub fn decide(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)]) {
     let Some(leading) = &node.process.leading else { return };
     let Some(decided_until) = leading.decided_until else { return };
@@ -54,7 +63,7 @@ fn elect(node: &Node<'_>, debtor: &Debtor<'_>, partition: &TopicPartition, state
         _ => return,
     };
     let detail = format_args!("the partition has no leader, and {} may lead", node_name(NodeId(candidate)));
-    debtor.in_state(&[changed]).owes(period, "the controller elects no leader although there is a candidate", detail);
+    debtor.in_state(&[changed]).owes(period, ELECTION, detail);
 }
 
 fn balance(node: &Node<'_>, debtor: &Debtor<'_>, state: &MetadataPartition) {
@@ -64,7 +73,7 @@ fn balance(node: &Node<'_>, debtor: &Debtor<'_>, state: &MetadataPartition) {
         let seconds = node.settings.number("leader.imbalance.check.interval.seconds", 300);
         let [preferred, leader] = [preferred, state.leader].map(|id| node_name(NodeId(id)));
         let detail = format_args!("{leader} leads, and {preferred} is in sync");
-        debtor.owes(millis(seconds.saturating_mul(1_000)), "the controller does not elect a preferred leader", detail);
+        debtor.owes(millis(seconds.saturating_mul(1_000)), PREFERRED_LEADER, detail);
     }
 }
 
@@ -73,7 +82,6 @@ fn end_reassignment(debtor: &Debtor<'_>, state: &MetadataPartition) {
     let is_complete = state.replicas.iter().all(|id| members.contains(id) || state.removing.contains(id));
     // An election makes an ISR of one replica, and Kafka looks at the reassignment before it elects.
     if is_complete && members.len() > 1 && state.adding.len() + state.removing.len() > 0 {
-        let claim = "the controller does not end a reassignment that is complete";
-        debtor.owes(Duration::ZERO, claim, format_args!("all replicas that are to stay are in sync"));
+        debtor.owes(Duration::ZERO, REASSIGNMENT, format_args!("all replicas that are to stay are in sync"));
     }
 }

@@ -12,6 +12,17 @@ use crate::groups::table::{Item, value};
 use crate::owed::model::coordinator::{Coordinator, Decision};
 use crate::owed::node::{DAMAGED, FEW_FILES, Log, Node, Nodes, RECONNECT};
 
+check::rules! {
+    /// Period: none.
+    COORDINATOR_LOAD = "work-done/coordinator-load", "a new coordinator does not load its partition";
+    /// Each marker must be sent until it is confirmed. Period: link, twice `request.timeout.ms` and 1.3 s.
+    MARKER = "work-done/marker", "a coordinator does not send a marker that is missing", tags: [Transaction];
+    /// Period: 100 ms.
+    TRANSACTION_COMPLETION = "work-done/transaction-completion", "a coordinator does not complete a transaction that has all its markers", tags: [Transaction];
+    /// Not checked: offsets of transactions.
+    OFFSET_OF_DELETED_TOPIC = "work-done/offset-of-deleted-topic", "a coordinator keeps an offset of a deleted topic", tags: [Offsets];
+}
+
 /// The pause before a coordinator repeats a marker or a record.
 pub const BACKOFF: Duration = Duration::from_millis(100);
 
@@ -33,7 +44,7 @@ pub fn coordinate<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>) {
             let reads = loading.map_or(0, |coordinator| coordinator.reads);
             let debtor = log.debtor.in_state(&[log.replica.epoch.0.into(), reads]).unless(log.is_damaged, DAMAGED);
             let detail = format_args!("it leads epoch {}, and neither reads its log nor serves", log.replica.epoch);
-            debtor.owes(Duration::ZERO, "a new coordinator does not load its partition", detail);
+            debtor.owes(Duration::ZERO, COORDINATOR_LOAD, detail);
         }
     }
 }
@@ -63,12 +74,15 @@ fn end_transaction<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>, id: &S
                 .with_peers(&[leader.name()])
                 .not_before(reached_from)
                 .unless(node.host.has_file_limit, FEW_FILES)
-                .owes(period, "a coordinator does not send a marker that is missing", detail);
+                .owes(period, MARKER, detail);
         }
     }
     if decision.unconfirmed.is_empty() {
-        let claim = "a coordinator does not complete a transaction that has all its markers";
-        debtor.in_state(&[decision.refusals]).owes(BACKOFF, claim, format_args!("that of {id} is only decided"));
+        debtor.in_state(&[decision.refusals]).owes(
+            BACKOFF,
+            TRANSACTION_COMPLETION,
+            format_args!("that of {id} is only decided"),
+        );
     }
 }
 
@@ -90,7 +104,7 @@ fn remove_offsets(node: &Node<'_>, log: &Log<'_>, coordinator: &Coordinator) {
                 let detail = format_args!("group {} still has an offset of {partition}", key.name);
                 let debtor = log.debtor.named(&key.name).named(&partition.topic).unless(log.is_damaged, DAMAGED);
                 let debtor = debtor.in_state(&[partition.partition.into(), deleted_at.0]);
-                debtor.owes(Duration::ZERO, "a coordinator keeps an offset of a deleted topic", detail);
+                debtor.owes(Duration::ZERO, OFFSET_OF_DELETED_TOPIC, detail);
             }
         }
     }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use check::Reason;
 use history::hosts::partition_of;
 use protocol::{TopicPartition, Uuid};
 
@@ -13,7 +12,31 @@ use crate::owed::model::metadata::Registered;
 use crate::owed::node::{DAMAGED, FEW_FILES, Node, Nodes, RECONNECT};
 use crate::survey::SurveyedDirectory;
 
-const OUT_OF_REACH: Reason = Reason::by_design("the work needs a log directory that has failed");
+check::rules! {
+    /// A broker with several log directories must serve all that is not on a failed disk.
+    DIRECTORY_OFFLINE = "work-done/directory-offline", "a broker does not serve a log directory whose disk has refused nothing";
+    /// Period: `log.dir.failure.timeout.ms`.
+    DIRECTORY_UNREPORTED = "work-done/directory-unreported", "a broker neither reports a failed log directory nor ends";
+    /// Period: link, `controller.socket.timeout.ms` and 1.2 s. Not checked: the rate of moves, and the move of an
+    /// offline replica.
+    DIRECTORY_MOVE = "work-done/directory-move", "a move between log directories neither goes on nor is called off";
+    /// Not checked: a replica without a log while a directory is offline, and one whose former directory failed before
+    /// the end of a move.
+    REPLICA_OFFLINE = "work-done/replica-offline", "a broker does not serve a replica whose log directory is online";
+    /// Period: link, `controller.socket.timeout.ms` and 1.2 s.
+    OFFLINE_IN_SYNC = "work-done/offline-in-sync", "a replica in a failed log directory stays in sync";
+    /// C-DISK compares the log that the broker opens with the one that must serve. Not checked: the log of a former
+    /// replica, which a reassignment took away, in an offline directory.
+    SECOND_LOG = "work-done/second-log", "a broker has a second log of a replica in another directory";
+    /// Period: link, `controller.socket.timeout.ms` and 1.2 s. Not checked: which directory a new replica gets.
+    DIRECTORY_ASSIGNMENT = "work-done/directory-assignment", "a broker does not tell the controller the log directory of a replica";
+}
+
+check::reasons! {
+    /// Used by C-OWED. Covers a former replica's log in an offline directory, a replica whose former directory failed
+    /// before the end of a move, and the move of an offline replica.
+    OUT_OF_REACH: ByDesign = "log-directory-failed", "the work needs a log directory that has failed";
+}
 
 /// A broker with several log directories.
 struct Broker<'a> {
@@ -67,14 +90,12 @@ impl Broker<'_> {
         {
             let debtor = node.debtor.named(name);
             if !disks.refusing.contains(name.as_str()) {
-                let claim = "a broker does not serve a log directory whose disk has refused nothing";
                 let debtor = debtor.unless(node.host.has_file_limit, FEW_FILES).unless(*is_damaged, DAMAGED);
-                debtor.owes(Duration::ZERO, claim, format_args!("{name} is offline"));
+                debtor.owes(Duration::ZERO, DIRECTORY_OFFLINE, format_args!("{name} is offline"));
             }
             if id.is_some_and(|id| self.registration.directories().contains(&id) && !disks.reported.contains(&id)) {
-                let claim = "a broker neither reports a failed log directory nor ends";
                 let timeout = node.settings.time("log.dir.failure.timeout.ms", 30_000);
-                debtor.owes(timeout, claim, format_args!("no controller knows that {name} is offline"));
+                debtor.owes(timeout, DIRECTORY_UNREPORTED, format_args!("no controller knows that {name} is offline"));
             }
         }
     }
@@ -100,13 +121,16 @@ impl Broker<'_> {
 
     fn finish_moves(&self) {
         let Some(asking) = self.asking else { return };
-        let claim = "a move between log directories neither goes on nor is called off";
         let mut debtor = asking;
         let mut last = None;
         for file in self.node.host.files.iter().filter(|file| file.directory().ends_with("-future")) {
             let name = file.directory();
             if self.is_of_offline_replica(name) {
-                asking.named(name).unless(true, OUT_OF_REACH).owes(self.patience, claim, format_args!("{name} stays"));
+                asking.named(name).unless(true, OUT_OF_REACH).owes(
+                    self.patience,
+                    DIRECTORY_MOVE,
+                    format_args!("{name} stays"),
+                );
                 continue;
             }
             // Moves take turns, so the progress of any counts for all.
@@ -114,7 +138,7 @@ impl Broker<'_> {
             last = Some(name);
         }
         if let Some(name) = last {
-            debtor.tried_once_in(name).owes(self.patience, claim, format_args!("{name} does not change"));
+            debtor.tried_once_in(name).owes(self.patience, DIRECTORY_MOVE, format_args!("{name} does not change"));
         }
     }
 
@@ -141,33 +165,38 @@ impl Broker<'_> {
             let may_have =
                 |it: &SurveyedDirectory| holders.is_empty() || it.id == assigned || it.logs.contains_key(&name);
             if node.has_read(*changed) && !node.host.directories.iter().any(|it| self.is_offline(it) && may_have(it)) {
-                let claim = "a broker does not serve a replica whose log directory is online";
                 // The directory that the log was leaving has failed before the end of the move.
                 let disks = &node.process.disks;
                 let has_source_failed = disks.served_from.get(&key).is_some_and(|it| disks.offline.contains(it));
                 let debtor = debtor.unless(has_source_failed, OUT_OF_REACH);
-                debtor.owes(Duration::ZERO, claim, format_args!("{name} is offline"));
+                debtor.owes(Duration::ZERO, REPLICA_OFFLINE, format_args!("{name} is offline"));
             }
             if let Some(asking) = asking
                 && state.leader >= 0
                 && state.members().contains(&id)
             {
-                let claim = "a replica in a failed log directory stays in sync";
-                asking.owes(self.patience, claim, format_args!("the controller does not know that {name} is offline"));
+                asking.owes(
+                    self.patience,
+                    OFFLINE_IN_SYNC,
+                    format_args!("the controller does not know that {name} is offline"),
+                );
             }
             return;
         }
-        let claim = "a broker has a second log of a replica in another directory";
         let has_several = holders.len() > 1;
         for former in holders.extract_if(.., |it| self.is_left_over(it, key, &name)) {
             if has_several {
                 let debtor = debtor.named(&former.name).unless(true, OUT_OF_REACH);
-                debtor.owes(Duration::ZERO, claim, format_args!("{name} is also in {}", former.name));
+                debtor.owes(Duration::ZERO, SECOND_LOG, format_args!("{name} is also in {}", former.name));
             }
         }
         match holders[..] {
             [one, other, ..] if node.has_read(*changed) => {
-                debtor.owes(Duration::ZERO, claim, format_args!("{name} is in {} and in {}", one.name, other.name));
+                debtor.owes(
+                    Duration::ZERO,
+                    SECOND_LOG,
+                    format_args!("{name} is in {} and in {}", one.name, other.name),
+                );
             }
             [only] if only.id != assigned => {
                 let prefix = format!("{name}.");
@@ -175,10 +204,9 @@ impl Broker<'_> {
                 if let Some(asking) = asking
                     && !is_moving
                 {
-                    let claim = "a broker does not tell the controller the log directory of a replica";
                     asking.owes(
                         self.patience,
-                        claim,
+                        DIRECTORY_ASSIGNMENT,
                         format_args!("{name} is in {}, the metadata say otherwise", only.name),
                     );
                 }

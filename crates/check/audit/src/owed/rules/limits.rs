@@ -7,6 +7,19 @@ use protocol::topics::SHARE_GROUPS_TOPIC;
 use crate::owed::model::replica::{Acts, Watched};
 use crate::owed::node::{DAMAGED, Log, Node};
 
+check::rules! {
+    /// A broker must follow each change of a setting, also one that takes a value back. Not checked: the first cleaning
+    /// after a change.
+    COMPACTION_WITHOUT_POLICY = "work-done/compaction-without-policy", "a log is compacted although its policy does not say so";
+    /// Not checked: the first 0.5 s after a change; deletions after a DeleteRecords, and those of a share coordinator
+    /// (`share-replay`); which of two short retentions applies (C-ACK takes the shorter).
+    DELETION_WITHOUT_LIMIT = "work-done/deletion-without-limit", "a leader deletes records although its topic keeps them";
+    /// Not checked: the first 0.5 s after a change, and batches of transactions and of coordinators.
+    BATCH_LIMIT = "work-done/batch-limit", "a leader takes a batch beyond the limit of its topic";
+    /// Not checked: the first 0.5 s after a change.
+    MINIMUM_ISR = "work-done/minimum-isr", "a leader commits with a lower minimum ISR than its topic has";
+}
+
 const HOUR_MS: i64 = 3_600_000;
 
 /// Judges what a replica has done since nothing can be under way that began with other settings. `cleaning` is the
@@ -34,8 +47,7 @@ pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
     replica.acts.set(acts);
 
     if acts.has_compacted && !settings.is_compacted {
-        let claim = "a log is compacted although its policy does not say so";
-        debtor.owes(Duration::ZERO, claim, format_args!("cleanup.policy has no `compact`"));
+        debtor.owes(Duration::ZERO, COMPACTION_WITHOUT_POLICY, format_args!("cleanup.policy has no `compact`"));
     }
     // Short limits are left to C-ACK, which knows the age of each record.
     let may_expire = settings.retention_ms >= 0
@@ -45,19 +57,18 @@ pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
     let may_delete = settings.deletes && (settings.retention_bytes >= 0 || may_expire);
     // A share coordinator moves the start of its own log. C-SHR-REPLAY judges how far.
     if acts.has_deleted_unasked && !may_delete && log.partition.topic != SHARE_GROUPS_TOPIC {
-        let claim = "a leader deletes records although its topic keeps them";
-        debtor.owes(Duration::ZERO, claim, format_args!("the log begins at {} now", replica.start));
+        debtor.owes(Duration::ZERO, DELETION_WITHOUT_LIMIT, format_args!("the log begins at {} now", replica.start));
     }
     if acts.largest_batch > settings.max_message_bytes {
         let limit = settings.max_message_bytes;
         let detail = format_args!("it took a batch of {} bytes, and max.message.bytes is {limit}", acts.largest_batch);
-        debtor.owes(Duration::ZERO, "a leader takes a batch beyond the limit of its topic", detail);
+        debtor.owes(Duration::ZERO, BATCH_LIMIT, detail);
     }
     if let Some(used) = acts.least_min_isr
         && used < settings.min_isr.min(replicas)
     {
         let detail =
             format_args!("it has committed with a minimum of {used}, and min.insync.replicas is {}", settings.min_isr);
-        debtor.owes(Duration::ZERO, "a leader commits with a lower minimum ISR than its topic has", detail);
+        debtor.owes(Duration::ZERO, MINIMUM_ISR, detail);
     }
 }

@@ -1,17 +1,17 @@
 //! What each machine of a node owes. A rule that finds nothing undone returns without a count.
 
-mod assignments;
-mod checkpoints;
-mod compaction;
-mod controller;
-mod coordinators;
-mod directories;
-mod limits;
-mod quorum;
-mod removal;
-mod replication;
-mod stopping;
-mod writing;
+pub(crate) mod assignments;
+pub(crate) mod checkpoints;
+pub(crate) mod compaction;
+pub(crate) mod controller;
+pub(crate) mod coordinators;
+pub(crate) mod directories;
+pub(crate) mod limits;
+pub(crate) mod quorum;
+pub(crate) mod removal;
+pub(crate) mod replication;
+pub(crate) mod stopping;
+pub(crate) mod writing;
 
 use crate::owed::model::metadata::Metadata;
 use crate::owed::node::Nodes;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use check::Reason;
 use protocol::Offset;
 use protocol::topics::METADATA_TOPIC;
 
@@ -11,7 +10,19 @@ use crate::owed::model::directory::numbered;
 use crate::owed::node::{DAMAGED, Node};
 use crate::owed::rules::removal;
 
-const FAILED: Reason = Reason::unjudged("an error of the disk may have ended the snapshot");
+check::rules! {
+    /// Not checked: how soon the broker fetches the metadata before the faults heal (afterwards C-LIVE applies).
+    METADATA_APPLIED = "work-done/metadata-applied", "a node does not apply the metadata that it knows to be committed";
+    /// A snapshot is due by bytes and by time.
+    METADATA_SNAPSHOT = "work-done/metadata-snapshot", "a node writes no snapshot of the metadata when one is due";
+    /// Period: 60 s, or `wavetank.world.upkeep.ms`. Not checked: `metadata.max.retention.ms`.
+    METADATA_RETENTION = "work-done/metadata-retention", "a node keeps a snapshot of the metadata beyond their retention";
+}
+
+check::reasons! {
+    /// Used by C-OWED. Covers one overdue metadata snapshot.
+    FAILED: Unjudged = "snapshot-may-have-failed", "an error of the disk may have ended the snapshot";
+}
 
 fn directory_name() -> String {
     format!("{METADATA_TOPIC}-0")
@@ -25,9 +36,8 @@ pub fn apply(node: &Node<'_>) {
     let next = node.process.applied.plus(1);
     let committed = node.process.quorum_high_watermark;
     if next < committed {
-        let claim = "a node does not apply the metadata that it knows to be committed";
         let detail = format_args!("it has applied them below {next}, and its high watermark is {committed}");
-        debtor(node).in_state(&[next.0]).owes(Duration::ZERO, claim, detail);
+        debtor(node).in_state(&[next.0]).owes(Duration::ZERO, METADATA_APPLIED, detail);
     }
 }
 
@@ -39,12 +49,11 @@ pub fn write_snapshots(node: &Node<'_>) {
     let is_old = !interval.is_zero() && node.debtor.after(unsaved.since, interval + WORK) < unsaved.last_at;
     let has_failed = unsaved.since < node.cluster.stopwatches.of(node.name()).failing_until();
     if (unsaved.bytes >= bytes || is_old) && !node.cluster.metadata.state.in_transaction() {
-        let claim = "a node writes no snapshot of the metadata when one is due";
         let since = history::Seconds(unsaved.since.0);
         let detail = format_args!("it has written none since {since}, and has applied {} bytes", unsaved.bytes);
         debtor(node).in_state(&[unsaved.since.0.cast_signed()]).unless(has_failed, FAILED).owes(
             Duration::ZERO,
-            claim,
+            METADATA_SNAPSHOT,
             detail,
         );
     }
@@ -72,8 +81,7 @@ pub fn remove_old_files(node: &Node<'_>) {
     let bytes = of_log + snapshots.iter().map(|(_, file)| file.size).sum::<i64>();
     let limit = node.settings.number("metadata.max.retention.bytes", 100 << 20);
     if (0..bytes).contains(&limit) || end < node.process.quorum_start {
-        let claim = "a node keeps a snapshot of the metadata beyond their retention";
         let detail = format_args!("{} is still there, with {bytes} bytes from it on", oldest.path);
-        debtor.in_state(&[oldest.id]).tried_once_in(directory.name).owes(interval, claim, detail);
+        debtor.in_state(&[oldest.id]).tried_once_in(directory.name).owes(interval, METADATA_RETENTION, detail);
     }
 }

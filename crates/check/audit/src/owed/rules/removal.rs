@@ -10,6 +10,21 @@ use crate::owed::debts::Debtor;
 use crate::owed::model::directory::{Directory, numbered};
 use crate::owed::node::{DAMAGED, Log, Node};
 
+check::rules! {
+    /// Period: `file.delete.delay.ms`; none for an index without a segment.
+    UNUSED_FILE = "work-done/unused-file", "a file that is out of use is not deleted";
+    /// Also applies to the metadata log. Period: `log.retention.check.interval.ms` and a cleaning.
+    SEGMENT_BELOW_START = "work-done/segment-below-start", "a segment below the start of its log is not removed";
+    /// Period: a cleaning.
+    CLEANING_FILES = "work-done/cleaning-files", "a cleaning leaves its files behind";
+    /// Applies to retention by time and by size. Period: `log.retention.check.interval.ms` and a cleaning. Not checked
+    /// by time: segments behind a later or missing timestamp.
+    RETENTION = "work-done/retention", "a segment stays beyond the retention of its topic";
+    /// Period: `producer.id.expiration.check.interval.ms`. Not checked: producers that a truncation restores, and old
+    /// producer snapshots.
+    PRODUCER_EXPIRY = "work-done/producer-expiry", "a replica keeps a producer that has expired";
+}
+
 /// A cleaner reads and writes at least so many bytes in a second, unless it is throttled.
 const CLEANER_RATE: f64 = 5e6;
 
@@ -37,10 +52,9 @@ pub fn delete_marked(debtor: &Debtor<'_>, directory: &Directory<'_>, delay: Dura
         } else {
             continue;
         };
-        let claim = "a file that is out of use is not deleted";
         debtor.named(kind).in_state(&[file.id]).tried_once_in(directory.name).owes(
             period,
-            claim,
+            UNUSED_FILE,
             format_args!("{} is still there", file.path),
         );
     }
@@ -52,7 +66,7 @@ pub fn remove_below(debtor: &Debtor<'_>, directory: &Directory<'_>, start: Offse
         && first.end.is_some_and(|end| end <= start)
     {
         let detail = format_args!("segment {} is still there, and the log starts at {start}", first.base);
-        debtor.in_state(&[first.id]).owes(period, "a segment below the start of its log is not removed", detail);
+        debtor.in_state(&[first.id]).owes(period, SEGMENT_BELOW_START, detail);
     }
 }
 
@@ -89,9 +103,8 @@ impl<'a> Upkeep<'a> {
         delete_marked(&log.debtor, log.directory, log.settings.delete_delay);
         for file in log.directory.files {
             if file.path.ends_with(".cleaned") || file.path.ends_with(".swap") {
-                let claim = "a cleaning leaves its files behind";
                 let debtor = log.by_settings().in_state(&[file.id]).tried_once_in(log.directory.name);
-                debtor.owes(self.cleaning, claim, format_args!("{} is still there", file.path));
+                debtor.owes(self.cleaning, CLEANING_FILES, format_args!("{} is still there", file.path));
             }
         }
     }
@@ -125,7 +138,7 @@ impl<'a> Upkeep<'a> {
             .in_state(&[oldest.id, end.0, self.node.clock()])
             .not_before(self.begins_at)
             .unless(log.is_damaged, DAMAGED)
-            .owes(self.retention_period(log), "a segment stays beyond the retention of its topic", detail);
+            .owes(self.retention_period(log), RETENTION, detail);
     }
 
     pub fn expire_producers(&self, log: &Log<'_>) {
@@ -140,7 +153,7 @@ impl<'a> Upkeep<'a> {
                 let detail = format_args!("producer {id} has written nothing for more than {age_ms} ms");
                 log.by_settings().in_state(&[*id, last.0, node.clock()]).unless(log.is_damaged, DAMAGED).owes(
                     interval,
-                    "a replica keeps a producer that has expired",
+                    PRODUCER_EXPIRY,
                     detail,
                 );
             }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use check::Reason;
 use protocol::NodeId;
 use protocol::run_time::Time;
 use runtime::observation::ReplicaRole;
@@ -11,10 +10,24 @@ use crate::damage::CUT_IN_GAP;
 use crate::owed::debts::Debtor;
 use crate::owed::node::{DAMAGED, FEW_FILES, Log, Node, Nodes};
 
-const THROTTLED: Reason = Reason::unjudged("the replication of the topic is throttled");
+check::rules! {
+    /// A follower must truncate and replicate. Period: link and a fetch. Not checked: the rate of a throttle.
+    COPY = "work-done/copy", "a follower does not copy its leader's log";
+    /// Period: link and a fetch. Not checked from a truncation until the leader's high watermark moves.
+    FOLLOWER_HIGH_WATERMARK = "work-done/follower-high-watermark", "the high watermark of a follower stays behind that of its leader";
+    /// Period: link and a fetch.
+    FOLLOWER_LOG_START = "work-done/follower-log-start", "the log start of a follower stays behind that of its leader";
+    /// Period: link, a fetch, and 1.5 times `replica.lag.time.max.ms` if a replica is out of sync.
+    COMMIT = "work-done/commit", "a leader does not commit what all replicas in sync have", tags: [Offsets];
+}
 
-/// A follower takes no high watermark from such a response, and a fetch session does not tell it again.
-const TOLD_ONCE: Reason = Reason::by_design("the leader's high watermark has not moved since it told of a divergence");
+check::reasons! {
+    /// Used by C-OWED. Covers overdue replication. The throttle's rate is not checked.
+    THROTTLED: Unjudged = "replication-throttled", "the replication of the topic is throttled";
+    /// Used by C-OWED. A follower takes no high watermark from a response with a diverging epoch, and a fetch session
+    /// does not send the value again.
+    TOLD_ONCE: ByDesign = "high-watermark-sent-with-divergence", "the leader's high watermark has not moved since it told of a divergence";
+}
 
 /// How long a partition may wait for the turn of each other one of its follower.
 pub const TURN: Duration = Duration::from_millis(10);
@@ -72,18 +85,16 @@ pub fn follow<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
         let is_cut_in_gap = theirs.cut_to == Some(theirs.end) && theirs.cut_to <= cleaned;
         let ends_in_gap = own.end < theirs.end && is_cut_in_gap && !has_later_batch;
         let debtor = debtor.in_state(&[own.end.0, ends_in_gap.into()]).unless(ends_in_gap, CUT_IN_GAP);
-        debtor.owes(fetch_period(node), "a follower does not copy its leader's log", detail);
+        debtor.owes(fetch_period(node), COPY, detail);
     } else if own.high_watermark < theirs.high_watermark {
-        let claim = "the high watermark of a follower stays behind that of its leader";
         let detail = format_args!("it has {}, and {name} has {}", own.high_watermark, theirs.high_watermark);
         let was_told = own.cut_to.is_some() && theirs.high_watermark_at <= own.cut_at;
         let debtor = debtor.in_state(&[own.high_watermark.0, was_told.into()]);
-        debtor.unless(was_told, TOLD_ONCE).owes(fetch_period(node), claim, detail);
+        debtor.unless(was_told, TOLD_ONCE).owes(fetch_period(node), FOLLOWER_HIGH_WATERMARK, detail);
     }
     if own.start < theirs.start && theirs.start <= own.high_watermark {
-        let claim = "the log start of a follower stays behind that of its leader";
         let detail = format_args!("it has {}, and {name} has {}", own.start, theirs.start);
-        debtor.in_state(&[own.start.0]).owes(fetch_period(node), claim, detail);
+        debtor.in_state(&[own.start.0]).owes(fetch_period(node), FOLLOWER_LOG_START, detail);
     }
 }
 
@@ -111,8 +122,7 @@ pub fn commit<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
         period += node.settings.time("replica.lag.time.max.ms", 30_000) * 3 / 2;
     }
     if own.high_watermark < copied {
-        let claim = "a leader does not commit what all replicas in sync have";
         let detail = format_args!("the high watermark is {}, and all have the log below {copied}", own.high_watermark);
-        debtor.with_peers(&peers).owes(period, claim, detail);
+        debtor.with_peers(&peers).owes(period, COMMIT, detail);
     }
 }

@@ -8,6 +8,13 @@ use crate::owed::model::batches::ROUNDING_MS;
 use crate::owed::model::replica::SeenSegment;
 use crate::owed::node::{DAMAGED, Log};
 
+check::rules! {
+    /// Period: `flush.ms`; none after `flush.messages` or a roll.
+    FLUSH = "work-done/flush", "a log is not flushed when that is due";
+    /// Not checked: full indexes and jitter.
+    ROLL = "work-done/roll", "a segment takes records beyond its limits";
+}
+
 pub fn flush(log: &Log<'_>) {
     let replica = log.replica;
     let from = replica.unflushed;
@@ -31,7 +38,7 @@ pub fn flush(log: &Log<'_>) {
         // If the disk has no room for the indexes of that segment, the next roll or the end of the process flushes it.
         debtor = debtor.tried_once_in(log.directory.name);
     }
-    debtor.owes(period, "a log is not flushed when that is due", detail);
+    debtor.owes(period, FLUSH, detail);
 }
 
 /// Any first append may exceed the limits of a segment, so only later ones are judged.
@@ -55,12 +62,11 @@ pub fn roll(log: &Log<'_>) {
             first_ms,
         }));
     };
-    let claim = "a segment takes records beyond its limits";
     let base = active.base;
     let limit = log.settings.segment_bytes;
     if active.size > seen.size.max(limit) {
         let detail = format_args!("segment {base} has grown to {} bytes, and segment.bytes is {limit}", active.size);
-        return debtor.owes(Duration::ZERO, claim, detail);
+        return debtor.owes(Duration::ZERO, ROLL, detail);
     }
     // A follower may never get a batch that its leader has compacted.
     let has_all = |is_cleaned: bool| replica.role == ReplicaRole::Leader || !is_cleaned;
@@ -73,6 +79,6 @@ pub fn roll(log: &Log<'_>) {
     let limit = log.settings.segment_ms;
     if span_ms > limit {
         let detail = format_args!("the timestamps of segment {base} span {span_ms} ms, and segment.ms is {limit}");
-        debtor.unless(log.is_damaged, DAMAGED).owes(Duration::ZERO, claim, detail);
+        debtor.unless(log.is_damaged, DAMAGED).owes(Duration::ZERO, ROLL, detail);
     }
 }

@@ -22,8 +22,8 @@ use crate::owed::tests::lab::{BEGINNING_MS, Lab, ORDERS, orders, with};
 /// Two waits of a Fetch, the back-off, and the turn of one partition.
 const FETCH_MS: u64 = 310;
 
-const UNCOPIED: &str = "a follower does not copy its leader's log";
-const NO_ROLE: &str = "a broker does not take the role that its metadata give it";
+const UNCOPIED: &str = "work-done/copy";
+const NO_ROLE: &str = "work-done/role";
 
 #[test]
 fn a_broker_takes_each_role() {
@@ -56,11 +56,11 @@ fn a_broker_removes_the_logs_that_are_not_its_own() {
     lab.file(2, "audit-0.0123-stray/partition.metadata", 1);
     lab.wait(800);
     lab.change(with!(PartitionChangeRecord { replicas: Some(vec![1]), isr: Some(vec![1]) }));
-    lab.breaks_after(0, "a broker keeps a log that its metadata do not assign to it");
+    lab.breaks_after(0, "work-done/unassigned-log");
 
     let mut lab = Lab::new(&[("log.segment.delete.delay.ms", "700")]);
     lab.file(2, "audit-0.0123-delete/partition.metadata", 1);
-    lab.breaks_after(700, "the directory of a removed replica is not deleted");
+    lab.breaks_after(700, "work-done/replica-directory");
 }
 
 #[test]
@@ -72,11 +72,11 @@ fn a_follower_takes_records_high_watermark_and_start() {
     let mut lab = Lab::new(&[]);
     lab.append(&[1], 10, BEGINNING_MS);
     lab.appended(2, &orders(), 10);
-    lab.breaks_after(FETCH_MS, "the high watermark of a follower stays behind that of its leader");
+    lab.breaks_after(FETCH_MS, "work-done/follower-high-watermark");
 
     let mut lab = Lab::new(&[("log.retention.bytes", "1000000")]);
     lab.event(1, Observation::LogStart { partition: orders(), from: Offset::ZERO, to: Offset(3) });
-    lab.breaks_after(FETCH_MS, "the log start of a follower stays behind that of its leader");
+    lab.breaks_after(FETCH_MS, "work-done/follower-log-start");
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn a_follower_that_has_cut_its_log_owes_only_a_later_high_watermark() {
     lab.wait(2_000);
     lab.append(&[1], 11, BEGINNING_MS);
     lab.appended(2, &orders(), 11);
-    lab.breaks_after(FETCH_MS, "the high watermark of a follower stays behind that of its leader");
+    lab.breaks_after(FETCH_MS, "work-done/follower-high-watermark");
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_throttled_follower_is_not_judged() {
 
 #[test]
 fn a_leader_commits_what_enough_replicas_in_sync_have() {
-    let claim = "a leader does not commit what all replicas in sync have";
+    let claim = "work-done/commit";
     let uncommitted = |properties: &[(&str, &str)], isr: &[i32]| {
         let mut lab = Lab::new(properties);
         lab.isr(&orders(), isr);
@@ -152,7 +152,7 @@ fn a_node_applies_the_committed_metadata() {
     lab.event(2, Observation::QuorumHighWatermark { offset: Offset(lab.metadata_end) });
     lab.wait(800);
     lab.event(2, Observation::QuorumHighWatermark { offset: Offset(lab.metadata_end + 1) });
-    lab.breaks_after(0, "a node does not apply the metadata that it knows to be committed");
+    lab.breaks_after(0, "work-done/metadata-applied");
 }
 
 fn idle(lab: &mut Lab) {
@@ -161,7 +161,7 @@ fn idle(lab: &mut Lab) {
 
 #[test]
 fn a_snapshot_is_due_by_bytes_and_by_time_when_a_batch_is_applied() {
-    let claim = "a node writes no snapshot of the metadata when one is due";
+    let claim = "work-done/metadata-snapshot";
     let mut lab = Lab::new(&[("metadata.log.max.record.bytes.between.snapshots", "1000")]);
     lab.configure("a", &"x".repeat(1_000));
     for node in [1, 2] {
@@ -185,7 +185,7 @@ fn an_older_snapshot_goes_when_the_metadata_take_too_much_room() {
     lab.file(1, "__cluster_metadata-0/00000000000000000004-0000000001.checkpoint", 50);
     lab.wait(1_200);
     lab.file(1, "__cluster_metadata-0/00000000000000000000.log", 1);
-    lab.breaks_after(300, "a node keeps a snapshot of the metadata beyond their retention");
+    lab.breaks_after(300, "work-done/metadata-retention");
 }
 
 /// b1 is the controller, and has changed the leader of the partition.
@@ -202,7 +202,7 @@ fn controlled(properties: &[(&str, &str)], change: PartitionChangeRecord) -> Lab
 
 #[test]
 fn the_controller_elects_a_leader_as_far_as_it_can_commit() {
-    let claim = "the controller elects no leader although there is a candidate";
+    let claim = "work-done/election";
     let leaderless =
         |properties| controlled(properties, with!(PartitionChangeRecord { leader: -1, isr: Some(vec![2]) }));
     leaderless(&[]).breaks_after_with(0, claim, idle);
@@ -226,7 +226,7 @@ fn the_controller_elects_a_preferred_leader_that_is_in_sync() {
     idle(&mut lab);
     lab.wait(20);
     lab.change(with!(PartitionChangeRecord { isr: Some(vec![1, 2]) }));
-    lab.breaks_after_with(1_000, "the controller does not elect a preferred leader", idle);
+    lab.breaks_after_with(1_000, "work-done/preferred-leader", idle);
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn the_controller_ends_a_reassignment_when_the_new_replicas_are_in_sync() {
     idle(&mut lab);
     lab.wait(20);
     lab.change(with!(PartitionChangeRecord { isr: Some(vec![1, 2]) }));
-    lab.breaks_after_with(0, "the controller does not end a reassignment that is complete", idle);
+    lab.breaks_after_with(0, "work-done/reassignment", idle);
 }
 
 fn step(lab: &mut Lab, topic: &str, step: CoordinatorStep) {
@@ -272,7 +272,7 @@ fn a_coordinator_reads_on_until_it_serves() {
     let mut lab = loading(OFFSETS_TOPIC);
     lab.wait(400);
     step(&mut lab, OFFSETS_TOPIC, CoordinatorStep::Read(Vec::new()));
-    lab.breaks_after(0, "a new coordinator does not load its partition");
+    lab.breaks_after(0, "work-done/coordinator-load");
 }
 
 #[test]
@@ -289,7 +289,7 @@ fn the_offsets_of_a_deleted_topic_go() {
         }
         lab
     };
-    deleted().breaks_after(0, "a coordinator keeps an offset of a deleted topic");
+    deleted().breaks_after(0, "work-done/offset-of-deleted-topic");
 
     let mut lab = deleted();
     write(&mut lab, OFFSETS_TOPIC, 1, KEY, None::<&OffsetCommitValue>);
@@ -334,12 +334,12 @@ fn a_marker_is_sent_until_it_is_confirmed() {
     let mut lab = decided();
     lab.wait(1_000);
     mark(&mut lab, ErrorCode::KafkaStorageError);
-    lab.breaks_after(1_200 + 2 * 600 + 100, "a coordinator does not send a marker that is missing");
+    lab.breaks_after(1_200 + 2 * 600 + 100, "work-done/marker");
 }
 
 #[test]
 fn a_transaction_with_all_markers_is_completed_also_after_a_refusal() {
-    let claim = "a coordinator does not complete a transaction that has all its markers";
+    let claim = "work-done/transaction-completion";
     let mut lab = decided();
     mark(&mut lab, ErrorCode::None);
     write_state(&mut lab, 1, 4);

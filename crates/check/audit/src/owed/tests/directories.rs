@@ -50,7 +50,7 @@ fn idle(lab: &mut Lab) {
 fn out_of_reach(lab: &mut Lab) -> u64 {
     lab.wait(2_000);
     let excused = lab.checker.excused();
-    excused.iter().filter(|(reason, _)| reason.why.ends_with("directory that has failed")).map(|(_, it)| it).sum()
+    excused.iter().filter(|(reason, _)| reason.id == "log-directory-failed").map(|(_, it)| it).sum()
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn only_its_own_damage_excuses_an_offline_directory() {
         lab
     };
     damaged(1).wait(2_000);
-    damaged(0).breaks_after(0, "a broker does not serve a log directory whose disk has refused nothing");
+    damaged(0).breaks_after(0, "work-done/directory-offline");
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn only_the_log_of_a_former_replica_may_stay_beside_the_present_one() {
         lab
     };
     assert_eq!(out_of_reach(&mut moved(false)), 1);
-    moved(true).breaks_after(0, "a broker has a second log of a replica in another directory");
+    moved(true).breaks_after(0, "work-done/second-log");
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn an_offline_replica_holds_up_only_its_own_move() {
     idle(&mut lab);
     assert_eq!(out_of_reach(&mut lab), 1);
     lab.file(2, "orders-0.0123-future/partition.metadata", 1);
-    lab.breaks_after_with(PATIENCE_MS, "a move between log directories neither goes on nor is called off", idle);
+    lab.breaks_after_with(PATIENCE_MS, "work-done/directory-move", idle);
 }
 
 #[test]
@@ -107,8 +107,8 @@ fn a_replica_is_offline_only_with_its_directory_and_then_leaves_the_isr() {
         lab.fact(2, Fact::ReplicaOffline { partition: orders(), topic_id: ORDERS });
         lab
     };
-    offline("data2").breaks_after(0, "a broker does not serve a replica whose log directory is online");
-    offline("data").breaks_after_with(PATIENCE_MS, "a replica in a failed log directory stays in sync", idle);
+    offline("data2").breaks_after(0, "work-done/replica-offline");
+    offline("data").breaks_after_with(PATIENCE_MS, "work-done/offline-in-sync", idle);
 }
 
 #[test]
@@ -126,5 +126,5 @@ fn a_replica_stays_offline_if_its_directory_has_failed_before_the_end_of_its_mov
         lab
     };
     assert_eq!(out_of_reach(&mut moved(false)), 1);
-    moved(true).breaks_after(0, "a broker does not serve a replica whose log directory is online");
+    moved(true).breaks_after(0, "work-done/replica-offline");
 }

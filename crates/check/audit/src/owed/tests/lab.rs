@@ -263,7 +263,7 @@ impl Lab {
     #[track_caller]
     pub fn wait(&mut self, ms: u64) {
         self.pass(ms, &|_| {});
-        assert_eq!(self.checker.breach().map(|it| it.claim), None);
+        assert_eq!(self.checker.breach().map(|it| it.rule_name().to_owned()), None);
     }
 
     /// What is undone now becomes a breach when the period and the time for the work are over, and not before.
@@ -275,9 +275,9 @@ impl Lab {
     #[track_caller]
     pub fn breaks_after_with(&mut self, period_ms: u64, claim: &str, meanwhile: impl Fn(&mut Self)) {
         self.pass(period_ms + WORK.as_millis() as u64, &meanwhile);
-        assert_eq!(self.checker.breach().map(|it| it.claim), None, "too early");
+        assert_eq!(self.checker.breach().map(|it| it.rule_name().to_owned()), None, "too early");
         self.pass(MARGIN_MS, &meanwhile);
-        assert_eq!(self.checker.breach().map(|it| it.claim).as_deref(), Some(claim));
+        assert_eq!(self.checker.breach().map(|it| it.rule_name().to_owned()).as_deref(), Some(claim));
     }
 }
 

@@ -28,7 +28,7 @@ fn append(lab: &mut Lab) {
 #[test]
 fn compaction_ends_with_its_policy() {
     let compact = |lab: &mut Lab| lab.event(1, Observation::LogCleaned { partition: orders(), end: Offset(5) });
-    changes("cleanup.policy", ["compact", "delete"], compact, "a log is compacted although its policy does not say so");
+    changes("cleanup.policy", ["compact", "delete"], compact, "work-done/compaction-without-policy");
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn retention_ends_with_its_limit() {
             lab.event(node, Observation::LogStart { partition: orders(), from: Offset(0), to: Offset(5) });
         }
     };
-    changes("retention.bytes", ["50", "-1"], raise, "a leader deletes records although its topic keeps them");
+    changes("retention.bytes", ["50", "-1"], raise, "work-done/deletion-without-limit");
 }
 
 #[test]
@@ -60,16 +60,16 @@ fn a_request_allows_only_the_deletion_that_it_names() {
         raise(&mut lab, allowed);
         lab.wait(1_000);
         raise(&mut lab, allowed + 1);
-        lab.breaks_after(0, "a leader deletes records although its topic keeps them");
+        lab.breaks_after(0, "work-done/deletion-without-limit");
     }
 }
 
 #[test]
 fn a_lower_limit_of_batches_applies() {
-    changes("max.message.bytes", ["1000", "60"], append, "a leader takes a batch beyond the limit of its topic");
+    changes("max.message.bytes", ["1000", "60"], append, "work-done/batch-limit");
 }
 
 #[test]
 fn a_higher_minimum_isr_applies() {
-    changes("min.insync.replicas", ["1", "2"], append, "a leader commits with a lower minimum ISR than its topic has");
+    changes("min.insync.replicas", ["1", "2"], append, "work-done/minimum-isr");
 }

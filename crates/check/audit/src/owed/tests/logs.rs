@@ -13,12 +13,12 @@ use crate::owed::model::process::Stage;
 use crate::owed::tests::lab::{BEGINNING_MS, Lab, batch, orders};
 
 const MARKED: &str = "orders-0/00000000000000000000.log.deleted";
-const UNUSED: &str = "a file that is out of use is not deleted";
-const RETAINED: &str = "a segment stays beyond the retention of its topic";
-const UNFLUSHED: &str = "a log is not flushed when that is due";
-const UNROLLED: &str = "a segment takes records beyond its limits";
-const DIRTY: &str = "a log is not compacted when that is due";
-const BEHIND: &str = "a checkpoint stays behind its log";
+const UNUSED: &str = "work-done/unused-file";
+const RETAINED: &str = "work-done/retention";
+const UNFLUSHED: &str = "work-done/flush";
+const UNROLLED: &str = "work-done/roll";
+const DIRTY: &str = "work-done/compaction";
+const BEHIND: &str = "work-done/checkpoint";
 
 fn with_marked_file() -> Lab {
     let mut lab = Lab::new(&[("log.segment.delete.delay.ms", "1000")]);
@@ -54,7 +54,7 @@ fn a_process_that_stops_owes_only_its_end() {
     let mut lab = Lab::new(&[("log.segment.delete.delay.ms", "1000"), ("broker.session.timeout.ms", "1000")]);
     lab.file(1, MARKED, 5);
     lab.listeners = 0;
-    lab.breaks_after(8_000, "a process that has begun to stop does not end");
+    lab.breaks_after(8_000, "work-done/stop");
 }
 
 fn count(lab: &Lab, kind: ReasonKind) -> u64 {
@@ -128,7 +128,7 @@ fn an_index_goes_with_its_segment_and_a_cleaning_takes_its_files() {
 
     let mut lab = Lab::new(&[]);
     lab.file(1, "orders-0/00000000000000000000.log.cleaned", 8);
-    lab.breaks_after(0, "a cleaning leaves its files behind");
+    lab.breaks_after(0, "work-done/cleaning-files");
 }
 
 fn with_two_segments(properties: &[(&str, &str)]) -> Lab {
@@ -198,7 +198,7 @@ fn a_segment_goes_when_the_log_starts_at_its_end() {
     start(&mut lab, 9);
     lab.wait(1_200);
     start(&mut lab, 10);
-    lab.breaks_after(400, "a segment below the start of its log is not removed");
+    lab.breaks_after(400, "work-done/segment-below-start");
 }
 
 /// Both brokers have the log up to `last`, and flush nothing.
@@ -304,7 +304,7 @@ fn a_log_waits_only_while_the_cleaner_is_busy_with_others() {
     lab.wait(1_400);
     clean_another(&mut lab);
     lab.wait(300);
-    assert!(lab.checker.excused().keys().any(|reason| reason.why.starts_with("the cleaner was busy")));
+    assert!(lab.checker.excused().keys().any(|reason| reason.id == "cleaner-busy"));
     lab.wait(600);
     clean_another(&mut lab);
     lab.breaks_after(100, DIRTY);
@@ -359,7 +359,7 @@ fn a_log_waits_as_long_as_the_cleaner_works_on_a_dirtier_one() {
             lab.pass(100, &clean_another);
             lab.remove(1, &segment);
         }
-        lab.checker.breach().map(|it| it.claim)
+        lab.checker.breach().map(|it| it.rule_name().to_owned())
     };
     assert_eq!(starves(201), None);
     assert_eq!(starves(200).as_deref(), Some(DIRTY));
@@ -403,7 +403,7 @@ fn a_producer_expires_unless_its_transaction_is_open() {
         );
         lab
     };
-    let claim = "a replica keeps a producer that has expired";
+    let claim = "work-done/producer-expiry";
     with_producer(BatchBuilder::new(Codec::None)).breaks_after(2_000 - 1_400 + 300, claim);
     with_producer(BatchBuilder::new(Codec::None).transactional()).wait(2_000);
 
@@ -475,5 +475,5 @@ fn checkpoints_follow_their_logs() {
 
     let mut lab = with_checkpoints();
     store(&mut lab, "cleaner-offset-checkpoint", "audit 0 9");
-    lab.breaks_after(600, "a checkpoint keeps the entry of a log that is gone");
+    lab.breaks_after(600, "work-done/checkpoint-entry");
 }

@@ -19,6 +19,17 @@ use crate::rules::judge::{Promise, SLACK};
 use crate::rules::ruling::{OrSkip, Ruling};
 use crate::words::Listed;
 
+check::rules! {
+    /// A request between handshake and login gets ILLEGAL_SASL_STATE.
+    DURING_LOGIN = "authenticated/during-login", "a node served a connection in the middle of its login";
+    /// Only ApiVersions and SASL come before the login.
+    WITHOUT_LOGIN = "authenticated/without-login", "a node served a connection without a login";
+    /// Only ApiVersions and SASL come later than `connections.max.reauth.ms` after the login.
+    AFTER_SESSION = "authenticated/after-session", "a node served a connection after the end of its session";
+    /// SCRAM has the users and salts of the node's metadata.
+    CREDENTIAL = "authenticated/credential", "a node has another credential of a user than its metadata";
+}
+
 /// SASL on one connection, as its messages show it.
 #[derive(Default)]
 pub struct Login {
@@ -87,22 +98,17 @@ impl Login {
                 x.require(
                     Promise::Login,
                     codes == [ErrorCode::IllegalSaslState.code()].into(),
-                    "a node served a connection in the middle of its login",
+                    DURING_LOGIN,
                     format_args!("the codes are {}", Listed(codes.iter().copied().map(ErrorCode::from_code))),
                 );
             }
             (_, None) => {
-                x.require(
-                    Promise::Login,
-                    false,
-                    "a node served a connection without a login",
-                    format_args!("it has no user"),
-                );
+                x.require(Promise::Login, false, WITHOUT_LOGIN, format_args!("it has no user"));
             }
             (_, Some((user, since))) => x.about("user", user).require(
                 Promise::Login,
                 client.limits.login.is_zero() || x.shown(x.read_at) <= x.shown(*since) + client.limits.login + SLACK,
-                "a node served a connection after the end of its session",
+                AFTER_SESSION,
                 format_args!("its last login was at {}, for {}", Seconds(since.0), Seconds(nanos(client.limits.login))),
             ),
         }
@@ -118,7 +124,7 @@ impl Login {
         x.about("user", &user).require(
             Promise::Login,
             known.any(|known| known.map(|it| &it[..]) == salt.as_deref()),
-            "a node has another credential of a user than its metadata",
+            CREDENTIAL,
             format_args!("{}", if salt.is_some() { "its challenge has another salt" } else { "it refused the user" }),
         );
         Ok(())

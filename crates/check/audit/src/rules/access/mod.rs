@@ -2,10 +2,10 @@
 
 mod client;
 mod committed;
-mod logins;
+pub(crate) mod logins;
 mod needs;
-mod quotas;
-mod rights;
+pub(crate) mod quotas;
+pub(crate) mod rights;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -36,6 +36,15 @@ use logins::Login;
 use quotas::{QuotaUsage, wait_in};
 
 use crate::words::Or;
+
+check::rules! {
+    /// The connection is muted during the wait.
+    SERVED_EARLY = "quotas-kept/served-early", "a throttled connection was served before its wait was over";
+    /// A broker's metadata have its own registration.
+    BEFORE_ACLS = "authorized/before-acls", "a broker served a client before it had the ACLs of its start";
+    /// Records with acks=0 have their right.
+    FORBIDDEN_APPEND = "authorized/forbidden-append", "a leader appended a batch that the ACLs forbid";
+}
 
 type UserOn = Box<dyn Fn(&str) -> Str + Send>;
 
@@ -221,7 +230,7 @@ impl Access {
             x.require(
                 Promise::Quota,
                 x.shown(x.now) >= ends_at,
-                "a throttled connection was served before its wait was over",
+                SERVED_EARLY,
                 format_args!("it ends at {}", Seconds(x.stopwatch().timers.true_time(ends_at).0)),
             );
         }
@@ -232,13 +241,12 @@ impl Access {
             let mut is_denied = false;
             let ruling = needs::parts(x, &mut |rights, code| {
                 if registered.is_none() || applied < registered {
-                    let claim = "a broker served a client before it had the ACLs of its start";
                     let detail = format_args!(
                         "its metadata end at {}, and its registration is at {}",
                         Or(*applied, "no offset"),
                         Or(*registered, "no offset")
                     );
-                    x.require(Promise::Acl, false, claim, detail);
+                    x.require(Promise::Acl, false, BEFORE_ACLS, detail);
                 }
                 client.judge_part(x, in_force, rights, code);
                 is_denied |= rights::is_denial(code);
@@ -278,7 +286,7 @@ impl Access {
                 judge.on(partition).about("user", &self.user(&request)).require(
                     Promise::Acl,
                     self.may_write(judge, &request, Resource::Topic(name_of(&partition.topic)))?,
-                    "a leader appended a batch that the ACLs forbid",
+                    FORBIDDEN_APPEND,
                     format_args!("it came with acks=0 from {}", request.route.from),
                 );
             }

@@ -21,6 +21,14 @@ use crate::rules::parts::Partitioned;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::stopwatch::TIMER_STEP;
 
+check::rules! {
+    /// A wait is at most the time that the client's own bytes of 12 s take, and for Produce 10 s less. A wait for
+    /// request time is at most 1 s. Without a quota there is no wait.
+    THROTTLED_TOO_MUCH = "quotas-kept/throttled-too-much", "a client was throttled for more than it had used";
+    /// The bytes keep to the bound of the quota; in a Fetch, only a single batch may exceed it.
+    THROTTLED_TOO_LITTLE = "quotas-kept/throttled-too-little", "a client above its quota was not throttled enough";
+}
+
 const PRODUCE: &str = "producer_byte_rate";
 const FETCH: &str = "consumer_byte_rate";
 /// What a node may count for a response to Fetch beside the records: once, and for each partition.
@@ -152,7 +160,7 @@ impl QuotaUsage {
             x.require(
                 Promise::Quota,
                 most.is_some_and(|most| wait <= most.saturating_add(TIMER_STEP)),
-                "a client was throttled for more than it had used",
+                THROTTLED_TOO_MUCH,
                 format_args!(
                     "it waits {}, and owes at most {}",
                     Seconds(nanos(wait)),
@@ -181,7 +189,7 @@ impl QuotaUsage {
         x.require(
             Promise::Quota,
             wait >= owed,
-            "a client above its quota was not throttled enough",
+            THROTTLED_TOO_LITTLE,
             format_args!(
                 "{} bytes in {} at a {key} of {quota}, and it waits {}",
                 before + bytes,

@@ -10,7 +10,18 @@ use crate::rules::judge::{Judge, Promise};
 use crate::rules::reasons::REFUSED_FIRST;
 use crate::words::Listed;
 
-const BEHIND: Reason = Reason::by_design("the node had not yet applied the change of the ACLs");
+check::rules! {
+    /// A part is denied only if a right is missing.
+    DENIED = "authorized/denied", "a node denied what its ACLs allow";
+    /// A part that is not denied has its rights, and so has each name in a list.
+    FORBIDDEN_REQUEST = "authorized/forbidden-request", "a node served what the ACLs forbid";
+}
+
+check::reasons! {
+    /// Used by C-ACL. Covers one right that the committed ACLs lacked. The ACLs up to the offset that the node had
+    /// applied must allow it. Tested by `snapshot_keeps_acls`.
+    BEHIND: ByDesign = "acl-change-not-applied", "the node had not yet applied the change of the ACLs";
+}
 
 const fn denial(resource: Resource<'_>) -> ErrorCode {
     match resource {
@@ -57,7 +68,7 @@ impl Client<'_> {
             judge.require(
                 Promise::Acl,
                 meant.any(|right| self.versions.clone().any(|version| !self.has(version, right))),
-                "a node denied what its ACLs allow",
+                DENIED,
                 format_args!("{code}, but none of {} explains that", Listed(rights)),
             );
         } else {
@@ -68,7 +79,7 @@ impl Client<'_> {
                     Promise::Acl,
                     is_allowed_here && (*self.versions.start() >= in_force || is_allowed()),
                     is_allowed_here.then_some(BEHIND).or(self.why_undecided(rights, code)),
-                    "a node served what the ACLs forbid",
+                    FORBIDDEN_REQUEST,
                     format_args!("the code is {code}, but the user lacks {operation} on {resource}"),
                 );
             }

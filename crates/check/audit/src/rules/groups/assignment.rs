@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use check::Reason;
 use collections::SortedMap;
 use protocol::messages::{GroupMetadataValue, SyncGroupRequest};
 use protocol::run_time::Time;
@@ -10,7 +9,17 @@ use protocol::run_time::Time;
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::replica::Replica;
 
-const LATE: Reason = Reason::excuse("the SyncGroup had timed out while the log was beginning an epoch");
+check::rules! {
+    /// Applies to SyncGroup. Checks the assignment.
+    ASSIGNMENT = "responses-match-state/assignment", "a group's assignment is not the one that its leader sent", tags: [Group];
+}
+
+check::reasons! {
+    /// Used by C-STATE. Covers the one record with the generation and assignment of a SyncGroup that got
+    /// COORDINATOR_NOT_AVAILABLE. At that response, the node must have applied a leader epoch that its replica had not
+    /// begun. The record must come within 50 ms of the replica's next role.
+    LATE: Excuse = "sync-group-timed-out", "the SyncGroup had timed out while the log was beginning an epoch";
+}
 
 /// The requests that have timed out while their records waited for the log, with the times of their responses.
 #[derive(Default)]
@@ -31,7 +40,7 @@ impl Assignments {
             Promise::State,
             judge.node.waiting.about(group).any(|request| is_record_of(request, new)),
             self.0.iter().any(|(_, request)| is_record_of(request, new)).then_some(LATE),
-            "a group's assignment is not the one that its leader sent",
+            ASSIGNMENT,
             format_args!("generation {}", new.generation),
         );
     }

@@ -1,6 +1,5 @@
 //! Classic groups: generations, who may be a member, and what JoinGroup, SyncGroup and Heartbeat answer.
 
-use check::Reason;
 use collections::SortedMap;
 use history::Seconds;
 use protocol::messages::{
@@ -19,6 +18,49 @@ use crate::rules::model::limits::millis;
 use crate::rules::model::lineage::View;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::words::Listed;
+
+check::rules! {
+    /// Applies to a generation. The generation rises by one when a join phase ends. An empty group may have been
+    /// removed, and begin again with 0.
+    STEP_GENERATION = "epoch-steps/generation", "a generation did not rise by one at the end of a join phase, or changed at another time", tags: [Group];
+    /// Applies to classic groups. A rebalance has a cause; a new coordinator also begins a rebalance for a group beyond
+    /// `group.max.size`.
+    NEEDLESS_REBALANCE = "valid-accepted/needless-rebalance", "a group rebalances although no member has joined, left or timed out", tags: [Group];
+    /// Applies to the generation in the log. The generation never falls.
+    RECORDED_GENERATION = "epoch-steps/recorded-generation", "the generation in a group's record went back", tags: [Group];
+    /// Applies to Heartbeat, SyncGroup, OffsetCommit, TxnOffsetCommit. Checks the generation.
+    STALE_GENERATION = "stale-refused/generation", "a coordinator accepted a request of another generation", tags: [Group];
+    /// Applies to Heartbeat, SyncGroup, OffsetCommit, TxnOffsetCommit. Checks the member id.
+    NO_MEMBER = "stale-refused/no-member", "a coordinator accepted a request of no member", tags: [Member];
+    /// Applies to Heartbeat, SyncGroup, commits. REBALANCE_IN_PROGRESS only in a rebalance.
+    NEEDLESS_REJOIN = "valid-accepted/needless-rejoin", "a coordinator told a member of a stable group to join again", tags: [Group];
+    /// Applies to Heartbeat, SyncGroup, commits. ILLEGAL_GENERATION only for another generation.
+    PRESENT_GENERATION = "valid-accepted/present-generation", "a coordinator refused the present generation", tags: [Group];
+    /// Applies to Heartbeat, commits. A member stays for its session and rebalance timeouts.
+    CLASSIC_MEMBER_REMOVED = "valid-accepted/classic-member-removed", "a coordinator removed a member of a classic group before its timeout", tags: [Group];
+    /// Applies to Heartbeat. Checks the rebalance.
+    HEARTBEAT_IN_REBALANCE = "responses-match-state/heartbeat-in-rebalance", "a heartbeat did not tell a member that its group rebalances", tags: [Group];
+    /// Applies to SyncGroup. Must not run ahead of the group's record.
+    CLASSIC_ASSIGNMENT = "committed-first/classic-assignment", "a member got an assignment that is not committed for its generation", tags: [Group];
+    /// Applies to JoinGroup. Checks generation, protocol, leader and members.
+    JOIN_RESPONSE = "responses-match-state/join-response",
+        "a JoinGroup response does not agree with its generation, or with the other responses", tags: [Group];
+    /// Applies to JoinGroup. Checks a new member id.
+    UNKNOWN_TO_LEADER = "responses-match-state/unknown-to-leader", "a member entered a generation whose leader does not know it", tags: [Group];
+    /// Applies to JoinGroup of a static member that returns. Must not run ahead of the group's record.
+    STATIC_MEMBER_ID = "committed-first/static-member-id", "a static member got its new id before that was committed", tags: [Member];
+    /// Applies to LeaveGroup. Checks the rebalance.
+    MEMBER_LEFT = "responses-match-state/member-left", "a group did not rebalance when a member left", tags: [Group];
+    /// Time limit for a silent member of a stable classic group: the member's session.
+    CLASSIC_SESSION = "answered-in-time/classic-session", "a coordinator keeps a member of a classic group whose session has ended", tags: [Group];
+}
+
+check::reasons! {
+    /// Used by C-STEP. Covers one step from CompletingRebalance to Stable with one member in the next generation, which
+    /// is the epoch of the upgraded group. The coordinator must have read, and not answered, a ConsumerGroupHeartbeat
+    /// of that group with epoch 0 and the instance id of a member of that generation.
+    STATIC_MEMBER_UPGRADES_GROUP: ByDesign = "static-member-upgrades-group", "a static member of KIP-848 was joining the classic group";
+}
 
 /// The state that a coordinator reports of a group.
 #[derive(Clone, Copy)]
@@ -106,7 +148,6 @@ impl Classic {
         let judge = judge.on(&group.home).about("group", name);
         if let Some((before, old)) = judge.count(known.present(Promise::Step)) {
             let step = i32::from(matches!(phase, Phase::Completing | Phase::Empty));
-            let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
             // A consumer that replaces the only member makes a stable consumer group. Its records follow this event.
             let mut heartbeats = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
             let joined = || known.members.values().filter(|it| it.renewed_at >= known.began_at);
@@ -127,8 +168,8 @@ impl Classic {
             judge.require_unless(
                 Promise::Step,
                 generation == old + step || is_new,
-                is_upgraded.then_some(Reason::by_design("a static member of KIP-848 was joining the classic group")),
-                claim,
+                is_upgraded.then_some(STATIC_MEMBER_UPGRADES_GROUP),
+                STEP_GENERATION,
                 format_args!("it was {before} in generation {old}"),
             );
         }
@@ -142,7 +183,7 @@ impl Classic {
             judge.require(
                 Promise::Valid,
                 is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(&judge)),
-                "a group rebalances although no member has joined, left or timed out",
+                NEEDLESS_REBALANCE,
                 format_args!("its members are {}", Listed(known.members.keys())),
             );
         }
@@ -184,9 +225,8 @@ impl Classic {
         }
         let old = stored(Promise::Step, group.classic.newest(view))?.1.generation;
         let detail = format_args!("generation {} after {old}", new.generation);
-        let claim = "the generation in a group's record went back";
         let gone = group.classic.why_gone(view, |_| true);
-        judge.require_unless(Promise::Step, new.generation >= old, gone, claim, detail);
+        judge.require_unless(Promise::Step, new.generation >= old, gone, RECORDED_GENERATION, detail);
         if new.generation > old && !new.members.is_empty() {
             known.assignments.written(judge, judge.node.replicas.get(&group.home).or_no_item()?, name, new);
         }
@@ -269,7 +309,7 @@ impl Classic {
                 x.require(
                     Promise::Fence,
                     !is_other,
-                    "a coordinator accepted a request of another generation",
+                    STALE_GENERATION,
                     format_args!("accepts generation {generation}, while the group is {state}"),
                 );
                 let is_listed = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
@@ -277,9 +317,8 @@ impl Classic {
                     || is_stable
                         && x.count(led.states(Promise::Fence, &group.classic))
                             .is_some_and(|records| !records.ever(is_listed));
-                x.require(Promise::Fence, !is_stranger, "a coordinator accepted a request of no member", detail);
-                let claim = "a coordinator told a member of a stable group to join again";
-                x.require(Promise::Valid, error.is_ok() || !is_stable, claim, detail);
+                x.require(Promise::Fence, !is_stranger, NO_MEMBER, detail);
+                x.require(Promise::Valid, error.is_ok() || !is_stable, NEEDLESS_REJOIN, detail);
                 if renews && let Some(member) = known.members.get_mut(id) {
                     member.renewed_at = member.renewed_at.max(x.read_at);
                 }
@@ -287,7 +326,7 @@ impl Classic {
             ErrorCode::IllegalGeneration => {
                 let is_present =
                     known.always(x.read_at, |phase, present| phase != Phase::Empty && present == generation);
-                x.require(Promise::Valid, !is_present, "a coordinator refused the present generation", detail);
+                x.require(Promise::Valid, !is_present, PRESENT_GENERATION, detail);
             }
             // A SyncGroup request also gets this when its member has sent a later one.
             ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId if x.request.frame.api != ApiKey::SyncGroup => {
@@ -299,7 +338,7 @@ impl Classic {
                 x.require(
                     Promise::Valid,
                     member.may_be_removed(x) || known.began_at >= x.read_at,
-                    "a coordinator removed a member of a classic group before its timeout",
+                    CLASSIC_MEMBER_REMOVED,
                     format_args!("{detail}; its session was renewed at {}", Seconds(member.renewed_at.0)),
                 );
             }
@@ -321,7 +360,7 @@ impl Classic {
         x.require(
             Promise::State,
             !error.is_ok() || !known.always(x.read_at, |phase, _| phase == Phase::Preparing),
-            "a heartbeat did not tell a member that its group rebalances",
+            HEARTBEAT_IN_REBALANCE,
             format_args!("the group has waited for its members since {}", Seconds(known.phase.since().0)),
         );
         Ok(())
@@ -342,9 +381,8 @@ impl Classic {
                 record.generation == generation
                     && members.any(|it| it.member_id == *id && it.assignment == response.assignment)
             };
-            let claim = "a member got an assignment that is not committed for its generation";
             let is_committed = led.states(Promise::Early, &group.classic)?.committed(has_it);
-            x.require(Promise::Early, is_committed, claim, format_args!("generation {generation}"));
+            x.require(Promise::Early, is_committed, CLASSIC_ASSIGNMENT, format_args!("generation {generation}"));
         }
         let instance = request.group_instance_id.as_ref();
         let claim = Claim { group: &request.group_id, member: id, instance, generation, error };
@@ -390,16 +428,20 @@ impl Classic {
                 && others.is_none_or(|others| others == announced)
                 && is_offered
                 && has_list == (response.leader == *id),
-            "a JoinGroup response does not agree with its generation, or with the other responses",
+            JOIN_RESPONSE,
             detail,
         );
         if request.member_id.is_empty() {
             let is_late = known.always(x.read_at, |phase, _| phase == Phase::Completing);
-            x.require(Promise::State, !is_late, "a member entered a generation whose leader does not know it", detail);
+            x.require(Promise::State, !is_late, UNKNOWN_TO_LEADER, detail);
             if known.always(x.read_at, |phase, _| phase == Phase::Stable) {
                 let has_it = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
-                let claim = "a static member got its new id before that was committed";
-                x.require(Promise::Early, led.states(Promise::Early, &group.classic)?.committed(has_it), claim, detail);
+                x.require(
+                    Promise::Early,
+                    led.states(Promise::Early, &group.classic)?.committed(has_it),
+                    STATIC_MEMBER_ID,
+                    detail,
+                );
             }
         }
         if state.0 == Some((Phase::Completing, generation)) {
@@ -423,7 +465,7 @@ impl Classic {
             if known.members.contains_key(id) {
                 let stays = known.always(x.read_at, |phase, _| phase == Phase::Stable);
                 let detail = format_args!("it is {}", InPhase(*known.phase.now()));
-                x.require(Promise::State, !stays, "a group did not rebalance when a member left", detail);
+                x.require(Promise::State, !stays, MEMBER_LEFT, detail);
                 known.left.insert(id.detached(), x.now);
             }
         }
@@ -446,7 +488,7 @@ impl Classic {
             judge.about("member", &member.member_id).within(
                 heard_at,
                 millis(member.session_timeout),
-                "a coordinator keeps a member of a classic group whose session has ended",
+                CLASSIC_SESSION,
                 format_args!("it was last heard at {}", Seconds(heard_at.0)),
             );
         }

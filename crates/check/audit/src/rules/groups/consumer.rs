@@ -13,6 +13,19 @@ use crate::rules::model::limits::millis;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::words::Or;
 
+check::rules! {
+    /// Applies to ConsumerGroupHeartbeat. Checks the member epoch, or the one before after a lost response.
+    HEARTBEAT_EPOCH = "stale-refused/heartbeat-epoch", "a coordinator accepted a heartbeat with a wrong member epoch", tags: [Member];
+    /// Applies to ConsumerGroupHeartbeat. Must not run ahead of the member's record.
+    CONSUMER_ASSIGNMENT = "committed-first/consumer-assignment", "a member got an epoch or an assignment that is not committed", tags: [Member];
+    /// Applies to ConsumerGroupHeartbeat. The right epoch is accepted.
+    MEMBER_EPOCH = "valid-accepted/member-epoch", "a coordinator fenced a member that has the right epoch", tags: [Member];
+    /// Time limit for a silent member of a consumer group: `group.consumer.session.timeout.ms`.
+    CONSUMER_SESSION = "answered-in-time/consumer-session", "a coordinator keeps a member of a consumer group whose session has ended", tags: [Group];
+    /// Time limit for a revocation: the member's rebalance timeout.
+    REVOCATION = "answered-in-time/revocation", "a coordinator keeps a member that does not give up its partitions in time", tags: [Member];
+}
+
 /// The errors after which a member gives up its partitions.
 const FATAL: &[ErrorCode] = &[ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId, ErrorCode::GroupIdNotFound];
 
@@ -67,8 +80,7 @@ impl Groups {
             Or(states.newest(), "no assignment")
         );
         if error.is_ok() {
-            let claim = "a coordinator accepted a heartbeat with a wrong member epoch";
-            x.require(Promise::Fence, epoch == 0 || states.ever(fits), claim, detail);
+            x.require(Promise::Fence, epoch == 0 || states.ever(fits), HEARTBEAT_EPOCH, detail);
             let given: Option<SortedSet<Partition>> = response.assignment.as_ref().map(|assignment| {
                 let topics = assignment.topic_partitions.iter();
                 topics.flat_map(|it| it.partitions.iter().map(|number| (it.topic_id, *number))).collect()
@@ -77,19 +89,13 @@ impl Groups {
                 state.epoch == response.member_epoch
                     && given.as_ref().is_none_or(|it| it.iter().eq(state.assigned.keys()))
             });
-            x.require(
-                Promise::Early,
-                is_committed,
-                "a member got an epoch or an assignment that is not committed",
-                detail,
-            );
+            x.require(Promise::Early, is_committed, CONSUMER_ASSIGNMENT, detail);
         } else {
             let is_same_instance = |instance: &Str| {
                 member.subscription.value(led.view).is_some_and(|it| it.instance_id.as_ref() == Some(instance))
             };
             let is_valid = states.always(fits) && request.instance_id.as_ref().is_none_or(is_same_instance);
-            let claim = "a coordinator fenced a member that has the right epoch";
-            x.require_unless(Promise::Valid, !is_valid, group.why_unassigned(&x, member), claim, detail);
+            x.require_unless(Promise::Valid, !is_valid, group.why_unassigned(&x, member), MEMBER_EPOCH, detail);
         }
         Ok(())
     }
@@ -112,21 +118,19 @@ impl Group {
             let judge = judge.about("member", id);
             let written_at = loaded_at.max(stamp.at);
             let heard_at = member.contacts.get(&judge.node.id).map_or(Time::ZERO, |it| it.heard_at).max(written_at);
-            let claim = "a coordinator keeps a member of a consumer group whose session has ended";
             let session = judge.limits(Promise::Prompt)?.consumer_session;
             let gone = self.why_unknown(&judge, view, member);
             judge.within_unless(
                 heard_at,
                 session,
                 gone,
-                claim,
+                CONSUMER_SESSION,
                 format_args!("it was last heard at {}", Seconds(heard_at.0)),
             );
             if !assignment.revoking.is_empty() {
-                let claim = "a coordinator keeps a member that does not give up its partitions in time";
                 let timeout = millis(subscription.rebalance_timeout_ms);
                 let gone = self.why_unassigned(&judge, member);
-                judge.within_unless(written_at, timeout, gone, claim, format_args!("{assignment}"));
+                judge.within_unless(written_at, timeout, gone, REVOCATION, format_args!("{assignment}"));
             }
         }
         Ok(())

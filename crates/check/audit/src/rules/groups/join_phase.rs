@@ -13,6 +13,12 @@ use crate::rules::judge::Judge;
 use crate::rules::model::limits::millis;
 use crate::rules::reasons::UNANSWERED;
 
+check::rules! {
+    /// Time limit for the join phase of a group that was stable: when all members have joined, and the clients that
+    /// have only got an id have left or timed out.
+    JOIN_PHASE = "answered-in-time/join-phase", "a join phase went on although all members had joined";
+}
+
 /// From this version of JoinGroup on, a new dynamic member first gets its id, and then joins with it.
 const ID_REQUIRED_FROM: i16 = 4;
 
@@ -71,7 +77,7 @@ impl JoinPhase {
                 last.since,
                 last.bound,
                 unseen,
-                "a join phase went on although all members had joined",
+                JOIN_PHASE,
                 format_args!("nobody was missing after {}", Seconds((last.since + last.bound).0)),
             );
         }

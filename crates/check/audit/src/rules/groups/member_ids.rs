@@ -8,6 +8,13 @@ use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
 use crate::rules::ruling::{Ruling, Skip};
 
+check::rules! {
+    /// Applies to JoinGroup of a static member, from version 9. Checks the leader (KIP-814).
+    FORMER_ID_LEADS = "responses-match-state/former-id-leads", "a static member was told that its former id leads", tags: [Member];
+    /// Applies to the id of a member of a classic group. The id is new, also for a static member that returns.
+    MEMBER_ID = "epoch-steps/member-id", "a member got an id that was given before", tags: [Member];
+}
+
 /// From this version of JoinGroup on, a static leader that returns is told that it leads (KIP-814).
 const TELLS_LEADER_FROM: i16 = 9;
 
@@ -32,12 +39,12 @@ impl MemberIds {
             x.require(
                 Promise::State,
                 response.leader == *id || self.0.get(&key(&response.leader)) != Some(&instance),
-                "a static member was told that its former id leads",
+                FORMER_ID_LEADS,
                 format_args!("the leader is {}", response.leader),
             );
         }
         let is_new = self.0.insert(key(id), instance).is_none();
-        x.require(Promise::Step, is_new, "a member got an id that was given before", format_args!("{id}"));
+        x.require(Promise::Step, is_new, MEMBER_ID, format_args!("{id}"));
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! The rules of groups, judged against the records that coordinators write to `__consumer_offsets`.
 
-mod assignment;
+pub(crate) mod assignment;
 pub mod classic;
 pub mod consumer;
 pub mod generation;

@@ -17,6 +17,26 @@ use crate::rules::reasons::{COMPACTED_AND_LOST, DELETED};
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::{Listed, Or};
 
+check::rules! {
+    /// Applies to OffsetCommit, TxnOffsetCommit. Must not run ahead of the offset's record.
+    OFFSET_COMMIT = "committed-first/offset-commit", "a commit of an offset was confirmed before its record was committed", tags: [Offsets];
+    /// Applies to OffsetCommit, TxnOffsetCommit. Checks the member epoch, or an epoch since which the member has owned
+    /// the partitions (KIP-1251).
+    COMMIT_EPOCH = "stale-refused/commit-epoch", "a coordinator accepted a commit with a stale member epoch", tags: [Member, Offsets];
+    /// Applies to OffsetCommit, TxnOffsetCommit. The owner may commit.
+    COMMIT_OF_OWNER = "valid-accepted/commit-of-owner", "a coordinator refused a commit of the member that owns its partitions", tags: [Member, Offsets];
+    /// Applies to OffsetFetch. Checks the member epoch.
+    STALE_OFFSET_FETCH_EPOCH = "stale-refused/offset-fetch-epoch", "a coordinator answered an OffsetFetch with a stale member epoch", tags: [Member];
+    /// Applies to OffsetFetch. The right epoch is accepted.
+    VALID_OFFSET_FETCH_EPOCH = "valid-accepted/offset-fetch-epoch", "a coordinator refused an OffsetFetch with the right member epoch", tags: [Member];
+    /// Applies to OffsetFetch. Checks the offset.
+    FETCHED_OFFSET = "responses-match-state/fetched-offset", "OffsetFetch returned an offset that is not the committed one", tags: [DataLoss, Offsets];
+    /// Applies to OffsetFetch with `RequireStable`. Must not run ahead of the end of transactions.
+    PENDING_OFFSET = "committed-first/pending-offset", "OffsetFetch returned an offset that an open transaction may replace", tags: [Offsets, Transaction];
+    /// Applies to OffsetFetch. UNSTABLE_OFFSET_COMMIT only while a transaction has an offset.
+    OFFSET_FETCH_WAITS = "valid-accepted/offset-fetch-waits", "OffsetFetch waits for a transaction although none has an offset", tags: [Offsets, Transaction];
+}
+
 /// The errors that tell a member of a consumer group that its epoch is over.
 const STALE: &[ErrorCode] = &[ErrorCode::StaleMemberEpoch, ErrorCode::IllegalGeneration, ErrorCode::UnknownMemberId];
 
@@ -89,7 +109,7 @@ fn judge_commit(
         x.require(
             Promise::Early,
             states.committed(is_it),
-            "a commit of an offset was confirmed before its record was committed",
+            OFFSET_COMMIT,
             format_args!("offset {offset} of {partition}; the high watermark is {}", led.view.epoch.committed),
         );
     }
@@ -129,7 +149,7 @@ fn judge_member_epoch(
     let detail = format_args!("{} for epoch {epoch}; the member has {}", claim.error, Or(newest, "no assignment"));
     if claim.error.is_ok() {
         let is_owner = states.as_ref().is_some_and(|states| states.ever(fits));
-        x.require(Promise::Fence, is_owner, "a coordinator accepted a commit with a stale member epoch", detail);
+        x.require(Promise::Fence, is_owner, COMMIT_EPOCH, detail);
     } else if STALE.contains(&claim.error) {
         let states = states.as_ref().or_no_item()?;
         let gone = group.why_unassigned(x, group.members.get(claim.member).or_no_item()?);
@@ -142,7 +162,7 @@ fn judge_member_epoch(
             Promise::Valid,
             !states.always(fits),
             judged().any(is_deleted).then_some(DELETED).or(gone),
-            "a coordinator refused a commit of the member that owns its partitions",
+            COMMIT_OF_OWNER,
             detail,
         );
     }
@@ -166,12 +186,10 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Ruling {
             let detail =
                 format_args!("{error} for epoch {}; the member has {}", member.1, Or(states.newest(), "no assignment"));
             if error.is_ok() {
-                let claim = "a coordinator answered an OffsetFetch with a stale member epoch";
-                x.require(Promise::Fence, states.ever(is_current), claim, detail);
+                x.require(Promise::Fence, states.ever(is_current), STALE_OFFSET_FETCH_EPOCH, detail);
             } else if STALE.contains(&error) {
-                let claim = "a coordinator refused an OffsetFetch with the right member epoch";
                 let gone = group.why_unassigned(&x, known);
-                x.require_unless(Promise::Valid, !states.always(is_current), gone, claim, detail);
+                x.require_unless(Promise::Valid, !states.always(is_current), gone, VALID_OFFSET_FETCH_EPOCH, detail);
             }
         }
         if !error.is_ok() {
@@ -307,15 +325,18 @@ impl Possible {
             let is_other_topic = self.topics.iter().chain([&id]).any(|id| x.cluster.deleted.contains(id))
                 || x.cluster.has_lacked(x.node, &partition.topic, x.read_at);
             let excuse = (offset == -1 && is_other_topic).then_some(DELETED);
-            let claim = "OffsetFetch returned an offset that is not the committed one";
             let why_gone = if self.older.contains(&offset) { self.why_gone } else { None };
-            x.require_unless(Promise::State, self.offsets.contains(&offset), excuse.or(why_gone), claim, detail);
-            let claim = "OffsetFetch returned an offset that an open transaction may replace";
+            x.require_unless(
+                Promise::State,
+                self.offsets.contains(&offset),
+                excuse.or(why_gone),
+                FETCHED_OFFSET,
+                detail,
+            );
             let excuse = excuse.or((!self.is_pending_kept).then_some(COMPACTED_AND_LOST));
-            x.require_unless(Promise::Early, !(stable && self.is_pending), excuse, claim, detail);
+            x.require_unless(Promise::Early, !(stable && self.is_pending), excuse, PENDING_OFFSET, detail);
         } else if error == ErrorCode::UnstableOffsetCommit {
-            let claim = "OffsetFetch waits for a transaction although none has an offset";
-            x.require(Promise::Valid, self.was_pending, claim, detail);
+            x.require(Promise::Valid, self.was_pending, OFFSET_FETCH_WAITS, detail);
         }
     }
 }

@@ -23,6 +23,27 @@ use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::rules::write::{RecordKey, Write, text};
 use crate::words::{Listed, Or};
 
+check::rules! {
+    /// Applies to a group epoch. The epoch rises by one with each record.
+    GROUP_EPOCH = "epoch-steps/group-epoch", "the epoch of a consumer group did not rise by one", tags: [Group];
+    /// Applies to consumer groups. Checks the target assignment.
+    TARGET_TWO_OWNERS = "responses-match-state/target-two-owners", "a target assignment gives a partition to two members";
+    /// Applies to consumer groups. Checks the target assignment.
+    TARGET_UNBALANCED = "responses-match-state/target-unbalanced", "a target assignment is not balanced among members with one subscription";
+    /// Applies to a member epoch. The epoch rises, up to the epoch of the target assignment.
+    MEMBER_EPOCH = "epoch-steps/member-epoch", "the epoch of a member went back, or passed that of the target assignment", tags: [Member];
+    /// Applies to the assignment of a partition. Must not run ahead of the partition's release.
+    PARTITION_STILL_OWNED = "committed-first/partition-still-owned", "a member got a partition that another one still owns", tags: [Member];
+    /// Applies to consumer groups. Checks a member's assignment.
+    UNSUBSCRIBED_TOPIC = "responses-match-state/unsubscribed-topic", "a member got a topic to which it is not subscribed", tags: [Member];
+    /// Applies to the release of a partition. Must not run ahead of the member's list of what it owns.
+    REVOCATION = "committed-first/revocation", "a coordinator took a partition from a member that has not given it up", tags: [Member];
+    /// Applies to consumer groups. A member stays for its session and rebalance timeouts.
+    CONSUMER_MEMBER_REMOVED = "valid-accepted/consumer-member-removed", "a coordinator removed a member of a consumer group before its timeout", tags: [Group];
+    /// Applies to a group epoch. The epoch rises when a member names other topics or drops its regular expression.
+    SUBSCRIPTION_CHANGE = "epoch-steps/subscription-change", "a member changed its subscription, and the epoch of its group stayed", tags: [Group];
+}
+
 impl Groups {
     /// `converts` says that the batch of the record changes the protocol of a group.
     pub fn write(&mut self, write: &Write<'_>, converts: bool, classic: &mut Classic) -> Ruling {
@@ -60,13 +81,12 @@ impl Groups {
                 if let (Some(judge), Some(new)) = (judge, new)
                     && let Some((_, old)) = judge.count(stored(Promise::Step, group.epoch.newest(view)))
                 {
-                    let claim = "the epoch of a consumer group did not rise by one";
                     let excuse = if new <= *old { group.epoch.why_gone(view, |_| true) } else { None };
                     judge.require_unless(
                         Promise::Step,
                         new == old + 1,
                         excuse,
-                        claim,
+                        GROUP_EPOCH,
                         format_args!("{new} after {old}"),
                     );
                 }
@@ -152,13 +172,12 @@ impl Group {
             why = why.or(unknown);
             let is_explained = unknown.is_some() || partitions().all(|partition| certain.insert(partition));
             let excuse = if is_explained { why } else { None };
-            let claim = "a target assignment gives a partition to two members";
             let judge = judge.about("member", id);
             judge.require_unless(
                 Promise::State,
                 twice.is_none(),
                 excuse,
-                claim,
+                TARGET_TWO_OWNERS,
                 format_args!("{}", Or(twice.map(key), "none")),
             );
             let topics = (&subscription.subscribed_topic_names, &subscription.subscribed_topic_regex);
@@ -174,7 +193,7 @@ impl Group {
             Promise::State,
             most - least <= topics || shares.iter().any(|(subscription, ..)| *subscription != shares[0].0),
             if are_known_balanced { why } else { None },
-            "a target assignment is not balanced among members with one subscription",
+            TARGET_UNBALANCED,
             format_args!("they get between {least} and {most} partitions of {topics} topics"),
         );
         Ok(())
@@ -190,28 +209,26 @@ impl Group {
         let target_epoch =
             self.target_epoch.newest(view).or_unjudged(Promise::Step, Unknown::Log)?.map_or(1, |(_, epoch)| *epoch);
         let rises = new.epoch <= 0 || old.is_none_or(|old| old.epoch <= new.epoch);
-        let claim = "the epoch of a member went back, or passed that of the target assignment";
         let excuse = if new.epoch <= target_epoch { member.assignment.why_gone(view, |_| true) } else { None };
-        judge.require_unless(Promise::Step, rises && new.epoch <= target_epoch, excuse, claim, detail);
+        judge.require_unless(Promise::Step, rises && new.epoch <= target_epoch, excuse, MEMBER_EPOCH, detail);
         let has_regex = subscription.subscribed_topic_regex.as_ref().is_some_and(|regex| !regex.is_empty());
         for partition in new.assigned.keys().filter(|partition| old.is_none_or(|old| !old.owns(partition))) {
             let owner = self.owners.get(partition).and_then(|owners| owners.value(view)).filter(|owner| *owner != id);
             let owns = |owner: &&Str| self.members[*owner].assignment.value(view).is_some_and(|it| it.owns(partition));
             let owner = owner.filter(owns);
-            let claim = "a member got a partition that another one still owns";
             let excuse = owner.and_then(|owner| self.why_unassigned(judge, &self.members[owner]));
             judge.require_unless(
                 Promise::Early,
                 owner.is_none(),
                 excuse,
-                claim,
+                PARTITION_STILL_OWNED,
                 format_args!("{} of {}", key(*partition), Or(owner, "nobody")),
             );
             // A static member that returns takes over what it had, in the epoch 0.
             let topic = if !has_regex && new.epoch > 0 { judge.cluster.topics.get(&partition.0) } else { None };
             let is_wanted =
                 topic.is_none_or(|topic| subscription.subscribed_topic_names.contains(&client_topic(topic)));
-            judge.require(Promise::State, is_wanted, "a member got a topic to which it is not subscribed", detail);
+            judge.require(Promise::State, is_wanted, UNSUBSCRIBED_TOPIC, detail);
         }
         if new.epoch >= 0 && subscription.classic_member_metadata.is_none() {
             for (partition, _) in old.or_no_item()?.owned().filter(|(partition, _)| !new.owns(partition)) {
@@ -221,8 +238,7 @@ impl Group {
                     let is_own = request.member_id == *id || request.member_id.is_empty();
                     is_own && reported(request).is_some_and(|owned| !owned.contains(partition))
                 });
-                let claim = "a coordinator took a partition from a member that has not given it up";
-                judge.require(Promise::Early, is_released, claim, detail);
+                judge.require(Promise::Early, is_released, REVOCATION, detail);
             }
         }
         Ok(())
@@ -258,7 +274,7 @@ impl Group {
             Promise::Valid,
             is_too_slow || judge.has_passed(renewed_at, session_timeout),
             gone,
-            "a coordinator removed a member of a consumer group before its timeout",
+            CONSUMER_MEMBER_REMOVED,
             format_args!("its session was renewed at {}", Seconds(renewed_at.0)),
         );
         Ok(())
@@ -274,7 +290,7 @@ fn judge_subscription(judge: &Judge<'_>, old: &Subscription, new: &Subscription,
     judge.require(
         Promise::Step,
         has_group_epoch || !has_changed,
-        "a member changed its subscription, and the epoch of its group stayed",
+        SUBSCRIPTION_CHANGE,
         format_args!(
             "{} without a new epoch, after {} and the expression `{}`",
             Listed(after),

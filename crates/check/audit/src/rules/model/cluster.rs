@@ -24,6 +24,12 @@ use crate::rules::model::wall_clock::WallClock;
 use crate::run_end::HostDisk;
 use crate::stopwatch::Stopwatches;
 
+check::reasons! {
+    /// Used by C-PROMPT. Covers a follower at the leader's end that is not added to the ISR, until its broker registers
+    /// again. The broker must have been fenced, and a late heartbeat must have unfenced it in the same broker epoch.
+    FOLLOWER_SHUTTING_DOWN: ByDesign = "follower-shutting-down", "the follower's broker had begun a controlled shutdown";
+}
+
 /// The node that has read a request, its client id and its correlation id.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct RequestKey {
@@ -125,7 +131,7 @@ impl Cluster {
     }
 
     pub fn why_ineligible(&self, broker: NodeId) -> Option<Reason> {
-        let reason = Reason::by_design("the follower's broker had begun a controlled shutdown");
+        let reason = FOLLOWER_SHUTTING_DOWN;
         self.brokers.get(&broker)?.shuts_down.then_some(reason)
     }
 

@@ -2,7 +2,6 @@
 
 use std::fmt::Display;
 
-use check::Reason;
 use collections::{SortedMap, SortedSet, StableSort};
 use protocol::Offset;
 use protocol::batch::{BatchError, BatchHeader, Batches};
@@ -15,7 +14,21 @@ use crate::rules::model::replica::Replica;
 use crate::rules::reasons::REMOVED;
 use crate::rules::ruling::{Ruling, Skip, Unknown};
 
-const CUT: Reason = Reason::excuse("the replica cut its log at or below the marker during the Fetch");
+check::rules! {
+    /// Applies to Fetch with `read_committed`. Checks the header of each batch, and each marker.
+    UNREADABLE_BATCH = "responses-match-state/unreadable-batch", "a Fetch response has a batch that cannot be read", tags: [DataLoss];
+    /// Applies to Fetch. Checks the aborted transactions, each by its marker in the replica's log.
+    COMMITTED_LISTED_ABORTED = "responses-match-state/committed-listed-aborted",
+        "a Fetch response lists a committed transaction as aborted", tags: [DataLoss, Transaction];
+    /// Applies to Fetch. Checks the aborted transactions: for each transaction of the response, by its marker in the
+    /// replica's log.
+    ABORTED_NOT_LISTED = "responses-match-state/aborted-not-listed", "a Fetch response does not list an aborted transaction", tags: [DataLoss, Transaction];
+}
+
+check::reasons! {
+    /// Used by C-STATE. Covers one transaction in the list of aborted transactions of a Fetch response.
+    CUT: Excuse = "truncated-during-fetch", "the replica cut its log at or below the marker during the Fetch";
+}
 
 /// Reads a response to a Fetch at this offset as a consumer does, and judges for each of its transactions that this
 /// drops the batches exactly if the marker in the replica's log aborts.
@@ -67,7 +80,7 @@ fn judge_unreadable(x: &Exchange<'_>, replica: &Replica, offset: Offset, error: 
         Promise::State,
         false,
         replica.damage.at(offset, x.read_at),
-        "a Fetch response has a batch that cannot be read",
+        UNREADABLE_BATCH,
         format_args!("at offset {offset}: {error}"),
     );
 }
@@ -99,11 +112,9 @@ fn judge_transaction(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader, i
     };
     let detail = format_args!("offset {} of producer {producer}, whose marker is at {marker_at}", batch.base_offset);
     if marker.commits {
-        let claim = "a Fetch response lists a committed transaction as aborted";
-        x.require_unless(Promise::State, holds, excuse, claim, detail);
+        x.require_unless(Promise::State, holds, excuse, COMMITTED_LISTED_ABORTED, detail);
     } else {
-        let claim = "a Fetch response does not list an aborted transaction";
-        x.require_unless(Promise::State, holds, excuse, claim, detail);
+        x.require_unless(Promise::State, holds, excuse, ABORTED_NOT_LISTED, detail);
     }
     Ok(marker)
 }

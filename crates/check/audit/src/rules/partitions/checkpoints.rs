@@ -10,6 +10,15 @@ use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::misread::{LOG_STARTS, RECOVERY_POINTS};
 use crate::rules::ruling::{OrSkip, Ruling, Unknown};
 
+check::rules! {
+    /// Applies to the checkpoints of high watermarks, recovery points, log starts and the cleaner. Must not run ahead
+    /// of commits, fsyncs and deletions.
+    CHECKPOINT = "committed-first/checkpoint", "a checkpoint has an offset that its replica has never reached", tags: [Offsets];
+    /// Applies to the high watermark of a follower, or of a replica that begins. Must not run ahead of the high
+    /// watermark of a leader.
+    REPLICA_HIGH_WATERMARK = "committed-first/replica-high-watermark", "a replica has a high watermark that no leader has reached";
+}
+
 pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition, Offset>) {
     for (partition, offset) in offsets {
         // The entry of a log that is not open is what the former process wrote.
@@ -25,7 +34,7 @@ pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition,
             Promise::Early,
             offset.0 <= reached,
             is_misread.then_some(DAMAGED),
-            "a checkpoint has an offset that its replica has never reached",
+            CHECKPOINT,
             format_args!("{offset}, although the log {what} {reached} at most"),
         );
     }
@@ -41,7 +50,7 @@ pub fn adopted(judge: &Judge<'_>, partition: &TopicPartition, high_watermark: Of
         Promise::Early,
         high_watermark <= known,
         (Some(high_watermark) <= log.misread_committed).then_some(DAMAGED),
-        "a replica has a high watermark that no leader has reached",
+        REPLICA_HIGH_WATERMARK,
         format_args!("{high_watermark}, although no more is committed than below {known}"),
     );
     Ok(())

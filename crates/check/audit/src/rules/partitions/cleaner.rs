@@ -8,13 +8,23 @@ use crate::damage::DISK_FAILED;
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::ruling::{OrSkip, Ruling, Unknown};
 
+check::rules! {
+    /// Applies to the cleaner. The cleaner gives up a log only after damage of that log, or an error of the disk.
+    CLEANER_GAVE_UP = "valid-accepted/cleaner-gave-up", "the cleaner gave up a sound log";
+}
+
 /// Judges that the cleaner has given up a log, `after` this time of work on it.
 pub fn gave_up(judge: &Judge<'_>, partition: &TopicPartition, after: Duration, error: &str) -> Ruling {
     let replica = judge.cluster.replica(judge.node.id, partition).or_unjudged(Promise::Valid, Unknown::Log)?;
     let began_at = judge.now - after;
     let damaged = replica.damage.anywhere(began_at);
     let failed = (judge.stopwatch().failing_until() > began_at).then_some(DISK_FAILED);
-    let claim = "the cleaner gave up a sound log";
-    judge.on(partition).require_unless(Promise::Valid, false, damaged.or(failed), claim, format_args!("{error}"));
+    judge.on(partition).require_unless(
+        Promise::Valid,
+        false,
+        damaged.or(failed),
+        CLEANER_GAVE_UP,
+        format_args!("{error}"),
+    );
     Ok(())
 }

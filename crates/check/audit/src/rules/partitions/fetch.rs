@@ -23,11 +23,46 @@ use crate::rules::reasons::REMOVED;
 use crate::rules::ruling::Ruling;
 use crate::words::{Or, hosts};
 
+check::rules! {
+    /// Time limit for any Fetch: `MaxWaitMs`.
+    FETCH_WAIT = "answered-in-time/fetch-wait", "a Fetch waited longer than it allows";
+    /// Time limit for a Fetch of idle partitions: not before `MaxWaitMs` or 100 ms.
+    EARLY_EMPTY_FETCH = "answered-in-time/early-empty-fetch", "a Fetch was answered with nothing before its wait was over";
+    /// Applies to Fetch. Checks the offset.
+    OFFSET_OUTSIDE_LOG = "responses-match-state/offset-outside-log", "a replica served an offset outside its log", tags: [DataLoss, Offsets];
+    /// Applies to Fetch. OFFSET_OUT_OF_RANGE only outside the log.
+    OFFSET_IN_RANGE = "valid-accepted/offset-in-range", "an offset inside the log was out of range", tags: [Offsets];
+    /// Applies to Fetch. Checks the high watermark.
+    FETCH_HIGH_WATERMARK = "responses-match-state/fetch-high-watermark", "a Fetch response has a high watermark that the replica did not have";
+    /// Applies to Fetch. Checks the log start.
+    FETCH_LOG_START = "responses-match-state/fetch-log-start", "a Fetch response has a log start that the replica did not have";
+    /// Applies to Fetch. Checks the preferred replica.
+    READ_REPLICA = "responses-match-state/read-replica", "a consumer was sent to a replica outside the ISR";
+    /// Applies to Fetch. Checks the diverging epoch.
+    DIVERGENCE_MISSED = "responses-match-state/divergence-missed", "a leader served a fetcher whose log diverges";
+    /// Applies to Fetch. Checks the diverging epoch.
+    FALSE_DIVERGENCE = "responses-match-state/false-divergence", "a leader said that a matching log diverges";
+    /// Applies to Fetch. Checks at least one batch.
+    EMPTY_FETCH = "responses-match-state/empty-fetch", "a Fetch got no batch although there were records to read";
+    /// Applies to Fetch. Checks the first batch.
+    FIRST_BATCH = "responses-match-state/first-batch", "a Fetch response does not begin with a whole batch at its offset", tags: [Offsets];
+    /// Applies to Fetch. Checks the size limits.
+    FETCH_SIZE = "responses-match-state/fetch-size", "a Fetch response has more records than its request allows";
+    /// Applies to Fetch. Checks the last batch.
+    BEYOND_LAST_STABLE = "responses-match-state/beyond-last-stable",
+        "a consumer with read_committed got records beyond the last stable offset", tags: [DataLoss, Offsets];
+    /// Time limit for a waiting Fetch: when there are records.
+    WAITING_FETCH = "answered-in-time/waiting-fetch", "a waiting Fetch was not answered when its records came";
+}
+
+check::reasons! {
+    /// Used by C-PROMPT. Covers a Fetch whose session was gone when it was woken, and that is answered early with
+    /// nothing. The reason ends when that replica has its role.
+    WOKEN: Excuse = "new-epoch-in-evicted-session", "the broker had learnt of a new leader epoch of a partition in the evicted fetch session";
+}
+
 /// A broker that is short of memory lets no Fetch wait longer.
 const SCARCE_WAIT: Duration = Duration::from_millis(100);
-
-const WOKEN: Reason =
-    Reason::excuse("the broker had learnt of a new leader epoch of a partition in the evicted fetch session");
 
 pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetched: &Fetched<'_>) {
     let reader = Reader::of(request, x.request.version);
@@ -61,15 +96,14 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
         is_first &= size(data) == 0;
     }
     let max_wait = millis(request.max_wait_ms);
-    let claim = "a Fetch waited longer than it allows";
-    x.within(x.free_at, max_wait, claim, format_args!("{}", Seconds(nanos(max_wait))));
+    x.within(x.free_at, max_wait, FETCH_WAIT, format_args!("{}", Seconds(nanos(max_wait))));
     // A Fetch waits for no more bytes than it may get.
     if request.min_bytes.min(request.max_bytes) > 0 && is_idle(x, fetched) {
         x.require_unless(
             Promise::Prompt,
             x.has_passed(x.read_at, max_wait.min(SCARCE_WAIT)),
             why_woken(x, fetched),
-            "a Fetch was answered with nothing before its wait was over",
+            EARLY_EMPTY_FETCH,
             format_args!("it allows {}", Seconds(nanos(max_wait))),
         );
     }
@@ -119,12 +153,12 @@ impl Part<'_> {
         let below_end = |end: &Offset| offset <= *end;
         if is_plain(self.data) {
             let is_inside = replica.start.ever(x.read_at, above_start) && replica.end.ever(x.read_at, below_end);
-            x.require(Promise::State, is_inside, "a replica served an offset outside its log", detail);
+            x.require(Promise::State, is_inside, OFFSET_OUTSIDE_LOG, detail);
         } else if error == ErrorCode::OffsetOutOfRange {
             let knows_epoch = asked.last_epoch < 0
                 || replica.role.always(x.read_at, |role| role.leads() && asked.last_epoch <= role.epoch.0);
             let is_inside = replica.start.always(x.read_at, above_start) && replica.end.always(x.read_at, below_end);
-            x.require(Promise::Valid, !is_inside || !knows_epoch, "an offset inside the log was out of range", detail);
+            x.require(Promise::Valid, !is_inside || !knows_epoch, OFFSET_IN_RANGE, detail);
         }
     }
 
@@ -133,13 +167,13 @@ impl Part<'_> {
         x.require(
             Promise::State,
             replica.high_watermark.ever(x.read_at, |it| it.0 == data.high_watermark),
-            "a Fetch response has a high watermark that the replica did not have",
+            FETCH_HIGH_WATERMARK,
             format_args!("{} instead of {}", data.high_watermark, replica.high_watermark.now()),
         );
         x.require(
             Promise::State,
             x.request.version < 5 || replica.start.ever(x.read_at, |it| it.0 == data.log_start_offset),
-            "a Fetch response has a log start that the replica did not have",
+            FETCH_LOG_START,
             format_args!("{} instead of {}", data.log_start_offset, replica.start.now()),
         );
         let high_watermark = Offset(data.high_watermark);
@@ -148,7 +182,7 @@ impl Part<'_> {
             x.require(
                 Promise::State,
                 replica.isr.ever(x.read_at, |isr| isr.contains(&NodeId(data.preferred_read_replica))),
-                "a consumer was sent to a replica outside the ISR",
+                READ_REPLICA,
                 format_args!("to {}; the ISR is {}", HostOf(data.preferred_read_replica), hosts(replica.isr.now())),
             );
         }
@@ -166,7 +200,7 @@ impl Part<'_> {
         );
         let diverges = diverges(x, replica, last_epoch, asked.offset);
         if said.epoch < 0 {
-            x.require(Promise::State, !diverges, "a leader served a fetcher whose log diverges", detail);
+            x.require(Promise::State, !diverges, DIVERGENCE_MISSED, detail);
             return Ok(());
         }
         // A follower that may have missed a marker or a tombstone has to copy the whole log again.
@@ -176,7 +210,7 @@ impl Part<'_> {
             return Ok(());
         }
         let may_diverge = diverges || end.is_none() && replica.end.ever(x.read_at, |end| *end < asked.offset);
-        x.require(Promise::State, may_diverge, "a leader said that a matching log diverges", detail);
+        x.require(Promise::State, may_diverge, FALSE_DIVERGENCE, detail);
         judge_epoch_end(x, replica, last_epoch, (LeaderEpoch(said.epoch), Offset(said.end_offset)))
     }
 
@@ -202,7 +236,7 @@ impl Part<'_> {
                 Promise::State,
                 !reads_beyond(offset) || !is_plain(data) || is_crowded_out(),
                 removed.or(replica.damage.at(offset, x.read_at)).or(reader.throttled(replica, x.read_at)),
-                "a Fetch got no batch although there were records to read",
+                EMPTY_FETCH,
                 format_args!("at offset {offset}, with high watermark {}", data.high_watermark),
             );
         };
@@ -213,7 +247,7 @@ impl Part<'_> {
             Promise::State,
             first.map_or(!is_first, |first| first.last_offset() >= offset),
             excuse,
-            "a Fetch response does not begin with a whole batch at its offset",
+            FIRST_BATCH,
             format_args!(
                 "offset {offset}; the first batch ends at {}",
                 Or(first.map(|first| first.last_offset()), "no offset: none is whole")
@@ -224,7 +258,7 @@ impl Part<'_> {
             Promise::State,
             records.len() <= limit || is_first && first.is_some_and(|first| first.total_size() == records.len()),
             excuse,
-            "a Fetch response has more records than its request allows",
+            FETCH_SIZE,
             format_args!("{} bytes instead of {limit}", records.len()),
         );
         if reader.reads_committed
@@ -234,7 +268,7 @@ impl Part<'_> {
                 Promise::State,
                 last.base_offset.0 < data.last_stable_offset,
                 excuse,
-                "a consumer with read_committed got records beyond the last stable offset",
+                BEYOND_LAST_STABLE,
                 format_args!("offset {}; the last stable one is {}", last.base_offset, data.last_stable_offset),
             );
         }
@@ -250,10 +284,15 @@ impl Part<'_> {
         if !replica.role.always(x.read_at, |role| role.topic == replica.partition.topic) {
             instrument::sometimes!("fetch_before_topic_known");
         } else if let Some(since) = reader.has_records_since(replica, x.free_at, offset, data.last_stable_offset) {
-            let claim = "a waiting Fetch was not answered when its records came";
             let may_wait = x.is_in_time(x.now, x.free_at, millis(request.max_wait_ms));
             let throttled = if may_wait { reader.throttled(replica, x.read_at) } else { None };
-            x.within_unless(since, Duration::ZERO, throttled, claim, format_args!("at offset {}", asked.offset));
+            x.within_unless(
+                since,
+                Duration::ZERO,
+                throttled,
+                WAITING_FETCH,
+                format_args!("at offset {}", asked.offset),
+            );
         }
     }
 }

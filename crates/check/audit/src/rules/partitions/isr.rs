@@ -21,6 +21,36 @@ use crate::rules::parts::{Key, Partitioned};
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::hosts;
 
+check::rules! {
+    /// Time limit for a follower outside the ISR: when the follower fetches at the high watermark and the start of the
+    /// epoch. No other change may be under way, and the leader must have known for 50 ms that the follower's broker is
+    /// unfenced and not shutting down.
+    ISR_EXPAND = "answered-in-time/isr-expand", "a leader does not add a follower to the ISR that has caught up";
+    /// Applies to a leader's partition epoch. The epoch never falls.
+    PARTITION_EPOCH = "epoch-steps/partition-epoch", "a leader's partition epoch went back";
+    /// Applies to a smaller maximal ISR (KIP-497). Must not run ahead of the controller's decision.
+    MAXIMAL_ISR = "committed-first/maximal-isr", "a leader stopped waiting for a replica that the controller may still add";
+    /// Applies to a larger ISR (KAFKA-7128). Must not run ahead of a Fetch at the high watermark and the start of the
+    /// epoch.
+    ISR_JOIN = "committed-first/isr-join", "a leader adds a follower to the ISR that may lack committed records";
+    /// Applies to AlterPartition. A follower stays for `replica.lag.time.max.ms`, and while it has everything.
+    FOLLOWER_REMOVED = "valid-accepted/follower-removed", "a leader removes a follower from the ISR that is caught up";
+    /// Time limit for a follower that lags: 1.5 `replica.lag.time.max.ms`, and at least half of that lag after the
+    /// controller has refused another change.
+    ISR_SHRINK = "answered-in-time/isr-shrink", "a leader keeps a follower in the ISR that lags";
+    /// Applies to a follower's Fetch. Must not run ahead of the follower's completed appends.
+    FOLLOWER_FETCH = "committed-first/follower-fetch", "a follower fetched beyond what it has written";
+    /// Applies to a follower's Fetch. Checks the follower's broker epoch in the leader's metadata, 50 ms after the
+    /// leader has got them (KIP-903).
+    FOLLOWER_BROKER_EPOCH = "stale-refused/follower-broker-epoch", "a leader served a follower with an old broker epoch";
+}
+
+check::reasons! {
+    /// Used by C-PROMPT. Covers a follower at the leader's end that is not added to the ISR, until the follower has
+    /// [dropped these records](docs/kafka.md#replication).
+    FOLLOWER_BELOW_LOG_START: ByDesign = "follower-below-log-start", "the follower's records were all below the leader's log start and first epoch";
+}
+
 /// A follower's Fetch that got a response.
 #[derive(Clone, Copy)]
 struct Served {
@@ -85,7 +115,7 @@ impl Leader {
                 Promise::Prompt,
                 x.is_in_time(x.now, since, Duration::ZERO),
                 excuse,
-                "a leader does not add a follower to the ISR that has caught up",
+                ISR_EXPAND,
                 format_args!("{} has had all that it needs since {}", HostOf(from.0), Seconds(since.0)),
             );
         }
@@ -101,8 +131,7 @@ fn needed(judge: &Judge<'_>, replica: &Replica) -> Option<Offset> {
 fn why_uncompared(x: &Exchange<'_>, replica: &Replica, asked: &Asked) -> Option<Reason> {
     let first = x.cluster.log_of(replica)?.1.epoch_at(asked.offset)?;
     let has_only_deleted = asked.start < asked.offset && replica.start.ever(x.read_at, |start| *start == asked.offset);
-    (has_only_deleted && (0..first.0).contains(&asked.last_epoch))
-        .then_some(Reason::by_design("the follower's records were all below the leader's log start and first epoch"))
+    (has_only_deleted && (0..first.0).contains(&asked.last_epoch)).then_some(FOLLOWER_BELOW_LOG_START)
 }
 
 /// By node, and by the names that clients use.
@@ -135,12 +164,12 @@ impl Leaders {
                     hosts(&before),
                     hosts(maximal)
                 );
-                judge.require(Promise::Step, *partition_epoch >= epoch, "a leader's partition epoch went back", detail);
+                judge.require(Promise::Step, *partition_epoch >= epoch, PARTITION_EPOCH, detail);
                 let keeps_all = before.iter().all(|member| maximal.contains(member));
                 judge.require(
                     Promise::Early,
                     keeps_all || *partition_epoch != epoch || leader.was_refused,
-                    "a leader stopped waiting for a replica that the controller may still add",
+                    MAXIMAL_ISR,
                     detail,
                 );
                 // A refusal raises the partition epoch, and the metadata may bring that before the response. A change
@@ -223,7 +252,7 @@ impl Leaders {
             judge.on(partition).require(
                 Promise::Early,
                 highest >= needed,
-                "a leader adds a follower to the ISR that may lack committed records",
+                ISR_JOIN,
                 format_args!("{} has fetched at offset {highest}; it needs all below {needed}", HostOf(id.0)),
             );
         }
@@ -243,7 +272,7 @@ impl Leaders {
             judge.on(partition).require(
                 Promise::Valid,
                 !has_all && !was_recent,
-                "a leader removes a follower from the ISR that is caught up",
+                FOLLOWER_REMOVED,
                 format_args!(
                     "{} was caught up at {}; the lag may be {}",
                     HostOf(id.0),
@@ -265,14 +294,13 @@ impl Leaders {
                 let asked = leader.followers.get(id).and_then(|follower| follower.asked);
                 let has = asked.map(|(_, highest)| highest).or(replica.end.at(from + Duration::from_nanos(1)).copied());
                 if let Some(behind_since) = has.and_then(|has| replica.end.holds_since(from, |end| *end > has)) {
-                    let claim = "a leader keeps a follower in the ISR that lags";
                     let detail = format_args!("{} has been behind since {}", HostOf(id.0), Seconds(behind_since.0));
                     // It looks for such followers twice within the lag, but not while it waits for another change.
                     let judge = judge.on(&replica.partition);
                     if judge.deadline(leader.gave_up_at, lag / 2).at > judge.deadline(behind_since, lag * 3 / 2).at {
-                        judge.within(leader.gave_up_at, lag / 2, claim, detail);
+                        judge.within(leader.gave_up_at, lag / 2, ISR_SHRINK, detail);
                     } else {
-                        judge.within(behind_since, lag * 3 / 2, claim, detail);
+                        judge.within(behind_since, lag * 3 / 2, ISR_SHRINK, detail);
                     }
                 }
             }
@@ -293,7 +321,7 @@ pub fn fetch_written(judge: &Judge<'_>, request: &FetchRequest) {
         judge.on(&replica.partition).require(
             Promise::Early,
             replica.end.ever(replica.role.since(), |end| end.0 >= part.fetch_offset),
-            "a follower fetched beyond what it has written",
+            FOLLOWER_FETCH,
             format_args!("offset {}; its log ends at {}", part.fetch_offset, replica.end.now()),
         );
     }
@@ -310,7 +338,7 @@ pub fn judge_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fe
         x.require(
             Promise::Fence,
             x.stopwatch().is_in_time(x.read_at, since, Duration::ZERO),
-            "a leader served a follower with an old broker epoch",
+            FOLLOWER_BROKER_EPOCH,
             format_args!("epoch {epoch} of {}; a later one is known since {}", HostOf(replica.0), Seconds(since.0)),
         );
     }

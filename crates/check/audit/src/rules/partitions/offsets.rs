@@ -16,6 +16,34 @@ use crate::rules::reasons::REMOVED;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::Both;
 
+check::rules! {
+    /// Applies to Fetch, ListOffsets. Checks the last stable offset.
+    LAST_STABLE_BEHIND = "responses-match-state/last-stable-behind",
+        "the last stable offset stays behind although no transaction is open there", tags: [Offsets, Transaction];
+    /// Applies to Fetch, ListOffsets. Checks the last stable offset.
+    LAST_STABLE_AHEAD = "responses-match-state/last-stable-ahead",
+        "the last stable offset passed an open transaction or the high watermark", tags: [Offsets, Transaction];
+    /// Applies to Fetch, OffsetForLeaderEpoch. Checks the end of an epoch.
+    EPOCH_END = "responses-match-state/epoch-end", "a leader named a wrong end of an epoch";
+    /// Applies to ListOffsets. Checks the earliest and the latest offset.
+    LIST_OFFSETS = "responses-match-state/list-offsets", "ListOffsets returned a start or an end that the replica did not have";
+    /// Applies to a lookup by time. Must not run ahead of the high watermark, and with `read_committed` the last stable
+    /// offset.
+    LOOKUP_BY_TIME = "committed-first/lookup-by-time", "a lookup by time found a record that its consumer may not read yet";
+    /// Applies to the end in ListOffsets (KIP-207). Must not run ahead of the commit of former epochs.
+    END_OF_NEW_LEADER = "committed-first/end-of-new-leader", "a new leader named the end of its log before it had committed the former epochs";
+    /// Applies to ListOffsets. OFFSET_NOT_AVAILABLE only below the start of the epoch.
+    LOG_END_WITHHELD = "valid-accepted/log-end-withheld", "a leader withheld the end of its log without a reason";
+    /// Applies to DeleteRecords. OFFSET_OUT_OF_RANGE only above the high watermark.
+    VALID_DELETE_RECORDS = "valid-accepted/delete-records", "DeleteRecords refused an offset that is committed", tags: [Offsets];
+    /// Applies to DeleteRecords. Must not run ahead of the log starts of the ISR.
+    EARLY_DELETE_RECORDS = "committed-first/delete-records", "DeleteRecords was answered before the replicas in sync had deleted";
+    /// Applies to leader epochs in Metadata. The epochs are at least those of the broker's replicas.
+    METADATA_LEADER_EPOCH = "epoch-steps/metadata-leader-epoch", "Metadata has an older leader epoch than the broker's own replica";
+    /// Applies to Metadata. Checks the leader of an epoch.
+    METADATA_LEADER = "responses-match-state/metadata-leader", "Metadata names a broker that did not lead that epoch";
+}
+
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const NEWEST: i64 = -3;
@@ -44,12 +72,7 @@ pub fn judge_last_stable(
     let (log, view) = steady_log(x, Promise::State, replica)?;
     let last_stable = |end| log.last_stable(view, end).or_unjudged(Promise::State, Unknown::Log);
     if let Some(least) = x.count(last_stable(*high_watermark.start())) {
-        x.require(
-            Promise::State,
-            said >= least,
-            "the last stable offset stays behind although no transaction is open there",
-            format_args!("{said} instead of {least}"),
-        );
+        x.require(Promise::State, said >= least, LAST_STABLE_BEHIND, format_args!("{said} instead of {least}"));
     }
     // A log that was opened or cut does not wait for the commit of markers that it has.
     let open = last_stable(*replica.end.now())?.max(*replica.start.now());
@@ -57,7 +80,7 @@ pub fn judge_last_stable(
         Promise::State,
         said <= open.min(*high_watermark.end()),
         log.is_removed(open.plus(-1)).then_some(REMOVED),
-        "the last stable offset passed an open transaction or the high watermark",
+        LAST_STABLE_AHEAD,
         format_args!("{said}, although the log is stable below {open} and committed below {}", high_watermark.end()),
     );
     Ok(())
@@ -97,7 +120,7 @@ pub fn judge_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, 
     x.require(
         Promise::State,
         said.0 == epoch && end.map_or(replica.end.ever(x.read_at, |end| *end == said.1), |end| end == said.1),
-        "a leader named a wrong end of an epoch",
+        EPOCH_END,
         format_args!(
             "asked for epoch {asked}: {} instead of epoch {epoch} and end {}",
             Both(["epoch", "end"], said),
@@ -153,7 +176,7 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
         x.require(
             Promise::State,
             track.ever(x.read_at, |offset| *offset == said),
-            "ListOffsets returned a start or an end that the replica did not have",
+            LIST_OFFSETS,
             format_args!("{said} instead of {} for timestamp {}", track.now(), asked.timestamp),
         );
     }
@@ -168,12 +191,11 @@ fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_commit
     let committed = *replica.high_watermark.now();
     let end = open.map_or(committed, |open| open.min(committed));
     let excuse = (found < committed && log.is_removed(end.plus(-1))).then_some(REMOVED);
-    let claim = "a lookup by time found a record that its consumer may not read yet";
     x.require_unless(
         Promise::Early,
         found < end,
         excuse,
-        claim,
+        LOOKUP_BY_TIME,
         format_args!("offset {found}; it may read below {end}"),
     );
     Ok(())
@@ -188,10 +210,9 @@ fn judge_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) -> Rul
     let start = led.view.epoch.start;
     let detail = format_args!("{error} with high watermark {}; its epoch begins at {start}", led.view.epoch.committed);
     if error.is_ok() {
-        let claim = "a new leader named the end of its log before it had committed the former epochs";
-        x.require(Promise::Early, led.view.epoch.committed >= start, claim, detail);
+        x.require(Promise::Early, led.view.epoch.committed >= start, END_OF_NEW_LEADER, detail);
     } else if error == ErrorCode::OffsetNotAvailable {
-        x.require(Promise::Valid, led.from < start, "a leader withheld the end of its log without a reason", detail);
+        x.require(Promise::Valid, led.from < start, LOG_END_WITHHELD, detail);
     }
     Ok(())
 }
@@ -206,7 +227,7 @@ pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             judge.require(
                 Promise::Valid,
                 asked.offset < 0 || replica.high_watermark.ever(x.read_at, |end| end.0 < asked.offset),
-                "DeleteRecords refused an offset that is committed",
+                VALID_DELETE_RECORDS,
                 format_args!("{} with high watermark {}", asked.offset, replica.high_watermark.now()),
             );
         } else if error.is_ok() {
@@ -217,7 +238,7 @@ pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             judge.require(
                 Promise::Early,
                 behind.is_none(),
-                "DeleteRecords was answered before the replicas in sync had deleted",
+                EARLY_DELETE_RECORDS,
                 format_args!("the log of {} begins below {start}", HostOf(behind.map_or(-1, |id| id.0))),
             );
         }
@@ -242,12 +263,11 @@ pub fn metadata(x: &Exchange<'_>) -> Ruling {
             let detail = format_args!("leader {} in epoch {epoch}", said.leader_id);
             if let Some(replica) = x.cluster.replica(x.node.id, &partition) {
                 let is_behind = replica.role.always(x.read_at, |role| role.topic == *name && role.epoch > epoch);
-                let claim = "Metadata has an older leader epoch than the broker's own replica";
-                judge.require(Promise::Step, !is_behind, claim, detail);
+                judge.require(Promise::Step, !is_behind, METADATA_LEADER_EPOCH, detail);
             }
             if let Some(view) = x.cluster.logs.get(&partition).and_then(|log| log.lineage.view(epoch)) {
                 let is_right = said.leader_id < 0 || said.leader_id == view.epoch.leader.0;
-                judge.require(Promise::State, is_right, "Metadata names a broker that did not lead that epoch", detail);
+                judge.require(Promise::State, is_right, METADATA_LEADER, detail);
             }
         }
     }

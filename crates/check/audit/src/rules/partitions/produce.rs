@@ -21,6 +21,27 @@ use crate::rules::model::replica::Replica;
 use crate::rules::partitions::roles::{Demand, Roles};
 use crate::rules::ruling::{OrSkip, Ruling, Unknown, stored};
 
+check::rules! {
+    /// Applies to Produce. REQUEST_TIMED_OUT only after the timeout.
+    PRODUCE_TIMEOUT = "valid-accepted/produce-timeout", "a Produce request timed out before its timeout";
+    /// Time limit for Produce: when its batches are committed, or the leader is replaced.
+    WAITING_PRODUCE = "answered-in-time/waiting-produce", "a waiting Produce request was not answered when its outcome was decided";
+    /// Applies to Produce with `acks=1`. Must not run ahead of the completed append.
+    ACK_BEFORE_WRITE = "committed-first/ack-before-write", "a batch was acknowledged before the leader had written it", tags: [DataLoss];
+    /// Applies to Produce with `acks=all`, also of a repeated batch. Must not run ahead of the leader's high watermark.
+    ACK_BEFORE_COMMIT = "committed-first/ack-before-commit", "a batch with acks=all was acknowledged before it was committed", tags: [DataLoss];
+    /// Applies to Produce. INVALID_PRODUCER_EPOCH only for an old epoch.
+    PRODUCER_FENCED = "valid-accepted/producer-fenced", "a leader fenced a producer although it has no later epoch of it";
+    /// Applies to Produce. The next sequence number is accepted.
+    NEXT_BATCH = "valid-accepted/next-batch", "a leader refused the next batch of a producer as out of order";
+    /// Applies to Produce, TxnOffsetCommit, WriteTxnMarkers. Checks the producer's epoch.
+    PRODUCER_EPOCH = "stale-refused/producer-epoch", "a leader appended an old epoch of a producer";
+    /// Applies to WriteTxnMarkers. Checks the coordinator epoch.
+    COORDINATOR_EPOCH = "stale-refused/coordinator-epoch", "a leader appended a marker of a former coordinator", tags: [Transaction];
+    /// Applies to Produce. Checks the sequence number, also behind a marker of the same epoch.
+    SEQUENCE = "stale-refused/sequence", "a leader appended a batch out of sequence", tags: [DataLoss];
+}
+
 const ALL: i16 = -1;
 
 pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
@@ -49,7 +70,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             ErrorCode::RequestTimedOut if is_appended => x.require(
                 Promise::Valid,
                 x.has_passed(x.read_at, millis(request.timeout_ms)),
-                "a Produce request timed out before its timeout",
+                PRODUCE_TIMEOUT,
                 format_args!("it allows {}", Seconds(nanos(millis(request.timeout_ms)))),
             ),
             _ => {}
@@ -69,11 +90,10 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             last = Some(x);
         }
     }
-    let claim = "a waiting Produce request was not answered when its outcome was decided";
     last.or_no_item()?.within(
         due_at.or_unjudged(Promise::Prompt, Unknown::Past)?,
         Duration::ZERO,
-        claim,
+        WAITING_PRODUCE,
         format_args!("acks {}", request.acks),
     );
     Ok(())
@@ -101,7 +121,7 @@ fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Of
         x.require(
             Promise::Early,
             replica.end.ever(x.read_at, |written| *written >= end),
-            "a batch was acknowledged before the leader had written it",
+            ACK_BEFORE_WRITE,
             format_args!("it ends at {end}, and the log at {}", replica.end.now()),
         );
     } else {
@@ -109,7 +129,7 @@ fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Of
         x.require(
             Promise::Early,
             led.view.epoch.committed >= end,
-            "a batch with acks=all was acknowledged before it was committed",
+            ACK_BEFORE_COMMIT,
             format_args!("it ends at {end}, and the leader's high watermark is {}", led.view.epoch.committed),
         );
     }
@@ -124,7 +144,7 @@ fn judge_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) -> Ru
         Promise::Valid,
         states.ever(|written| written.epoch > batch.producer_epoch),
         (x.stopwatch().failing_until() > x.read_at).then_some(DISK_FAILED),
-        "a leader fenced a producer although it has no later epoch of it",
+        PRODUCER_FENCED,
         format_args!("producer {} epoch {}", batch.producer_id, batch.producer_epoch),
     );
     Ok(())
@@ -141,7 +161,7 @@ pub fn out_of_order(judge: &Judge<'_>, partition: &TopicPartition, batch: Produc
         Promise::Valid,
         batch.epoch < last.epoch || batch.base_sequence != sequence,
         log.why_forgotten(batch.id, told_at),
-        "a leader refused the next batch of a producer as out of order",
+        NEXT_BATCH,
         format_args!("the producer's last batch is {last} at offset {}", stamp.offset),
     );
     Ok(())
@@ -164,7 +184,7 @@ pub fn submitted(
         batch.base_sequence, stamp.offset
     );
     if new.epoch < last.epoch {
-        judge.require_unless(Promise::Fence, false, excuse, "a leader appended an old epoch of a producer", detail);
+        judge.require_unless(Promise::Fence, false, excuse, PRODUCER_EPOCH, detail);
     } else if let Kind::Marker { coordinator_epoch, .. } = new.kind {
         let mut held = log.producers[&producer].held(view).map_while(|version| version);
         let newer = held.find_map(|(stamp, written)| match written.as_ref()?.kind {
@@ -173,19 +193,13 @@ pub fn submitted(
         });
         let newer = newer.flatten();
         let excuse = newer.and_then(|stamp| log.why_forgotten(producer, stamp));
-        judge.require_unless(
-            Promise::Fence,
-            newer.is_none(),
-            excuse,
-            "a leader appended a marker of a former coordinator",
-            detail,
-        );
+        judge.require_unless(Promise::Fence, newer.is_none(), excuse, COORDINATOR_EPOCH, detail);
     } else if partition.topic != OFFSETS_TOPIC {
         let expected = log.next_sequence(view, (producer, new.epoch), Offset(i64::MAX));
         let (sequence, told_at) = expected.or_unjudged(Promise::Fence, Unknown::Log)?;
         let follows = batch.base_sequence == sequence;
         let excuse = log.why_forgotten(producer, told_at);
-        judge.require_unless(Promise::Fence, follows, excuse, "a leader appended a batch out of sequence", detail);
+        judge.require_unless(Promise::Fence, follows, excuse, SEQUENCE, detail);
     }
     Ok(())
 }

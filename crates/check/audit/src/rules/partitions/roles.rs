@@ -21,6 +21,22 @@ use crate::rules::model::replica::{Replica, Role};
 use crate::rules::parts::Key;
 use crate::words::Or;
 
+check::rules! {
+    /// Applies to the APIs of partitions. A leader serves clients for as long as it commits in its epoch. It may pass
+    /// on the UNKNOWN_TOPIC_OR_PARTITION of a transaction coordinator.
+    OWN_EPOCH = "valid-accepted/own-epoch", "a leader sent a request of its own epoch elsewhere";
+    /// Applies to Produce, Fetch, ListOffsets, OffsetForLeaderEpoch, DeleteRecords, WriteTxnMarkers. Checks the
+    /// replica's role.
+    ROLE = "stale-refused/role", "a broker served a partition without the role for it";
+    /// Applies to Fetch, ListOffsets, OffsetForLeaderEpoch. Checks the leader epoch.
+    LEADER_EPOCH = "stale-refused/leader-epoch", "a replica served a request of another leader epoch";
+    /// Applies to Produce, Fetch. Checks the topic id.
+    TOPIC_ID = "stale-refused/topic-id", "a replica served a request for another topic id";
+    /// Applies to Fetch, ListOffsets, OffsetForLeaderEpoch and Produce, at a leader. Checks the leader epoch in the
+    /// broker's own metadata, 50 ms after the broker has got them.
+    ENDED_EPOCH = "stale-refused/ended-epoch", "a leader served in an epoch that its broker knows to be over";
+}
+
 /// What a request demands of a replica.
 #[derive(Clone, Copy)]
 pub struct Demand {
@@ -108,32 +124,26 @@ impl Roles {
                 && replica.role.since() < x.read_at
                 && is_right(replica.role.now())
             {
-                let claim = "a leader sent a request of its own epoch elsewhere";
                 if error == ErrorCode::NotLeaderOrFollower && hides_storage_error(x) {
                     instrument::sometimes!("storage_error_in_old_version");
-                    judge.require_unless(Promise::Valid, false, Some(DISK_FAILED), claim, detail);
+                    judge.require_unless(Promise::Valid, false, Some(DISK_FAILED), OWN_EPOCH, detail);
                 } else {
-                    let violation = judge.violation(claim, detail);
+                    let violation = judge.violation(OWN_EPOCH, detail);
                     self.refusals.entry((x.node.id, replica.partition.clone())).or_insert((x.now, violation));
                 }
             }
         } else if !ever(&|role| demand.allows_role(role)) {
-            judge.require(Promise::Fence, false, "a broker served a partition without the role for it", detail);
+            judge.require(Promise::Fence, false, ROLE, detail);
         } else if !ever(&|role| demand.is_met_by(role)) {
-            judge.require(Promise::Fence, false, "a replica served a request of another leader epoch", detail);
+            judge.require(Promise::Fence, false, LEADER_EPOCH, detail);
         } else {
-            judge.require(
-                Promise::Fence,
-                ever(&is_of_topic),
-                "a replica served a request for another topic id",
-                detail,
-            );
+            judge.require(Promise::Fence, ever(&is_of_topic), TOPIC_ID, detail);
             let leader = replica.filter(|replica| replica.role.now().leads());
             if let Some(since) = leader.and_then(|leader| x.cluster.outdated_since(x.node, leader)) {
                 judge.require(
                     Promise::Fence,
                     x.stopwatch().is_in_time(x.read_at, since, Duration::ZERO),
-                    "a leader served in an epoch that its broker knows to be over",
+                    ENDED_EPOCH,
                     format_args!("{detail}; its metadata have had a later one since {}", Seconds(since.0)),
                 );
             }

@@ -21,6 +21,28 @@ use crate::rules::reasons::{REMOVED, THROTTLED};
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::{Both, Or};
 
+check::rules! {
+    /// Applies to Fetch. Checks the session's id.
+    UNKNOWN_SESSION = "stale-refused/unknown-session", "a broker served a fetch session that it never began";
+    /// The next epoch is accepted.
+    NEXT_EPOCH = "fetch-sessions/next-epoch", "a broker refused the next epoch of a fetch session";
+    /// Applies to Fetch. Checks the session's epoch.
+    SESSION_EPOCH = "stale-refused/session-epoch", "a broker served a wrong epoch of a fetch session";
+    /// A partition that was forgotten or never listed is in no response.
+    FOREIGN_PARTITION = "fetch-sessions/foreign-partition", "a response has a partition that is not in its fetch session";
+    /// Partitions with records take turns. A partition waits for at most 2n + 2 responses, where n is the largest size
+    /// of the session during the wait.
+    STARVATION = "fetch-sessions/starvation", "a partition of a fetch session starves while others get records";
+    /// A response has each partition with records, an error, a diverging epoch, or a new high watermark or log start.
+    NEWS_LEFT_OUT = "fetch-sessions/news-left-out", "a fetch session left out a partition that had news";
+}
+
+check::reasons! {
+    /// Used by C-SESSION. Covers one Fetch that is answered without any partition. The response may be early, but never
+    /// late. C-QUOTA judges the wait.
+    FETCH_THROTTLED_BY_QUOTA: ByDesign = "fetch-throttled-by-quota", "a quota gave the Fetch a wait in place of its partitions";
+}
+
 /// How many of the partitions that a response leaves out are examined. They take turns.
 const EXAMINED: usize = 16;
 
@@ -116,7 +138,7 @@ const fn is_withheld(response: &FetchResponse) -> bool {
 
 /// Counts such a response. Its time is still judged.
 fn withheld<'a>(x: &Exchange<'_>, asked: impl Iterator<Item = (Key, Asked)>) -> Fetched<'a> {
-    x.excuse(Promise::Session, Reason::by_design("a quota gave the Fetch a wait in place of its partitions"));
+    x.excuse(Promise::Session, FETCH_THROTTLED_BY_QUOTA);
     Fetched { omitted: asked.collect(), ..Fetched::default() }
 }
 
@@ -199,7 +221,7 @@ impl Sessions {
             Or(expected, "none: there is no such session")
         );
         let is_known = session.is_some() || !error.is_ok();
-        x.require(Promise::Fence, is_known, "a broker served a fetch session that it never began", detail);
+        x.require(Promise::Fence, is_known, UNKNOWN_SESSION, detail);
         let session = session.or_no_item()?;
         if session.is_lost {
             return Err(if error.is_ok() { LOST } else { Skip::NoItem });
@@ -209,11 +231,11 @@ impl Sessions {
         let is_next = request.session_epoch == session.epoch;
         if !error.is_ok() {
             let is_wrong = is_alone && is_next && error == ErrorCode::InvalidFetchSessionEpoch;
-            x.require(Promise::Session, !is_wrong, "a broker refused the next epoch of a fetch session", detail);
+            x.require(Promise::Session, !is_wrong, NEXT_EPOCH, detail);
             return Err(Skip::NoItem);
         }
         let may_be_next = is_next || !is_alone && request.session_epoch > session.epoch;
-        x.require(Promise::Fence, may_be_next, "a broker served a wrong epoch of a fetch session", detail);
+        x.require(Promise::Fence, may_be_next, SESSION_EPOCH, detail);
         if !is_alone || !is_next {
             *session = Session { is_lost: true, ..Session::default() };
             return Err(LOST);
@@ -261,8 +283,7 @@ impl Session {
         let has_records = response.parts().any(|(_, data)| size(data) > 0);
         for (key, data) in response.parts() {
             let entry = self.entries.get_mut(&key).filter(|entry| entry.answered < self.responses);
-            let claim = "a response has a partition that is not in its fetch session";
-            x.require(Promise::Session, entry.is_some(), claim, format_args!("{key}"));
+            x.require(Promise::Session, entry.is_some(), FOREIGN_PARTITION, format_args!("{key}"));
             let Some(entry) = entry else { continue };
             entry.answered = self.responses;
             entry.known =
@@ -308,7 +329,7 @@ impl Session {
                 Promise::Session,
                 !has_records || wait.passed_over <= most,
                 (wait.passed_over - wait.throttled <= most).then_some(THROTTLED),
-                "a partition of a fetch session starves while others get records",
+                STARVATION,
                 format_args!("{} responses had nothing of offset {offset}", wait.passed_over),
             );
             if entry.answered == self.responses {
@@ -323,7 +344,6 @@ impl Session {
             let diverges = diverges(x, replica, LeaderEpoch(entry.asked.last_epoch), offset);
             let has_other_news = !is_known || !is_served || diverges;
             if has_other_news || waits && !has_records {
-                let claim = "a fetch session left out a partition that had news";
                 let detail = format_args!(
                     "the fetch is at offset {offset} in epoch {} and knows {}; the replica is {} with \
                      start {}, high watermark {} and end {}",
@@ -336,8 +356,8 @@ impl Session {
                 );
                 let excuse = if has_other_news { None } else { throttled.or(replica.damage.at(offset, x.read_at)) };
                 match excuse {
-                    None => self.suspected = Some(judge.violation(claim, detail)),
-                    excuse => judge.require_unless(Promise::Session, false, excuse, claim, detail),
+                    None => self.suspected = Some(judge.violation(NEWS_LEFT_OUT, detail)),
+                    excuse => judge.require_unless(Promise::Session, false, excuse, NEWS_LEFT_OUT, detail),
                 }
             } else if !has_records && reads_beyond(offset) {
                 judge.excuse(Promise::Session, REMOVED);

@@ -14,6 +14,22 @@ use crate::rules::judge::Promise;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::{Both, Or};
 
+check::rules! {
+    /// Applies to BrokerRegistration, BrokerHeartbeat, AlterPartition, AllocateProducerIds. Checks the controller's
+    /// role.
+    NOT_CONTROLLER = "stale-refused/not-controller", "a node that does not lead the quorum acted as the controller", tags: [Quorum];
+    /// Applies to BrokerRegistration, BrokerHeartbeat, AlterPartition, AllocateProducerIds, and each member of a new
+    /// ISR. Checks the broker epoch.
+    BROKER_EPOCH = "stale-refused/broker-epoch", "the controller accepted a broker epoch that is not the registered one";
+    /// Applies to blocks of producer ids. The blocks do not overlap.
+    PRODUCER_ID_BLOCK = "epoch-steps/producer-id-block", "the controller gave a block of producer ids that overlaps another one";
+    /// Applies to AlterPartition. Checks leader, leader epoch and partition epoch.
+    ISR_CHANGE = "stale-refused/isr-change", "the controller changed an ISR for a leader with old epochs";
+    /// Applies to a broker epoch, a new ISR, a block of producer ids. Must not run ahead of the quorum's high
+    /// watermark.
+    CONTROLLER_RESPONSE = "committed-first/controller-response", "the controller responded before its record was committed";
+}
+
 /// The committed states of one thing, by the offsets of their records.
 pub struct Records<T>(SortedMap<Offset, T>);
 
@@ -101,8 +117,7 @@ impl Controller {
     /// Judges that the request of a broker was rightly accepted.
     pub fn accepted(&self, x: &Exchange<'_>, broker: i32, epoch: i64) {
         let is_active = x.node.voter.leads.ever(x.read_at, Option::is_some);
-        let claim = "a node that does not lead the quorum acted as the controller";
-        x.require(Promise::Fence, is_active, claim, format_args!("for broker {broker}"));
+        x.require(Promise::Fence, is_active, NOT_CONTROLLER, format_args!("for broker {broker}"));
         self.judge_epoch(x, broker, epoch);
     }
 
@@ -111,7 +126,7 @@ impl Controller {
         x.require(
             Promise::Fence,
             self.given.contains(&(broker, epoch)) && known.is_none_or(|known| known.epoch <= epoch),
-            "the controller accepted a broker epoch that is not the registered one",
+            BROKER_EPOCH,
             format_args!("epoch {epoch} of broker {broker}, which is {}", Or(known, "not registered")),
         );
     }
@@ -135,7 +150,7 @@ impl Controller {
         x.require(
             Promise::Step,
             before.is_none_or(|(_, end)| *end <= start),
-            "the controller gave a block of producer ids that overlaps another one",
+            PRODUCER_ID_BLOCK,
             format_args!(
                 "the block has start {start} and end {end}; the other has {}",
                 Or(before.map(|block| Both(["start", "end"], block)), "none")
@@ -168,7 +183,7 @@ impl Controller {
             x.require(
                 Promise::Fence,
                 known.is_none_or(is_current) && result.leader_epoch >= asked.leader_epoch && matches!(steps, 0 | 1),
-                "the controller changed an ISR for a leader with old epochs",
+                ISR_CHANGE,
                 format_args!(
                     "{} in leader epoch {} and partition epoch {} got partition epoch {}; it was {}",
                     HostOf(request.broker_id),
@@ -200,7 +215,7 @@ fn judge_committed(x: &Exchange<'_>, offset: Offset) {
     x.require(
         Promise::Early,
         high_watermark > offset,
-        "the controller responded before its record was committed",
+        CONTROLLER_RESPONSE,
         format_args!("the record is at {offset} or later, and the high watermark is {high_watermark}"),
     );
 }

@@ -1,6 +1,5 @@
 //! A voter stays with its leader for as long as that answers.
 
-use check::Reason;
 use collections::SortedMap;
 use history::Seconds;
 use protocol::messages::{
@@ -16,7 +15,20 @@ use crate::rules::judge::{Judge, Promise};
 use crate::rules::quorum::raft::is_of_quorum;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 
-const GIVEN_UP: Reason = Reason::unjudged("the voter may have given up the request before it read the response");
+check::rules! {
+    /// Applies to a follower in the quorum. Each response of the leader without an error gives the follower a whole
+    /// `controller.quorum.fetch.timeout.ms`, unless an EndQuorumEpoch of that epoch or a later one comes.
+    LEADER_GIVEN_UP = "valid-accepted/leader-given-up", "a voter gave up its leader before its fetch timeout";
+    /// Applies to a response to a follower in the quorum. A response with a top-level error has no partition without an
+    /// error.
+    REFUSED_AND_SERVED = "valid-accepted/refused-and-served", "a response of the quorum refuses a request and serves its partition", tags: [Quorum];
+}
+
+check::reasons! {
+    /// The request is older than the voter's role as a follower, or than the fetch timeout by the voter's own clock.
+    /// The previous response still counts.
+    GIVEN_UP: Unjudged = "voter-request-abandoned", "the voter may have given up the request before it read the response";
+}
 
 /// A node that follows in one epoch.
 struct Follower {
@@ -44,7 +56,7 @@ impl Followers {
         judge.require(
             Promise::Valid,
             judge.has_passed(heard_at, judge.limits(Promise::Valid)?.quorum_fetch),
-            "a voter gave up its leader before its fetch timeout",
+            LEADER_GIVEN_UP,
             format_args!("the leader had last answered it at {}", Seconds(heard_at.0)),
         );
         Ok(())
@@ -96,7 +108,7 @@ fn served_epoch(judge: &Judge<'_>, request: &WireMessage, response: &WireMessage
         judge.require(
             Promise::Valid,
             partition_error != Some(0),
-            "a response of the quorum refuses a request and serves its partition",
+            REFUSED_AND_SERVED,
             format_args!("its error is {}", ErrorCode::from_code(error)),
         );
         return Err(Skip::NoItem);

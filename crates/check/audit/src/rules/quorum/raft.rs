@@ -19,6 +19,30 @@ use crate::rules::model::voter::Election;
 use crate::rules::ruling::{OrSkip, Ruling, Skip};
 use crate::words::{Both, Or};
 
+check::rules! {
+    /// Applies to Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchSnapshot. Checks the quorum epoch.
+    STALE_QUORUM_EPOCH = "stale-refused/quorum-epoch", "a voter accepted a request of an old quorum epoch", tags: [Quorum];
+    /// Applies to the APIs of the quorum. FENCED_LEADER_EPOCH only for an old epoch.
+    VALID_QUORUM_EPOCH = "valid-accepted/quorum-epoch", "a voter fenced a quorum epoch without a later one that is durable", tags: [Quorum];
+    /// Applies to Fetch, FetchSnapshot. Checks the voter's role.
+    STALE_METADATA_FETCH = "stale-refused/metadata-fetch", "a node served the metadata log in an epoch that it does not lead";
+    /// Applies to Vote, also a pre-vote. Checks the candidate's log.
+    VOTE_FOR_OLDER_LOG = "stale-refused/vote-for-older-log", "a voter granted its vote to an older log";
+    /// Applies to a vote. Must not run ahead of `quorum-state`.
+    VOTE = "committed-first/vote", "a voter granted its vote before that was durable";
+    /// Applies to the high watermark in the quorum's Fetch. Must not run ahead of the leader's own high watermark.
+    QUORUM_HIGH_WATERMARK = "committed-first/quorum-high-watermark", "the quorum's leader named a high watermark that it has not reached", tags: [Quorum];
+    /// Time limit for the quorum's Fetch: when there are records, or `MaxWaitMs`.
+    LATE_METADATA_FETCH = "answered-in-time/metadata-fetch", "a Fetch of the metadata log waited beyond its records or its time";
+    /// Applies to a voter's Fetch. Must not run ahead of the voter's fsync.
+    VOTER_FETCH = "committed-first/voter-fetch", "a voter fetched beyond what it has fsynced";
+    /// Applies to Vote and BeginQuorumEpoch requests. Must not run ahead of `quorum-state`.
+    EARLY_QUORUM_EPOCH = "committed-first/quorum-epoch", "a voter announced a quorum epoch before that was durable", tags: [Quorum];
+    /// Time limit for a quorum leader without a majority: 1.5 `controller.quorum.fetch.timeout.ms`; twice that with
+    /// more than three voters.
+    CHECK_QUORUM = "answered-in-time/check-quorum", "the quorum's leader stays although no majority fetches", tags: [Quorum];
+}
+
 /// The first partition of a message, which is the only one in the quorum. One that is refused as a whole has none.
 macro_rules! only {
     ($topics:expr) => {
@@ -60,11 +84,9 @@ fn judge_epoch(x: &Exchange<'_>, epoch: i32, code: i16) {
     let is_old = |known: &Option<Election>| known.is_some_and(|known| known.epoch.0 > epoch);
     let detail = format_args!("{error} for epoch {epoch}, while it has {}", Or(*election.now(), UNREAD));
     if error.is_ok() {
-        let claim = "a voter accepted a request of an old quorum epoch";
-        x.require(Promise::Fence, !election.always(x.read_at, is_old), claim, detail);
+        x.require(Promise::Fence, !election.always(x.read_at, is_old), STALE_QUORUM_EPOCH, detail);
     } else if error == ErrorCode::FencedLeaderEpoch {
-        let claim = "a voter fenced a quorum epoch without a later one that is durable";
-        x.require(Promise::Valid, election.ever(x.read_at, is_old), claim, detail);
+        x.require(Promise::Valid, election.ever(x.read_at, is_old), VALID_QUORUM_EPOCH, detail);
     }
 }
 
@@ -73,7 +95,7 @@ fn judge_leader(x: &Exchange<'_>, epoch: i32, code: i16) {
     x.require(
         Promise::Fence,
         code != 0 || x.node.voter.leads.ever(x.read_at, |leads| *leads == Some(LeaderEpoch(epoch))),
-        "a node served the metadata log in an epoch that it does not lead",
+        STALE_METADATA_FETCH,
         format_args!("epoch {epoch}, while the epoch that it leads is {}", Or(*x.node.voter.leads.now(), "none")),
     );
 }
@@ -94,7 +116,7 @@ fn vote(x: &Exchange<'_>) -> Ruling {
     x.require(
         Promise::Fence,
         is_repeated || voter.last.ever(x.read_at, |own| own.is_none_or(|own| own <= candidate)),
-        "a voter granted its vote to an older log",
+        VOTE_FOR_OLDER_LOG,
         format_args!(
             "the candidate has {}; the voter has {}",
             last(candidate),
@@ -104,7 +126,7 @@ fn vote(x: &Exchange<'_>) -> Ruling {
     x.require(
         Promise::Early,
         asked.pre_vote || voter.election.ever(x.read_at, |election| *election == vote),
-        "a voter granted its vote before that was durable",
+        VOTE,
         format_args!("{}, while its disk has {}", Or(vote, "no vote"), Or(*voter.election.now(), UNREAD)),
     );
     Ok(())
@@ -119,13 +141,12 @@ fn fetch(x: &Exchange<'_>) -> Ruling {
     x.require(
         Promise::Early,
         data.high_watermark <= voter.high_watermark.now().0,
-        "the quorum's leader named a high watermark that it has not reached",
+        QUORUM_HIGH_WATERMARK,
         format_args!("{} instead of {}", data.high_watermark, voter.high_watermark.now()),
     );
     let has_records_since = voter.end.holds_since(x.free_at, |end| end.0 > asked.fetch_offset);
     let (since, bound) = has_records_since.map_or((x.free_at, millis(request.max_wait_ms)), |at| (at, Duration::ZERO));
-    let claim = "a Fetch of the metadata log waited beyond its records or its time";
-    x.within(since, bound, claim, format_args!("at offset {}", asked.fetch_offset));
+    x.within(since, bound, LATE_METADATA_FETCH, format_args!("at offset {}", asked.fetch_offset));
     Ok(())
 }
 
@@ -145,7 +166,7 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Ruling {
                 judge.require(
                     Promise::Early,
                     voter.durable.ever(voter.election.since(), |end| end.0 >= asked.fetch_offset),
-                    "a voter fetched beyond what it has fsynced",
+                    VOTER_FETCH,
                     format_args!("offset {}; its log is durable below {}", asked.fetch_offset, voter.durable.now()),
                 );
             }
@@ -155,7 +176,7 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Ruling {
     judge.require(
         Promise::Early,
         voter.election.now().is_none_or(|election| election.epoch.0 >= epoch),
-        "a voter announced a quorum epoch before that was durable",
+        EARLY_QUORUM_EPOCH,
         format_args!("epoch {epoch}, while its disk has {}", Or(*voter.election.now(), UNREAD)),
     );
     Ok(())
@@ -190,7 +211,7 @@ impl Contacts {
         judge.within(
             since,
             if needed > 1 { 2 * timeout } else { timeout },
-            "the quorum's leader stays although no majority fetches",
+            CHECK_QUORUM,
             format_args!("in epoch {epoch} none has since {}", Seconds(since.0)),
         );
         Ok(())

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use check::Reason;
 use collections::SortedMap;
 use history::Seconds;
 use history::hosts::HostOf;
@@ -17,6 +16,26 @@ use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 
 use crate::rules::model::track::Track;
 use crate::rules::quorum::controller::{Broker, Controller, Records, only_accepted};
+
+check::rules! {
+    /// Applies to BrokerHeartbeat. A heartbeat, or a new controller, gives the broker a whole session.
+    BROKER_FENCED = "valid-accepted/broker-fenced", "the controller fenced a broker before its session had ended";
+    /// Time limit for a silent broker: 9/8 `broker.session.timeout.ms`.
+    BROKER_SESSION = "answered-in-time/broker-session", "the controller does not fence a broker whose session has ended";
+    /// Applies to the end of a controlled shutdown. Must not run ahead of the metadata of the other brokers.
+    EARLY_SHUTDOWN = "committed-first/shutdown", "a broker may shut down before the others know that its partitions have moved";
+    /// Time limit for a controlled shutdown: the next heartbeat after all brokers know the new leaders.
+    LATE_SHUTDOWN = "answered-in-time/shutdown", "a broker must wait with its shutdown although all others know that its partitions have moved";
+    /// Time limit for a fenced broker: the first heartbeat with which the broker has read all records about itself, and
+    /// asks for neither fencing nor a shutdown. Unjudged if metadata were committed during the request.
+    UNFENCING = "answered-in-time/unfencing", "the controller keeps a broker fenced that has caught up";
+}
+
+check::reasons! {
+    /// Used by C-VALID. Covers one fencing before the end of a session. The registration must have been in the log that
+    /// the voter opened, and the voter must have read no heartbeat with that epoch.
+    OWN_FORMER: Excuse = "only-voter-restarted", "the only voter had started again, and the broker was its own former process";
+}
 
 /// What one controller has heard from one registration of a broker.
 #[derive(Default)]
@@ -33,9 +52,6 @@ struct Session {
     /// When it was first told to wait with its shutdown, and the high watermark then. Its partitions moved below that.
     moved_below: Option<(Time, Offset)>,
 }
-
-const OWN_FORMER: Reason =
-    Reason::excuse("the only voter had started again, and the broker was its own former process");
 
 impl Session {
     /// Whether a heartbeat got a response that was read by this time, and since the offsets are such. Others may not
@@ -133,7 +149,7 @@ impl BrokerSessions {
             Promise::Valid,
             has_asked || judge.stopwatch().has_passed(renewed_at, limits.broker_session, written_at),
             is_own_former.then_some(OWN_FORMER),
-            "the controller fenced a broker before its session had ended",
+            BROKER_FENCED,
             format_args!("renewed at {}, fenced at {}", Seconds(renewed_at.0), Seconds(written_at.0)),
         );
         Ok(())
@@ -156,11 +172,10 @@ impl BrokerSessions {
             // A record that is written when the session has ended would be committed by now.
             let ended_at = judge.deadline(heard_at, bound).at;
             if voter.end.at(ended_at).is_some_and(|end| *end < committed) {
-                let claim = "the controller does not fence a broker whose session has ended";
                 judge.within(
                     heard_at,
                     bound,
-                    claim,
+                    BROKER_SESSION,
                     format_args!("{} was last heard at {}", HostOf(id.0), Seconds(heard_at.0)),
                 );
             }
@@ -204,7 +219,7 @@ impl Term {
                 Promise::Early,
                 unaware.is_empty(),
                 certain.is_none().then_some(UNANSWERED),
-                "a broker may shut down before the others know that its partitions have moved",
+                EARLY_SHUTDOWN,
                 format_args!("{} has not read offset {from}", HostOf(node.0)),
             );
         } else {
@@ -216,7 +231,7 @@ impl Term {
                 Promise::Prompt,
                 !all.iter().all(|session| session.is_some_and(|it| it.offset.always(x.read_at, is_enough))),
                 all.iter().flatten().any(|it| !it.has_shown(x.read_at, is_enough)).then_some(UNANSWERED),
-                "a broker must wait with its shutdown although all others know that its partitions have moved",
+                LATE_SHUTDOWN,
                 format_args!("{} had given them up below offset {moved_below}", HostOf(leaving.0)),
             );
         }
@@ -236,7 +251,7 @@ fn judge_unfencing(x: &Exchange<'_>, controller: &Controller, request: &BrokerHe
     x.require(
         Promise::Prompt,
         holds,
-        "the controller keeps a broker fenced that has caught up",
+        UNFENCING,
         format_args!(
             "{} has read offset {}; its last record is {newest}",
             HostOf(id.0),

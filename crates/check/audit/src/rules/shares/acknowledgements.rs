@@ -12,6 +12,14 @@ use crate::rules::shares::spans::{ALL, Offsets, Shown, Spans};
 use crate::rules::shares::state::{Acknowledging, Action, Confirmed, Delivery, Leader, Target, Term};
 use crate::rules::shares::subject::Subject;
 
+check::rules! {
+    /// Offsets that the start offset may have passed are ignored.
+    FOREIGN = "share-owner/foreign", "an acknowledgement succeeded for a record that its member did not hold", tags: [Member];
+    /// With INVALID_RECORD_STATE. For all other rules such a request has changed nothing, like one that is malformed,
+    /// lacks a right or has no session.
+    REFUSED = "share-owner/refused", "an acknowledgement was refused although its member held all its records", tags: [Member];
+}
+
 /// Adds a range of a request, which has one type for all its offsets or one for each.
 pub fn add_actions(actions: &mut Spans<Action>, offsets: Offsets, types: &[i8]) {
     let action = |kind: i8| match kind {
@@ -108,7 +116,7 @@ fn judge_holder(subject: &Subject<'_>, leader: &Leader, term: &Term, request: &A
     subject.require_none(
         Promise::ShareOwner,
         foreign.within(ALL).flat_map(|(offsets, _)| source.records(offsets, term)),
-        "an acknowledgement succeeded for a record that its member did not hold",
+        FOREIGN,
         format_args!("by {}", request.member),
     );
 }
@@ -131,7 +139,7 @@ fn judge_refusal(subject: &Subject<'_>, leader: &Leader, request: &Acknowledging
     subject.require_always(
         Promise::ShareOwner,
         !holds_all,
-        "an acknowledgement was refused although its member held all its records",
+        REFUSED,
         format_args!("{} by {}", Shown(&named), request.member),
     );
 }

@@ -16,6 +16,34 @@ use crate::rules::shares::subject::Subject;
 use crate::rules::write::Write;
 use crate::words::Or;
 
+check::rules! {
+    /// Since its last tombstone.
+    NO_SNAPSHOT = "share-replay/no-snapshot", "an update of a share-partition has no snapshot before it";
+    /// Each DeleteShareGroupState allows one tombstone to the process that has read it. After a timeout that is
+    /// unjudged.
+    DELETED = "share-replay/deleted", "the state of a share-partition was deleted without a request, and its topic exists";
+    /// See KAFKA-19456.
+    LEADER_EPOCH = "share-replay/leader-epoch", "the stored leader epoch changed without a read that raises it";
+    /// See KAFKA-19456.
+    STATE_EPOCH = "share-replay/state-epoch", "the state epoch changed without an initialization that raises it";
+    /// In the records of `__share_group_state`.
+    FELL = "share-start/fell", "the stored start offset fell within a state epoch", tags: [Offsets];
+    /// The higher delivery count wins, then the higher state.
+    WRONG_SNAPSHOT = "share-replay/snapshot", "a snapshot of a share-partition lacks a state that was stored";
+    /// `latest` holds only from the first write on.
+    PASSED = "share-start/passed", "the stored start offset passed a record that is not finished", tags: [DataLoss, Offsets];
+    /// A gap that its holder reports counts as a reject.
+    FINISHED_EARLY = "share-complete/finished-early", "a record was stored as finished without an accept, a reject or its last delivery", tags: [DataLoss];
+    /// The last committed one of each share-partition.
+    PRUNED = "share-replay/pruned", "the start of the state topic passed a snapshot that is still needed";
+    /// The fold of all records, also of the pruned ones.
+    READ = "share-replay/read", "a share coordinator returned another state than its log has";
+    /// Leader epoch or state epoch.
+    UNFENCED = "share-replay/unfenced", "a share coordinator accepted a write with an old epoch";
+    /// Its states and its start offset, below the high watermark.
+    EARLY = "share-replay/early", "a share coordinator confirmed a write that is not committed";
+}
+
 /// The kind of a record's key.
 const SNAPSHOT: i16 = 0;
 
@@ -53,8 +81,7 @@ pub fn written(subject: &Subject<'_>, share: &mut SharePartition, kind: i16, wri
     let after = if kind == SNAPSHOT {
         snapshot(write, last_tombstone)?
     } else {
-        let claim = "an update of a share-partition has no snapshot before it";
-        subject.require(Promise::ShareReplay, before.is_some(), claim, format_args!("at {}", write.stamp.offset));
+        subject.require(Promise::ShareReplay, before.is_some(), NO_SNAPSHOT, format_args!("at {}", write.stamp.offset));
         updated(before.or_no_item()?, &write.value().or_undecoded()?)
     };
     judge_epochs(subject, share, before, &after);
@@ -103,7 +130,7 @@ fn deleted(subject: &Subject<'_>, share: &mut SharePartition, write: &Write<'_>)
         request => subject.require_always(
             Promise::ShareReplay,
             request.is_some() || !step.access.has_topic(subject.key.topic_id),
-            "the state of a share-partition was deleted without a request, and its topic exists",
+            DELETED,
             format_args!("at {}", write.stamp.offset),
         ),
     }
@@ -164,7 +191,7 @@ fn judge_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&S
             subject.require(
                 Promise::ShareReplay,
                 new == old || new > old && share.asked_leader_epochs.contains(&new),
-                "the stored leader epoch changed without a read that raises it",
+                LEADER_EPOCH,
                 format_args!("{new} after {old}"),
             );
         }
@@ -174,7 +201,7 @@ fn judge_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&S
             subject.require(
                 Promise::ShareReplay,
                 Some(new) > old && share.asked_state_epochs.contains(&new),
-                "the state epoch changed without an initialization that raises it",
+                STATE_EPOCH,
                 format_args!("{new} after {}", Or(old, "none")),
             );
         }
@@ -182,18 +209,21 @@ fn judge_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&S
 }
 
 fn judge_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Content) {
-    let claim = "the stored start offset fell within a state epoch";
     let detail = format_args!("{} after {}", after.start, before.start);
-    subject.require(Promise::ShareStart, after.start >= before.start, claim, detail);
-    let claim = "a snapshot of a share-partition lacks a state that was stored";
-    subject.require(Promise::ShareReplay, after.covers(before), claim, format_args!("{after}; before: {before}"));
+    subject.require(Promise::ShareStart, after.start >= before.start, FELL, detail);
+    subject.require(
+        Promise::ShareReplay,
+        after.covers(before),
+        WRONG_SNAPSHOT,
+        format_args!("{after}; before: {before}"),
+    );
     let Some(source) = subject.source(Promise::ShareStart) else { return };
     // The result of `share.auto.offset.reset` is stored only with the first write.
     let from = if before.start < 0 { term.loaded_start } else { before.start };
     subject.require_none(
         Promise::ShareStart,
         source.unfinished(from..after.start, term),
-        "the stored start offset passed a record that is not finished",
+        PASSED,
         format_args!("from {from} to {}", after.start),
     );
     for (offsets, _) in after.states.within(ALL).filter(|(_, state)| state.is_finished()) {
@@ -201,7 +231,7 @@ fn judge_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Co
             subject.require_none(
                 Promise::ShareComplete,
                 source.unfinished(new, term),
-                "a record was stored as finished without an accept, a reject or its last delivery",
+                FINISHED_EARLY,
                 format_args!("in the state with {after}"),
             );
         }
@@ -215,7 +245,7 @@ pub fn pruned(subject: &Subject<'_>, share: &SharePartition, view: View<'_>, sta
     subject.require(
         Promise::ShareReplay,
         start <= state.snapshot.offset,
-        "the start of the state topic passed a snapshot that is still needed",
+        PRUNED,
         format_args!("it is {start}, and the last committed snapshot is at {}", state.snapshot.offset),
     );
     Ok(state.snapshot)
@@ -233,7 +263,7 @@ pub fn read(subject: &Subject<'_>, x: &Exchange<'_>, share: &SharePartition, res
     subject.require(
         Promise::ShareReplay,
         states.committed(|it| it.term.state_epoch == result.state_epoch && it.content == content),
-        "a share coordinator returned another state than its log has",
+        READ,
         format_args!("{content}; the log has {}", Or(states.newest().map(|it| &it.content), "none")),
     );
     Ok(())
@@ -245,14 +275,14 @@ pub fn wrote(subject: &Subject<'_>, x: &Exchange<'_>, share: &SharePartition, as
     subject.require(
         Promise::ShareReplay,
         states.ever(|it| passes(asked.state_epoch, it.term.state_epoch) && passes(asked.leader_epoch, it.leader_epoch)),
-        "a share coordinator accepted a write with an old epoch",
+        UNFENCED,
         format_args!("state epoch {} and leader epoch {}", asked.state_epoch, asked.leader_epoch),
     );
     let content = content!(asked);
     subject.require(
         Promise::ShareReplay,
         states.committed(|it| it.content.start >= content.start && it.content.covers(&content)),
-        "a share coordinator confirmed a write that is not committed",
+        EARLY,
         format_args!("{content}"),
     );
     Ok(())

@@ -15,6 +15,28 @@ use crate::rules::shares::state::{Confirmed, Delivery, Leader, Term};
 use crate::rules::shares::subject::Subject;
 use crate::rules::shares::{acknowledgements, progress};
 
+check::rules! {
+    /// Lock time, limit, window and isolation level, by the metadata that the leader has applied.
+    PROPERTIES = "share-exclusive/properties", "a leader delivers records under other properties than their group has", tags: [Group];
+    /// A leader of an earlier epoch than the confirming one may deliver it. Records below the log's start, and those
+    /// whose last lock had ended, are confirmed without a write and do not count.
+    DELIVERED_AGAIN = "share-done/delivered-again", "a record was delivered again after its accept or reject was confirmed";
+    /// Within one load of the share-partition, by its leader's clock.
+    LOCKED = "share-exclusive/locked", "a record was delivered while a member had its lock", tags: [Member];
+    /// Unless its lock has ended (KAFKA-18084).
+    IN_TRANSITION = "share-exclusive/in-transition", "a record was delivered again while its release was being written";
+    /// `share.delivery.count.limit`.
+    LIMIT = "share-count/limit", "a delivery count is not between 1 and the limit";
+    /// Within one load.
+    STEP = "share-count/step", "a delivery count did not rise by one";
+    /// At the first delivery after a load.
+    INVENTED = "share-count/invented", "a delivery count includes deliveries that did not happen";
+    /// Other counts may repeat after a load.
+    FORGOTTEN = "share-count/forgotten", "a delivery count is not above that of a confirmed release";
+    /// `share.partition.max.record.locks`, from the first record that cannot be finished.
+    EXCEEDED = "share-window/exceeded", "a batch was delivered that begins beyond the window of record locks";
+}
+
 pub struct Acquired<'a> {
     pub member: &'a Str,
     pub offsets: Offsets,
@@ -72,13 +94,12 @@ fn judge_settings(subject: &Subject<'_>, used: ShareLimits) {
     subject.require_always(
         Promise::ShareExclusive,
         used == set,
-        "a leader delivers records under other properties than their group has",
+        PROPERTIES,
         format_args!("it uses {}, the group has {}", InWords(used), InWords(set)),
     );
 }
 
 fn judge_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
-    let claim = "a record was delivered again after its accept or reject was confirmed";
     for (offsets, confirmed) in term.done.each_within(acquired.offsets.clone()) {
         // A leader that was replaced cannot know what its successor has confirmed.
         if leader.epoch < confirmed.leader_epoch {
@@ -87,10 +108,10 @@ fn judge_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Ac
         }
         let detail = format_args!("{}, in leader epoch {}", Shown(&offsets), leader.epoch);
         let excuse = || why_unaware(subject, leader, confirmed, &offsets);
-        subject.require_unless(Promise::ShareDone, false, excuse, claim, detail);
+        subject.require_unless(Promise::ShareDone, false, excuse, DELIVERED_AGAIN, detail);
     }
     for offsets in term.done.gaps(acquired.offsets.clone()) {
-        subject.require_always(Promise::ShareDone, true, claim, format_args!("{}", Shown(&offsets)));
+        subject.require_always(Promise::ShareDone, true, DELIVERED_AGAIN, format_args!("{}", Shown(&offsets)));
     }
 }
 
@@ -105,7 +126,6 @@ fn why_unaware(subject: &Subject<'_>, leader: &Leader, confirmed: &Confirmed, of
 }
 
 fn judge_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) {
-    let claim = "a record was delivered while a member had its lock";
     for (offsets, before) in leader.deliveries.within(acquired.offsets.clone()) {
         let lock = before.lock;
         let is_given_up = before.releases > 0 || before.is_returned || before.has_session_ended;
@@ -117,19 +137,19 @@ fn judge_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) 
             Seconds(nanos(lock))
         );
         let has_lock_ended = subject.has_passed(before.locked_earliest, lock);
-        subject.require_always(Promise::ShareExclusive, is_given_up || has_lock_ended, claim, detail);
+        subject.require_always(Promise::ShareExclusive, is_given_up || has_lock_ended, LOCKED, detail);
         if is_given_up && !has_lock_ended {
             // A write that fails gives the record back to its holder.
             subject.require_always(
                 Promise::ShareExclusive,
                 leader.writing.within(offsets.clone()).next().is_none(),
-                "a record was delivered again while its release was being written",
+                IN_TRANSITION,
                 detail,
             );
         }
     }
     for offsets in leader.deliveries.gaps(acquired.offsets.clone()) {
-        subject.require_always(Promise::ShareExclusive, true, claim, format_args!("{}", Shown(&offsets)));
+        subject.require_always(Promise::ShareExclusive, true, LOCKED, format_args!("{}", Shown(&offsets)));
     }
 }
 
@@ -138,26 +158,23 @@ fn judge_count(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &A
     subject.require_always(
         Promise::ShareCount,
         (1..=limits.deliveries).contains(&count),
-        "a delivery count is not between 1 and the limit",
+        LIMIT,
         format_args!("{count} for {}; the limit is {}", Shown(offsets), limits.deliveries),
     );
     for (offsets, before) in leader.deliveries.within(offsets.clone()) {
         let detail = format_args!("{count} after {} for {}", before.count, Shown(&offsets));
-        let claim = "a delivery count did not rise by one";
-        subject.require_always(Promise::ShareCount, count == before.count + 1, claim, detail);
+        subject.require_always(Promise::ShareCount, count == before.count + 1, STEP, detail);
     }
     for first in leader.deliveries.gaps(offsets.clone()) {
         let is_new = !term.counts.gaps(first.clone()).is_empty();
         let before = if is_new { 0 } else { term.counts.within(first.clone()).map(|(_, it)| *it).min().unwrap_or(0) };
         let detail = format_args!("{count} after {before} for {}", Shown(&first));
-        let claim = "a delivery count includes deliveries that did not happen";
-        subject.require(Promise::ShareCount, count <= before + 1, claim, detail);
+        subject.require(Promise::ShareCount, count <= before + 1, INVENTED, detail);
         for (offsets, release) in term.released.each_within(first.clone()) {
             if release.leader_epoch <= leader.epoch {
                 let detail = format_args!("{count} after {} for {}", release.count, Shown(&offsets));
-                let claim = "a delivery count is not above that of a confirmed release";
                 let excuse = || why_unaware(subject, leader, release, &offsets);
-                subject.require_unless(Promise::ShareCount, count > release.count, excuse, claim, detail);
+                subject.require_unless(Promise::ShareCount, count > release.count, excuse, FORGOTTEN, detail);
             }
         }
     }
@@ -174,7 +191,7 @@ fn judge_window(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &
         Promise::ShareWindow,
         base - start < window,
         || subject.why_replaced(start).or_else(|| subject.why_replaced(base)),
-        "a batch was delivered that begins beyond the window of record locks",
+        EXCEEDED,
         format_args!("it begins at {base}, offset {start} is not finished, and the window has {window} records"),
     );
 }

@@ -2,7 +2,7 @@
 
 use check::lost::GROUP_CROSSED;
 use check::obstacle::obstacle;
-use check::{Reason, Tally, Violation};
+use check::{Reason, Rule, Tally, Violation};
 use collections::SortedMap;
 use history::{QueueDrain, Seconds, UpsetBy};
 use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
@@ -19,6 +19,15 @@ use crate::rules::shares::source::Source;
 use crate::rules::shares::state::Key;
 use crate::run_end::RunEnd;
 use crate::words::Listed;
+
+check::rules! {
+    /// For the group of a load, whose members accept everything in the end. Not if the partition or one of the
+    /// coordinators has not recovered, or is damaged at its leader. Another partition that the group reads exempts only
+    /// a lag that is not reported.
+    NOT_DRAINED = "share-complete/not-drained", "the lag of a share group did not reach 0 after the faults", tags: [Group];
+    /// Checked together with `share-complete/not-drained`.
+    LEFT_OVER = "share-complete/left-over", "a share group has no lag although a record is not finished", tags: [DataLoss, Group];
+}
 
 /// What is known at the end of a run.
 #[derive(Clone, Copy)]
@@ -72,8 +81,8 @@ fn has_no_lag(drain: &QueueDrain, partition: &TopicPartition) -> bool {
     drain.lags.get(&client_name(partition)) == Some(&0)
 }
 
-fn violation(drain: &QueueDrain, claim: &'static str) -> Violation {
-    Violation { at_ns: Some(drain.ended_ns), ..Violation::new(claim) }.with("group", drain.group.as_str())
+fn violation(drain: &QueueDrain, rule: &Rule) -> Violation {
+    Violation { at_ns: Some(drain.ended_ns), ..Violation::of(rule) }.with("group", drain.group.as_str())
 }
 
 /// Each partition that still has a lag needs its own excuse.
@@ -85,12 +94,12 @@ fn judge_lags(end: End<'_>, drain: &QueueDrain, shares: &SortedMap<TopicPartitio
     };
     let is_read = |it: &TopicPartition| end.reads(&drain.group, it);
     let run = end.run.black_box();
-    let of_group = obstacle(&run, coordinates).map(Reason::excuse).or_else(|| why_damaged(end, coordinates));
+    let of_group = obstacle(&run, coordinates).or_else(|| why_damaged(end, coordinates));
     // One request has the lags of all partitions, and waits for each leader.
-    let of_report = obstacle(&run, is_read).map(Reason::excuse);
+    let of_report = obstacle(&run, is_read);
     let breach = || {
         let lags = Vec::from_iter(drain.lags.iter().map(|(partition, lag)| format!("{lag} in {partition}")));
-        violation(drain, "the lag of a share group did not reach 0 after the faults")
+        violation(drain, NOT_DRAINED)
             .with("lag", Listed(lags.iter()).to_string())
             .with("waited", format!("from {} to {}", Seconds(drain.began_ns), Seconds(drain.ended_ns)))
     };
@@ -106,7 +115,7 @@ fn judge_lags(end: End<'_>, drain: &QueueDrain, shares: &SortedMap<TopicPartitio
     for partition in lagging {
         let is_lost = shares.get(partition).is_some_and(|followed| is_blocked_by_loss(end, partition, followed));
         let is_reported = drain.lags.get(&client_name(partition)).is_some_and(|lag| *lag >= 0);
-        let of_leader = if is_reported { obstacle(&run, |it| it == partition).map(Reason::excuse) } else { of_report };
+        let of_leader = if is_reported { obstacle(&run, |it| it == partition) } else { of_report };
         let excuse = of_group.or(of_leader).or(is_lost.then_some(GROUP_CROSSED));
         let excuse = excuse.or_else(|| why_damaged(end, |it| it == partition));
         tally.count_breach(excuse, || breach().with("partition", partition.to_string()));
@@ -132,8 +141,7 @@ fn judge_finished(
         let is_lost = has_lost_record(source, offset) || records.has_lost(end.ledger, &Part::Whole);
         let damage = why_damaged(end, |it| it == partition || Some(it) == records.home.as_ref());
         tally.count_breach(is_lost.then_some(GROUP_CROSSED).or(damage), || {
-            violation(drain, "a share group has no lag although a record is not finished")
-                .with_place("record", (partition, Offset(offset)))
+            violation(drain, LEFT_OVER).with_place("record", (partition, Offset(offset)))
         });
     }
     Ok(())

@@ -10,18 +10,18 @@
 //! | `losses`, `settings`, `source` | what borders have taken; the group's properties; which offsets are records |
 //! | `state`, `spans` | what is known of a share-partition |
 
-mod acknowledgements;
-mod coordinator;
+pub(crate) mod acknowledgements;
+pub(crate) mod coordinator;
 mod coordinator_messages;
-mod deliveries;
+pub(crate) mod deliveries;
 mod dispatch;
 pub mod drains;
 pub mod followed;
 mod losses;
 mod member_messages;
-mod offsets;
-mod progress;
-mod responses;
+pub(crate) mod offsets;
+pub(crate) mod progress;
+pub(crate) mod responses;
 mod settings;
 mod source;
 mod spans;

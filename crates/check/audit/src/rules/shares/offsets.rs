@@ -10,6 +10,13 @@ use crate::rules::shares::state::{SharePartition, Term};
 use crate::rules::shares::subject::Subject;
 use crate::words::Listed;
 
+check::rules! {
+    /// Else an earlier write is not fenced (KAFKA-20910).
+    RESET = "share-start/reset", "an altered start offset was not stored with a new state epoch", tags: [Offsets];
+    /// In DescribeShareGroupOffsets.
+    LAG = "share-complete/lag", "a share group has a lag although all its records are done", tags: [Group];
+}
+
 /// A change of the start offset is confirmed. Only a new state epoch fences the writes from before it (KAFKA-20910).
 /// A request that names the partition several times has several `starts`, and one of them must hold.
 pub fn altered(subject: &Subject<'_>, share: &SharePartition, starts: &[i64], read_at: Time) {
@@ -17,7 +24,7 @@ pub fn altered(subject: &Subject<'_>, share: &SharePartition, starts: &[i64], re
     subject.require(
         Promise::ShareStart,
         initializations.any(|(at, stored)| at >= read_at && starts.contains(&stored)),
-        "an altered start offset was not stored with a new state epoch",
+        RESET,
         format_args!("offset {}", Listed(starts.iter())),
     );
 }
@@ -29,10 +36,9 @@ pub fn described(subject: &Subject<'_>, share: &SharePartition, start: i64, lag:
     // A share coordinator that was replaced may still answer with an earlier state.
     let is_current = start == term.stored_start && term.last_done_at.max(term.initialized.0) < read_at;
     if is_current && lag >= 0 && term.done.gaps(start..end.0).is_empty() {
-        let claim = "a share group has a lag although all its records are done";
         let excuse = || why_any_forgotten(subject, term, start..end.0);
         let detail = format_args!("{lag}, from {start} to {end}");
-        subject.require_unless(Promise::ShareComplete, lag == 0, excuse, claim, detail);
+        subject.require_unless(Promise::ShareComplete, lag == 0, excuse, LAG, detail);
     }
 }
 

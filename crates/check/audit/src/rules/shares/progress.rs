@@ -16,6 +16,13 @@ use crate::rules::shares::spans::{ALL, Shown, Spans};
 use crate::rules::shares::state::{Leader, PassedOver, Term};
 use crate::rules::shares::subject::Subject;
 
+check::rules! {
+    /// The write must begin as soon as no other is under way.
+    SESSION_END = "share-complete/session-end", "a leader does not release a record whose member's session has ended", tags: [Member];
+    /// Fetches get later records or none for 1 s, although no lock and no write holds it.
+    PASSED_OVER = "share-complete/passed-over", "a leader does not deliver a record that is available";
+}
+
 /// How long a leader may pass over a record that is available. Another member's fetch may be reading it.
 const GRACE: Duration = Duration::from_secs(1);
 
@@ -44,7 +51,7 @@ pub fn judge_releases(subject: &Subject<'_>, leader: &mut Leader) {
         subject.require_always(
             Promise::ShareComplete,
             false,
-            "a leader does not release a record whose member's session has ended",
+            SESSION_END,
             format_args!("{}; the session ended at {}", Shown(&offsets), Seconds(ended_at.0)),
         );
         leader.unreleased = Spans::default();
@@ -74,11 +81,10 @@ pub fn passed_over(subject: &Subject<'_>, leader: &mut Leader, term: &Term, end:
         return;
     }
     let Some(source) = subject.source(Promise::ShareComplete) else { return };
-    let claim = "a leader does not deliver a record that is available";
     let Some(offset) = first_available(&judge, source, leader, term, end) else {
         leader.looked_at = judge.now;
         leader.passed_over = None;
-        return subject.require(Promise::ShareComplete, true, claim, format_args!("none below {end}"));
+        return subject.require(Promise::ShareComplete, true, PASSED_OVER, format_args!("none below {end}"));
     };
     let delivery = leader.deliveries.within(offset..offset + 1).next().map(|(_, delivery)| delivery);
     // The end of its delivery may wait for this write or for the next one.
@@ -94,7 +100,7 @@ pub fn passed_over(subject: &Subject<'_>, leader: &mut Leader, term: &Term, end:
         Promise::ShareComplete,
         judge.is_in_time(asked_at, since, GRACE),
         || damage.or(subject.why_deleted()).or_else(|| subject.why_replaced(offset)),
-        claim,
+        PASSED_OVER,
         format_args!("fetches have passed over offset {offset} since {}, after {count} deliveries", Seconds(since.0)),
     );
 }

@@ -15,6 +15,21 @@ use crate::rules::shares::spans::{ALL, Shown, Spans, inclusive};
 use crate::rules::shares::state::{Leader, Term};
 use crate::rules::shares::subject::Subject;
 
+check::rules! {
+    /// Also with another delivery count.
+    NOT_ACQUIRED = "share-exclusive/not-acquired", "a ShareFetch response delivers records that were not acquired for its member", tags: [Member];
+    /// The high watermark is that of the partition's leader.
+    UNCOMMITTED = "share-true/uncommitted", "a share group got a record that is not below the high watermark", tags: [DataLoss, Group];
+    /// By first offset and checksum.
+    OTHER_BATCH = "share-true/other-batch", "a share group got another batch than the log has at its offset", tags: [DataLoss, Group, Offsets];
+    /// The member would report a gap (KAFKA-19808).
+    ABSENT = "share-true/absent", "a ShareFetch response lacks a record that it names as acquired", tags: [DataLoss];
+    /// Only acquired batches count.
+    UNSTABLE = "share-true/unstable", "a share group with read_committed got a record beyond the last stable offset", tags: [Group, Offsets];
+    /// Only acquired batches count.
+    ABORTED = "share-true/aborted", "a share group with read_committed got an aborted record", tags: [DataLoss, Group];
+}
+
 /// A later delivery may have taken the records before the response leaves.
 pub fn judge_acquired(subject: &Subject<'_>, leader: &Leader, term: &Term, member: &Str, data: &PartitionData) {
     for range in &data.acquired_records {
@@ -25,7 +40,7 @@ pub fn judge_acquired(subject: &Subject<'_>, leader: &Leader, term: &Term, membe
         subject.require_always(
             Promise::ShareExclusive,
             is_known && deliveries.all(|(_, it)| it.count > count || it.count == count && it.member == *member),
-            "a ShareFetch response delivers records that were not acquired for its member",
+            NOT_ACQUIRED,
             format_args!("{} with delivery count {count} to {member}", Shown(&offsets)),
         );
     }
@@ -42,7 +57,7 @@ pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
     subject.require_always(
         Promise::ShareTrue,
         replica.high_watermark.ever(read_at, |committed| end <= *committed),
-        "a share group got a record that is not below the high watermark",
+        UNCOMMITTED,
         format_args!("offset {}; the high watermark is {}", end.plus(-1), replica.high_watermark.now()),
     );
     // The records of a batch that cannot be read stay missing.
@@ -60,7 +75,7 @@ pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
             Promise::ShareTrue,
             committed.is_some_and(|(first, batch)| first == base.0 && batch.crc == header.crc),
             || harm.or_else(|| subject.why_replaced(base.0)),
-            "a share group got another batch than the log has at its offset",
+            OTHER_BATCH,
             format_args!("at offset {base}"),
         );
         if !term.reads_aborted && !header.is_control() {
@@ -71,7 +86,7 @@ pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
         Promise::ShareTrue,
         missing.within(ALL).flat_map(|(offsets, ())| source.records(offsets, term)),
         |absent| replica.damage.at(Offset(absent), read_at),
-        "a ShareFetch response lacks a record that it names as acquired",
+        ABSENT,
         format_args!("which is in none of its batches"),
     );
 }
@@ -89,7 +104,7 @@ fn judge_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica,
         Promise::ShareTrue,
         base < stable,
         || harm.or_else(|| subject.why_replaced(stable.0)),
-        "a share group with read_committed got a record beyond the last stable offset",
+        UNSTABLE,
         format_args!("offset {base}; the last stable one is {stable}"),
     );
     if !batch.is_transactional() || batch.count == 0 {
@@ -104,7 +119,7 @@ fn judge_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica,
         Promise::ShareTrue,
         marker.commits,
         || harm.or_else(|| subject.why_replaced(base.0)),
-        "a share group with read_committed got an aborted record",
+        ABORTED,
         format_args!("offset {base} of producer {}, whose marker is at {}", batch.producer_id, marker.stamp.offset),
     );
 }

@@ -4,8 +4,8 @@ use std::fmt::Arguments;
 use std::sync::Arc;
 use std::time::Duration;
 
-use check::Reason;
 use check::lost::GROUP_CROSSED;
+use check::{Reason, Rule};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
 use runtime::ShareLimits;
@@ -97,22 +97,22 @@ impl<'a> Subject<'a> {
 
     /// Judges a rule about the memory of one process, which holds across borders too.
     #[track_caller]
-    pub fn require_always(&self, promise: Promise, holds: bool, claim: &str, detail: Arguments<'_>) {
+    pub fn require_always(&self, promise: Promise, holds: bool, rule: &Rule, detail: Arguments<'_>) {
         if let Some(judge) = self.judge() {
-            judge.require(promise, holds, claim, detail);
+            judge.require(promise, holds, rule, detail);
         }
     }
 
     /// Judges a rule that rests on the stored state as a whole.
     #[track_caller]
-    pub fn require(&self, promise: Promise, holds: bool, claim: &str, detail: Arguments<'_>) {
-        self.require_unless(promise, holds, || self.why_forgotten(), claim, detail);
+    pub fn require(&self, promise: Promise, holds: bool, rule: &Rule, detail: Arguments<'_>) {
+        self.require_unless(promise, holds, || self.why_forgotten(), rule, detail);
     }
 
     /// Judges a rule about the records of the log, which these offsets break. The evidence names one before `detail`.
     #[track_caller]
-    pub fn require_none(&self, promise: Promise, wrong: impl Iterator<Item = i64>, claim: &str, detail: Arguments<'_>) {
-        self.require_none_unless(promise, wrong, |_| None, claim, detail);
+    pub fn require_none(&self, promise: Promise, wrong: impl Iterator<Item = i64>, rule: &Rule, detail: Arguments<'_>) {
+        self.require_none_unless(promise, wrong, |_| None, rule, detail);
     }
 
     #[track_caller]
@@ -121,17 +121,17 @@ impl<'a> Subject<'a> {
         promise: Promise,
         wrong: impl Iterator<Item = i64>,
         excuse: impl Fn(i64) -> Option<Reason>,
-        claim: &str,
+        rule: &Rule,
         detail: Arguments<'_>,
     ) {
         let Some(source) = self.source(promise) else { return };
         let items = losses::items_of(source, wrong);
         if items.is_empty() {
-            self.require_always(promise, true, claim, detail);
+            self.require_always(promise, true, rule, detail);
         }
         for offset in items {
             let excuse = || excuse(offset).or_else(|| self.why_replaced(offset));
-            self.require_unless(promise, false, excuse, claim, format_args!("offset {offset}, {detail}"));
+            self.require_unless(promise, false, excuse, rule, format_args!("offset {offset}, {detail}"));
         }
     }
 
@@ -141,11 +141,11 @@ impl<'a> Subject<'a> {
         promise: Promise,
         holds: bool,
         excuse: impl FnOnce() -> Option<Reason>,
-        claim: &str,
+        rule: &Rule,
         detail: Arguments<'_>,
     ) {
         if let Some(judge) = self.judge() {
-            judge.require_unless(promise, holds, if holds { None } else { excuse() }, claim, detail);
+            judge.require_unless(promise, holds, if holds { None } else { excuse() }, rule, detail);
         }
     }
 

@@ -41,17 +41,17 @@ fn transactions(lab: &mut Lab, commits: &[bool], count: usize, listed: &[i64]) -
 
 #[test]
 fn a_reader_is_told_to_drop_exactly_the_aborted_batches() {
-    let claim = "a Fetch response does not list an aborted transaction";
+    let claim = "responses-match-state/aborted-not-listed";
     // The marker is not in the response.
     rule(claim, |lab, wrong| read_committed(lab, &[false], 1, pick(wrong, &[], &[0])));
     // An entry ends at its marker.
     rule(claim, |lab, wrong| read_committed(lab, &[false, false], 3, pick(wrong, &[0], &[0, 2])));
-    let claim = "a Fetch response lists a committed transaction as aborted";
+    let claim = "responses-match-state/committed-listed-aborted";
     rule(claim, |lab, wrong| read_committed(lab, &[true, false], 4, pick(wrong, &[0], &[2])));
     rule(claim, |lab, wrong| read_committed(lab, &[false, true], 4, pick(wrong, &[0, 2], &[0])));
 }
 
-const UNLISTED: &str = "a Fetch response does not list an aborted transaction";
+const UNLISTED: &str = "responses-match-state/aborted-not-listed";
 
 #[test]
 fn each_transaction_of_a_response_is_counted() {
@@ -85,7 +85,7 @@ fn an_aborted_transaction_is_listed_however_old_it_is_and_after_the_replica_has_
 
 #[test]
 fn only_a_copy_from_a_compacted_log_may_lack_a_marker() {
-    excused(UNLISTED, "compaction or deletion", |lab, wrong| {
+    excused(UNLISTED, "batch-removed", |lab, wrong| {
         let fetch = transactions(lab, &[false], 1, &[]);
         lab.compact(ORDERS, pick(wrong, 1, 2));
         lab.copy(ORDERS, 1, 1, 1);
@@ -95,7 +95,7 @@ fn only_a_copy_from_a_compacted_log_may_lack_a_marker() {
 
 #[test]
 fn only_a_cut_of_the_marker_during_a_fetch_excuses_its_entry() {
-    excused(UNLISTED, "the replica cut its log", |lab, wrong| {
+    excused(UNLISTED, "truncated-during-fetch", |lab, wrong| {
         let fetch = transactions(lab, &[false], 1, &[]);
         if wrong {
             lab.copy(ORDERS, 1, 1, 1);
@@ -107,7 +107,7 @@ fn only_a_cut_of_the_marker_during_a_fetch_excuses_its_entry() {
         };
         lab.serve(&fetch.request, meanwhile, &fetch.response);
     });
-    excused(UNLISTED, "the replica cut its log", |lab, wrong| {
+    excused(UNLISTED, "truncated-during-fetch", |lab, wrong| {
         let fetch = transactions(lab, &[false], 1, &[]);
         let offset = pick(wrong, 2, 1);
         lab.serve(&fetch.request, |lab| lab.copy(ORDERS, 1, offset, offset), &fetch.response);
@@ -117,7 +117,7 @@ fn only_a_cut_of_the_marker_during_a_fetch_excuses_its_entry() {
 #[test]
 fn damage_excuses_only_the_transactions_of_its_segment() {
     for (inside, outside) in [([0, 1], [2, 4]), ([1, 2], [3, 4])] {
-        excused(UNLISTED, "a fault had damaged", |lab, wrong| {
+        excused(UNLISTED, "corrupt-file-read", |lab, wrong| {
             let fetch = transactions(lab, &[false, true], 1, &[]);
             damage(lab, "orders-0", pick(wrong, outside, inside));
             fetch.play(lab);
@@ -127,7 +127,7 @@ fn damage_excuses_only_the_transactions_of_its_segment() {
 
 #[test]
 fn only_a_damaged_batch_may_be_unreadable() {
-    excused("a Fetch response has a batch that cannot be read", "a fault had damaged", |lab, wrong| {
+    excused("responses-match-state/unreadable-batch", "corrupt-file-read", |lab, wrong| {
         let mut fetch = transactions(lab, &[true; 2], 2, &[]);
         damage(lab, "orders-0", pick(wrong, [0, 2], [2, 4]));
         let records = fetch.response.responses[0].partitions[0].records.as_mut().unwrap();
@@ -138,7 +138,7 @@ fn only_a_damaged_batch_may_be_unreadable() {
 
 #[test]
 fn a_transaction_without_a_marker_is_unjudged() {
-    excused(UNLISTED, "the replica has no marker", |lab, wrong| {
+    excused(UNLISTED, "marker-unknown", |lab, wrong| {
         let fetch = transactions(lab, &[false], 1, &[]);
         let cut = |lab: &mut Lab| {
             let to = Offset(pick(wrong, 2, 1));

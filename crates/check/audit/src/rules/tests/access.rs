@@ -8,8 +8,8 @@ use crate::rules::tests::fetch::Fetch;
 use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, excused, pick, rule};
 use crate::rules::tests::partitions;
 
-const SERVED: &str = "a node served what the ACLs forbid";
-const DENIED: &str = "a node denied what its ACLs allow";
+const SERVED: &str = "authorized/forbidden-request";
+const DENIED: &str = "authorized/denied";
 const READ: i8 = 3;
 const WRITE: i8 = 4;
 
@@ -80,7 +80,7 @@ fn a_response_agrees_with_the_acls() {
 
 #[test]
 fn a_node_may_use_old_acls_only_until_it_has_the_change_and_never_those_before_its_start() {
-    excused(SERVED, "the node had not yet applied", |lab, wrong| {
+    excused(SERVED, "acl-change-not-applied", |lab, wrong| {
         authorize(lab, 5, [allow(READ)]);
         lab.node = 2;
         apply(lab, 7, [m!(RemoveAccessControlEntryRecord { id: Uuid::from_halves(1, 1) }).into()]);
@@ -88,7 +88,7 @@ fn a_node_may_use_old_acls_only_until_it_has_the_change_and_never_those_before_i
         apply(lab, pick(wrong, 7, 6), []);
         fetch(lab);
     });
-    rule("a broker served a client before it had the ACLs of its start", |lab, wrong| {
+    rule("authorized/before-acls", |lab, wrong| {
         authorize(lab, pick(wrong, 6, 5), [allow(READ)]);
         fetch(lab);
     });
@@ -104,7 +104,7 @@ pub fn produce(acks: i16, records: Chunks) -> ProduceRequest {
 
 #[test]
 fn records_without_a_response_need_their_right_too() {
-    rule("a leader appended a batch that the ACLs forbid", |lab, wrong| {
+    rule("authorized/forbidden-append", |lab, wrong| {
         authorize(lab, 5, [allow(pick(wrong, READ, WRITE))]);
         lab.read(&produce(0, batch(0, 2, false).bytes));
         lab.append(ORDERS, batch(0, 2, false));
@@ -129,14 +129,14 @@ fn a_connection_is_served_only_during_its_session() {
         lab.wait(after_ms);
         fetch(lab);
     };
-    rule("a node served a connection without a login", |lab, wrong| serve(lab, pick(wrong, 58, 0), 0));
-    let claim = "a node served a connection after the end of its session";
+    rule("authenticated/without-login", |lab, wrong| serve(lab, pick(wrong, 58, 0), 0));
+    let claim = "authenticated/after-session";
     rule(claim, |lab, wrong| serve(lab, 0, pick(wrong, 1_051, 1_049)));
     rule(claim, |lab, wrong| {
         lab.fact(Fact::TimersSet { drift_ppm: -500_000 });
         serve(lab, 0, pick(wrong, 2_101, 2_099));
     });
-    rule("a node served a connection in the middle of its login", |lab, wrong| {
+    rule("authenticated/during-login", |lab, wrong| {
         serve(lab, 0, 0);
         lab.call((m!(SaslHandshakeRequest {}), m!(SaslHandshakeResponse {})));
         refuse(lab, pick(wrong, ErrorCode::None, ErrorCode::IllegalSaslState));
@@ -145,7 +145,7 @@ fn a_connection_is_served_only_during_its_session() {
 
 #[test]
 fn scram_has_the_users_of_the_metadata() {
-    let claim = "a node has another credential of a user than its metadata";
+    let claim = "authenticated/credential";
     let scram = "SCRAM-SHA-256";
     rule(claim, |lab, wrong| log_in(lab, scram, ["n,,n=ann,r=1", pick(wrong, "r=12,s=YWJk", "r=12,s=YWJj")], 0));
     rule(claim, |lab, wrong| log_in(lab, scram, [pick(wrong, "n,,n=ann,r=1", "n,,n=bob,r=1"), ""], 58));
@@ -158,12 +158,12 @@ fn a_topic_id_is_unknown_only_if_the_metadata_lack_it() {
             vec![m!(metadata_response::MetadataResponseTopic { topic_id, name: None, error_code: code.code() })];
         lab.call((m!(MetadataRequest { topics: Some(Vec::new()) }), m!(MetadataResponse { topics })));
     };
-    excused(SERVED, "the request was refused", |lab, wrong| {
+    excused(SERVED, "refused-before-authorization", |lab, wrong| {
         authorize(lab, 5, []);
         apply(lab, 6, (!wrong).then(|| m!(RemoveTopicRecord { topic_id: ORDERS_ID }).into()));
         describe(lab, ORDERS_ID, ErrorCode::UnknownTopicId);
     });
-    excused(SERVED, "the request was refused", |lab, wrong| {
+    excused(SERVED, "refused-before-authorization", |lab, wrong| {
         authorize(lab, 5, [Acl { resource_name: "*".into(), ..allow(READ) }]);
         describe(lab, Uuid::from_halves(9, 9), pick(wrong, ErrorCode::None, ErrorCode::UnknownTopicId));
     });
@@ -179,10 +179,12 @@ fn a_user_without_rights_gets_only_errors_that_tell_nothing() {
         lab.call((m!(CreateTopicsRequest {}), m!(CreateTopicsResponse { topics })));
     };
     for code in [InvalidRequest, UnsupportedVersion] {
-        excused(SERVED, "the request was refused", |lab, wrong| create(lab, pick(wrong, TopicAlreadyExists, code)));
+        excused(SERVED, "refused-before-authorization", |lab, wrong| {
+            create(lab, pick(wrong, TopicAlreadyExists, code))
+        });
     }
     for code in [RequestTimedOut, NotController] {
-        excused(SERVED, "the request was refused", |lab, wrong| {
+        excused(SERVED, "refused-before-authorization", |lab, wrong| {
             create(lab, code);
             refuse(lab, pick(wrong, code, TopicAuthorizationFailed));
         });
@@ -199,7 +201,7 @@ fn a_false_follower_and_a_transaction_without_an_id_are_denied() {
         fetch.request.replica_state.replica_id = 2;
         fetch.play(lab);
     });
-    excused(DENIED, "the request was refused", |lab, wrong| {
+    excused(DENIED, "refused-before-authorization", |lab, wrong| {
         authorize(lab, 5, [allow(WRITE)]);
         let (_, response) = partitions::produce(1, 0, ErrorCode::TransactionalIdAuthorizationFailed);
         lab.call((produce(1, batch(0, 2, !wrong).bytes), response));

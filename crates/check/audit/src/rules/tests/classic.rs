@@ -88,11 +88,11 @@ fn members_of_the_present_generation_are_accepted_and_no_others() {
         load(lab);
         beat(lab, member, generation, error);
     };
-    let claim = "a coordinator accepted a request of another generation";
+    let claim = "stale-refused/generation";
     rule(claim, |lab, wrong| heartbeat(lab, "a", pick(wrong, 2, 3), ErrorCode::None));
-    let claim = "a coordinator accepted a request of no member";
+    let claim = "stale-refused/no-member";
     rule(claim, |lab, wrong| heartbeat(lab, pick(wrong, "b", "a"), 3, ErrorCode::None));
-    let claim = "a coordinator refused the present generation";
+    let claim = "valid-accepted/present-generation";
     rule(claim, |lab, wrong| heartbeat(lab, "a", pick(wrong, 3, 2), ErrorCode::IllegalGeneration));
 }
 
@@ -106,9 +106,9 @@ fn heartbeats_tell_of_a_rebalance() {
         }
         beat(lab, "a", 3, error);
     };
-    let claim = "a heartbeat did not tell a member that its group rebalances";
+    let claim = "responses-match-state/heartbeat-in-rebalance";
     rule(claim, |lab, wrong| heartbeat(lab, wrong, ErrorCode::None));
-    let claim = "a coordinator told a member of a stable group to join again";
+    let claim = "valid-accepted/needless-rejoin";
     rule(claim, |lab, wrong| heartbeat(lab, !wrong, ErrorCode::RebalanceInProgress));
 }
 
@@ -127,7 +127,7 @@ fn a_repeated_join_does_not_change_the_timeouts() {
         enter(lab, "CompletingRebalance", 4);
     };
     for (is_answered, second_ms) in [(true, 100), (true, 400), (false, 100), (false, 400)] {
-        rule("a coordinator removed a member of a classic group before its timeout", |lab, wrong| {
+        rule("valid-accepted/classic-member-removed", |lab, wrong| {
             load(lab);
             if is_answered {
                 lab.serve(&lasting(200), rebalance, &join("a", "a", 4).1);
@@ -144,17 +144,17 @@ fn a_repeated_join_does_not_change_the_timeouts() {
 
 #[test]
 fn a_member_stays_for_its_session() {
-    rule("a coordinator removed a member of a classic group before its timeout", |lab, wrong| {
+    rule("valid-accepted/classic-member-removed", |lab, wrong| {
         fall_silent(lab, pick(wrong, 498, 500));
         beat(lab, "a", 3, ErrorCode::UnknownMemberId);
     });
-    rule("a group rebalances although no member has joined, left or timed out", |lab, wrong| {
+    rule("valid-accepted/needless-rebalance", |lab, wrong| {
         fall_silent(lab, pick(wrong, 498, 500));
         enter(lab, "PreparingRebalance", 3);
     });
-    let claim = "a coordinator keeps a member of a classic group whose session has ended";
+    let claim = "answered-in-time/classic-session";
     rule(claim, |lab, wrong| fall_silent(lab, pick(wrong, 551, 549)));
-    rule("a group did not rebalance when a member left", |lab, wrong| {
+    rule("responses-match-state/member-left", |lab, wrong| {
         load(lab);
         let members = vec![m!(leave_group_request::MemberIdentity { member_id: "a".into() })];
         let request = m!(LeaveGroupRequest { group_id: "g".into(), members });
@@ -175,12 +175,12 @@ fn a_static_member_that_returns_has_a_new_id() {
         let request = JoinGroupRequest { group_instance_id: Some("i".into()), ..request };
         lab.call((request, JoinGroupResponse { leader: leader.into(), ..response }));
     };
-    rule("a member got an id that was given before", |lab, wrong| {
+    rule("epoch-steps/member-id", |lab, wrong| {
         returns(lab, "a", "x");
         returns(lab, pick(wrong, "a", "b"), "x");
     });
     for right_version in [8, 9] {
-        rule("a static member was told that its former id leads", |lab, wrong| {
+        rule("responses-match-state/former-id-leads", |lab, wrong| {
             returns(lab, "a", "a");
             lab.version = Some(pick(wrong, 9, right_version));
             returns(lab, "b", pick(wrong || right_version == 8, "a", "b"));
@@ -190,8 +190,8 @@ fn a_static_member_that_returns_has_a_new_id() {
 
 #[test]
 fn a_change_that_is_too_large_explains_only_its_own_error() {
-    let claim = "a response has an error that clients of its API cannot handle";
-    excused(claim, "the records of the change were too large", |lab, wrong| {
+    let claim = "valid-accepted/unknown-error";
+    excused(claim, "coordinator-write-too-large", |lab, wrong| {
         let refuse = |lab: &mut Lab| {
             let now = Now { mono: Monotonic::default(), wall: Timestamp(0) };
             lab.fact(Fact::Coordinator { partition: partition(OFFSETS_TOPIC), now, step: CoordinatorStep::TooLarge });
@@ -207,11 +207,11 @@ fn a_change_that_is_too_large_explains_only_its_own_error() {
 
 #[test]
 fn generations_rise_by_one() {
-    rule("a generation did not rise by one at the end of a join phase, or changed at another time", |lab, wrong| {
+    rule("epoch-steps/generation", |lab, wrong| {
         prepare(lab);
         enter(lab, "CompletingRebalance", pick(wrong, 3, 4));
     });
-    rule("the generation in a group's record went back", |lab, wrong| {
+    rule("epoch-steps/recorded-generation", |lab, wrong| {
         load(lab);
         write(lab, pick(wrong, 2, 3), &["a"]);
     });
@@ -224,8 +224,8 @@ fn a_group_may_begin_again_once_if_compaction_had_passed_its_lost_record() {
         write(lab, 3, &["a"]);
         lab.compact_and_lose(OFFSETS_TOPIC, compacted, cut);
     };
-    let back = "the generation in a group's record went back";
-    let step = "a generation did not rise by one at the end of a join phase, or changed at another time";
+    let back = "epoch-steps/recorded-generation";
+    let step = "epoch-steps/generation";
     for (compacted, cut) in [(1, 1), (2, 2)] {
         rule(back, |lab, wrong| {
             lose(lab, pick(wrong, compacted, 2), pick(wrong, cut, 1));
@@ -254,8 +254,8 @@ fn the_record_of_an_assignment_that_timed_out_comes_only_with_the_epoch_that_it_
         (12, TIMED_OUT, "x", 3, 49),
         (12, TIMED_OUT, "x", 2, 51),
     ] {
-        let claim = "a group's assignment is not the one that its leader sent";
-        excused(claim, "the SyncGroup had timed out", |lab, wrong| {
+        let claim = "responses-match-state/assignment";
+        excused(claim, "sync-group-timed-out", |lab, wrong| {
             let (image, error, assignment, last_epoch, ms) = pick(wrong, outside, (12, TIMED_OUT, "x", 2, 49));
             complete(lab);
             lab.elect((OFFSETS_TOPIC, protocol::Uuid::from_halves(9, 9)), 2, image);
@@ -273,10 +273,10 @@ fn the_record_of_an_assignment_that_timed_out_comes_only_with_the_epoch_that_it_
 fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
     const OWN: Option<&str> = Some("i");
     const LEFT: Option<&str> = Some("k");
-    let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
+    let claim = "epoch-steps/generation";
     let others = [None, Some("j"), LEFT].map(|instance| (0, instance, 6, 1));
     for outside in [(0, OWN, 7, 1), (4, OWN, 6, 1), (0, OWN, 6, 2)].into_iter().chain(others) {
-        excused(claim, "a static member of KIP-848 was joining", |lab, wrong| {
+        excused(claim, "static-member-upgrades-group", |lab, wrong| {
             let (member_epoch, instance, generation, members) = pick(wrong, outside, (0, OWN, 6, 1));
             let instance_id = instance.map(Into::into);
             load(lab);
@@ -298,9 +298,9 @@ fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
 
 #[test]
 fn a_generation_goes_back_once_when_its_log_refuses_records() {
-    let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
+    let claim = "epoch-steps/generation";
     for outside in [(1, 4), (0, 3)] {
-        excused(claim, "the phase of the classic group", |lab, wrong| {
+        excused(claim, "group-phase-unknown", |lab, wrong| {
             let (number, next) = pick(wrong, outside, (0, 4));
             complete(lab);
             lab.fact(Fact::Coordinator {
@@ -316,7 +316,7 @@ fn a_generation_goes_back_once_when_its_log_refuses_records() {
 
 #[test]
 fn a_join_phase_waits_only_for_members_and_for_clients_with_an_id() {
-    let claim = "a join phase went on although all members had joined";
+    let claim = "answered-in-time/join-phase";
     let asks = |session_timeout_ms| JoinGroupRequest { session_timeout_ms, ..join("", "", 0).0 };
     let lasts = |lab: &mut Lab, ms: u64| {
         lab.read(&join("a", "a", 4).0);
@@ -334,7 +334,7 @@ fn a_join_phase_waits_only_for_members_and_for_clients_with_an_id() {
     }
     // With version 3 a client gets no id to wait for: it has joined.
     for (wrong_version, wrong_ms) in [(4, 351), (3, 349)] {
-        excused(claim, "the node had read a request", |lab, wrong| {
+        excused(claim, "request-unanswered", |lab, wrong| {
             load(lab);
             lab.version = Some(pick(wrong, wrong_version, 4));
             lab.read(&asks(300));
@@ -345,7 +345,7 @@ fn a_join_phase_waits_only_for_members_and_for_clients_with_an_id() {
 
 #[test]
 fn a_new_coordinator_rebalances_a_group_only_if_it_is_too_large() {
-    rule("a group rebalances although no member has joined, left or timed out", |lab, wrong| {
+    rule("valid-accepted/needless-rebalance", |lab, wrong| {
         load_with(lab, &["a", "b", "c"][..pick(wrong, 2, 3)]);
         enter(lab, "PreparingRebalance", 3);
     });
@@ -353,17 +353,17 @@ fn a_new_coordinator_rebalances_a_group_only_if_it_is_too_large() {
 
 #[test]
 fn all_members_join_one_generation() {
-    rule("a JoinGroup response does not agree with its generation, or with the other responses", |lab, wrong| {
+    rule("responses-match-state/join-response", |lab, wrong| {
         complete(lab);
         lab.call(join("a", "a", 4));
         let member = pick(wrong, "b", "a");
         lab.call(join(member, member, 4));
     });
-    rule("a member entered a generation whose leader does not know it", |lab, wrong| {
+    rule("responses-match-state/unknown-to-leader", |lab, wrong| {
         complete(lab);
         lab.call(join(pick(wrong, "", "a"), "a", 4));
     });
-    rule("a static member got its new id before that was committed", |lab, wrong| {
+    rule("committed-first/static-member-id", |lab, wrong| {
         load(lab);
         let (request, response) = join("", "b", 3);
         let replace = |lab: &mut Lab| {
@@ -378,12 +378,12 @@ fn all_members_join_one_generation() {
 
 #[test]
 fn members_get_what_the_leader_sent_once_it_is_committed() {
-    rule("a group's assignment is not the one that its leader sent", |lab, wrong| {
+    rule("responses-match-state/assignment", |lab, wrong| {
         complete(lab);
         lab.read(&sync(4, pick(wrong, "y", "x")).0);
         write(lab, 4, &["a"]);
     });
-    rule("a member got an assignment that is not committed for its generation", |lab, wrong| {
+    rule("committed-first/classic-assignment", |lab, wrong| {
         load(lab);
         lab.call(sync(3, pick(wrong, "y", "x")));
     });
@@ -399,11 +399,11 @@ fn a_drift_excuses_only_a_session_in_which_it_acted() {
         lab.wait(1);
         fall_silent(lab, 498);
     };
-    rule("a coordinator removed a member of a classic group before its timeout", |lab, wrong| {
+    rule("valid-accepted/classic-member-removed", |lab, wrong| {
         drift(lab, wrong);
         beat(lab, "a", 3, ErrorCode::UnknownMemberId);
     });
-    rule("a group rebalances although no member has joined, left or timed out", |lab, wrong| {
+    rule("valid-accepted/needless-rebalance", |lab, wrong| {
         drift(lab, wrong);
         enter(lab, "PreparingRebalance", 3);
     });

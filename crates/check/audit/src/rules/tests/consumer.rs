@@ -76,20 +76,20 @@ fn group_rule(claim: &str, play: impl Fn(&mut Lab, bool)) {
 
 #[test]
 fn epochs_rise_and_fence() {
-    group_rule("the epoch of a consumer group did not rise by one", |lab, wrong| epochs(lab, pick(wrong, 6, 7)));
-    group_rule("the epoch of a member went back, or passed that of the target assignment", |lab, wrong| {
+    group_rule("epoch-steps/group-epoch", |lab, wrong| epochs(lab, pick(wrong, 6, 7)));
+    group_rule("epoch-steps/member-epoch", |lab, wrong| {
         assign(lab, "a", pick(wrong, 7, 6), &[0], &[]);
     });
-    group_rule("a member changed its subscription, and the epoch of its group stayed", |lab, wrong| {
+    group_rule("epoch-steps/subscription-change", |lab, wrong| {
         subscribe(lab, "a", pick(wrong, "other", ORDERS));
     });
-    group_rule("a coordinator accepted a heartbeat with a wrong member epoch", |lab, wrong| {
+    group_rule("stale-refused/heartbeat-epoch", |lab, wrong| {
         lab.call(beat(pick(wrong, 4, 5), ErrorCode::None, 5));
     });
-    group_rule("a coordinator fenced a member that has the right epoch", |lab, wrong| {
+    group_rule("valid-accepted/member-epoch", |lab, wrong| {
         lab.call(beat(pick(wrong, 5, 4), ErrorCode::FencedMemberEpoch, 0));
     });
-    group_rule("a member got an epoch or an assignment that is not committed", |lab, wrong| {
+    group_rule("committed-first/consumer-assignment", |lab, wrong| {
         assign(lab, "a", 6, &[0], &[]);
         lab.call(beat(5, ErrorCode::None, pick(wrong, 6, 5)));
     });
@@ -102,19 +102,19 @@ fn a_partition_has_one_owner_that_wants_it() {
         aim(lab, "b", of_b);
         epochs(lab, 7);
     };
-    group_rule("a target assignment gives a partition to two members", |lab, wrong| target(lab, &[pick(wrong, 0, 1)]));
-    group_rule("a target assignment is not balanced among members with one subscription", |lab, wrong| {
+    group_rule("responses-match-state/target-two-owners", |lab, wrong| target(lab, &[pick(wrong, 0, 1)]));
+    group_rule("responses-match-state/target-unbalanced", |lab, wrong| {
         target(lab, pick(wrong, &[1, 2, 3], &[1, 2]));
     });
-    group_rule("a member got a partition that another one still owns", |lab, wrong| {
+    group_rule("committed-first/partition-still-owned", |lab, wrong| {
         subscribe(lab, "b", ORDERS);
         assign(lab, "b", 6, &[pick(wrong, 0, 1)], &[]);
     });
-    group_rule("a member got a topic to which it is not subscribed", |lab, wrong| {
+    group_rule("responses-match-state/unsubscribed-topic", |lab, wrong| {
         subscribe(lab, "b", pick(wrong, "audit", ORDERS));
         assign(lab, "b", 6, &[1], &[]);
     });
-    group_rule("a coordinator took a partition from a member that has not given it up", |lab, wrong| {
+    group_rule("committed-first/revocation", |lab, wrong| {
         let topic_partitions = pick(wrong, None, Some(Vec::new()));
         lab.read(&ConsumerGroupHeartbeatRequest { topic_partitions, ..beat(5, ErrorCode::None, 6).0 });
         assign(lab, "a", 6, &[], &[]);
@@ -123,16 +123,16 @@ fn a_partition_has_one_owner_that_wants_it() {
 
 #[test]
 fn a_member_stays_for_its_timeouts() {
-    group_rule("a coordinator removed a member of a consumer group before its timeout", |lab, wrong| {
+    group_rule("valid-accepted/consumer-member-removed", |lab, wrong| {
         lab.wait(300);
         lab.call(beat(5, ErrorCode::None, 5));
         lab.wait(pick(wrong, TIMEOUT - 2, TIMEOUT));
         lab.record(OFFSETS_TOPIC, key(8, &["g", "a"]), None);
     });
-    group_rule("a coordinator keeps a member of a consumer group whose session has ended", |lab, wrong| {
+    group_rule("answered-in-time/consumer-session", |lab, wrong| {
         lab.wait(TIMEOUT + pick(wrong, 51, 49));
     });
-    group_rule("a coordinator keeps a member that does not give up its partitions in time", |lab, wrong| {
+    group_rule("answered-in-time/revocation", |lab, wrong| {
         assign(lab, "a", 5, &[], &[0]);
         lab.wait(pick(wrong, 551, 549));
     });
@@ -167,18 +167,18 @@ fn commit(lab: &mut Lab, epoch: i32, error: ErrorCode) {
 
 #[test]
 fn the_owner_of_a_partition_commits() {
-    group_rule("a commit of an offset was confirmed before its record was committed", |lab, wrong| {
+    group_rule("committed-first/offset-commit", |lab, wrong| {
         store(lab, pick(wrong, 9, 10), false);
         commit(lab, 5, ErrorCode::None);
     });
-    group_rule("a coordinator accepted a commit with a stale member epoch", |lab, wrong| {
+    group_rule("stale-refused/commit-epoch", |lab, wrong| {
         store(lab, 10, false);
         commit(lab, pick(wrong, 3, 4), ErrorCode::None);
     });
-    group_rule("a coordinator refused a commit of the member that owns its partitions", |lab, wrong| {
+    group_rule("valid-accepted/commit-of-owner", |lab, wrong| {
         commit(lab, pick(wrong, 4, 3), ErrorCode::StaleMemberEpoch);
     });
-    group_rule("a coordinator refused a commit of the member that owns its partitions", |lab, wrong| {
+    group_rule("valid-accepted/commit-of-owner", |lab, wrong| {
         if !wrong {
             lab.delete(ORDERS);
         }
@@ -188,7 +188,7 @@ fn the_owner_of_a_partition_commits() {
 
 #[test]
 fn an_epoch_may_go_back_only_if_compaction_had_passed_the_lost_one() {
-    rule("the epoch of a consumer group did not rise by one", |lab, wrong| {
+    rule("epoch-steps/group-epoch", |lab, wrong| {
         let write = |lab: &mut Lab, epoch| {
             lab.record(OFFSETS_TOPIC, key(3, &["g"]), Some(value(&m!(ConsumerGroupMetadataValue { epoch }))));
         };
@@ -213,7 +213,7 @@ fn only_a_compaction_that_reached_the_leader_lets_an_epoch_go_back() {
     use Step::{Compacts, Copies, Leads};
     // Node 1 writes the group's epoch at the offsets 0 and 2. In the end node 2 leads without the second one.
     let check = |outside: &[(i32, Step)], inside: &[(i32, Step)]| {
-        rule("the epoch of a consumer group did not rise by one", |lab, wrong| {
+        rule("epoch-steps/group-epoch", |lab, wrong| {
             let write = |lab: &mut Lab, group: &str, epoch| {
                 lab.record(OFFSETS_TOPIC, key(3, &[group]), Some(value(&m!(ConsumerGroupMetadataValue { epoch }))));
             };
@@ -267,17 +267,17 @@ fn a_member_may_lack_its_assignment_if_compaction_had_passed_a_lost_one() {
             play(lab);
         });
     };
-    check("a coordinator keeps a member that does not give up its partitions in time", |lab| lab.wait(551));
-    check("a coordinator fenced a member that has the right epoch", |lab| {
+    check("answered-in-time/revocation", |lab| lab.wait(551));
+    check("valid-accepted/member-epoch", |lab| {
         lab.call(beat(5, ErrorCode::FencedMemberEpoch, 0));
     });
-    check("a coordinator refused a commit of the member that owns its partitions", |lab| {
+    check("valid-accepted/commit-of-owner", |lab| {
         commit(lab, 5, ErrorCode::StaleMemberEpoch);
     });
-    check("a coordinator refused an OffsetFetch with the right member epoch", |lab| {
+    check("valid-accepted/offset-fetch-epoch", |lab| {
         fetch(lab, 5, -1, [ErrorCode::StaleMemberEpoch, ErrorCode::None]);
     });
-    check("a member got a partition that another one still owns", |lab| {
+    check("committed-first/partition-still-owned", |lab| {
         subscribe(lab, "b", ORDERS);
         assign(lab, "b", 6, &[0], &[]);
     });
@@ -285,7 +285,7 @@ fn a_member_may_lack_its_assignment_if_compaction_had_passed_a_lost_one() {
 
 #[test]
 fn a_member_may_be_unknown_if_both_its_records_are_gone_and_no_heartbeat_was_accepted() {
-    let claim = "a coordinator keeps a member of a consumer group whose session has ended";
+    let claim = "answered-in-time/consumer-session";
     let signs: [fn(&mut Lab); 3] = [
         |lab| subscribe(lab, "a", ORDERS),
         |lab| assign(lab, "a", 5, &[0], &[1]),
@@ -314,13 +314,13 @@ fn a_target_may_ignore_only_the_member_that_is_gone() {
             });
         }
     };
-    check("a target assignment gives a partition to two members", &[0], &[1], &[0]);
-    check("a target assignment is not balanced among members with one subscription", &[1, 2, 3], &[4, 5], &[4]);
+    check("responses-match-state/target-two-owners", &[0], &[1], &[0]);
+    check("responses-match-state/target-unbalanced", &[1, 2, 3], &[4, 5], &[4]);
 }
 
 #[test]
 fn only_the_first_epoch_of_a_converted_group_is_free() {
-    rule("the epoch of a consumer group did not rise by one", |lab, wrong| {
+    rule("epoch-steps/group-epoch", |lab, wrong| {
         lab.coordinate(OFFSETS_TOPIC);
         let epoch = |epoch| (key(3, &["g"]), Some(value(&m!(ConsumerGroupMetadataValue { epoch }))));
         let member =
@@ -335,7 +335,7 @@ fn only_the_first_epoch_of_a_converted_group_is_free() {
 
 #[test]
 fn a_group_without_a_record_of_its_epoch_is_a_consumer_group() {
-    rule("a coordinator accepted a commit with a stale member epoch", |lab, wrong| {
+    rule("stale-refused/commit-epoch", |lab, wrong| {
         lab.coordinate(OFFSETS_TOPIC);
         subscribe(lab, "a", ORDERS);
         assign(lab, "a", 1, &[], &[]);
@@ -376,21 +376,21 @@ fn a_member_fetches_the_offset_that_is_committed_and_stable() {
             lab.commit(OFFSETS_TOPIC);
         }
     };
-    group_rule("a coordinator answered an OffsetFetch with a stale member epoch", |lab, wrong| {
+    group_rule("stale-refused/offset-fetch-epoch", |lab, wrong| {
         fetch(lab, pick(wrong, 4, 5), -1, [OK; 2]);
     });
-    group_rule("a coordinator refused an OffsetFetch with the right member epoch", |lab, wrong| {
+    group_rule("valid-accepted/offset-fetch-epoch", |lab, wrong| {
         fetch(lab, pick(wrong, 5, 4), -1, [ErrorCode::StaleMemberEpoch, OK]);
     });
-    group_rule("OffsetFetch returned an offset that is not the committed one", |lab, wrong| {
+    group_rule("responses-match-state/fetched-offset", |lab, wrong| {
         transact(lab, true);
         fetch(lab, 5, pick(wrong, 10, 20), [OK; 2]);
     });
-    group_rule("OffsetFetch returned an offset that an open transaction may replace", |lab, wrong| {
+    group_rule("committed-first/pending-offset", |lab, wrong| {
         transact(lab, !wrong);
         fetch(lab, 5, pick(wrong, 10, 20), [OK; 2]);
     });
-    group_rule("OffsetFetch waits for a transaction although none has an offset", |lab, wrong| {
+    group_rule("valid-accepted/offset-fetch-waits", |lab, wrong| {
         transact(lab, wrong);
         fetch(lab, 5, -1, [OK, ErrorCode::UnstableOffsetCommit]);
     });
@@ -399,7 +399,7 @@ fn a_member_fetches_the_offset_that_is_committed_and_stable() {
 #[test]
 fn compaction_removes_the_offset_of_a_transaction_whose_marker_is_lost_later() {
     for outside in [(true, 0), (false, 1)] {
-        group_rule("OffsetFetch returned an offset that an open transaction may replace", |lab, wrong| {
+        group_rule("committed-first/pending-offset", |lab, wrong| {
             let (has_ended, compacted) = pick(wrong, outside, (true, 1));
             store(lab, 10, false);
             let offset = lab.log(OFFSETS_TOPIC).end.0;
@@ -415,14 +415,14 @@ fn compaction_removes_the_offset_of_a_transaction_whose_marker_is_lost_later() {
 
 #[test]
 fn a_partition_without_a_commit_has_no_offset() {
-    group_rule("OffsetFetch returned an offset that is not the committed one", |lab, wrong| {
+    group_rule("responses-match-state/fetched-offset", |lab, wrong| {
         fetch(lab, 5, pick(wrong, 0, -1), [ErrorCode::None; 2]);
     });
 }
 
 #[test]
 fn a_deletion_excuses_only_a_missing_offset_of_its_topic() {
-    let claim = "OffsetFetch returned an offset that is not the committed one";
+    let claim = "responses-match-state/fetched-offset";
     group_rule(claim, |lab, wrong| {
         store(lab, 10, false);
         lab.delete(pick(wrong, "other", ORDERS));
@@ -433,7 +433,7 @@ fn a_deletion_excuses_only_a_missing_offset_of_its_topic() {
         lab.delete(ORDERS);
         fetch(lab, 5, pick(wrong, 9, -1), [ErrorCode::None; 2]);
     });
-    group_rule("OffsetFetch returned an offset that an open transaction may replace", |lab, wrong| {
+    group_rule("committed-first/pending-offset", |lab, wrong| {
         store(lab, 20, true);
         lab.delete(pick(wrong, "other", ORDERS));
         fetch(lab, 5, -1, [ErrorCode::None; 2]);
@@ -443,7 +443,7 @@ fn a_deletion_excuses_only_a_missing_offset_of_its_topic() {
 #[test]
 fn the_epoch_of_a_member_may_go_back_only_if_its_assignment_is_gone() {
     for outside in [(7, 2), (8, 7)] {
-        group_rule("the epoch of a member went back, or passed that of the target assignment", |lab, wrong| {
+        group_rule("epoch-steps/member-epoch", |lab, wrong| {
             let (compacted, epoch) = pick(wrong, outside, (8, 2));
             lose_member(lab, compacted);
             assign(lab, "a", epoch, &[0], &[1]);
@@ -453,7 +453,7 @@ fn the_epoch_of_a_member_may_go_back_only_if_its_assignment_is_gone() {
 
 #[test]
 fn a_member_may_be_removed_at_once_only_if_one_of_its_records_is_gone() {
-    group_rule("a coordinator removed a member of a consumer group before its timeout", |lab, wrong| {
+    group_rule("valid-accepted/consumer-member-removed", |lab, wrong| {
         lose_member(lab, pick(wrong, 7, 8));
         lab.record(OFFSETS_TOPIC, key(8, &["g", "a"]), None);
     });
@@ -462,7 +462,7 @@ fn a_member_may_be_removed_at_once_only_if_one_of_its_records_is_gone() {
 #[test]
 fn no_offset_comes_back_from_before_one_that_the_leader_had_copied_before_compaction() {
     for outside in [5, -1] {
-        group_rule("OffsetFetch returned an offset that is not the committed one", |lab, wrong| {
+        group_rule("responses-match-state/fetched-offset", |lab, wrong| {
             let follow = |lab: &mut Lab, from: i64, last: i64| {
                 lab.node = 2;
                 lab.copy(OFFSETS_TOPIC, 1, from, last);
@@ -487,7 +487,7 @@ fn no_offset_comes_back_from_before_one_that_the_leader_had_copied_before_compac
 #[test]
 fn an_older_offset_may_come_back_only_if_compaction_had_passed_the_lost_one() {
     for outside in [(7, 10), (8, 11), (8, 30)] {
-        group_rule("OffsetFetch returned an offset that is not the committed one", |lab, wrong| {
+        group_rule("responses-match-state/fetched-offset", |lab, wrong| {
             let (compacted, fetched) = pick(wrong, outside, (8, 10));
             // At the offsets 4 to 7.
             for offset in [5, 10, 20, 30] {

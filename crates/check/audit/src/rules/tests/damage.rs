@@ -23,7 +23,7 @@ pub fn damage(lab: &mut Lab, log: &str, [base, next]: [i64; 2]) {
 fn damage_excuses_a_session_for_the_records_of_that_segment_and_for_no_other_news() {
     let own = "orders-0";
     for outside in [("orders-1", [2, 3], false), (own, [2, 3], true), (own, [0, 2], false), (own, [3, 4], false)] {
-        excused("a fetch session left out a partition that had news", "a fault had damaged", |lab, wrong| {
+        excused("fetch-sessions/news-left-out", "corrupt-file-read", |lab, wrong| {
             let (log, segment, commits) = pick(wrong, outside, (own, [2, 3], false));
             begin(lab);
             lab.append(ORDERS, batch(0, 2, false));
@@ -41,12 +41,12 @@ fn damage_excuses_a_session_for_the_records_of_that_segment_and_for_no_other_new
 #[test]
 fn damage_excuses_the_batches_of_that_segment_only() {
     for (claim, offsets) in [
-        ("a Fetch got no batch although there were records to read", &[][..]),
-        ("a Fetch response does not begin with a whole batch at its offset", &[0]),
-        ("a Fetch response has more records than its request allows", &[1; 20]),
-        ("a consumer with read_committed got records beyond the last stable offset", &[1, 2]),
+        ("responses-match-state/empty-fetch", &[][..]),
+        ("responses-match-state/first-batch", &[0]),
+        ("responses-match-state/fetch-size", &[1; 20]),
+        ("responses-match-state/beyond-last-stable", &[1, 2]),
     ] {
-        excused(claim, "a fault had damaged", |lab, wrong| {
+        excused(claim, "corrupt-file-read", |lab, wrong| {
             lab.orders(2);
             damage(lab, "orders-0", [0, pick(wrong, 1, 2)]);
             let mut fetch = Fetch::new(|asked, data| {
@@ -61,8 +61,8 @@ fn damage_excuses_the_batches_of_that_segment_only() {
 
 #[test]
 fn a_damaged_segment_gets_other_offsets_by_compaction_and_truncation() {
-    let claim = "a Fetch got no batch although there were records to read";
-    let why = "a fault had damaged";
+    let claim = "responses-match-state/empty-fetch";
+    let why = "corrupt-file-read";
     excused(claim, why, |lab, wrong| {
         lab.orders(2);
         damage(lab, "orders-0", [2, 3]);
@@ -110,8 +110,8 @@ pub fn reopen(lab: &mut Lab, topic: &str, file: &str) {
     start(lab, &[(&format!("{topic}-0/{file}"), Chunks::new())], 1, 0, (topic, end));
 }
 
-const NO_BATCH: &str = "a Fetch got no batch although there were records to read";
-const DAMAGED: &str = "a fault had damaged";
+const NO_BATCH: &str = "responses-match-state/empty-fetch";
+const DAMAGED: &str = "corrupt-file-read";
 
 fn fetch_nothing(lab: &mut Lab) {
     Fetch::new(|asked, _| asked.fetch_offset = 0).play(lab);
@@ -158,7 +158,7 @@ fn an_index_is_read_only_when_its_log_is_opened() {
 #[test]
 fn the_commits_of_a_damaged_log_are_judged() {
     for file in ["0.log", "0.index", "leader-epoch-checkpoint"] {
-        rule("a batch with acks=all was acknowledged before it was committed", |lab, wrong| {
+        rule("committed-first/ack-before-commit", |lab, wrong| {
             lab.lead(ORDERS, 1);
             lab.append(ORDERS, batch(0, 0, false));
             reopen(lab, ORDERS, file);
@@ -173,7 +173,7 @@ fn the_commits_of_a_damaged_log_are_judged() {
 
 #[test]
 fn only_a_file_of_epochs_that_was_read_leaves_their_ends_unjudged() {
-    excused("a leader served a fetcher whose log diverges", "the replica had derived its state", |lab, wrong| {
+    excused("responses-match-state/divergence-missed", "state-from-corrupt-file", |lab, wrong| {
         lab.orders(2);
         reopen(lab, ORDERS, pick(wrong, "0.index", "leader-epoch-checkpoint"));
         lab.fact(Fact::FileDamaged { path: "orders-0/leader-epoch-checkpoint".into(), next: None });
@@ -184,7 +184,7 @@ fn only_a_file_of_epochs_that_was_read_leaves_their_ends_unjudged() {
 
 #[test]
 fn the_cleaner_gives_up_only_after_a_fault_of_the_disk() {
-    let claim = "the cleaner gave up a sound log";
+    let claim = "valid-accepted/cleaner-gave-up";
     let give_up = |lab: &mut Lab| {
         let after = Duration::from_millis(100);
         lab.fact(Fact::CleanerGaveUp { partition: partition(ORDERS), after, error: String::new() });
@@ -201,7 +201,7 @@ fn the_cleaner_gives_up_only_after_a_fault_of_the_disk() {
         reopen(lab, ORDERS, pick(wrong, "leader-epoch-checkpoint", "0.log"));
         give_up(lab);
     });
-    excused(claim, "an operation of the disk", |lab, wrong| {
+    excused(claim, "disk-operation-failed", |lab, wrong| {
         lab.orders(2);
         lab.event(Observation::DiskFault { fault: String::new(), path: "orders-0/0.log".into(), error: true });
         lab.wait(pick(wrong, 1_101, 1_099));
@@ -209,7 +209,7 @@ fn the_cleaner_gives_up_only_after_a_fault_of_the_disk() {
     });
 }
 
-const UNREACHED: &str = "a replica has a high watermark that no leader has reached";
+const UNREACHED: &str = "committed-first/replica-high-watermark";
 
 /// The node follows with this high watermark.
 fn adopt(lab: &mut Lab, high_watermark: i64) {
@@ -244,7 +244,7 @@ fn a_damaged_checkpoint_excuses_the_offset_that_the_process_read_in_it() {
         });
     }
     // The first process has copied the entry to a sound file, or has replaced it.
-    excused("a checkpoint has an offset that its replica has never reached", DAMAGED, |lab, wrong| {
+    excused("committed-first/checkpoint", DAMAGED, |lab, wrong| {
         lab.orders(2);
         start_with(lab, OTHER, 7, true);
         start_with(lab, OTHER, pick(wrong, 4, 7), false);

@@ -50,16 +50,16 @@ fn fetch_rule(claim: &str, edit: impl Fn(bool, &mut FetchPartition, &mut Partiti
 
 #[test]
 fn only_the_right_replica_serves() {
-    rule("a broker served a partition without the role for it", |lab, wrong| {
+    rule("stale-refused/role", |lab, wrong| {
         lab.orders(2);
         lab.role(ORDERS, pick(wrong, ReplicaRole::Offline, ReplicaRole::Follower), 2);
         Fetch::new(|_, _| {}).play(lab);
     });
-    fetch_rule("a replica served a request of another leader epoch", |wrong, asked, _| {
+    fetch_rule("stale-refused/leader-epoch", |wrong, asked, _| {
         asked.current_leader_epoch = pick(wrong, 0, 1);
     });
     for (image, ms) in [(11, 100), (12, 40)] {
-        rule("a leader served in an epoch that its broker knows to be over", |lab, wrong| {
+        rule("stale-refused/ended-epoch", |lab, wrong| {
             lab.orders(2);
             lab.drift(-500_000); // no timer is involved
             lab.elect((ORDERS, ORDERS_ID), 2, pick(wrong, 12, image));
@@ -67,7 +67,7 @@ fn only_the_right_replica_serves() {
             Fetch::new(|_, _| {}).play(lab);
         });
     }
-    rule("a replica served a request for another topic id", |lab, wrong| {
+    rule("stale-refused/topic-id", |lab, wrong| {
         lab.orders(2);
         lab.node = 2;
         let topic_id = pick(wrong, ORDERS_ID, Uuid::from_halves(8, 8));
@@ -75,7 +75,7 @@ fn only_the_right_replica_serves() {
         lab.node = 1;
         Fetch::new(|_, _| {}).play(lab);
     });
-    rule("a leader sent a request of its own epoch elsewhere", |lab, wrong| {
+    rule("valid-accepted/own-epoch", |lab, wrong| {
         lab.orders(2);
         Fetch::new(|_, data| data.error_code = ErrorCode::NotLeaderOrFollower.code()).play(lab);
         lab.wait(1_001);
@@ -88,25 +88,25 @@ fn only_the_right_replica_serves() {
 
 #[test]
 fn a_response_fits_its_request() {
-    fetch_rule("a response has an error that clients of its API cannot handle", |wrong, _, data| {
+    fetch_rule("valid-accepted/unknown-error", |wrong, _, data| {
         data.error_code = pick(wrong, ErrorCode::NotCoordinator, ErrorCode::KafkaStorageError).code();
     });
-    fetch_rule("a response does not name each partition of its request once", |wrong, _, data| {
+    fetch_rule("valid-accepted/partitions-of-response", |wrong, _, data| {
         data.partition_index = wrong.into();
     });
-    fetch_rule("a replica served an offset outside its log", |wrong, asked, _| asked.fetch_offset = pick(wrong, 3, 2));
-    fetch_rule("an offset inside the log was out of range", |wrong, asked, data| {
+    fetch_rule("responses-match-state/offset-outside-log", |wrong, asked, _| asked.fetch_offset = pick(wrong, 3, 2));
+    fetch_rule("valid-accepted/offset-in-range", |wrong, asked, data| {
         asked.fetch_offset = pick(wrong, 2, 3);
         data.error_code = ErrorCode::OffsetOutOfRange.code();
     });
-    fetch_rule("a Fetch got no batch although there were records to read", |wrong, asked, _| {
+    fetch_rule("responses-match-state/empty-fetch", |wrong, asked, _| {
         asked.fetch_offset = pick(wrong, 1, 2);
     });
-    fetch_rule("a Fetch response does not begin with a whole batch at its offset", |wrong, asked, data| {
+    fetch_rule("responses-match-state/first-batch", |wrong, asked, data| {
         asked.fetch_offset = 1;
         data.records = records(&[pick(wrong, 0, 1)]);
     });
-    fetch_rule("a Fetch response has more records than its request allows", |wrong, asked, data| {
+    fetch_rule("responses-match-state/fetch-size", |wrong, asked, data| {
         asked.fetch_offset = 0;
         asked.partition_max_bytes = 1;
         data.records = records(pick(wrong, &[0, 1], &[0]));
@@ -115,16 +115,16 @@ fn a_response_fits_its_request() {
 
 #[test]
 fn a_response_has_the_offsets_of_its_replica() {
-    fetch_rule("a Fetch response has a high watermark that the replica did not have", |wrong, _, data| {
+    fetch_rule("responses-match-state/fetch-high-watermark", |wrong, _, data| {
         data.high_watermark = pick(wrong, 3, 2);
     });
-    fetch_rule("a Fetch response has a log start that the replica did not have", |wrong, _, data| {
+    fetch_rule("responses-match-state/fetch-log-start", |wrong, _, data| {
         data.log_start_offset = wrong.into();
     });
-    fetch_rule("the last stable offset stays behind although no transaction is open there", |wrong, _, data| {
+    fetch_rule("responses-match-state/last-stable-behind", |wrong, _, data| {
         data.last_stable_offset = pick(wrong, 1, 2);
     });
-    fetch_rule("a consumer was sent to a replica outside the ISR", |wrong, _, data| {
+    fetch_rule("responses-match-state/read-replica", |wrong, _, data| {
         data.preferred_read_replica = pick(wrong, 3, 2);
     });
 }
@@ -137,14 +137,14 @@ fn an_open_transaction_holds_readers_back() {
         lab.append(ORDERS, batch(0, 1, true));
         lab.commit(ORDERS);
     };
-    rule("the last stable offset passed an open transaction or the high watermark", |lab, wrong| {
+    rule("responses-match-state/last-stable-ahead", |lab, wrong| {
         open(lab);
         if !wrong {
             lab.append(ORDERS, marker(0, 0));
         }
         Fetch::new(|_, _| {}).play(lab);
     });
-    rule("a consumer with read_committed got records beyond the last stable offset", |lab, wrong| {
+    rule("responses-match-state/beyond-last-stable", |lab, wrong| {
         open(lab);
         let mut fetch = Fetch::new(|asked, data| {
             asked.fetch_offset = 0;
@@ -169,9 +169,9 @@ fn a_leader_tells_where_logs_diverge() {
         };
         Fetch::new(edit).play(lab);
     };
-    rule("a leader served a fetcher whose log diverges", |lab, wrong| fetch(lab, pick(wrong, 2, 1), (-1, -1)));
-    rule("a leader said that a matching log diverges", |lab, wrong| fetch(lab, pick(wrong, 1, 2), (1, 2)));
-    rule("a leader named a wrong end of an epoch", |lab, wrong| fetch(lab, 2, (1, pick(wrong, 3, 2))));
+    rule("responses-match-state/divergence-missed", |lab, wrong| fetch(lab, pick(wrong, 2, 1), (-1, -1)));
+    rule("responses-match-state/false-divergence", |lab, wrong| fetch(lab, pick(wrong, 1, 2), (1, 2)));
+    rule("responses-match-state/epoch-end", |lab, wrong| fetch(lab, 2, (1, pick(wrong, 3, 2))));
 }
 
 /// A Fetch that may wait for 500 ms.
@@ -184,13 +184,13 @@ pub fn wait(lab: &mut Lab, mut fetch: Fetch, meanwhile: impl FnOnce(&mut Lab)) {
 
 #[test]
 fn a_fetch_waits_for_its_records_or_its_time() {
-    rule("a Fetch was answered with nothing before its wait was over", |lab, wrong| {
+    rule("answered-in-time/early-empty-fetch", |lab, wrong| {
         wait(lab, Fetch::new(|_, _| {}), |lab| lab.wait(pick(wrong, 98, 100)));
     });
-    rule("a Fetch waited longer than it allows", |lab, wrong| {
+    rule("answered-in-time/fetch-wait", |lab, wrong| {
         wait(lab, Fetch::new(|_, _| {}), |lab| lab.wait(pick(wrong, 551, 549)));
     });
-    rule("a waiting Fetch was not answered when its records came", |lab, wrong| {
+    rule("answered-in-time/waiting-fetch", |lab, wrong| {
         let fetch = Fetch::new(|_, data| data.records = records(&[2]));
         wait(lab, fetch, |lab| {
             lab.append(ORDERS, batch(0, 2, false));
@@ -208,7 +208,7 @@ fn a_late_response_on_a_full_disk_is_not_judged() {
             lab.fact(Fact::Hindered { by: Hindrance::FullDisk, begins: true });
             lab.wait(ms);
         });
-        assert_eq!(lab.reasons().iter().any(|reason| reason.why.ends_with("disk is full")), !is_judged);
+        assert_eq!(lab.reasons().iter().any(|reason| reason.id == "disk-full"), !is_judged);
     }
 }
 
@@ -216,7 +216,7 @@ fn a_late_response_on_a_full_disk_is_not_judged() {
 fn the_stopwatch_stands_while_a_host_is_hindered() {
     use Hindrance::{DiskStall, FullDisk, Standstill};
     for (by, after_ms) in [(Standstill, 550), (DiskStall, 550), (FullDisk, 1_550)] {
-        timed("a Fetch waited longer than it allows", |lab, wrong| {
+        timed("answered-in-time/fetch-wait", |lab, wrong| {
             wait(lab, Fetch::new(|_, _| {}), |lab| {
                 lab.fact(Fact::Hindered { by, begins: true });
                 lab.wait(2_000);
@@ -230,7 +230,7 @@ fn the_stopwatch_stands_while_a_host_is_hindered() {
 #[test]
 fn a_fetch_waits_by_the_clock_of_its_host() {
     for outside in [(-500_000, 1_051), (-1_000, 552), (500_000, 551)] {
-        timed("a Fetch waited longer than it allows", |lab, wrong| {
+        timed("answered-in-time/fetch-wait", |lab, wrong| {
             let (drift_ppm, ms) = pick(wrong, outside, (-500_000, 1_049));
             wait(lab, Fetch::new(|_, _| {}), |lab| {
                 lab.drift(drift_ppm);
@@ -251,7 +251,7 @@ fn work_of_the_disk_explains_only_its_own_length() {
             lab.wait(1);
         });
     };
-    timed("a waiting Fetch was not answered when its records came", |lab, wrong| answer(lab, pick(wrong, 50, 48)));
+    timed("answered-in-time/waiting-fetch", |lab, wrong| answer(lab, pick(wrong, 50, 48)));
     let mut lab = Lab::new();
     answer(&mut lab, 49);
     let breach = lab.dispatcher.tallies.into_inner().iter().find_map(|tally| tally.first()).unwrap();
@@ -261,7 +261,7 @@ fn work_of_the_disk_explains_only_its_own_length() {
 
 #[test]
 fn a_fetch_waits_for_a_replica_only_until_it_is_ready() {
-    let claim = "a Fetch waited longer than it allows";
+    let claim = "answered-in-time/fetch-wait";
     let play = |lab: &mut Lab, role: ReplicaRole, ms: u64| {
         lab.orders(2);
         let Fetch { request, response } = Fetch::new(|_, _| {});

@@ -21,50 +21,47 @@ pub const ORDERS_ID: Uuid = Uuid::from_halves(7, 7);
 /// The time of every property that is one, in ms.
 pub const TIMEOUT: u64 = 1_000;
 
-/// Plays a run twice: with `wrong` it must break the rule with this claim, and without it none.
+/// Plays a run twice: with `wrong` it must break the rule with this name, and without it none.
 #[track_caller]
-pub fn rule(claim: &str, play: impl Fn(&mut Lab, bool)) {
-    assert!(include_str!("../../../../../../docs/rules.md").contains(&format!("| {claim} |")), "no row has: {claim}");
+pub fn rule(name: &str, play: impl Fn(&mut Lab, bool)) {
     let [right, wrong] = [false, true].map(|wrong| {
         let mut lab = Lab::new();
         play(&mut lab, wrong);
         let breaches = lab.dispatcher.tallies.into_inner().into_iter().filter_map(|tally| tally.first());
-        let mut claims = Vec::new();
+        let mut names = Vec::new();
         for violation in breaches {
             let evidence = violation.evidence.iter().map(|(_, text)| text);
             for text in evidence.chain(violation.story.iter().map(|line| &line.text)) {
                 let is_debug = ["Some(", " { ", "[", "(\""].iter().any(|mark| text.contains(mark));
-                assert!(!is_debug, "{claim}: this is not in words: {text}");
+                assert!(!is_debug, "{name}: this is not in words: {text}");
             }
-            claims.push(violation.claim);
+            names.push(violation.rule_name().to_owned());
         }
-        claims
+        names
     });
-    assert!(right.is_empty(), "{claim}: the right run breaks {right:?}");
-    assert!(wrong.iter().any(|it| it == claim), "{claim}: the wrong run breaks {wrong:?}");
+    assert!(right.is_empty(), "{name}: the right run breaks {right:?}");
+    assert!(wrong.iter().any(|it| it == name), "{name}: the wrong run breaks {wrong:?}");
 }
 
-/// Like [`rule`], for a right run that needs the excuse which begins with these words.
+/// Like [`rule`], for a right run that needs the reason with the id `why`.
 #[track_caller]
-pub fn excused(claim: &str, why: &str, play: impl Fn(&mut Lab, bool)) {
-    rule(claim, &play);
+pub fn excused(name: &str, why: &str, play: impl Fn(&mut Lab, bool)) {
+    rule(name, &play);
     let mut lab = Lab::new();
     play(&mut lab, false);
     let mut excuses = lab.reasons();
     // A lab plays only the steps that one rule needs, so others may lack theirs.
-    excuses.retain(|reason| !reason.leaves_unjudged() || reason.why.starts_with(why));
-    assert!(matches!(excuses[..], [only] if only.why.starts_with(why)), "{claim}: the right run has {excuses:?}");
-    let pages = [include_str!("../../../../../../docs/reasons.md"), include_str!("../../../../../../docs/rules.md")];
-    assert!(pages[usize::from(excuses[0].leaves_unjudged())].contains(excuses[0].why), "no row has: {excuses:?}");
+    excuses.retain(|reason| !reason.leaves_unjudged() || reason.id == why);
+    assert!(matches!(excuses[..], [only] if only.id == why), "{name}: the right run has {excuses:?}");
 }
 
 /// Like [`rule`], for a right run that is in time by the stopwatch, and so needs no excuse.
 #[track_caller]
-pub fn timed(claim: &str, play: impl Fn(&mut Lab, bool)) {
-    rule(claim, &play);
+pub fn timed(name: &str, play: impl Fn(&mut Lab, bool)) {
+    rule(name, &play);
     let mut lab = Lab::new();
     play(&mut lab, false);
-    assert!(lab.reasons().iter().all(|reason| reason.leaves_unjudged()), "{claim}: it is excused");
+    assert!(lab.reasons().iter().all(|reason| reason.leaves_unjudged()), "{name}: it is excused");
 }
 
 /// The first value in the wrong run, and the second in the right one.

@@ -23,7 +23,7 @@ pub fn produce(acks: i16, epoch: i16, error: ErrorCode) -> (ProduceRequest, Prod
 
 #[test]
 fn only_a_forced_response_is_passed_over() {
-    rule("a Produce request timed out before its timeout", |lab, wrong| {
+    rule("valid-accepted/produce-timeout", |lab, wrong| {
         lab.orders(0);
         for is_forced in [true, !wrong] {
             lab.is_forced = is_forced;
@@ -35,7 +35,7 @@ fn only_a_forced_response_is_passed_over() {
 #[test]
 fn only_a_batch_that_does_not_expand_may_get_an_unknown_error() {
     for sound in [Codec::None, Codec::Lz4] {
-        rule("a response has an error that clients of its API cannot handle", |lab, wrong| {
+        rule("valid-accepted/unknown-error", |lab, wrong| {
             lab.orders(0);
             let mut sent = one_record(BatchBuilder::new(pick(wrong, sound, Codec::None)), None, None);
             sent.header.attributes = sent.header.attributes.with_codec(pick(wrong, sound, Codec::Lz4));
@@ -49,16 +49,16 @@ fn only_a_batch_that_does_not_expand_may_get_an_unknown_error() {
 
 #[test]
 fn a_batch_is_acknowledged_when_it_is_safe() {
-    rule("a batch was acknowledged before the leader had written it", |lab, wrong| {
+    rule("committed-first/ack-before-write", |lab, wrong| {
         lab.orders(pick(wrong, 0, 1));
         lab.call(produce(1, 0, ErrorCode::None));
     });
-    rule("a batch with acks=all was acknowledged before it was committed", |lab, wrong| {
+    rule("committed-first/ack-before-commit", |lab, wrong| {
         lab.orders(0);
         lab.append(ORDERS, batch(0, 0, false));
         lab.call(produce(pick(wrong, -1, 1), 0, ErrorCode::None));
     });
-    rule("a waiting Produce request was not answered when its outcome was decided", |lab, wrong| {
+    rule("answered-in-time/waiting-produce", |lab, wrong| {
         let (request, response) = produce(-1, 0, ErrorCode::None);
         let commit = |lab: &mut Lab| {
             lab.orders(1);
@@ -66,7 +66,7 @@ fn a_batch_is_acknowledged_when_it_is_safe() {
         };
         lab.serve(&request, commit, &response);
     });
-    rule("a Produce request timed out before its timeout", |lab, wrong| {
+    rule("valid-accepted/produce-timeout", |lab, wrong| {
         lab.orders(0);
         let (request, response) = produce(-1, 0, ErrorCode::RequestTimedOut);
         lab.serve(&request, |lab| lab.wait(pick(wrong, 498, 500)), &response);
@@ -85,33 +85,33 @@ fn a_repeated_batch_is_acknowledged_when_its_request_has_memory() {
         };
         lab.serve(&request, queue, &response);
     };
-    let claim = "a waiting Produce request was not answered when its outcome was decided";
+    let claim = "answered-in-time/waiting-produce";
     timed(claim, |lab, wrong| repeat(lab, 1, pick(wrong, 51, 49)));
     rule(claim, |lab, wrong| repeat(lab, pick(wrong, 2, 1), 0));
 }
 
 #[test]
 fn a_leader_takes_the_next_batch_of_a_producer_and_no_other() {
-    rule("a leader fenced a producer although it has no later epoch of it", |lab, wrong| {
+    rule("valid-accepted/producer-fenced", |lab, wrong| {
         lab.orders(0);
         lab.append(ORDERS, batch(1, 0, false));
         lab.call(produce(-1, pick(wrong, 1, 0), ErrorCode::InvalidProducerEpoch));
     });
-    rule("a leader refused the next batch of a producer as out of order", |lab, wrong| {
+    rule("valid-accepted/next-batch", |lab, wrong| {
         lab.orders(2);
         let batch = ProducerBatch { id: 7, epoch: 0, base_sequence: pick(wrong, 2, 3) };
         lab.event(Observation::OutOfOrder { partition: partition(ORDERS), batch, next: Offset(2) });
     });
-    rule("a leader appended an old epoch of a producer", |lab, wrong| {
+    rule("stale-refused/producer-epoch", |lab, wrong| {
         lab.orders(0);
         lab.append(ORDERS, batch(1, 0, false));
         lab.append(ORDERS, batch(pick(wrong, 0, 1), 1, false));
     });
-    rule("a leader appended a batch out of sequence", |lab, wrong| {
+    rule("stale-refused/sequence", |lab, wrong| {
         lab.orders(2);
         lab.append(ORDERS, batch(0, pick(wrong, 3, 2), false));
     });
-    rule("a leader appended a marker of a former coordinator", |lab, wrong| {
+    rule("stale-refused/coordinator-epoch", |lab, wrong| {
         lab.orders(0);
         lab.append(ORDERS, marker(0, 5));
         lab.append(ORDERS, marker(0, pick(wrong, 4, 5)));
@@ -120,7 +120,7 @@ fn a_leader_takes_the_next_batch_of_a_producer_and_no_other() {
 
 #[test]
 fn a_producer_is_forgotten_with_its_last_batch_only() {
-    rule("a leader appended a batch out of sequence", |lab, wrong| {
+    rule("stale-refused/sequence", |lab, wrong| {
         lab.orders(2);
         lab.event(Observation::LogStart {
             partition: partition(ORDERS),
@@ -133,7 +133,7 @@ fn a_producer_is_forgotten_with_its_last_batch_only() {
 
 #[test]
 fn batches_that_were_truncated_do_not_count() {
-    rule("a leader appended a batch out of sequence", |lab, wrong| {
+    rule("stale-refused/sequence", |lab, wrong| {
         lab.orders(1);
         lab.append(ORDERS, batch(0, 1, false));
         lab.role(ORDERS, ReplicaRole::Follower, 2);
@@ -159,7 +159,7 @@ fn list(lab: &mut Lab, (timestamp, isolation_level): (i64, i8), offset: i64, err
 #[test]
 fn a_lookup_by_time_finds_only_what_may_be_read() {
     for (isolation_level, end) in [(0, 2), (1, 1)] {
-        rule("a lookup by time found a record that its consumer may not read yet", |lab, wrong| {
+        rule("committed-first/lookup-by-time", |lab, wrong| {
             lab.orders(1);
             lab.confirm(ORDERS, 0);
             lab.append(ORDERS, batch(0, 1, true));
@@ -171,7 +171,7 @@ fn a_lookup_by_time_finds_only_what_may_be_read() {
 
 #[test]
 fn compaction_excuses_a_lookup_only_if_it_has_reached_the_open_transaction() {
-    rule("a lookup by time found a record that its consumer may not read yet", |lab, wrong| {
+    rule("committed-first/lookup-by-time", |lab, wrong| {
         lab.orders(2);
         lab.confirm(ORDERS, 0);
         lab.append(ORDERS, batch(0, 2, true));
@@ -190,15 +190,15 @@ fn the_latest_offset_is_the_high_watermark_once_that_is_certain() {
         }
         lab.lead(ORDERS, 2);
     };
-    rule("ListOffsets returned a start or an end that the replica did not have", |lab, wrong| {
+    rule("responses-match-state/list-offsets", |lab, wrong| {
         elect(lab, true);
         list_latest(lab, pick(wrong, 1, 2), ErrorCode::None);
     });
-    rule("a new leader named the end of its log before it had committed the former epochs", |lab, wrong| {
+    rule("committed-first/end-of-new-leader", |lab, wrong| {
         elect(lab, !wrong);
         list_latest(lab, 2, ErrorCode::None);
     });
-    rule("a leader withheld the end of its log without a reason", |lab, wrong| {
+    rule("valid-accepted/log-end-withheld", |lab, wrong| {
         elect(lab, wrong);
         list_latest(lab, -1, ErrorCode::OffsetNotAvailable);
     });
@@ -215,11 +215,11 @@ fn delete(offset: i64, error: ErrorCode) -> (DeleteRecordsRequest, DeleteRecords
 
 #[test]
 fn committed_records_are_deleted_on_all_replicas_in_sync() {
-    rule("DeleteRecords refused an offset that is committed", |lab, wrong| {
+    rule("valid-accepted/delete-records", |lab, wrong| {
         lab.orders(2);
         lab.call(delete(pick(wrong, 2, 3), ErrorCode::OffsetOutOfRange));
     });
-    rule("DeleteRecords was answered before the replicas in sync had deleted", |lab, wrong| {
+    rule("committed-first/delete-records", |lab, wrong| {
         lab.orders(2);
         lab.isr(ORDERS, 0, &[1, 2], &[1, 2]);
         for (node, to) in [(2, pick(wrong, 1, 2)), (1, 2)] {
@@ -238,9 +238,9 @@ fn metadata_names_the_leader_that_the_broker_knows() {
         let topics = vec![m!(metadata_response::MetadataResponseTopic { topic_id: ORDERS_ID, partitions })];
         lab.call((m!(MetadataRequest {}), m!(MetadataResponse { topics })));
     };
-    let claim = "Metadata has an older leader epoch than the broker's own replica";
+    let claim = "epoch-steps/metadata-leader-epoch";
     rule(claim, |lab, wrong| describe(lab, 1, pick(wrong, 0, 1)));
-    rule("Metadata names a broker that did not lead that epoch", |lab, wrong| describe(lab, pick(wrong, 2, 1), 1));
+    rule("responses-match-state/metadata-leader", |lab, wrong| describe(lab, pick(wrong, 2, 1), 1));
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn a_checkpoint_follows_its_replica() {
         ("recovery-point-offset-checkpoint", 1),
         ("log-start-offset-checkpoint", 0),
     ] {
-        rule("a checkpoint has an offset that its replica has never reached", |lab, wrong| {
+        rule("committed-first/checkpoint", |lab, wrong| {
             lab.orders(2);
             lab.event(Observation::LogFlushed { partition: partition(ORDERS), end: Offset(1) });
             let offsets = [(partition(ORDERS), Offset(reached + i64::from(wrong)))].into();
@@ -261,12 +261,12 @@ fn a_checkpoint_follows_its_replica() {
 
 #[test]
 fn a_leader_keeps_its_isr_until_the_controller_decides() {
-    rule("a leader's partition epoch went back", |lab, wrong| {
+    rule("epoch-steps/partition-epoch", |lab, wrong| {
         lab.orders(0);
         lab.isr(ORDERS, 5, &[1], &[1]);
         lab.isr(ORDERS, pick(wrong, 4, 5), &[1], &[1, 2]);
     });
-    rule("a leader stopped waiting for a replica that the controller may still add", |lab, wrong| {
+    rule("committed-first/maximal-isr", |lab, wrong| {
         lab.orders(0);
         lab.isr(ORDERS, 5, &[1], &[1, 2]);
         lab.isr(ORDERS, pick(wrong, 5, 6), &[1], &[1]);
@@ -275,7 +275,7 @@ fn a_leader_keeps_its_isr_until_the_controller_decides() {
 
 #[test]
 fn a_former_process_of_a_follower_is_not_served() {
-    rule("a leader served a follower with an old broker epoch", |lab, wrong| {
+    rule("stale-refused/follower-broker-epoch", |lab, wrong| {
         lab.orders(2);
         register(lab, true, 7);
         lab.event(Observation::ImageApplied { offset: Offset(8), digest: 0 });
@@ -299,14 +299,14 @@ fn a_follower_leaves_the_isr_when_it_lags() {
         lab.append(ORDERS, batch(0, 2, false));
         lab.wait(ms);
     };
-    rule("a leader removes a follower from the ISR that is caught up", |lab, wrong| {
+    rule("valid-accepted/follower-removed", |lab, wrong| {
         fall_behind(lab, pick(wrong, TIMEOUT - 51, TIMEOUT));
         lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1]) });
     });
-    rule("a leader keeps a follower in the ISR that lags", |lab, wrong| fall_behind(lab, pick(wrong, 1_551, 1_549)));
+    rule("answered-in-time/isr-shrink", |lab, wrong| fall_behind(lab, pick(wrong, 1_551, 1_549)));
     // Outside: too late, or the response is about an earlier state.
     for outside in [(1, 51), (0, 49)] {
-        timed("a leader keeps a follower in the ISR that lags", |lab, wrong| {
+        timed("answered-in-time/isr-shrink", |lab, wrong| {
             let (partition_epoch, late_ms) = pick(wrong, outside, (1, 49));
             fall_behind(lab, 0);
             lab.isr(ORDERS, 1, &[1, 2], &[1, 2]);
@@ -324,7 +324,7 @@ fn a_follower_leaves_the_isr_when_it_lags() {
         });
     }
     // After a change that was made, the bound is the usual one.
-    rule("a leader keeps a follower in the ISR that lags", |lab, wrong| {
+    rule("answered-in-time/isr-shrink", |lab, wrong| {
         fall_behind(lab, 0);
         lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1, 2, 3]) });
         lab.isr(ORDERS, 1, &[1, 2, 3], &[1, 2, 3]);
@@ -332,7 +332,7 @@ fn a_follower_leaves_the_isr_when_it_lags() {
     });
     // Only the metadata shows the refusal. Only a leader that has waited has time until its next look.
     for (is_joining, is_late) in [(false, false), (false, true), (true, false), (true, true)] {
-        timed("a leader keeps a follower in the ISR that lags", |lab, wrong| {
+        timed("answered-in-time/isr-shrink", |lab, wrong| {
             fall_behind(lab, 1_400);
             let has_waited = is_late || !wrong;
             if has_waited && is_joining {
@@ -344,7 +344,7 @@ fn a_follower_leaves_the_isr_when_it_lags() {
             lab.wait(TIMEOUT / 2 + pick(wrong && is_late, 51, 49));
         });
     }
-    rule("a follower fetched beyond what it has written", |lab, wrong| {
+    rule("committed-first/follower-fetch", |lab, wrong| {
         lab.orders(pick(wrong, 1, 2));
         lab.role(ORDERS, ReplicaRole::Follower, 2);
         lab.send(&Fetch::new(|asked, _| asked.current_leader_epoch = 2).request);
@@ -354,7 +354,7 @@ fn a_follower_leaves_the_isr_when_it_lags() {
 #[test]
 fn a_follower_joins_the_isr_with_all_that_may_be_committed() {
     for is_new_epoch in [false, true] {
-        rule("a leader adds a follower to the ISR that may lack committed records", |lab, wrong| {
+        rule("committed-first/isr-join", |lab, wrong| {
             lab.orders(2);
             if is_new_epoch {
                 lab.append(ORDERS, batch(0, 2, false));
@@ -397,11 +397,11 @@ fn catch_up(lab: &mut Lab, before: &dyn Fn(&mut Lab, &mut Fetch), meanwhile: imp
     lab.serve(&fetch.request, meanwhile, &fetch.response);
 }
 
-const STAYS_OUT: &str = "a leader does not add a follower to the ISR that has caught up";
+const STAYS_OUT: &str = "answered-in-time/isr-expand";
 
 #[test]
 fn a_follower_whose_log_cannot_be_compared_need_not_join() {
-    let why = "the follower's records were all below the leader's log start and first epoch";
+    let why = "follower-below-log-start";
     for outside in [(1, 1, 0), (2, -1, 0), (2, 2, 0), (2, 1, 2)] {
         excused(STAYS_OUT, why, |lab, wrong| {
             let (deleted, last_epoch, start) = pick(wrong, outside, (2, 1, 0));
@@ -446,7 +446,7 @@ fn a_follower_that_has_caught_up_joins_the_isr_at_once() {
 #[test]
 fn a_follower_that_is_unfenced_again_stays_outside_only_in_the_epoch_of_its_shutdown() {
     for outside in [(false, 7), (true, 10)] {
-        excused(STAYS_OUT, "the follower's broker had begun a controlled shutdown", |lab, wrong| {
+        excused(STAYS_OUT, "follower-shutting-down", |lab, wrong| {
             let (shuts_down, epoch) = pick(wrong, outside, (true, 7));
             let before = |lab: &mut Lab, fetch: &mut Fetch| {
                 if shuts_down {
@@ -496,7 +496,7 @@ fn a_follower_stays_outside_the_isr_only_for_a_reason() {
 
 #[test]
 fn a_request_is_answered_before_its_client_may_give_up() {
-    rule("a request got no response in its time", |lab, wrong| {
+    rule("answered-in-time/no-response", |lab, wrong| {
         let request = lab.read(&produce(-1, 0, ErrorCode::None).0);
         lab.wait(pick(wrong, 551, 549));
         lab.fact(Fact::RequestAbandoned(request));
@@ -506,7 +506,7 @@ fn a_request_is_answered_before_its_client_may_give_up() {
 #[test]
 fn only_an_old_version_sends_a_client_away_from_a_failed_disk() {
     for (version, error) in [(6, true), (5, false)] {
-        rule("a leader sent a request of its own epoch elsewhere", |lab, wrong| {
+        rule("valid-accepted/own-epoch", |lab, wrong| {
             lab.orders(2);
             lab.version = Some(pick(wrong, version, 5));
             let mut fetch = Fetch::new(|_, data| data.error_code = ErrorCode::NotLeaderOrFollower.code());
@@ -525,7 +525,7 @@ fn only_an_old_version_sends_a_client_away_from_a_failed_disk() {
 
 #[test]
 fn a_replica_begins_with_a_high_watermark_that_a_leader_had() {
-    rule("a replica has a high watermark that no leader has reached", |lab, wrong| {
+    rule("committed-first/replica-high-watermark", |lab, wrong| {
         lab.orders(2);
         lab.node = 2;
         lab.event(Observation::ReplicaRole {
@@ -542,7 +542,7 @@ fn a_replica_begins_with_a_high_watermark_that_a_leader_had() {
 #[test]
 fn sequence_numbers_go_on_behind_a_marker_of_their_epoch() {
     for (epoch, next) in [(0, 2), (1, 0)] {
-        rule("a leader appended a batch out of sequence", |lab, wrong| {
+        rule("stale-refused/sequence", |lab, wrong| {
             lab.orders(2);
             lab.append(ORDERS, marker(epoch, 0));
             lab.append(ORDERS, batch(epoch, pick(wrong, 2 - next, next), false));
@@ -552,7 +552,7 @@ fn sequence_numbers_go_on_behind_a_marker_of_their_epoch() {
 
 #[test]
 fn a_leader_passes_on_only_the_refusal_that_a_coordinator_gave_during_the_request() {
-    rule("a leader sent a request of its own epoch elsewhere", |lab, wrong| {
+    rule("valid-accepted/own-epoch", |lab, wrong| {
         let error = ErrorCode::UnknownTopicOrPartition;
         let (request, response) = produce(-1, 0, error);
         lab.orders(1);

@@ -48,27 +48,27 @@ fn fetch(epoch: i32) -> Fetch {
 
 #[test]
 fn a_voter_promises_only_what_is_durable() {
-    rule("a voter accepted a request of an old quorum epoch", |lab, wrong| {
+    rule("stale-refused/quorum-epoch", |lab, wrong| {
         enter(lab, QuorumRole::Unattached, -1);
         lab.call(vote(pick(wrong, 2, 3), true, ErrorCode::None));
     });
-    rule("a voter fenced a quorum epoch without a later one that is durable", |lab, wrong| {
+    rule("valid-accepted/quorum-epoch", |lab, wrong| {
         enter(lab, QuorumRole::Unattached, -1);
         lab.call(vote(pick(wrong, 3, 2), true, ErrorCode::FencedLeaderEpoch));
     });
-    rule("a voter granted its vote to an older log", |lab, wrong| {
+    rule("stale-refused/vote-for-older-log", |lab, wrong| {
         append(lab, pick(wrong, 5, 4));
         lab.call(vote(3, true, ErrorCode::None));
     });
-    rule("a voter granted its vote before that was durable", |lab, wrong| {
+    rule("committed-first/vote", |lab, wrong| {
         enter(lab, QuorumRole::Unattached, pick(wrong, -1, 2));
         lab.call(vote(3, false, ErrorCode::None));
     });
-    rule("a voter announced a quorum epoch before that was durable", |lab, wrong| {
+    rule("committed-first/quorum-epoch", |lab, wrong| {
         enter(lab, QuorumRole::Candidate, 1);
         lab.send(&vote(pick(wrong, 4, 3), false, ErrorCode::None).0);
     });
-    rule("a voter fetched beyond what it has fsynced", |lab, wrong| {
+    rule("committed-first/voter-fetch", |lab, wrong| {
         enter(lab, QuorumRole::Follower, -1);
         lab.event(Observation::QuorumFlushed { end: Offset(pick(wrong, 1, 2)) });
         lab.send(&fetch(3).request);
@@ -77,23 +77,23 @@ fn a_voter_promises_only_what_is_durable() {
 
 #[test]
 fn the_leader_serves_its_log_while_a_majority_fetches() {
-    rule("a node served the metadata log in an epoch that it does not lead", |lab, wrong| {
+    rule("stale-refused/metadata-fetch", |lab, wrong| {
         enter(lab, pick(wrong, QuorumRole::Resigned, QuorumRole::Leader), -1);
         commit(lab, 1);
         fetch(3).play(lab);
     });
-    rule("the quorum's leader named a high watermark that it has not reached", |lab, wrong| {
+    rule("committed-first/quorum-high-watermark", |lab, wrong| {
         enter(lab, QuorumRole::Leader, -1);
         commit(lab, pick(wrong, 0, 1));
         fetch(3).play(lab);
     });
-    rule("a Fetch of the metadata log waited beyond its records or its time", |lab, wrong| {
+    rule("answered-in-time/metadata-fetch", |lab, wrong| {
         enter(lab, QuorumRole::Leader, -1);
         commit(lab, 2);
         let Fetch { request, response } = fetch(3);
         lab.serve(&request, |lab| lab.wait(pick(wrong, 51, 49)), &response);
     });
-    rule("the quorum's leader stays although no majority fetches", |lab, wrong| {
+    rule("answered-in-time/check-quorum", |lab, wrong| {
         enter(lab, QuorumRole::Leader, -1);
         lab.wait(TIMEOUT);
         lab.read(&fetch(3).request);
@@ -103,7 +103,7 @@ fn the_leader_serves_its_log_while_a_majority_fetches() {
 
 #[test]
 fn a_fetch_of_the_metadata_log_waits_for_the_disk() {
-    timed("a Fetch of the metadata log waited beyond its records or its time", |lab, wrong| {
+    timed("answered-in-time/metadata-fetch", |lab, wrong| {
         enter(lab, QuorumRole::Leader, -1);
         commit(lab, 2);
         let Fetch { request, response } = fetch(3);
@@ -119,7 +119,7 @@ fn a_fetch_of_the_metadata_log_waits_for_the_disk() {
 
 #[test]
 fn a_vote_may_stay_unanswered_for_as_long_as_the_disk_works() {
-    timed("a request got no response in its time", |lab, wrong| {
+    timed("answered-in-time/no-response", |lab, wrong| {
         let request = lab.read(&VoteRequest::default());
         lab.wait(540);
         lab.work(40);
@@ -160,7 +160,7 @@ fn beat(lab: &mut Lab, (broker_id, broker_epoch): (i32, i64), offset: i64, shut_
 
 #[test]
 fn a_broker_that_has_caught_up_is_unfenced() {
-    rule("the controller keeps a broker fenced that has caught up", |lab, wrong| {
+    rule("answered-in-time/unfencing", |lab, wrong| {
         enter(lab, QuorumRole::Leader, -1);
         broker(lab, 2, 2, true, 2);
         commit(lab, 3);
@@ -174,7 +174,7 @@ fn a_broker_that_has_caught_up_is_unfenced() {
 
 #[test]
 fn only_a_heartbeat_that_has_waited_for_a_commit_may_rest_on_unknown_records() {
-    excused("the controller keeps a broker fenced that has caught up", "a role, a log", |lab, wrong| {
+    excused("answered-in-time/unfencing", "changed-during-request", |lab, wrong| {
         enter(lab, QuorumRole::Leader, -1);
         broker(lab, 2, 2, true, 2);
         commit(lab, pick(wrong, 4, 3));
@@ -186,7 +186,7 @@ fn only_a_heartbeat_that_has_waited_for_a_commit_may_rest_on_unknown_records() {
 
 #[test]
 fn a_voter_stays_with_a_leader_that_answers() {
-    let claim = "a voter gave up its leader before its fetch timeout";
+    let claim = "valid-accepted/leader-given-up";
     let give_up = |lab: &mut Lab, meanwhile: &dyn Fn(&mut Lab)| {
         enter(lab, QuorumRole::Follower, -1);
         lab.event(Observation::QuorumFlushed { end: Offset(2) });
@@ -210,7 +210,7 @@ fn a_voter_stays_with_a_leader_that_answers() {
 
 #[test]
 fn a_response_with_an_error_serves_no_partition() {
-    rule("a response of the quorum refuses a request and serves its partition", |lab, wrong| {
+    rule("valid-accepted/refused-and-served", |lab, wrong| {
         enter(lab, QuorumRole::Follower, -1);
         lab.event(Observation::QuorumFlushed { end: Offset(2) });
         let Fetch { request, mut response } = fetch(3);
@@ -224,7 +224,7 @@ fn a_response_with_an_error_serves_no_partition() {
 fn a_response_with_an_error_serves_no_snapshot() {
     use protocol::messages::fetch_snapshot_response::{PartitionSnapshot, TopicSnapshot};
     use protocol::messages::{FetchSnapshotRequest, FetchSnapshotResponse};
-    rule("a response of the quorum refuses a request and serves its partition", |lab, wrong| {
+    rule("valid-accepted/refused-and-served", |lab, wrong| {
         enter(lab, QuorumRole::Follower, -1);
         let partition = PartitionSnapshot { unaligned_records: Some(Default::default()), ..Default::default() };
         let served = TopicSnapshot { partitions: vec![partition], ..Default::default() };
@@ -239,7 +239,7 @@ fn a_response_with_an_error_serves_no_snapshot() {
 
 #[test]
 fn a_response_that_may_tell_a_voter_nothing_is_counted() {
-    let claim = "a voter gave up its leader before its fetch timeout";
+    let claim = "valid-accepted/leader-given-up";
     let give_up = |lab: &mut Lab, fetch: Fetch, takes_ms: u64| {
         enter(lab, QuorumRole::Follower, -1);
         lab.event(Observation::QuorumFlushed { end: Offset(2) });
@@ -247,9 +247,9 @@ fn a_response_that_may_tell_a_voter_nothing_is_counted() {
         lab.send(&fetch.request);
         enter(lab, QuorumRole::Prospective, -1);
     };
-    let given_up = "the voter may have given up the request";
+    let given_up = "voter-request-abandoned";
     excused(claim, given_up, |lab, wrong| give_up(lab, fetch(3), pick(wrong, TIMEOUT - 1, TIMEOUT)));
-    excused(claim, "it is not known which topic", |lab, wrong| {
+    excused(claim, "topic-unknown", |lab, wrong| {
         let mut fetch = fetch(3);
         fetch.response.responses.truncate(pick(wrong, 1, 0));
         give_up(lab, fetch, 0);
@@ -262,16 +262,16 @@ fn a_response_that_may_tell_a_voter_nothing_is_counted() {
 
 #[test]
 fn the_controller_refuses_old_epochs() {
-    rule("a node that does not lead the quorum acted as the controller", |lab, wrong| {
+    rule("stale-refused/not-controller", |lab, wrong| {
         control(lab);
         enter(lab, pick(wrong, QuorumRole::Resigned, QuorumRole::Leader), -1);
         beat(lab, (2, 2), 2, None);
     });
-    rule("the controller accepted a broker epoch that is not the registered one", |lab, wrong| {
+    rule("stale-refused/broker-epoch", |lab, wrong| {
         control(lab);
         beat(lab, (2, pick(wrong, 1, 2)), 2, None);
     });
-    rule("the controller changed an ISR for a leader with old epochs", |lab, wrong| {
+    rule("stale-refused/isr-change", |lab, wrong| {
         control(lab);
         lab.event(Observation::PartitionCommitted {
             partition: partition(ORDERS),
@@ -300,11 +300,11 @@ fn a_block_of_producer_ids_is_new_and_committed() {
         let request = m!(AllocateProducerIdsRequest { broker_id: 2, broker_epoch: 2 });
         lab.serve(&request, meanwhile, &m!(AllocateProducerIdsResponse { producer_id_start, producer_id_len: 10 }));
     };
-    rule("the controller responded before its record was committed", |lab, wrong| {
+    rule("committed-first/controller-response", |lab, wrong| {
         control(lab);
         allocate(lab, 0, &|lab| if wrong { append(lab, 3) } else { commit(lab, 3) });
     });
-    rule("the controller gave a block of producer ids that overlaps another one", |lab, wrong| {
+    rule("epoch-steps/producer-id-block", |lab, wrong| {
         control(lab);
         allocate(lab, 0, &|lab| commit(lab, 3));
         allocate(lab, pick(wrong, 9, 10), &|lab| commit(lab, 4));
@@ -321,19 +321,19 @@ fn a_broker_is_fenced_when_its_session_ends() {
         lab.read(&fetch(3).request);
     };
     for (drift_ppm, too_early, in_time) in [(0, TIMEOUT - 1, TIMEOUT), (1_000_000, TIMEOUT / 2 - 1, TIMEOUT / 2)] {
-        rule("the controller fenced a broker before its session had ended", |lab, wrong| {
+        rule("valid-accepted/broker-fenced", |lab, wrong| {
             lab.drift(drift_ppm);
             fall_silent(lab, pick(wrong, too_early, in_time));
             broker(lab, 2, 2, true, 3);
         });
     }
-    rule("the controller does not fence a broker whose session has ended", |lab, wrong| {
+    rule("answered-in-time/broker-session", |lab, wrong| {
         fall_silent(lab, pick(wrong, 1_176, 1_174));
         commit(lab, 3);
         lab.wait(501);
     });
     // A record that is written before the session has ended by the controller's clock does not show that it can write.
-    timed("the controller does not fence a broker whose session has ended", |lab, wrong| {
+    timed("answered-in-time/broker-session", |lab, wrong| {
         lab.drift(-500_000);
         fall_silent(lab, pick(wrong, 2_301, 2_299));
         commit(lab, 3);
@@ -346,7 +346,7 @@ fn the_only_voter_may_fence_its_former_process_at_once() {
     let inside = (1, 1, true, 2);
     let others = [(3, 1, true, 2), (1, 2, true, 2), (1, 1, false, 2), (1, 1, true, 3)];
     for (outside, is_heard) in others.map(|it| (it, false)).into_iter().chain([(inside, true)]) {
-        excused("the controller fenced a broker before its session had ended", "the only voter", |lab, wrong| {
+        excused("valid-accepted/broker-fenced", "only-voter-restarted", |lab, wrong| {
             let (voters, id, restarts, epoch) = pick(wrong, outside, inside);
             lab.dispatcher.cluster.voters.truncate(voters);
             broker(lab, id, 2, false, 2);
@@ -377,13 +377,13 @@ fn a_broker_shuts_down_when_the_others_know_the_new_leaders() {
         lab.wait(ms);
         beat(lab, (2, 2), 4, Some(may));
     };
-    let claim = "a broker may shut down before the others know that its partitions have moved";
+    let claim = "committed-first/shutdown";
     rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 3, 4), 0, true));
     rule(claim, |lab, wrong| {
         lab.drift(1_000_000);
         shut_down(lab, 3, pick(wrong, TIMEOUT / 2 - 10, TIMEOUT / 2), true);
     });
-    let claim = "a broker must wait with its shutdown although all others know that its partitions have moved";
+    let claim = "answered-in-time/shutdown";
     rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 4, 3), 0, false));
 }
 
@@ -402,15 +402,15 @@ fn a_heartbeat_without_a_response_may_not_have_reached_the_controller() {
         }
         beat(lab, (2, 2), 4, Some(first == 4));
     };
-    let claim = "a broker may shut down before the others know that its partitions have moved";
-    excused(claim, "the node had read a request", |lab, wrong| shut_down(lab, (4, 3), wrong));
-    let claim = "a broker must wait with its shutdown although all others know that its partitions have moved";
-    excused(claim, "the node had read a request", |lab, wrong| shut_down(lab, (3, 4), wrong));
+    let claim = "committed-first/shutdown";
+    excused(claim, "request-unanswered", |lab, wrong| shut_down(lab, (4, 3), wrong));
+    let claim = "answered-in-time/shutdown";
+    excused(claim, "request-unanswered", |lab, wrong| shut_down(lab, (3, 4), wrong));
 }
 
 #[test]
 fn a_fenced_broker_shuts_down_at_once() {
-    rule("a broker may shut down before the others know that its partitions have moved", |lab, wrong| {
+    rule("committed-first/shutdown", |lab, wrong| {
         control(lab);
         broker(lab, 3, 3, false, 3);
         let request = m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, want_shut_down: true });

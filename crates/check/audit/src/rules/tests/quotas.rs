@@ -9,8 +9,8 @@ use crate::rules::tests::lab::{Lab, ORDERS, batch, excused, pick, rule, timed};
 use crate::rules::tests::partitions;
 use crate::rules::tests::sessions::{begin, next};
 
-const TOO_SHORT: &str = "a client above its quota was not throttled enough";
-const TOO_LONG: &str = "a client was throttled for more than it had used";
+const TOO_SHORT: &str = "quotas-kept/throttled-too-little";
+const TOO_LONG: &str = "quotas-kept/throttled-too-much";
 
 /// Each user has this quota, unless the run has one already.
 fn limit(lab: &mut Lab, key: &str, value: f64) {
@@ -99,7 +99,7 @@ fn mute(lab: &mut Lab) {
 #[test]
 fn a_throttled_connection_is_muted() {
     for (drift_ppm, rest_ms) in [(0, 800), (1_000_000, 300)] {
-        rule("a throttled connection was served before its wait was over", |lab, wrong| {
+        rule("quotas-kept/served-early", |lab, wrong| {
             lab.fact(Fact::TimersSet { drift_ppm });
             mute(lab);
             lab.wait(rest_ms - u64::from(wrong));
@@ -124,22 +124,20 @@ fn the_time_for_a_response_begins_when_the_wait_of_its_connection_is_over() {
             });
         }
     };
-    judge("a Fetch waited longer than it allows", true, |lab, ms| {
-        wait(lab, Fetch::new(|_, _| {}), |lab| lab.wait(ms + 500))
-    });
-    judge("a waiting Fetch was not answered when its records came", false, |lab, ms| {
+    judge("answered-in-time/fetch-wait", true, |lab, ms| wait(lab, Fetch::new(|_, _| {}), |lab| lab.wait(ms + 500)));
+    judge("answered-in-time/waiting-fetch", false, |lab, ms| {
         let fetch = Fetch::new(|asked, data| {
             asked.fetch_offset = 0;
             data.records = records(&[0]);
         });
         wait(lab, fetch, |lab| lab.wait(ms));
     });
-    judge("a waiting Produce request was not answered when its outcome was decided", false, |lab, ms| {
+    judge("answered-in-time/waiting-produce", false, |lab, ms| {
         lab.orders(1);
         let (request, response) = partitions::produce(-1, 0, ErrorCode::None);
         lab.serve(&request, |lab| lab.wait(ms), &response);
     });
-    judge("a request got no response in its time", true, |lab, ms| {
+    judge("answered-in-time/no-response", true, |lab, ms| {
         let request = lab.read(&partitions::produce(-1, 0, ErrorCode::None).0);
         lab.wait(ms + 500);
         lab.fact(Fact::RequestAbandoned(request));
@@ -157,7 +155,7 @@ fn a_wait_that_runs_out_in_a_pause_is_over_when_the_host_resumes() {
         ((Standstill, 100, 799, 1_351), (Standstill, 100, 802, 1_351)),
     ];
     for (outside, inside) in cases {
-        timed("a request got no response in its time", |lab, wrong| {
+        timed("answered-in-time/no-response", |lab, wrong| {
             let (by, paused_ms, resumed_ms, abandoned_ms) = pick(wrong, outside, inside);
             mute(lab);
             let request = lab.read(&partitions::produce(-1, 0, ErrorCode::None).0);
@@ -190,13 +188,13 @@ fn throttled(lab: &mut Lab, mut fetch: Fetch, (wait_ms, is_empty): (i32, bool)) 
 
 #[test]
 fn a_fetch_may_lack_its_partitions_only_if_it_has_a_wait_and_nothing_else() {
-    let why = "a quota gave the Fetch a wait";
+    let why = "fetch-throttled-by-quota";
     let inside = (1, true);
     for outside in [(0, true), (1, false)] {
-        excused("a response does not name each partition of its request once", why, |lab, wrong| {
+        excused("valid-accepted/partitions-of-response", why, |lab, wrong| {
             throttled(lab, Fetch::new(|_, _| {}), pick(wrong, outside, inside)).play(lab);
         });
-        excused("a fetch session left out a partition that had news", why, |lab, wrong| {
+        excused("fetch-sessions/news-left-out", why, |lab, wrong| {
             begin(lab);
             lab.append(ORDERS, batch(0, 2, false));
             lab.commit(ORDERS);
@@ -204,14 +202,14 @@ fn a_fetch_may_lack_its_partitions_only_if_it_has_a_wait_and_nothing_else() {
             throttled(lab, next(5, 2), inside).play(lab);
         });
     }
-    excused("a Fetch was answered with nothing before its wait was over", why, |lab, wrong| {
+    excused("answered-in-time/early-empty-fetch", why, |lab, wrong| {
         begin(lab);
         let mut fetch = throttled(lab, next(5, 1), pick(wrong, (0, true), inside));
         fetch.request.max_wait_ms = 500;
         fetch.request.min_bytes = 1;
         fetch.play(lab);
     });
-    excused("a Fetch waited longer than it allows", why, |lab, wrong| {
+    excused("answered-in-time/fetch-wait", why, |lab, wrong| {
         let fetch = throttled(lab, Fetch::new(|_, _| {}), inside);
         wait(lab, fetch, |lab| lab.wait(pick(wrong, 551, 549)));
     });

@@ -25,7 +25,7 @@ fn a_new_leader_epoch_ends_the_wait_of_an_evicted_session_before_the_replica_has
     let own = (ORDERS, ORDERS_ID);
     let other = ("audit", Uuid::from_halves(9, 9));
     for outside in [(other, 2, 12, 1), (own, 1, 12, 1), (own, 2, 11, 1), (own, 2, 12, 2)] {
-        excused("a Fetch was answered with nothing before its wait was over", "the broker had learnt", |lab, wrong| {
+        excused("answered-in-time/early-empty-fetch", "new-epoch-in-evicted-session", |lab, wrong| {
             let (topic, epoch, image, correlation_id) = pick(wrong, outside, (own, 2, 12, 1));
             begin(lab);
             // Of an earlier request.
@@ -44,15 +44,15 @@ fn a_new_leader_epoch_ends_the_wait_of_an_evicted_session_before_the_replica_has
 
 #[test]
 fn a_session_takes_its_next_epoch_only() {
-    rule("a broker served a fetch session that it never began", |lab, wrong| {
+    rule("stale-refused/unknown-session", |lab, wrong| {
         begin(lab);
         next(pick(wrong, 6, 5), 1).play(lab);
     });
-    rule("a broker served a wrong epoch of a fetch session", |lab, wrong| {
+    rule("stale-refused/session-epoch", |lab, wrong| {
         begin(lab);
         next(5, pick(wrong, 2, 1)).play(lab);
     });
-    rule("a broker refused the next epoch of a fetch session", |lab, wrong| {
+    rule("fetch-sessions/next-epoch", |lab, wrong| {
         begin(lab);
         let mut fetch = next(5, pick(wrong, 1, 2));
         fetch.response.error_code = ErrorCode::InvalidFetchSessionEpoch.code();
@@ -62,14 +62,14 @@ fn a_session_takes_its_next_epoch_only() {
 
 #[test]
 fn a_session_reports_the_changes_of_its_partitions() {
-    rule("a response has a partition that is not in its fetch session", |lab, wrong| {
+    rule("fetch-sessions/foreign-partition", |lab, wrong| {
         begin(lab);
         let mut request = next(5, 1).request;
         let partitions = vec![pick(wrong, 0, 1)];
         request.forgotten_topics_data.push(m!(fetch_request::ForgottenTopic { topic_id: ORDERS_ID, partitions }));
         Fetch { request, ..Fetch::new(|_, _| {}) }.play(lab);
     });
-    rule("a fetch session left out a partition that had news", |lab, wrong| {
+    rule("fetch-sessions/news-left-out", |lab, wrong| {
         begin(lab);
         lab.append(ORDERS, batch(0, 2, false));
         if wrong {
@@ -78,7 +78,7 @@ fn a_session_reports_the_changes_of_its_partitions() {
         next(5, 1).play(lab);
         next(5, 2).play(lab);
     });
-    rule("a fetch session left out a partition that had news", |lab, wrong| {
+    rule("fetch-sessions/news-left-out", |lab, wrong| {
         lab.orders(2);
         lab.lead(ORDERS, 3);
         let fetch = |session_id, session_epoch, last_epoch| {
@@ -95,7 +95,7 @@ fn a_session_reports_the_changes_of_its_partitions() {
         Fetch { request: fetch(5, 1, pick(wrong, 2, 1)).request, ..next(5, 1) }.play(lab);
         next(5, 2).play(lab);
     });
-    rule("a partition of a fetch session starves while others get records", |lab, wrong| {
+    rule("fetch-sessions/starvation", |lab, wrong| {
         begin(lab);
         for epoch in 1..=pick(wrong, 7, 6) {
             crowded_out(epoch).play(lab);
@@ -106,7 +106,7 @@ fn a_session_reports_the_changes_of_its_partitions() {
 /// A follower with a full disk forgets each partition as soon as it has got records for it.
 #[test]
 fn forgotten_partitions_still_count_for_the_wait_of_another_one() {
-    rule("a partition of a fetch session starves while others get records", |lab, wrong| {
+    rule("fetch-sessions/starvation", |lab, wrong| {
         begin(lab);
         let mut first = crowded_out(1);
         let other = &mut first.request.topics[1];
@@ -141,7 +141,7 @@ fn crowded_out(epoch: i32) -> Fetch {
 #[test]
 fn a_throttle_excuses_only_its_own_fetch_of_a_follower_outside_the_isr() {
     for outside in [(&[1, 2][..], 2, 0), (&[1], 3, 0), (&[1], 2, 1)] {
-        excused("a Fetch got no batch although there were records to read", "the leader throttled", |lab, wrong| {
+        excused("responses-match-state/empty-fetch", "follower-fetch-throttled", |lab, wrong| {
             let (isr, follower, earlier_ms) = pick(wrong, outside, (&[1], 2, 0));
             lab.orders(2);
             lab.isr(ORDERS, 0, isr, isr);
@@ -174,7 +174,7 @@ pub fn follow(lab: &mut Lab, mut fetch: Fetch, is_throttled: bool, ms: u64) {
 #[test]
 fn a_throttle_excuses_late_records_until_the_wait_is_over() {
     for outside in [(true, 551), (false, 549)] {
-        excused("a waiting Fetch was not answered when its records came", "the leader throttled", |lab, wrong| {
+        excused("answered-in-time/waiting-fetch", "follower-fetch-throttled", |lab, wrong| {
             let (is_throttled, ms) = pick(wrong, outside, (true, 549));
             lab.orders(2);
             let mut fetch = Fetch::new(|asked, data| {
@@ -189,7 +189,7 @@ fn a_throttle_excuses_late_records_until_the_wait_is_over() {
 
 #[test]
 fn a_throttled_response_forgives_no_other_one_of_its_session() {
-    excused("a partition of a fetch session starves while others get records", "the leader throttled", |lab, wrong| {
+    excused("fetch-sessions/starvation", "follower-fetch-throttled", |lab, wrong| {
         begin(lab);
         for epoch in 1..=pick(wrong, 9, 8) {
             let fetch = if epoch == 5 { next(5, epoch) } else { crowded_out(epoch) };
@@ -201,7 +201,7 @@ fn a_throttled_response_forgives_no_other_one_of_its_session() {
 #[test]
 fn a_throttle_excuses_a_session_for_records_and_for_no_other_news() {
     for outside in [(false, false), (true, true)] {
-        excused("a fetch session left out a partition that had news", "the leader throttled", |lab, wrong| {
+        excused("fetch-sessions/news-left-out", "follower-fetch-throttled", |lab, wrong| {
             let (is_throttled, commits) = pick(wrong, outside, (true, false));
             begin(lab);
             lab.append(ORDERS, batch(0, 2, false));
@@ -216,12 +216,9 @@ fn a_throttle_excuses_a_session_for_records_and_for_no_other_news() {
 
 #[test]
 fn a_log_that_was_cut_among_compacted_offsets_may_end_without_a_batch() {
-    for claim in [
-        "a fetch session left out a partition that had news",
-        "a Fetch got no batch although there were records to read",
-    ] {
+    for claim in ["fetch-sessions/news-left-out", "responses-match-state/empty-fetch"] {
         for outside in [(2, false), (3, true)] {
-            excused(claim, "compaction or deletion", |lab, wrong| {
+            excused(claim, "batch-removed", |lab, wrong| {
                 let (compacted, appends) = pick(wrong, outside, (3, false));
                 lab.orders(2);
                 lab.append(ORDERS, batch(0, 2, false));
@@ -243,7 +240,7 @@ fn a_log_that_was_cut_among_compacted_offsets_may_end_without_a_batch() {
 
 #[test]
 fn a_session_whose_requests_overlapped_is_unjudged() {
-    excused("a fetch session left out a partition that had news", "requests of the fetch session", |lab, wrong| {
+    excused("fetch-sessions/news-left-out", "fetch-session-unknown", |lab, wrong| {
         begin(lab);
         lab.append(ORDERS, batch(0, 2, false));
         lab.commit(ORDERS);

@@ -64,7 +64,7 @@ fn prepare(lab: &mut Lab, is_committed: bool) {
 #[test]
 fn a_producer_waits_only_for_a_change_or_for_a_transaction_that_has_not_ended() {
     for (is_committed, ms) in [(false, 2_000), (true, 1_000)] {
-        rule("a coordinator lets a producer wait although its last transaction has ended", |lab, wrong| {
+        rule("answered-in-time/idle-transactional-id", |lab, wrong| {
             prepare(lab, true);
             lab.receive(mark(1, ErrorCode::None));
             write(lab, COMPLETE_COMMIT, 4, &[]);
@@ -84,11 +84,11 @@ fn states_follow_each_other() {
         open(lab);
         write(lab, status, epoch, partitions);
     };
-    let claim = "a transaction got a state that cannot follow its last one";
+    let claim = "epoch-steps/transaction-state";
     rule(claim, |lab, wrong| step(lab, pick(wrong, COMPLETE_COMMIT, ONGOING), 3, &[0]));
-    let claim = "a producer's epoch took a step that the protocol does not have";
+    let claim = "epoch-steps/producer-epoch";
     rule(claim, |lab, wrong| step(lab, ONGOING, pick(wrong, 4, 3), &[0]));
-    rule("an open transaction lost a partition", |lab, wrong| step(lab, ONGOING, 3, pick(wrong, &[1], &[0, 1])));
+    rule("epoch-steps/transaction-partitions", |lab, wrong| step(lab, ONGOING, 3, pick(wrong, &[1], &[0, 1])));
 }
 
 #[test]
@@ -98,25 +98,25 @@ fn an_id_begins_anew_if_its_last_record_is_lost_and_compaction_has_removed_the_o
         lab.compact_and_lose(TRANSACTIONS_TOPIC, compacted, 1);
         lab.record(TRANSACTIONS_TOPIC, key(0, &["t"]), Some(value(&m!(TransactionLogValue { producer_id }))));
     };
-    let claim = "a transaction got a state that cannot follow its last one";
+    let claim = "epoch-steps/transaction-state";
     rule(claim, |lab, wrong| begin_anew(lab, pick(wrong, 1, 2), 8));
     rule(claim, |lab, wrong| begin_anew(lab, 2, pick(wrong, 7, 8)));
 }
 
 #[test]
 fn a_transaction_ends_by_request_or_by_its_timeout() {
-    let claim = "a transaction was ended in its producer's epoch although no request of that epoch asked for it";
+    let claim = "stale-refused/unasked-end";
     rule(claim, |lab, wrong| {
         open(lab);
         lab.read(&end(pick(wrong, 2, 3), ErrorCode::None, 4).0);
         write(lab, PREPARE_COMMIT, 4, &[0]);
     });
-    rule("a coordinator aborted a transaction before its timeout", |lab, wrong| {
+    rule("valid-accepted/transaction-aborted", |lab, wrong| {
         open(lab);
         lab.wait(pick(wrong, 497, 500));
         write(lab, PREPARE_ABORT, 4, &[0]);
     });
-    rule("a coordinator does not abort a transaction whose timeout is over", |lab, wrong| {
+    rule("answered-in-time/transaction-timeout", |lab, wrong| {
         open(lab);
         lab.wait(500 + TIMEOUT + pick(wrong, 51, 49));
     });
@@ -125,7 +125,7 @@ fn a_transaction_ends_by_request_or_by_its_timeout() {
 #[test]
 fn a_transaction_keeps_its_age_on_a_leader_with_a_damaged_log() {
     for outside in [(3, 0, 197), (3, 300, 200), (4, 0, 200)] {
-        rule("a coordinator aborted a transaction before its timeout", |lab, wrong| {
+        rule("valid-accepted/transaction-aborted", |lab, wrong| {
             let (epoch, began_ms, rest_ms) = pick(wrong, outside, (3, 0, 200));
             open(lab);
             lab.wait(300);
@@ -146,7 +146,7 @@ fn a_transaction_keeps_its_age_on_a_leader_with_a_damaged_log() {
 
 #[test]
 fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
-    let claim = "a coordinator aborted a transaction before its timeout";
+    let claim = "valid-accepted/transaction-aborted";
     let jump = |lab: &mut Lab, ms: i64| {
         lab.fact(Fact::Hindered { by: Hindrance::ClockJump, begins: true });
         lab.fact(Fact::ClockSet { before_ns: 0, after_ns: ms * 1_000_000, drift_ppm: 0 });
@@ -185,24 +185,24 @@ fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
 
 #[test]
 fn a_producer_gets_what_is_committed() {
-    rule("a broker that is not the coordinator accepted a request", |lab, wrong| {
+    rule("stale-refused/not-coordinator", |lab, wrong| {
         prepare(lab, true);
         lab.role(TRANSACTIONS_TOPIC, pick(wrong, ReplicaRole::Follower, ReplicaRole::Leader), 2);
         lab.call(end(3, ErrorCode::None, 4));
     });
-    rule("a coordinator responded to a producer before the state of its transaction was committed", |lab, wrong| {
+    rule("committed-first/transaction-response", |lab, wrong| {
         prepare(lab, !wrong);
         lab.call(end(3, ErrorCode::None, 4));
     });
-    rule("a coordinator accepted a request that does not fit the producer's epoch or transaction", |lab, wrong| {
+    rule("stale-refused/transaction-request", |lab, wrong| {
         prepare(lab, true);
         lab.call(end(pick(wrong, 2, 3), ErrorCode::None, 4));
     });
-    rule("a coordinator refused a valid request of the present producer for good", |lab, wrong| {
+    rule("valid-accepted/present-producer", |lab, wrong| {
         open(lab);
         lab.call(end(pick(wrong, 3, 2), ErrorCode::ProducerFenced, -1));
     });
-    rule("EndTxn did not give the producer its next epoch", |lab, wrong| {
+    rule("epoch-steps/end-txn-epoch", |lab, wrong| {
         prepare(lab, true);
         lab.call(end(3, ErrorCode::None, pick(wrong, 3, 4)));
     });
@@ -221,7 +221,7 @@ fn a_record_of_version_0_follows_the_id_of_the_record_before() {
         let (request, response) = end(epoch, ErrorCode::None, 0);
         lab.call((EndTxnRequest { producer_id, ..request }, EndTxnResponse { producer_id: 8, ..response }));
     };
-    let claim = "a coordinator accepted a request that does not fit the producer's epoch or transaction";
+    let claim = "stale-refused/transaction-request";
     rule(claim, |lab, wrong| repeat(lab, pick(wrong, 1, 0), 7, 32766));
     rule(claim, |lab, wrong| repeat(lab, 0, pick(wrong, 6, 7), 32766));
     rule(claim, |lab, wrong| repeat(lab, 0, 7, pick(wrong, 32765, 32766)));
@@ -247,15 +247,15 @@ fn mark(coordinator_epoch: i32, error: ErrorCode) -> (WriteTxnMarkersRequest, Wr
 
 #[test]
 fn a_coordinator_sends_the_committed_outcome_until_it_is_confirmed() {
-    rule("a coordinator sent a marker that is not the committed outcome of its transaction", |lab, wrong| {
+    rule("committed-first/marker-sent", |lab, wrong| {
         prepare(lab, !wrong);
         lab.send(&mark(1, ErrorCode::None).0);
     });
-    rule("a coordinator sent a marker with a coordinator epoch that is not its own", |lab, wrong| {
+    rule("epoch-steps/coordinator-epoch", |lab, wrong| {
         prepare(lab, true);
         lab.send(&mark(pick(wrong, 0, 1), ErrorCode::None).0);
     });
-    rule("a transaction is complete although a partition has not confirmed its marker", |lab, wrong| {
+    rule("committed-first/transaction-complete", |lab, wrong| {
         prepare(lab, true);
         lab.receive(mark(1, pick(wrong, ErrorCode::RequestTimedOut, ErrorCode::None)));
         write(lab, COMPLETE_COMMIT, 4, &[]);
@@ -264,12 +264,12 @@ fn a_coordinator_sends_the_committed_outcome_until_it_is_confirmed() {
 
 #[test]
 fn a_leader_takes_confirmed_transactions_and_their_markers() {
-    rule("a leader began a transaction in its log before the coordinator had confirmed it", |lab, wrong| {
+    rule("committed-first/verification", |lab, wrong| {
         lab.orders(0);
         lab.confirm(ORDERS, pick(wrong, 2, 3));
         lab.append(ORDERS, batch(3, 0, true));
     });
-    rule("a leader confirmed a marker before it was committed", |lab, wrong| {
+    rule("committed-first/marker-confirmed", |lab, wrong| {
         lab.orders(0);
         lab.append(ORDERS, marker(4, 1));
         if !wrong {
@@ -277,7 +277,7 @@ fn a_leader_takes_confirmed_transactions_and_their_markers() {
         }
         lab.call(mark(1, ErrorCode::None));
     });
-    rule("a leader refused a marker although it has no later transaction of the producer", |lab, wrong| {
+    rule("valid-accepted/marker", |lab, wrong| {
         lab.orders(0);
         lab.append(ORDERS, marker(pick(wrong, 4, 5), 1));
         lab.call(mark(1, ErrorCode::InvalidProducerEpoch));
@@ -286,17 +286,17 @@ fn a_leader_takes_confirmed_transactions_and_their_markers() {
 
 #[test]
 fn a_deletion_excuses_only_a_missing_marker_of_its_topic() {
-    rule("a transaction is complete although a partition has not confirmed its marker", |lab, wrong| {
+    rule("committed-first/transaction-complete", |lab, wrong| {
         prepare(lab, true);
         lab.delete(pick(wrong, "other", ORDERS));
         write(lab, COMPLETE_COMMIT, 4, &[]);
     });
-    rule("a transaction is complete although a partition has not confirmed its marker", |lab, wrong| {
+    rule("committed-first/transaction-complete", |lab, wrong| {
         lab.recreate(pick(wrong, 12, 11));
         prepare(lab, true);
         write(lab, COMPLETE_COMMIT, 4, &[]);
     });
-    rule("a transaction is complete although a partition has not confirmed its marker", |lab, wrong| {
+    rule("committed-first/transaction-complete", |lab, wrong| {
         lab.recreate(12);
         lab.restart(pick(wrong, 12, 11));
         prepare(lab, true);

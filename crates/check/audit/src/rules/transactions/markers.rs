@@ -24,6 +24,22 @@ use crate::rules::transactions::requests::added;
 use crate::rules::transactions::state::{Phase, Transaction, Transactions};
 use crate::words::{Or, with_epoch};
 
+check::rules! {
+    /// Applies to a transaction's first batch in a log (KIP-890). Must not run ahead of AddPartitionsToTxn.
+    VERIFICATION = "committed-first/verification", "a leader began a transaction in its log before the coordinator had confirmed it", tags: [Transaction];
+    /// Applies to the record that a transaction is complete. Must not run ahead of the responses to all its markers.
+    TRANSACTION_COMPLETE = "committed-first/transaction-complete",
+        "a transaction is complete although a partition has not confirmed its marker", tags: [Transaction];
+    /// Applies to a marker's coordinator epoch. The epoch is a leader epoch of the sender.
+    COORDINATOR_EPOCH = "epoch-steps/coordinator-epoch", "a coordinator sent a marker with a coordinator epoch that is not its own", tags: [Transaction];
+    /// Applies to a WriteTxnMarkers request. Must not run ahead of the record of the outcome.
+    MARKER_SENT = "committed-first/marker-sent", "a coordinator sent a marker that is not the committed outcome of its transaction", tags: [Transaction];
+    /// Applies to a WriteTxnMarkers response. Must not run ahead of the leader's high watermark.
+    MARKER_CONFIRMED = "committed-first/marker-confirmed", "a leader confirmed a marker before it was committed", tags: [Transaction];
+    /// Applies to WriteTxnMarkers. A repeated marker is accepted.
+    MARKER = "valid-accepted/marker", "a leader refused a marker although it has no later transaction of the producer", tags: [Transaction];
+}
+
 /// A producer in a partition, as one node knows it.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ProducerKey {
@@ -97,7 +113,7 @@ impl Markers {
         judge.require(
             Promise::Early,
             epochs.and_then(|epochs| epochs.get(&producer.1)).is_some_and(|at| *at + SLACK >= ended_at),
-            "a leader began a transaction in its log before the coordinator had confirmed it",
+            VERIFICATION,
             format_args!("{}", with_epoch(producer)),
         );
         Ok(())
@@ -112,7 +128,7 @@ impl Markers {
                 Promise::Early,
                 done_at.is_some_and(|at| *at >= prepared.at),
                 judge.cluster.has_lacked(judge.node, &partition.topic, transaction.began.at).then_some(DELETED),
-                "a transaction is complete although a partition has not confirmed its marker",
+                TRANSACTION_COMPLETE,
                 format_args!("{transaction}"),
             );
         }
@@ -133,8 +149,7 @@ fn judge_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableT
     let view = judge.cluster.logs.get(&id.home).and_then(|log| log.lineage.view(LeaderEpoch(marker.coordinator_epoch)));
     let view = view.filter(|view| view.epoch.leader == judge.node.id);
     let producer = (marker.producer_id, marker.producer_epoch);
-    let claim = "a coordinator sent a marker with a coordinator epoch that is not its own";
-    judge.require(Promise::Step, view.is_some(), claim, format_args!("epoch {}", marker.coordinator_epoch));
+    judge.require(Promise::Step, view.is_some(), COORDINATOR_EPOCH, format_args!("epoch {}", marker.coordinator_epoch));
     let view = view.or_no_item()?;
     let state =
         id.states.below(view, view.epoch.committed).or_unjudged(Promise::Early, Unknown::Log)?.map(|(_, state)| state);
@@ -142,7 +157,7 @@ fn judge_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableT
     judge.require(
         Promise::Early,
         state.is_some_and(|state| state.is_of(producer) && state.phase == outcome),
-        "a coordinator sent a marker that is not the committed outcome of its transaction",
+        MARKER_SENT,
         format_args!("{outcome} of {}; committed is {}", with_epoch(producer), Or(state, "nothing")),
     );
     Ok(())
@@ -184,13 +199,12 @@ fn judge_result(x: &Exchange<'_>, led: &Led<'_>, marker: &WritableTxnMarker, err
     if error.is_ok() {
         let kind = Kind::Marker { commits: marker.transaction_result, coordinator_epoch: marker.coordinator_epoch };
         let is_committed = states.committed(|written| written.kind == kind && written.epoch == epoch);
-        x.require(Promise::Early, is_committed, "a leader confirmed a marker before it was committed", detail);
+        x.require(Promise::Early, is_committed, MARKER_CONFIRMED, detail);
     } else {
         let is_later = |written: &Written| {
             written.epoch > epoch || written.epoch == epoch && marker.transaction_version >= 2 && written.is_open()
         };
-        let claim = "a leader refused a marker although it has no later transaction of the producer";
-        x.require(Promise::Valid, states.ever(is_later), claim, detail);
+        x.require(Promise::Valid, states.ever(is_later), MARKER, detail);
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use history::Seconds;
 use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
 use protocol::{Offset, Str};
 
+use crate::clocks::LEADER_CLOCK_WRONG;
 use crate::rules::judge::{Judge, Promise, SLACK};
 use crate::rules::model::versions::Versions;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
@@ -14,6 +15,23 @@ use crate::rules::transactions::markers::Markers;
 use crate::rules::transactions::state::{Began, LAST_EPOCH, Phase, Transaction, TransactionalId, Transactions};
 use crate::rules::write::Write;
 use crate::stopwatch::TIMER_STEP;
+
+check::rules! {
+    /// Applies to a transaction's state. The state follows Kafka's table of transitions.
+    TRANSACTION_STATE = "epoch-steps/transaction-state", "a transaction got a state that cannot follow its last one", tags: [Transaction];
+    /// Applies to a producer's epoch. The epoch rises by one for a new producer and, in version 2, for each
+    /// transaction. A new id comes only after the last epoch.
+    PRODUCER_EPOCH = "epoch-steps/producer-epoch", "a producer's epoch took a step that the protocol does not have";
+    /// Applies to a transaction's partitions. The partitions stay until the transaction is complete.
+    TRANSACTION_PARTITIONS = "epoch-steps/transaction-partitions", "an open transaction lost a partition", tags: [Transaction];
+    /// Applies to the record of an outcome. Checks an EndTxn of that epoch, or else an abort with a new epoch.
+    UNASKED_END = "stale-refused/unasked-end",
+        "a transaction was ended in its producer's epoch although no request of that epoch asked for it", tags: [Transaction];
+    /// Applies to transactions. Only a new producer or the timeout aborts.
+    TRANSACTION_ABORTED = "valid-accepted/transaction-aborted", "a coordinator aborted a transaction before its timeout", tags: [Transaction];
+    /// Time limit for an open transaction: the transaction's timeout and one check.
+    TRANSACTION_TIMEOUT = "answered-in-time/transaction-timeout", "a coordinator does not abort a transaction whose timeout is over", tags: [Transaction];
+}
 
 impl Transactions {
     pub fn write(&mut self, write: &Write<'_>, markers: &Markers) -> Ruling {
@@ -86,8 +104,7 @@ fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transactio
         Phase::Prepare(true) => old.phase == Phase::Ongoing,
         Phase::Complete(commits) => old.phase == Phase::Prepare(commits),
     };
-    let claim = "a transaction got a state that cannot follow its last one";
-    judge.require_unless(Promise::Step, may_follow, gone, claim, detail);
+    judge.require_unless(Promise::Step, may_follow, gone, TRANSACTION_STATE, detail);
     let stays = new.is_of((old.producer, old.epoch));
     let rises = new.producer == old.producer && new.follows((old.producer, old.epoch));
     let is_renewed = new.producer != old.producer && old.epoch >= LAST_EPOCH;
@@ -102,10 +119,9 @@ fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transactio
         Phase::Prepare(_) => rises || stays && !new.has_own_epoch,
         Phase::Complete(_) => stays || is_renewed,
     };
-    let claim = "a producer's epoch took a step that the protocol does not have";
-    judge.require_unless(Promise::Step, is_right, gone, claim, detail);
+    judge.require_unless(Promise::Step, is_right, gone, PRODUCER_EPOCH, detail);
     let keeps_all = old.phase != Phase::Ongoing || new.partitions.is_superset(&old.partitions);
-    judge.require_unless(Promise::Step, keeps_all, gone, "an open transaction lost a partition", detail);
+    judge.require_unless(Promise::Step, keeps_all, gone, TRANSACTION_PARTITIONS, detail);
 }
 
 fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction, commits: bool) {
@@ -114,12 +130,7 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
         .about::<EndTxnRequest>(name)
         .any(|request| request.committed == commits && old.is_of((request.producer_id, request.producer_epoch)));
     let detail = format_args!("{new} after {old}, which began at {}", Seconds(old.began.at.0));
-    judge.require(
-        Promise::Fence,
-        is_asked || !commits && new.epoch != old.epoch,
-        "a transaction was ended in its producer's epoch although no request of that epoch asked for it",
-        detail,
-    );
+    judge.require(Promise::Fence, is_asked || !commits && new.epoch != old.epoch, UNASKED_END, detail);
     if is_asked || commits || waiting.about::<InitProducerIdRequest>(name).next().is_some() {
         return;
     }
@@ -132,7 +143,7 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
         Promise::Valid,
         judge.has_passed(old.began.at, old.timeout.saturating_sub(TIMER_STEP)),
         by_stamps,
-        "a coordinator aborted a transaction before its timeout",
+        TRANSACTION_ABORTED,
         detail,
     );
 }
@@ -141,7 +152,7 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
 fn why_wrong_age(judge: &Judge<'_>, open: &Transaction) -> Option<Reason> {
     let Began { at: began_at, host } = &open.began;
     let was_wrong = |host: &str| judge.cluster.wall_clocks.get(host).is_some_and(|it| it.was_wrong_after(*began_at));
-    (was_wrong(&judge.node.host) || was_wrong(host)).then_some(Reason::excuse("the wall clock of a leader was wrong"))
+    (was_wrong(&judge.node.host) || was_wrong(host)).then_some(LEADER_CLOCK_WRONG)
 }
 
 fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Ruling {
@@ -162,7 +173,6 @@ fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Ruling {
     let check = judge.limits(Promise::Prompt)?.transaction_check;
     // With a wrong wall clock the timeout counts from the first check that finds the transaction.
     let bound = if why_wrong_age(judge, open).is_some() { open.timeout + 2 * check } else { check };
-    let claim = "a coordinator does not abort a transaction whose timeout is over";
-    judge.within(settled_at, bound, claim, format_args!("{open} began at {}", Seconds(open.began.at.0)));
+    judge.within(settled_at, bound, TRANSACTION_TIMEOUT, format_args!("{open} began at {}", Seconds(open.began.at.0)));
     Ok(())
 }

@@ -15,6 +15,24 @@ use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::rules::transactions::state::{Phase, Refusal, Transaction, Transactions};
 use crate::words::{Or, with_epoch};
 
+check::rules! {
+    /// Applies to the APIs of transactions. The present producer is not fenced, and a repeated EndTxn succeeds.
+    PRESENT_PRODUCER = "valid-accepted/present-producer", "a coordinator refused a valid request of the present producer for good";
+    /// Applies to InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn. Checks producer id, epoch and outcome.
+    TRANSACTION_REQUEST = "stale-refused/transaction-request",
+        "a coordinator accepted a request that does not fit the producer's epoch or transaction", tags: [Transaction];
+    /// Applies to InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn. Must not run ahead of the transaction's
+    /// record.
+    TRANSACTION_RESPONSE = "committed-first/transaction-response",
+        "a coordinator responded to a producer before the state of its transaction was committed", tags: [Transaction];
+    /// Time limit for CONCURRENT_TRANSACTIONS for an id whose committed state has no transaction: 1 s from the first
+    /// such response.
+    IDLE_TRANSACTIONAL_ID = "answered-in-time/idle-transactional-id",
+        "a coordinator lets a producer wait although its last transaction has ended", tags: [Transaction];
+    /// Applies to the epoch in EndTxn's response. The epoch is the producer's next one.
+    END_TXN_EPOCH = "epoch-steps/end-txn-epoch", "EndTxn did not give the producer its next epoch";
+}
+
 /// The errors that end a producer or its transaction.
 const FATAL: &[ErrorCode] = &[
     ErrorCode::ProducerFenced,
@@ -42,14 +60,11 @@ impl Outcome<'_> {
         let detail =
             format_args!("{error} for {}; the state is {}", with_epoch(*producer), Or(states.newest(), "none"));
         if FATAL.contains(error) {
-            let claim = "a coordinator refused a valid request of the present producer for good";
-            x.require(Promise::Valid, !states.always(is_valid), claim, detail);
+            x.require(Promise::Valid, !states.always(is_valid), PRESENT_PRODUCER, detail);
         } else if error.is_ok() && !states.ever(|state| is_valid(state) || is_done(state)) {
-            let claim = "a coordinator accepted a request that does not fit the producer's epoch or transaction";
-            x.require(Promise::Fence, false, claim, detail);
+            x.require(Promise::Fence, false, TRANSACTION_REQUEST, detail);
         } else if error.is_ok() {
-            let claim = "a coordinator responded to a producer before the state of its transaction was committed";
-            x.require(Promise::Early, states.committed(is_done), claim, detail);
+            x.require(Promise::Early, states.committed(is_done), TRANSACTION_RESPONSE, detail);
         }
     }
 
@@ -95,9 +110,8 @@ impl Transactions {
         let earlier = id.first_refusal.get().filter(|it| it.epoch == this.epoch && it.offset == this.offset);
         let first = earlier.unwrap_or(this);
         id.first_refusal.set(Some(first));
-        let claim = "a coordinator lets a producer wait although its last transaction has ended";
         let detail = format_args!("CONCURRENT_TRANSACTIONS since {}; the state is {state}", Seconds(first.at.0));
-        x.within(first.at, CHANGE, claim, detail);
+        x.within(first.at, CHANGE, IDLE_TRANSACTIONAL_ID, detail);
         Ok(())
     }
 
@@ -159,7 +173,7 @@ impl Transactions {
             outcome.x.require(
                 Promise::Step,
                 if given.0 == producer.0 { Some(given.1) == producer.1.checked_add(1) } else { given.1 == 0 },
-                "EndTxn did not give the producer its next epoch",
+                END_TXN_EPOCH,
                 format_args!("{} after {}", with_epoch(given), with_epoch(producer)),
             );
         }

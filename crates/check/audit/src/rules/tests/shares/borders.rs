@@ -10,7 +10,7 @@ use crate::rules::tests::shares::steps::{ACCEPT, RELEASE, deletion, queue};
 
 #[test]
 fn a_border_in_the_state_topic_excuses_only_what_it_has_lost() {
-    let claim = "a record was delivered again after its accept or reject was confirmed";
+    let claim = "share-done/delivered-again";
     queue(claim, 2, |lab, wrong| {
         for offset in [0, 1] {
             lab.settle(offset, 1, ACCEPT);
@@ -39,7 +39,7 @@ fn a_border_in_the_state_topic_excuses_only_what_it_has_lost() {
         lab.load(2, 1);
         lab.acquire("b", 0..1, 1);
     });
-    queue("a delivery count is not above that of a confirmed release", 2, |lab, wrong| {
+    queue("share-count/forgotten", 2, |lab, wrong| {
         for offset in [0, 1] {
             lab.settle(offset, 1, RELEASE);
         }
@@ -51,7 +51,7 @@ fn a_border_in_the_state_topic_excuses_only_what_it_has_lost() {
 
 #[test]
 fn a_border_in_the_partition_excuses_only_its_offsets_and_the_transactions_of_its_markers() {
-    let claim = "a record was stored as finished without an accept, a reject or its last delivery";
+    let claim = "share-complete/finished-early";
     queue(claim, 2, |lab, wrong| {
         lab.lose(ORDERS, 1);
         lab.update(0, 0, &[pick(wrong, 0, 1)]);
@@ -73,7 +73,7 @@ fn write_epoch(lab: &mut Lab, group: &str, epoch: i32) {
 
 #[test]
 fn a_border_in_the_log_of_the_group_excuses_only_a_state_epoch_that_is_used_again() {
-    queue("the stored start offset fell within a state epoch", 1, |lab, wrong| {
+    queue("share-start/fell", 1, |lab, wrong| {
         lab.finish(0);
         lab.update(0, 1, &[]);
         lab.coordinate(OFFSETS_TOPIC);
@@ -85,7 +85,7 @@ fn a_border_in_the_log_of_the_group_excuses_only_a_state_epoch_that_is_used_agai
 
 #[test]
 fn a_state_epoch_may_be_used_again_only_if_the_group_has_lost_its_own_epoch() {
-    queue("the stored start offset fell within a state epoch", 1, |lab, wrong| {
+    queue("share-start/fell", 1, |lab, wrong| {
         lab.finish(0);
         lab.update(0, 1, &[]);
         lab.coordinate(OFFSETS_TOPIC);
@@ -100,7 +100,7 @@ fn a_state_epoch_may_be_used_again_only_if_the_group_has_lost_its_own_epoch() {
 #[test]
 fn a_lost_write_does_not_excuse_what_is_confirmed_later() {
     for state_epoch in [1, 2] {
-        queue("a record was delivered again after its accept or reject was confirmed", 1, |lab, wrong| {
+        queue("share-done/delivered-again", 1, |lab, wrong| {
             lab.settle(0, 1, ACCEPT);
             lab.lose(STATE, 1);
             lab.wait(1);
@@ -117,7 +117,7 @@ fn a_lost_write_does_not_excuse_what_is_confirmed_later() {
 
 #[test]
 fn a_lost_tombstone_excuses_until_the_next_initialization() {
-    queue("a record was stored as finished without an accept, a reject or its last delivery", 1, |lab, wrong| {
+    queue("share-complete/finished-early", 1, |lab, wrong| {
         lab.read(&deletion());
         lab.store(0, None);
         lab.lose(STATE, 1);
@@ -130,7 +130,7 @@ fn a_lost_tombstone_excuses_until_the_next_initialization() {
 
 #[test]
 fn each_lost_record_is_counted_and_does_not_hide_the_one_behind_it() {
-    queue("the stored start offset passed a record that is not finished", 3, |lab, wrong| {
+    queue("share-start/passed", 3, |lab, wrong| {
         lab.lose(ORDERS, 0);
         lab.update(0, pick(wrong, 4, 3), &[]);
         assert_eq!(lab.set_aside(GROUP_CROSSED), 3);
@@ -139,7 +139,7 @@ fn each_lost_record_is_counted_and_does_not_hide_the_one_behind_it() {
 
 #[test]
 fn a_lost_write_does_not_excuse_what_was_confirmed_before() {
-    queue("a delivery count is not above that of a confirmed release", 1, |lab, wrong| {
+    queue("share-count/forgotten", 1, |lab, wrong| {
         lab.settle(0, 1, RELEASE);
         lab.settle(0, 2, RELEASE);
         lab.lose(STATE, 2);
@@ -154,7 +154,7 @@ fn a_lost_fence_excuses_only_what_is_confirmed_after_it_and_without_another_fenc
         lab.read_state(epoch, &[]);
         lab.update(epoch, 0, &[]);
     };
-    let claim = "a record was delivered again after its accept or reject was confirmed";
+    let claim = "share-done/delivered-again";
     queue(claim, 2, |lab, wrong| {
         lab.finish(0);
         fence(lab, 2);

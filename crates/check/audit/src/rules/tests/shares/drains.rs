@@ -10,7 +10,7 @@ use crate::rules::tests::lab::{Lab, ORDERS, batch, marker, partition, pick};
 use crate::rules::tests::shares::steps::{ACCEPT, RELEASE, queue};
 use crate::run_end::{HostDisk, RunEnd};
 
-const LAGS: &str = "the lag of a share group did not reach 0 after the faults";
+const LAGS: &str = "share-complete/not-drained";
 
 /// The partitions of `orders` have a record each, and these lags.
 fn with_lags(lags: &[i64]) -> RunEnd {
@@ -45,7 +45,7 @@ fn a_drain_leaves_nothing() {
         lab.finish(0);
         drain(lab, &[pick(wrong, 1, 0)]);
     });
-    queue("a share group has no lag although a record is not finished", 1, |lab, wrong| {
+    queue("share-complete/left-over", 1, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         lab.acknowledge("a", 0, pick(wrong, RELEASE, ACCEPT), ErrorCode::None);
         drain(lab, &[0]);
@@ -143,7 +143,7 @@ fn a_topic_without_a_share_partition_needs_its_own_excuse() {
 
 #[test]
 fn a_share_partition_of_a_deleted_topic_is_counted() {
-    queue("a share group has no lag although a record is not finished", 1, |lab, wrong| {
+    queue("share-complete/left-over", 1, |lab, wrong| {
         lab.delete(pick(wrong, "other", ORDERS));
         drain(lab, &[0]);
         assert_eq!(lab.set_aside(DELETED), pick(wrong, 0, 1));

@@ -14,7 +14,7 @@ use crate::rules::tests::shares::steps::{ACCEPT, RELEASE, RENEW, deletion, deliv
 
 #[test]
 fn what_is_done_is_not_delivered_again() {
-    let claim = "a record was delivered again after its accept or reject was confirmed";
+    let claim = "share-done/delivered-again";
     queue(claim, 1, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         lab.acknowledge("a", 0, ACCEPT, pick(wrong, ErrorCode::None, ErrorCode::CoordinatorNotAvailable));
@@ -50,13 +50,13 @@ fn a_lock_lasts_until_a_release_the_end_of_the_session_or_its_time() {
         },
     ];
     for play in between {
-        queue("a record was delivered while a member had its lock", 1, |lab, wrong| {
+        queue("share-exclusive/locked", 1, |lab, wrong| {
             lab.acquire("a", 0..1, 1);
             play(lab, wrong);
             lab.acquire("b", 0..1, 2);
         });
     }
-    queue("a record was delivered again while its release was being written", 1, |lab, wrong| {
+    queue("share-exclusive/in-transition", 1, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         lab.share(ShareStep::SessionEnded { member: "a".into() });
         lab.share(ShareStep::WriteBegan { offsets: Vec::from_iter(Some(Offset(0)..Offset(1))) });
@@ -65,7 +65,7 @@ fn a_lock_lasts_until_a_release_the_end_of_the_session_or_its_time() {
         }
         lab.acquire("b", 0..1, 2);
     });
-    queue("a ShareFetch response delivers records that were not acquired for its member", 1, |lab, wrong| {
+    queue("share-exclusive/not-acquired", 1, |lab, wrong| {
         lab.acquire(pick(wrong, "b", "a"), 0..1, 1);
         lab.call((share_fetch(), delivery(0..1, &batch(0, 0, false))));
     });
@@ -73,7 +73,7 @@ fn a_lock_lasts_until_a_release_the_end_of_the_session_or_its_time() {
 
 #[test]
 fn only_the_holder_acknowledges() {
-    let claim = "an acknowledgement succeeded for a record that its member did not hold";
+    let claim = "share-owner/foreign";
     queue(claim, 1, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         lab.acknowledge(pick(wrong, "b", "a"), 0, ACCEPT, ErrorCode::None);
@@ -84,7 +84,7 @@ fn only_the_holder_acknowledges() {
         lab.finish(2);
         lab.acknowledge("b", pick(wrong, 2, 0), ACCEPT, ErrorCode::None);
     });
-    queue("an acknowledgement was refused although its member held all its records", 1, |lab, wrong| {
+    queue("share-owner/refused", 1, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         lab.wait(pick(wrong, TIMEOUT - 2, TIMEOUT));
         lab.acknowledge("a", 0, ACCEPT, ErrorCode::InvalidRecordState);
@@ -93,7 +93,7 @@ fn only_the_holder_acknowledges() {
 
 #[test]
 fn an_acknowledgement_with_an_unknown_outcome_is_counted() {
-    queue("an acknowledgement succeeded for a record that its member did not hold", 1, |lab, wrong| {
+    queue("share-owner/foreign", 1, |lab, wrong| {
         lab.acknowledge("b", 0, ACCEPT, pick(wrong, ErrorCode::None, ErrorCode::RequestTimedOut));
         assert_eq!(lab.reasons().contains(&Unknown::Outcome.into()), !wrong);
     });
@@ -101,23 +101,23 @@ fn an_acknowledgement_with_an_unknown_outcome_is_counted() {
 
 #[test]
 fn counts_rise_by_one_to_the_limit() {
-    queue("a delivery count is not between 1 and the limit", 1, |lab, wrong| {
+    queue("share-count/limit", 1, |lab, wrong| {
         for count in 1..=pick(wrong, 4, 3) {
             lab.acquire("a", 0..1, count);
             lab.wait(TIMEOUT);
         }
     });
-    queue("a delivery count did not rise by one", 1, |lab, wrong| {
+    queue("share-count/step", 1, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         lab.wait(TIMEOUT);
         lab.acquire("a", 0..1, pick(wrong, 1, 2));
     });
-    queue("a delivery count includes deliveries that did not happen", 1, |lab, wrong| {
+    queue("share-count/invented", 1, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         lab.load(2, 1);
         lab.acquire("a", 0..1, pick(wrong, 3, 2));
     });
-    queue("a delivery count is not above that of a confirmed release", 1, |lab, wrong| {
+    queue("share-count/forgotten", 1, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         lab.acknowledge("a", 0, RELEASE, pick(wrong, ErrorCode::None, ErrorCode::NotLeaderOrFollower));
         lab.load(2, 1);
@@ -127,7 +127,7 @@ fn counts_rise_by_one_to_the_limit() {
 
 #[test]
 fn every_record_gets_its_turn() {
-    let claim = "a leader does not deliver a record that is available";
+    let claim = "share-complete/passed-over";
     queue(claim, 1, |lab, wrong| lab.idle(pick(wrong, 1_800, 1_400)));
     queue(claim, 1, |lab, wrong| {
         lab.acquire("b", 0..1, 1);
@@ -152,20 +152,20 @@ fn every_record_gets_its_turn() {
         lab.commit(ORDERS);
         lab.idle(3_000);
     });
-    queue("a leader does not release a record whose member's session has ended", 2, |lab, wrong| {
+    queue("share-complete/session-end", 2, |lab, wrong| {
         lab.acquire("a", 0..2, 1);
         lab.share(ShareStep::SessionEnded { member: "a".into() });
         lab.share(ShareStep::WriteBegan { offsets: Vec::from_iter(Some(Offset(0)..Offset(pick(wrong, 1, 2)))) });
         lab.share(ShareStep::WriteEnded { is_stored: true });
         lab.wait(300);
     });
-    queue("a record was stored as finished without an accept, a reject or its last delivery", 1, |lab, wrong| {
+    queue("share-complete/finished-early", 1, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         lab.wait(TIMEOUT);
         lab.acknowledge("a", 0, ACCEPT, pick(wrong, ErrorCode::InvalidRecordState, ErrorCode::RequestTimedOut));
         lab.update(0, 0, &[0]);
     });
-    queue("a share group has a lag although all its records are done", 1, |lab, wrong| {
+    queue("share-complete/lag", 1, |lab, wrong| {
         use protocol::messages::describe_share_group_offsets_response::*;
         if wrong {
             lab.finish(0);
@@ -181,12 +181,12 @@ fn every_record_gets_its_turn() {
 
 #[test]
 fn the_start_offset_passes_only_what_is_finished() {
-    queue("the stored start offset fell within a state epoch", 1, |lab, wrong| {
+    queue("share-start/fell", 1, |lab, wrong| {
         lab.finish(0);
         lab.update(0, 1, &[]);
         lab.initialize(pick(wrong, 1, 2), 0);
     });
-    queue("the stored start offset passed a record that is not finished", 2, |lab, wrong| {
+    queue("share-start/passed", 2, |lab, wrong| {
         lab.finish(0);
         for count in 1..=pick(wrong, 2, 3) {
             lab.acquire("a", 1..2, count);
@@ -194,7 +194,7 @@ fn the_start_offset_passes_only_what_is_finished() {
         }
         lab.update(0, 2, &[]);
     });
-    queue("an altered start offset was not stored with a new state epoch", 1, |lab, wrong| {
+    queue("share-start/reset", 1, |lab, wrong| {
         use protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic as Asked;
         use protocol::messages::alter_share_group_offsets_response::AlterShareGroupOffsetsResponseTopic as Altered;
         let topics = vec![Asked { partitions: vec![Default::default()], ..Default::default() }];
@@ -211,17 +211,17 @@ fn the_start_offset_passes_only_what_is_finished() {
 #[test]
 fn what_is_delivered_is_committed_and_within_the_window() {
     let first = batch(0, 0, false);
-    queue("a share group got a record that is not below the high watermark", 0, |lab, wrong| {
+    queue("share-true/uncommitted", 0, |lab, wrong| {
         lab.produce(first.clone());
         if !wrong {
             lab.commit(ORDERS);
         }
         lab.deliver(0..1, &first);
     });
-    queue("a share group got another batch than the log has at its offset", 2, |lab, wrong| {
+    queue("share-true/other-batch", 2, |lab, wrong| {
         lab.deliver(pick(wrong, 1..2, 0..1), &first);
     });
-    queue("a ShareFetch response lacks a record that it names as acquired", 2, |lab, wrong| {
+    queue("share-true/absent", 2, |lab, wrong| {
         lab.deliver(0..pick(wrong, 2, 1), &first);
     });
     let transact = |lab: &mut Lab, end: Option<Batch>| {
@@ -232,14 +232,14 @@ fn what_is_delivered_is_committed_and_within_the_window() {
         lab.commit(ORDERS);
         lab.deliver(0..1, &batch(0, 0, true));
     };
-    queue("a share group with read_committed got a record beyond the last stable offset", 0, |lab, wrong| {
+    queue("share-true/unstable", 0, |lab, wrong| {
         transact(lab, pick(wrong, None, Some(marker(0, 0))));
     });
-    queue("a share group with read_committed got an aborted record", 0, |lab, wrong| {
+    queue("share-true/aborted", 0, |lab, wrong| {
         let abort = ControlRecord::Abort(Default::default()).marker_batch(7, 0, Timestamp(0)).unwrap();
         transact(lab, Some(pick(wrong, abort, marker(0, 0))));
     });
-    queue("a batch was delivered that begins beyond the window of record locks", 6, |lab, wrong| {
+    queue("share-window/exceeded", 6, |lab, wrong| {
         lab.finish(0);
         lab.acquire("a", 1..pick(wrong, 6, 5), 1);
     });
@@ -251,7 +251,7 @@ fn the_state_topic_has_what_the_coordinator_knows() {
         lab.finish(0);
         lab.update(0, 0, &[0]);
     };
-    queue("an update of a share-partition has no snapshot before it", 1, |lab, wrong| {
+    queue("share-replay/no-snapshot", 1, |lab, wrong| {
         lab.read(&deletion());
         lab.store(0, None);
         if !wrong {
@@ -259,43 +259,43 @@ fn the_state_topic_has_what_the_coordinator_knows() {
         }
         lab.update(0, 0, &[]);
     });
-    queue("the stored leader epoch changed without a read that raises it", 1, |lab, wrong| {
+    queue("share-replay/leader-epoch", 1, |lab, wrong| {
         lab.read_state(2, &[]);
         lab.update(pick(wrong, 3, 2), 0, &[]);
     });
-    queue("the state epoch changed without an initialization that raises it", 1, |lab, wrong| {
+    queue("share-replay/state-epoch", 1, |lab, wrong| {
         lab.snapshot(pick(wrong, 2, 1), 0, &[]);
     });
-    queue("a snapshot of a share-partition lacks a state that was stored", 1, |lab, wrong| {
+    queue("share-replay/snapshot", 1, |lab, wrong| {
         store_first(lab);
         lab.snapshot(1, pick(wrong, 0, 1), &[]);
     });
-    queue("the start of the state topic passed a snapshot that is still needed", 1, |lab, wrong| {
+    queue("share-replay/pruned", 1, |lab, wrong| {
         lab.snapshot(1, 0, &[]);
         if !wrong {
             lab.commit(STATE);
         }
         lab.event(Observation::LogStart { partition: partition(STATE), from: Offset(0), to: Offset(1) });
     });
-    queue("a share coordinator returned another state than its log has", 1, |lab, wrong| {
+    queue("share-replay/read", 1, |lab, wrong| {
         store_first(lab);
         lab.commit(STATE);
         lab.read_state(0, pick(wrong, &[], &[0]));
     });
-    queue("a share coordinator accepted a write with an old epoch", 1, |lab, wrong| {
+    queue("share-replay/unfenced", 1, |lab, wrong| {
         lab.confirm_write(pick(wrong, 0, 1), 0, &[]);
     });
-    queue("a share coordinator confirmed a write that is not committed", 1, |lab, wrong| {
+    queue("share-replay/early", 1, |lab, wrong| {
         store_first(lab);
         if !wrong {
             lab.commit(STATE);
         }
         lab.confirm_write(1, 0, &[0]);
     });
-    queue("a share coordinator confirmed a write that is not committed", 1, |lab, wrong| {
+    queue("share-replay/early", 1, |lab, wrong| {
         lab.confirm_write(1, pick(wrong, 1, 0), &[]);
     });
-    let claim = "the state of a share-partition was deleted without a request, and its topic exists";
+    let claim = "share-replay/deleted";
     queue(claim, 1, |lab, wrong| {
         lab.read(&deletion());
         for _ in 0..pick(wrong, 2, 1) {
@@ -331,11 +331,11 @@ fn each_delivery_has_the_properties_of_its_time() {
         lab.share(ShareStep::Acquired { member: "b".into(), offsets, delivery_count, limits });
     };
     for ignoring in [50, TIMEOUT] {
-        queue("a leader delivers records under other properties than their group has", 1, |lab, wrong| {
+        queue("share-exclusive/properties", 1, |lab, wrong| {
             shorten(lab, 0..1, 1, pick(wrong, ignoring, 100));
         });
     }
-    queue("a record was delivered while a member had its lock", 2, |lab, wrong| {
+    queue("share-exclusive/locked", 2, |lab, wrong| {
         lab.acquire("a", 0..1, 1);
         shorten(lab, 1..2, 1, 100);
         lab.wait(100);

@@ -1,0 +1,50 @@
+//! Lists the files of this crate that declare rules or reasons. A test of `tidy` names any that is missing.
+
+use crate::reason::DocumentedReason;
+use crate::rule::Rule;
+
+pub const RULES: &[&[&Rule]] = &[
+    crate::acknowledged::RULES,
+    crate::compaction::RULES,
+    crate::duplicates::RULES,
+    crate::groups::commits::RULES,
+    crate::groups::fencing::RULES,
+    crate::groups::members::RULES,
+    crate::groups::owners::RULES,
+    crate::groups::reads::RULES,
+    crate::latest::RULES,
+    crate::observed::RULES,
+    crate::order::RULES,
+    crate::progress::RULES,
+    crate::runs::RULES,
+    crate::timestamps::RULES,
+    crate::transactions::outcomes::RULES,
+    crate::transactions::pipelines::RULES,
+    crate::transactions::reads::RULES,
+    crate::vanished::RULES,
+];
+
+pub const REASONS: &[&[DocumentedReason]] = &[
+    crate::age::REASONS,
+    crate::compaction::REASONS,
+    crate::fate::REASONS,
+    crate::forgotten::REASONS,
+    crate::groups::expiry::REASONS,
+    crate::groups::fencing::REASONS,
+    crate::groups::members::REASONS,
+    crate::groups::owners::REASONS,
+    crate::groups::reads::REASONS,
+    crate::judge::REASONS,
+    crate::keyed::REASONS,
+    crate::lost::REASONS,
+    crate::observed::REASONS,
+    crate::obstacle::REASONS,
+    crate::premise::REASONS,
+    crate::progress::REASONS,
+    crate::runs::acknowledged::REASONS,
+    crate::runs::REASONS,
+    crate::runs::outcome::REASONS,
+    crate::timestamps::REASONS,
+    crate::transactions::outcomes::REASONS,
+    crate::transactions::pipelines::REASONS,
+];

@@ -1,0 +1,63 @@
+//! The identity of a rule: one way in which a run can fail.
+
+/// One way in which a run can fail. Declare it with [`rules!`].
+#[derive(PartialEq, Eq, Debug)]
+pub struct Rule {
+    /// `CHECK/RULE`, such as `acked-durable/gone`. Users' files contain it, so it never changes.
+    pub name: &'static str,
+    /// What a report prints; for a program rule, the advice. Each `{}` is filled in per violation.
+    pub message: &'static str,
+    /// The doc comment of the declaration.
+    pub doc: &'static str,
+    pub tags: &'static [Tag],
+    /// Other checks that report this rule. Their slug then replaces the first part of the name.
+    pub also_in: &'static [&'static str],
+}
+
+/// What a rule is about. Except for `DataLoss`, the tags select what the failure timeline shows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Tag {
+    /// A record is lost, changed or invented. A known-failure file may list this only after permitted data loss.
+    DataLoss,
+    /// A consumer group or a share group.
+    Group,
+    /// A group member. The timeline shows its group only if the evidence names the group.
+    Member,
+    /// Offsets. The timeline of a group then includes its offset commits.
+    Offsets,
+    /// A transaction or its markers.
+    Transaction,
+    /// The metadata quorum.
+    Quorum,
+}
+
+/// Declares the rules of a file as constants, and lists them in `RULES` for the crate's `catalog.rs`.
+///
+/// ```text
+/// check::rules! {
+///     /// Details that the message leaves out. They appear in docs/rules.md.
+///     GONE = "commit-durable/gone", "a committed offset is gone", tags: [DataLoss, Offsets];
+/// }
+/// ```
+///
+/// `tags` and `also_in` are optional.
+#[macro_export]
+macro_rules! declare_rules {
+    ($(
+        $(#[doc = $doc:literal])*
+        $vis:vis $constant:ident = $name:literal, $message:literal
+        $(, tags: [$($tag:ident),+])? $(, also_in: [$($check:literal),+])?;
+    )+) => {
+        $($vis const $constant: &$crate::rule::Rule = &$crate::rule::Rule {
+            name: $name,
+            message: $message,
+            doc: concat!($($doc, "\n"),*),
+            tags: &[$($($crate::rule::Tag::$tag),+)?],
+            also_in: &[$($($check),+)?],
+        };)+
+
+        pub(crate) const RULES: &[&$crate::rule::Rule] = &[$($constant),+];
+    };
+}
+pub use declare_rules as rules;
