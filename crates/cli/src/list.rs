@@ -8,10 +8,10 @@ use collections::{SortedMap, StableSort};
 use computer::exit::USAGE;
 use computer::shipped;
 use report::Verdict;
-use report::rules::Rule;
 use scenario::Scenario;
 use search::night::known::is_known_path;
 use server::paths::typed;
+use sim::catalog::{NamedRule, Tag};
 
 use crate::shared::load::load_any;
 use crate::shared::terminal::Terminal;
@@ -111,9 +111,9 @@ pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8
         return Ok(0);
     }
     if arguments.rules {
-        for rule in Rule::all() {
-            let mark = if rule.is_of_records { '!' } else { ' ' };
-            terminal.print(&format!("{:<50} {mark} {}", rule.name, rule.claim.replace("{}", "…")))?;
+        for rule in NamedRule::all() {
+            let mark = if rule.has_tag(Tag::DataLoss) { '!' } else { ' ' };
+            terminal.print(&format!("{:<50} {mark} {}", rule.name, rule.declaration.message.replace("{}", "…")))?;
         }
         return Ok(0);
     }

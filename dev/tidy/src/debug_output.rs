@@ -1,9 +1,9 @@
 //! No text of a check, a story or a report is made with `{:?}`, which shows Rust's names and brackets to users.
 
+use syn::punctuated::Punctuated;
 use syn::visit::{self, Visit};
-use syn::{Expr, Lit};
+use syn::{Expr, Lit, Token};
 
-use crate::claims::{arguments_of, last_name};
 use crate::sources::{is_test, root, rust};
 
 const FOLDERS: [&str; 7] = [
@@ -71,6 +71,15 @@ fn debug_formats(text: &str) -> Vec<String> {
     let mut finder = Finder::default();
     finder.visit_file(&syn::parse_file(text).expect("a file of Rust"));
     finder.texts
+}
+
+/// Empty unless the macro takes expressions.
+fn arguments_of(call: &syn::Macro) -> Punctuated<Expr, Token![,]> {
+    call.parse_body_with(Punctuated::parse_terminated).unwrap_or_default()
+}
+
+fn last_name(path: &syn::Path) -> String {
+    path.segments.last().expect("a path has a name").ident.to_string()
 }
 
 #[test]

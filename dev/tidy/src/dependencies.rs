@@ -57,7 +57,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("program_checks", &["protocol", "runtime", "history", "check", "scenario", "report", "program_host"]),
     ("program_cases", &["protocol", "scenario", "report", "program_checks"]),
-    ("fuzzer", &["protocol", "security", "runtime", "transport", "client", "history", "scenario", "load"]),
+    ("fuzzer", &["protocol", "security", "runtime", "transport", "client", "history", "check", "scenario", "load"]),
     ("player", &["protocol", "history", "scenario", "load", "report", "audit", "runtime", "world"]),
     (
         "sim",

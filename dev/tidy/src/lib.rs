@@ -1,15 +1,14 @@
 //! Checks the project's own files for mistakes that the compiler does not find.
 #![cfg(test)]
 
+mod catalogs;
 mod circles;
-mod claims;
 mod comments;
 mod debug_output;
 mod dependencies;
 mod idioms;
 mod imports;
 mod order;
-mod rule_names;
 mod sources;
 mod style;
 mod tables;

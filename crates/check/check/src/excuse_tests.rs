@@ -60,8 +60,8 @@ impl Fixture {
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is compared with outcomes")]
-fn excused(judged: u64, why: impl Into<crate::Reason>) -> Outcome {
-    Some((judged, vec![why.into().id]))
+fn excused(judged: u64, id: &'static str) -> Outcome {
+    Some((judged, vec![id]))
 }
 
 #[test]
@@ -74,8 +74,8 @@ fn an_election_excuses_the_offsets_that_it_took_from_records_sent_before() {
         fixture.outcome(id)
     };
     for (id, judged) in [("C-ACK", 1), ("C-READ-HW", 0)] {
-        assert_eq!(lost(id, Keep::Committed, 1, 5, true), excused(judged, UNCLEAN));
-        assert_eq!(lost(id, Keep::Nothing, 1, 5, false), excused(judged, FROM_DISK));
+        assert_eq!(lost(id, Keep::Committed, 1, 5, true), excused(judged, UNCLEAN.id));
+        assert_eq!(lost(id, Keep::Nothing, 1, 5, false), excused(judged, FROM_DISK.id));
         assert_eq!(lost(id, Keep::Committed, 1, 5, false), None, "the budget allows no loss from disks");
         assert_eq!(lost(id, Keep::Nothing, 2, 5, true), None, "the leader had this offset");
         assert_eq!(lost(id, Keep::Nothing, 1, 0, true), None, "the record was sent later");
@@ -105,7 +105,7 @@ fn a_lost_offset_has_one_record_afterwards() {
         }
         (fixture.outcome("C-OFF"), fixture.outcome("C-CONT").is_some())
     };
-    assert_eq!(seen(&[0, 1]), (excused(4, UNCLEAN), true));
+    assert_eq!(seen(&[0, 1]), (excused(4, UNCLEAN.id), true));
     assert_eq!(seen(&[1, 2]), (None, false));
 }
 
@@ -121,7 +121,7 @@ fn an_end_goes_back_only_to_what_an_election_took() {
         }
         fixture.outcome("C-HWMONO")
     };
-    assert_eq!(ends(&[(1, 9), (2, 5)]), excused(1, UNCLEAN));
+    assert_eq!(ends(&[(1, 9), (2, 5)]), excused(1, UNCLEAN.id));
     assert_eq!(ends(&[(1, 9), (2, 4)]), None);
     assert_eq!(ends(&[(1, 9), (2, 7), (3, 6)]), None);
     assert_eq!(ends(&[(1, 9), (1, 5)]), None);
@@ -217,7 +217,7 @@ fn deleted(at_ns: u64, found: Option<u64>, clock: Option<WrongClock>) -> Outcome
 #[test]
 fn a_deleted_record_is_judged_by_what_its_log_held_and_when() {
     assert_eq!(deleted(4 * S, Some(0), None), Some((1, Vec::new())));
-    assert_eq!(deleted(4 * S, None, None), excused(0, UNSEEN));
+    assert_eq!(deleted(4 * S, None, None), excused(0, UNSEEN.id));
     assert_eq!(deleted(4 * S, Some(7), None), None, "another record was there");
     assert_eq!(deleted(3 * S, Some(0), None), None, "it was due only at the end of the run");
 }
@@ -227,8 +227,8 @@ fn a_wrong_clock_excuses_no_more_than_its_error() {
     let early = |node, until_ns, ahead_s: i64| {
         deleted(2 * S, Some(0), Some(WrongClock::new(NodeId(node), 0..=until_ns, ahead_s * S.cast_signed())))
     };
-    assert_eq!(early(1, 2 * S, 2), excused(0, WRONG_CLOCK));
-    assert_eq!(early(2, S, -2), excused(0, WRONG_CLOCK), "it may have stamped the record");
+    assert_eq!(early(1, 2 * S, 2), excused(0, WRONG_CLOCK.id));
+    assert_eq!(early(2, S, -2), excused(0, WRONG_CLOCK.id), "it may have stamped the record");
     assert_eq!(early(1, 2 * S, 1), None);
     assert_eq!(early(2, 2 * S, 2), None, "another node deleted it");
     assert_eq!(early(1, S, 2), None, "it was right again");
@@ -249,7 +249,7 @@ fn compacted(is_tombstone: bool, at_ns: u64, end: i64, left: &[(i64, u64)]) -> F
 
 #[test]
 fn only_a_compaction_removes_a_record() {
-    assert_eq!(compacted(false, S, 1, &[(1, 1)]).outcome("C-ACK"), excused(1, COMPACTED));
+    assert_eq!(compacted(false, S, 1, &[(1, 1)]).outcome("C-ACK"), excused(1, COMPACTED.id));
     assert_eq!(compacted(false, S, 0, &[(1, 1)]).outcome("C-ACK"), None);
     assert_eq!(compacted(false, 0, 1, &[(1, 1)]).outcome("C-ACK"), None, "the later record was not sent yet");
     let without_later_key = |left: &[(i64, u64)]| {
@@ -258,7 +258,7 @@ fn only_a_compaction_removes_a_record() {
         fixture.left(0, 3, left);
         fixture.outcome("C-ACK")
     };
-    assert_eq!(without_later_key(&[(1, 1), (2, 0)]), excused(1, COMPACTED), "its own copy has replaced it");
+    assert_eq!(without_later_key(&[(1, 1), (2, 0)]), excused(1, COMPACTED.id), "its own copy has replaced it");
     assert_eq!(without_later_key(&[(1, 1)]), None);
 }
 
@@ -268,7 +268,7 @@ fn a_tombstone_must_be_due_at_a_compaction() {
     let mut early = compacted(true, 8 * S, 2, &[]);
     assert_eq!(early.outcome("C-CMP-TOMB"), None);
     early.run.log_facts.to_mut().clocks.push(WrongClock::new(NodeId(1), S..=S, 2_000_000_000));
-    assert_eq!(early.outcome("C-CMP-TOMB"), excused(0, WRONG_CLOCK));
+    assert_eq!(early.outcome("C-CMP-TOMB"), excused(0, WRONG_CLOCK.id));
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn an_election_excuses_only_the_keys_of_the_records_that_it_took() {
         fixture.elect(from, 3, 5, true);
         fixture.outcome("C-CMP-KEY")
     };
-    assert_eq!(lost(1), excused(0, UNCLEAN));
+    assert_eq!(lost(1), excused(0, UNCLEAN.id));
     assert_eq!(lost(2), None);
 }
 
@@ -295,7 +295,7 @@ fn a_lost_commit_excuses_only_what_its_records_had_replaced() {
         change(&mut fixture);
         fixture.outcome("C-CMP-KEY")
     };
-    assert_eq!(outcome(|_| {}), excused(0, crate::lost::ID_CROSSED));
+    assert_eq!(outcome(|_| {}), excused(0, crate::lost::ID_CROSSED.id));
     assert_eq!(outcome(|it| it.run.history.to_mut().sends.change(1, |send| send.key = Some(2))), None);
     assert_eq!(outcome(|it| it.run.history.to_mut().transactions[0].asked_ns = None), None);
     assert_eq!(outcome(|it| it.facts().lost_markers[0].1.producer = (8, 0)), None);
@@ -389,6 +389,6 @@ fn only_a_later_record_of_a_program_may_replace_the_last_one_of_a_key() {
         fixture.facts().of_programs.push(Offset(of_program)..Offset(of_program + 1));
         fixture.outcome("C-CMP-KEY")
     };
-    assert_eq!(outcome(2, 2), excused(0, REPLACED_BY_PROGRAM));
+    assert_eq!(outcome(2, 2), excused(0, REPLACED_BY_PROGRAM.id));
     assert_eq!([outcome(0, 2), outcome(2, 1)], [None, None]);
 }

@@ -152,9 +152,12 @@ fn a_group_is_not_judged_while_its_rights_or_settings_keep_its_members_out() {
         ["C-GRP-COVER", "C-GRP-LIVE"].map(|id| Some(fixture.not_judged(id)?.join("")))
     };
     let refusal = |error: ErrorCode| (0, GroupAct::Failed(error.code()));
-    for error in [ErrorCode::GroupAuthorizationFailed, ErrorCode::InvalidSessionTimeout] {
+    for (error, id) in [
+        (ErrorCode::GroupAuthorizationFailed, "group-access-denied"),
+        (ErrorCode::InvalidSessionTimeout, "session-timeout-refused"),
+    ] {
         for why in outcomes(vec![refusal(error), (0, GroupAct::Heard)], false) {
-            assert!(why.unwrap().contains(error.name()));
+            assert_eq!(why.unwrap(), id);
         }
         assert_eq!(outcomes(vec![refusal(error)], true), [None, None], "it has not asked again");
         assert_eq!(outcomes(vec![refusal(error), (1, GroupAct::Started)], false), [None, None], "another one may join");

@@ -32,6 +32,12 @@ pub enum Tag {
     Quorum,
 }
 
+/// The name of a rule when the check `slug` reports it: `acked-durable/gone` becomes `acks-one/gone`.
+pub fn name_in_check(name: &str, slug: &str) -> String {
+    let own_part = name.split_once('/').map_or("unnamed", |(_, own_part)| own_part);
+    format!("{slug}/{own_part}")
+}
+
 /// Declares the rules of a file as constants, and lists them in `RULES` for the crate's `catalog.rs`.
 ///
 /// ```text

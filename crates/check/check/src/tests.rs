@@ -216,7 +216,7 @@ proptest::proptest! {
         for keep in ["nothing", "committed"] {
             match history::file::read(parts.concat().replace("nothing", keep).as_bytes()) {
                 Ok(run) => assert_eq!(judge(&run).checks.len(), 25),
-                Err(error) => assert!(error.to_string().starts_with("exactly-once/copied-twice"), "{error}"),
+                Err(error) => assert!(error.to_string().starts_with("line "), "{error}"),
             }
         }
     }

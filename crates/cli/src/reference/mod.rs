@@ -3,6 +3,7 @@
 mod commands;
 mod errors;
 mod markdown;
+mod rules;
 mod verdicts;
 
 use std::path::Path;
@@ -34,6 +35,12 @@ fn the_page_of_commands_is_current() {
 #[test]
 fn the_page_of_verdicts_is_current() {
     assert_current("verdicts.md", &verdicts::page());
+}
+
+#[test]
+fn the_pages_of_rules_and_reasons_are_current() {
+    assert_current("rules.md", &rules::rules_page());
+    assert_current("reasons.md", &rules::reasons_page());
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use check::Rule;
 use client::{ClientConfig, Cluster};
 use collections::SortedMap;
 use history::ClientId;
@@ -22,6 +23,12 @@ use transport::client::{ClientOptions, Connection, Response, RpcError};
 
 use super::exchanges::{Entry, RecentExchanges};
 use super::verdict::{PROMPT, Span, Verdict, among, default, demand};
+
+check::rules! {
+    FIND_COORDINATOR = "api-conduct/find-coordinator", "a search for a coordinator is refused";
+    UNDECODABLE_RESPONSE = "api-conduct/undecodable-response", "a response cannot be decoded";
+    RESULTS_OF_RESPONSE = "api-conduct/results-of-response", "a response does not have one result for each part of its request";
+}
 
 pub const ANY_VERSION: RangeInclusive<i16> = 0..=i16::MAX;
 
@@ -222,10 +229,10 @@ impl Caller {
 
     /// Judges an error code that is the same whatever has happened before.
     #[track_caller]
-    pub fn expect(&mut self, code: i16, permitted: &[ErrorCode], claim: &'static str) -> Option<()> {
+    pub fn expect(&mut self, code: i16, permitted: &[ErrorCode], rule: &Rule) -> Option<()> {
         let named = Some(ErrorCode::from_code(code)).filter(|code| permitted.contains(code));
         let code = named.or_else(|| self.definite(code))?;
-        self.judge(among(code, permitted, claim))
+        self.judge(among(code, permitted, rule))
     }
 
     pub fn has_breach(&self) -> bool {
@@ -301,7 +308,7 @@ impl Caller {
         let response = self.receive(pending).await?;
         let first = response.coordinators.first().map(|found| (found.error_code, found.node_id));
         let (code, node) = first.unwrap_or((response.error_code, response.node_id));
-        self.expect(code, &[ErrorCode::None], "a search for a coordinator is refused")?;
+        self.expect(code, &[ErrorCode::None], FIND_COORDINATOR)?;
         self.with(|state| state.coordinators.insert(key, NodeId(node)));
         Some(NodeId(node))
     }
@@ -381,7 +388,7 @@ impl Caller {
         self.node = entry.node;
         self.with(|state| state.exchanges.add(entry));
         if let Some(RpcError::Decode(error)) = error {
-            self.judge(demand(false, "a response cannot be decoded", format_args!("one without this: {error}")));
+            self.judge(demand(false, UNDECODABLE_RESPONSE, format_args!("one without this: {error}")));
         }
     }
 
@@ -404,8 +411,7 @@ impl Caller {
     #[track_caller]
     pub fn only<T>(&self, items: impl IntoIterator<Item = T>) -> Option<T> {
         let mut items: Vec<T> = items.into_iter().collect();
-        let claim = "a response does not have one result for each part of its request";
-        self.judge(demand(items.len() == 1, claim, format_args!("one, not {}", items.len())))?;
+        self.judge(demand(items.len() == 1, RESULTS_OF_RESPONSE, format_args!("one, not {}", items.len())))?;
         items.pop()
     }
 }

@@ -12,6 +12,7 @@ mod access;
 mod admin;
 mod batches;
 mod caller;
+pub mod catalog;
 mod exchanges;
 mod groups;
 mod offsets;

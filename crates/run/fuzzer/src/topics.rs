@@ -8,6 +8,10 @@ use rand::seq::SliceRandom;
 use super::caller::{Caller, To};
 use super::verdict::default;
 
+check::rules! {
+    pub(crate) TOPIC_NOT_CREATED = "api-conduct/topic-not-created", "a valid topic is not created";
+}
+
 /// The number of a partition that no topic has.
 pub const NO_PARTITION: i32 = 99;
 
@@ -102,7 +106,7 @@ pub async fn create(caller: &mut Caller, what: &str, partitions: i32, configs: &
                 ErrorCode::InvalidReplicationFactor,
                 ErrorCode::InvalidReplicaAssignment,
             ];
-            caller.expect(result.error_code, &permitted, "a valid topic is not created");
+            caller.expect(result.error_code, &permitted, TOPIC_NOT_CREATED);
         }
         caller.pace().await;
         caller.doubt_routes();

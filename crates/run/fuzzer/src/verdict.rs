@@ -3,6 +3,7 @@
 use std::fmt::{Arguments, Debug};
 use std::time::Duration;
 
+use check::Rule;
 use protocol::ErrorCode;
 use protocol::run_time::Time;
 use runtime::surprise::{Breach, Exchange, Excuse};
@@ -36,22 +37,28 @@ pub fn default<T: Default>() -> T {
 }
 
 #[track_caller]
-pub fn demand(holds: bool, claim: &'static str, expected: Arguments<'_>) -> Verdict {
-    if holds { Ok(()) } else { Err(Breach::new(claim, expected.to_string())) }
+fn violation(rule: &Rule, expected: String) -> Breach {
+    // `Breach` has no field for the rule's name, so `audit` takes it from the first line of `expected`.
+    Breach::new(rule.message, format!("{}\n{expected}", rule.name))
 }
 
 #[track_caller]
-pub fn same<T: PartialEq + Debug + ?Sized>(got: &T, expected: &T, claim: &'static str) -> Verdict {
-    demand(got == expected, claim, format_args!("{}, not {}", Plain(expected), Plain(got)))
+pub fn demand(holds: bool, rule: &Rule, expected: Arguments<'_>) -> Verdict {
+    if holds { Ok(()) } else { Err(violation(rule, expected.to_string())) }
 }
 
 #[track_caller]
-pub fn among(got: ErrorCode, permitted: &[ErrorCode], claim: &'static str) -> Verdict {
+pub fn same<T: PartialEq + Debug + ?Sized>(got: &T, expected: &T, rule: &Rule) -> Verdict {
+    demand(got == expected, rule, format_args!("{}, not {}", Plain(expected), Plain(got)))
+}
+
+#[track_caller]
+pub fn among(got: ErrorCode, permitted: &[ErrorCode], rule: &Rule) -> Verdict {
     if permitted.contains(&got) {
         return Ok(());
     }
     let names: Vec<&str> = permitted.iter().map(|code| code.name()).collect();
-    Err(Breach::new(claim, format!("{}, not {}", names.join(" or "), got.name())))
+    Err(violation(rule, format!("{}, not {}", names.join(" or "), got.name())))
 }
 
 /// Names the events that would explain a breach.
@@ -78,8 +85,8 @@ impl Unless for Verdict {
     }
 }
 
-/// The claim of a verdict that is a breach.
+/// The name of the rule that a verdict violates.
 #[cfg(test)]
-pub fn claim(verdict: Verdict) -> Option<&'static str> {
-    verdict.err().map(|breach| breach.claim)
+pub fn violated_rule(verdict: Verdict) -> Option<String> {
+    verdict.err()?.expected.lines().next().map(str::to_owned)
 }

@@ -8,6 +8,7 @@
 #![doc(hidden)]
 
 mod activity;
+pub mod catalog;
 mod checks;
 mod findings;
 mod last_requests;

@@ -1,8 +1,9 @@
 //! Pieces of the judge's sentences.
 
+use std::fmt::Display;
 use std::time::Duration;
 
-use check::{StoryLine, Violation};
+use check::{Rule, StoryLine, Violation};
 use history::{counted, grouped};
 use protocol::ErrorName;
 use protocol::run_time::{Time, nanos};
@@ -49,7 +50,7 @@ pub(crate) fn line(at: Time, host: &str, text: impl Into<String>) -> StoryLine {
     StoryLine { id: 0, at_ns: at.0, host: host.into(), text: text.into() }
 }
 
-/// What a check has found against a program. With a cure it is a [`Violation`].
+/// What a check has found against a program. With a rule, whose message is the advice, it is a [`Violation`].
 pub(crate) struct Evidence {
     pub claim: String,
     pub count: usize,
@@ -61,8 +62,19 @@ pub(crate) struct Evidence {
 impl Evidence {
     /// Sweeps group failures by the caller, so each cure has a call of its own.
     #[track_caller]
-    pub fn cure(self, cure: &str) -> Violation {
+    pub fn cure(self, rule: &Rule) -> Violation {
+        self.cure_naming(rule, &[])
+    }
+
+    /// Like [`Self::cure`], with a name for each `{}` in the rule's advice.
+    #[track_caller]
+    pub fn cure_naming(self, rule: &Rule, names: &[&dyn Display]) -> Violation {
+        let mut advice = rule.message.to_owned();
+        for name in names {
+            advice = advice.replacen("{}", &name.to_string(), 1);
+        }
+
         let Self { claim, count, at, story } = self;
-        Violation { count: count as u64, at_ns: Some(at.0), story, ..Violation::new(claim) }.with("cure", cure)
+        Violation { claim, count: count as u64, at_ns: Some(at.0), story, ..Violation::of(rule) }.with("cure", advice)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use check::Rule;
 use serde::{Deserialize, Serialize};
 
 /// What had happened to the subject of a wrong step before it. Of several, the first in this order counts.
@@ -33,7 +34,7 @@ impl Mark {
 #[serde(from = "String", into = "String")]
 #[non_exhaustive]
 pub struct Fingerprint {
-    /// The name of a [`crate::rules::Rule`].
+    /// The name of a [`Rule`].
     pub rule: String,
     pub mark: Option<Mark>,
     /// What tells the failures of a rule without a check apart, such as the text of an assertion. It may be empty.
@@ -41,11 +42,15 @@ pub struct Fingerprint {
 }
 
 impl Fingerprint {
-    pub fn of_rule(rule: &str) -> Self {
+    pub fn of_rule(rule: &Rule) -> Self {
         Self::with_detail(rule, "")
     }
 
-    pub fn with_detail(rule: &str, detail: &str) -> Self {
+    pub fn with_detail(rule: &Rule, detail: &str) -> Self {
+        Self::named(rule.name, detail)
+    }
+
+    fn named(rule: &str, detail: &str) -> Self {
         Self { rule: rule.to_owned(), mark: None, detail: detail.trim().to_owned() }
     }
 
@@ -88,9 +93,9 @@ impl From<String> for Fingerprint {
         if let Some((rule, word)) = head.split_once('+')
             && let Some(mark) = Mark::ALL.into_iter().find(|mark| mark.word() == word)
         {
-            return Self { mark: Some(mark), ..Self::with_detail(rule, detail) };
+            return Self { mark: Some(mark), ..Self::named(rule, detail) };
         }
-        Self::with_detail(head, detail)
+        Self::named(head, detail)
     }
 }
 

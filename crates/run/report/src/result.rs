@@ -1,5 +1,7 @@
 //! The result of a run, and its rows.
 
+use std::collections::BTreeMap;
+
 use collections::SortedMap;
 use history::exchanges::Exchanges;
 use history::topics::named;
@@ -76,7 +78,8 @@ pub enum CheckOutcome {
 pub struct ViolationRow {
     /// For example "an acknowledged record is gone".
     pub claim: String,
-    /// Labelled lines.
+    /// Labelled lines. One of them holds the [name of the rule](Self::rule_name).
+    #[serde(flatten, with = "crate::stored::evidence")]
     pub evidence: Vec<(String, String)>,
     /// How many items broke the promise.
     pub count: u64,
@@ -407,6 +410,8 @@ pub struct RunResult {
     pub by_design: Vec<Excuse>,
     /// The items about which a check cannot know, or for which the target was not seen to make its promise.
     pub not_judged: Vec<NotJudged>,
+    /// The sentence of each reason in those three lists, by the reason's id.
+    pub reasons: BTreeMap<String, String>,
     /// Whether a bug is planted at a place that the run never came to.
     pub is_plant_unreached: bool,
     /// Whether Ctrl-C stopped a simulated run before its end, at a point that no seed repeats.
@@ -428,6 +433,7 @@ impl RunResult {
     /// Adds items that a check has set aside to the list for their kind of reason.
     #[doc(hidden)]
     pub fn set_aside(&mut self, slug: &str, items: u64, reason: Reason) {
+        self.reasons.insert(reason.id.to_owned(), reason.why.to_owned());
         match reason.kind {
             ReasonKind::ByDesign => Excuse::new(slug, items, reason.why).add_to(&mut self.by_design),
             ReasonKind::Excuse => Excuse::new(slug, items, reason.why).add_to(&mut self.excused),

@@ -2,7 +2,8 @@
 
 use audit::event::{Stamped, is_milestone, partition_of};
 use check::premise;
-use check::{Finding, Judgement, StoryLine, Violation};
+use check::rule::name_in_check;
+use check::{Finding, Judgement, RULE_LABEL, StoryLine, Violation};
 use collections::StableSort;
 
 use crate::result::{CheckOutcome, CheckRow, StoryRow, ViolationRow};
@@ -27,13 +28,10 @@ pub fn check_rows(
                 Judgement::NothingToJudge { why } => CheckOutcome::NothingToJudge { why },
                 Judgement::Violated(violation) => {
                     let story = story(&violation, milestones);
+                    let evidence = evidence(&violation, finding.slug);
                     CheckOutcome::Violated(Box::new(ViolationRow {
                         claim: violation.claim,
-                        evidence: violation
-                            .evidence
-                            .into_iter()
-                            .map(|(label, text)| (label.to_owned(), text))
-                            .collect(),
+                        evidence,
                         count: violation.count,
                         first_wrong: violation.first_wrong,
                         allowed: allowed.iter().any(|slug| slug == finding.slug),
@@ -47,6 +45,16 @@ pub fn check_rows(
             CheckRow { id: finding.id.to_owned(), slug: finding.slug.to_owned(), outcome }
         })
         .collect()
+}
+
+/// The lines of evidence. The rule gets the name that it has in the check `slug`.
+fn evidence(violation: &Violation, slug: &str) -> Vec<(String, String)> {
+    let mut lines = Vec::new();
+    for (label, text) in &violation.evidence {
+        let text = if *label == RULE_LABEL { name_in_check(text, slug) } else { text.clone() };
+        lines.push(((*label).to_owned(), text));
+    }
+    lines
 }
 
 /// Whether the check with this slug is judged. An empty list stands for all checks.

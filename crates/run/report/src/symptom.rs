@@ -60,7 +60,8 @@ impl Symptom {
 
     fn of_violation(slug: &str, violation: &ViolationRow, mark: Option<Mark>) -> Self {
         let at_ns = step_of(slug, violation).map(|at| at.0);
-        let fingerprint = Some(Fingerprint { mark, ..Fingerprint::of_rule(&rules::name_of(slug, violation)) });
+        let rule = violation.rule_name().map_or_else(|| format!("{slug}/unnamed"), str::to_owned);
+        let fingerprint = Some(Fingerprint { rule, mark, detail: String::new() });
         let site = violation.site.clone();
         let claim = violation.claim.clone();
         Self { check: slug.to_owned(), site, claim, at_ns, fingerprint }
@@ -210,14 +211,19 @@ mod tests {
 
         result.verdict = Verdict::Safety;
         result.marks.insert(LOSS.to_owned(), Mark::Damaged);
-        for (claim, expected) in
-            [("an acknowledged record is gone", "acked-durable/gone+damaged"), ("?", "acked-durable/unnamed+damaged")]
+        let unnamed = check::Violation::new("any text");
+        let shared = unnamed.clone().with(check::RULE_LABEL, "acks-one/gone");
+        for (violation, expected) in
+            [(shared, "acked-durable/gone+damaged"), (unnamed, "acked-durable/unnamed+damaged")]
         {
-            let violation = Box::new(check::Violation::new(claim));
+            let violation = Box::new(violation);
             let finding =
                 check::Finding { id: "", slug: LOSS, unit: "", judgement: check::Judgement::Violated(violation) };
             result.checks = crate::check_rows(vec![finding], &[], &[], &[]);
-            assert_eq!(serde_json::to_value(&result).unwrap()["fingerprint"], expected);
+            let json = serde_json::to_value(&result).unwrap();
+            assert_eq!(json["fingerprint"], expected);
+            assert_eq!(json["checks"][0]["evidence"], serde_json::json!([]));
+            assert_eq!(Vec::<crate::CheckRow>::deserialize(&json["checks"]).unwrap(), result.checks);
         }
     }
 }

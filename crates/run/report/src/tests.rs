@@ -1,7 +1,7 @@
 //! The complete reports of runs that are made by hand.
 
 use audit::event::Stamped;
-use check::{Finding, Judgement, Violation};
+use check::{Finding, Judgement, Reason, ReasonKind, Violation};
 use scenario::timers::Bound;
 
 use super::*;
@@ -225,15 +225,15 @@ fn no_loss_is_claimed_if_the_read_back_was_refused() {
     let mut result = result();
     let has_lost = |result: &RunResult| said(result, false).contains("lost 0");
     assert!(has_lost(&result));
-    result.set_aside("progress", 1, check::Reason::doubtful("the read-back was refused"));
+    result.set_aside("progress", 1, Reason::new("refused", "it was refused", ReasonKind::Doubtful));
     assert!(!has_lost(&result));
 }
 
 #[test]
 fn what_kafka_does_by_design_is_listed_apart_from_excuses() {
     let mut result = result();
-    result.set_aside("acked-durable", 40, check::Reason::by_design("it was compacted"));
-    result.set_aside("acked-durable", 2, "it was late".into());
+    result.set_aside("acked-durable", 40, Reason::new("compacted", "it was compacted", ReasonKind::ByDesign));
+    result.set_aside("acked-durable", 2, Reason::new("late", "it was late", ReasonKind::Excuse));
     assert!(said(&result, false).contains("exempted 2, by design 40;"), "{}", said(&result, false));
     assert!(said(&result, false).contains("exempted acked-durable 2 of"), "{}", said(&result, false));
     assert!(said(&result, true).contains("design acked-durable: 40, as it was compacted"), "{}", said(&result, true));
@@ -242,7 +242,7 @@ fn what_kafka_does_by_design_is_listed_apart_from_excuses() {
 #[test]
 fn what_was_not_judged_is_listed_with_its_reason() {
     let mut result = result();
-    let reason = check::Reason::without(history::Premise::TimestampType);
+    let reason = Reason::without(history::Premise::TimestampType);
     let why = reason.why;
     result.set_aside("timestamps", 5, reason);
     result.set_aside("timestamps", 2, reason);

@@ -11,6 +11,7 @@
 #![doc(hidden)]
 
 mod brokers;
+pub mod catalog;
 pub mod cluster;
 mod content;
 pub mod control;

@@ -4,6 +4,8 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
+use crate::messages::headline;
+
 fn run(scenario: &str, seed: &str, plant: Option<&str>) -> Output {
     run_with(scenario, seed, plant, &[])
 }
@@ -43,7 +45,7 @@ fn holds(scenario: &str, seed: &str) {
     assert_eq!(right.status.code(), Some(0), "{scenario}: {}", String::from_utf8_lossy(&right.stdout));
 }
 
-/// Like [`finds`], in a scenario that is changed and has no objectives. `breach` is a check with its claim.
+/// Like [`finds`], in a scenario that is changed and has no objectives. `breach` is the name of a rule.
 fn finds_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
     let right = run_with(scenario, "1", None, &[sets, &["expect.slo=[]"]].concat());
     assert_eq!(right.status.code(), Some(0), "{scenario}: {}", String::from_utf8_lossy(&right.stdout));
@@ -53,15 +55,19 @@ fn finds_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
 /// Like [`finds_with`], without the run that has no bug.
 fn breaks_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
     let wrong = run_with(scenario, "1", Some(plant), &[sets, &["expect.slo=[]"]].concat());
-    assert!(broken(&wrong).iter().any(|line| line == breach), "{scenario} with {plant} breaks {:?}", broken(&wrong));
+    assert!(
+        broken(&wrong).iter().any(|line| *line == headline(breach)),
+        "{scenario} with {plant} breaks {:?}",
+        broken(&wrong)
+    );
 }
 
 #[test]
 fn wrong_epochs_in_the_state_of_share_groups_are_found() {
     let sets = ["load.operators={ unusual = 'admin', rate = '20/s', clients = 2 }"];
-    let breach = "share-replay — the stored leader epoch changed without a read that raises it";
+    let breach = "share-replay/leader-epoch";
     finds_with("share_write_sets_epoch", "queue", &sets, breach);
-    let breach = "share-start — an altered start offset was not stored with a new state epoch";
+    let breach = "share-start/reset";
     breaks_with("share_reset_same_epoch", "queue", &sets, breach);
 }
 
@@ -78,7 +84,7 @@ fn wrong_changes_of_the_voters_are_found() {
         "timeline.faults=[{ at = 'changes', remove_voter = 'controller' }]",
         "expect.reach=[]",
     ];
-    let rejoins = "one-quorum-leader — a removed voter asks to be added again without a restart";
+    let rejoins = "one-quorum-leader/removed-voter-rejoins";
     finds_with("removed_voter_rejoins", scenario, &sets, rejoins);
 }
 
@@ -210,13 +216,13 @@ fn the_excuses_of_groups_and_transactions_hide_no_bug() {
 fn a_short_rebalance_timeout_excuses_no_second_owner_before_it_is_over() {
     for (plant, load) in [("join_phase_ends_early", "readers"), ("revocation_ends_early", "clerks")] {
         let timeout = format!("load.{load}.config.max.poll.interval.ms=2000");
-        finds_with(plant, "silent-members", &[&timeout], "one-owner — two members of a group owned one partition");
+        finds_with(plant, "silent-members", &[&timeout], "one-owner/two-owners");
     }
 }
 
 #[test]
 fn a_follower_that_stays_outside_the_isr_of_an_idle_partition_is_found() {
-    let breach = "answered-in-time — a leader does not add a follower to the ISR that has caught up";
+    let breach = "answered-in-time/isr-expand";
     finds_with("idle_follower_never_joins", "fenced-fetcher", &["load.writers.rate=steps(0s: 100/s, 8s: 0/s)"], breach);
 }
 
@@ -228,7 +234,7 @@ fn a_refused_change_of_the_isr_excuses_no_later_lag() {
         { at = "cut + 900ms", late_message = "AlterPartition requests b1 -> {c1, c2, c3}", by = "3s", for = "3s" },
         { at = "after", cut = "b2 | b1", for = "5s" },
     ]"#;
-    let breach = "answered-in-time — a leader keeps a follower in the ISR that lags";
+    let breach = "answered-in-time/isr-shrink";
     finds_with(
         "no_shrink_after_refusal",
         "fenced-fetcher",
@@ -245,7 +251,7 @@ fn the_wait_for_a_new_leader_excuses_no_later_delay_of_a_fetch() {
         "load.readers.fetch_wait=500ms",
         "load.readers.backoff=1ms",
     ];
-    let breach = "answered-in-time — a waiting Fetch was not answered when its records came";
+    let breach = "answered-in-time/waiting-fetch";
     finds_with("held_fetch_never_wakes", "clean-bounce-leader", &sets, breach);
 }
 
@@ -255,7 +261,7 @@ fn the_order_to_name_the_voters_excuses_no_later_epoch() {
         { at = "storm", upgrade = "kraft.version", level = 1 },
         { at = "storm + 3s", isolate = "controller", for = "5s" },
     ]"#;
-    let breach = "one-quorum-leader — a voter began a new epoch although no majority had lost the leader";
+    let breach = "one-quorum-leader/needless-election";
     finds_with("no_prevote_after_naming", "votes", &[faults, "expect.reach=[]"], breach);
 }
 
@@ -282,7 +288,7 @@ fn the_swarm_finds_bugs_of_each_part() {
 
 #[test]
 fn work_of_the_disk_hides_no_fetch_that_sleeps() {
-    let breach = "answered-in-time — a waiting Fetch was not answered when its records came";
+    let breach = "answered-in-time/waiting-fetch";
     for fsync in ["hardware.disk.fsync=9ms", "hardware.disk.fsync=11ms"] {
         finds_with("fetch_sleeps_after_disk_error", "regressions/full-disk-with-slow-fsyncs", &[fsync], breach);
     }
@@ -332,7 +338,7 @@ const MOVE: &str = "{ at = 'moving', move_replicas = 'b2', dir = '/disk2' }";
 #[test]
 fn a_replica_that_is_made_anew_beside_a_dead_disk_is_found() {
     let restart = "{ at = 'dead', stop = 'b2', restart_after = '100ms' }";
-    let breach = "work-done — a broker has a second log of a replica in another directory";
+    let breach = "work-done/second-log";
     finds_among_directories("offline_replica_made_anew", &[DEAD_DISK, restart], breach);
 }
 
@@ -343,7 +349,7 @@ fn an_empty_leader_on_an_unmounted_disk_is_found() {
 
 #[test]
 fn a_dead_disk_that_stays_unreported_is_found() {
-    let breach = "work-done — a broker neither reports a failed log directory nor ends";
+    let breach = "work-done/directory-unreported";
     finds_among_directories(
         "unreported_failure_ignored",
         &[DEAD_DISK, "{ at = 'moving', isolate = 'b2', for = '7s' }"],
@@ -354,14 +360,14 @@ fn a_dead_disk_that_stays_unreported_is_found() {
 #[test]
 fn a_failed_move_that_stays_assigned_is_found() {
     let failure = "{ at = 'moving', on = 'move_caught_up', fail_disk = 'b2', dir = '/disk2', restart_after = '8s' }";
-    let breach = "work-done — a broker does not tell the controller the log directory of a replica";
+    let breach = "work-done/directory-assignment";
     finds_among_directories("failed_move_stays_assigned", &[MOVE, failure], breach);
 }
 
 #[test]
 fn an_abandoned_future_log_that_serves_is_found() {
     let kill = "{ at = 'moving', on = 'move_begun', kill = 'b2', restart_after = '100ms' }";
-    let breach = "recovery-sound — a recovered log is not the longest valid prefix of what its disk held";
+    let breach = "recovery-sound/longest-prefix";
     finds_among_directories("abandoned_future_serves", &[MOVE, kill], breach);
 }
 

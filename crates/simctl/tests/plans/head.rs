@@ -2,7 +2,7 @@
 //!
 //! | line | what its run must show |
 //! |---|---|
-//! | `# uses: REASON` | A check sets an item aside for this reason, as `result.json` has it |
+//! | `# uses: ID` | A check sets an item aside for the reason with this id in docs/reasons.md |
 //! | `# reaches: NAME` | It reaches this branch of `simctl list --probes` |
 //! | `# finds: PLANT` | It fails with this planted bug |
 //!
@@ -42,7 +42,7 @@ pub fn claims(text: &str, own_seed: u64) -> Vec<Claim> {
 
 #[test]
 fn a_claim_is_about_the_own_seed_unless_it_names_one() {
-    let text = "# progress: a comment\n# uses: a reason: with (more)\n# finds: a_bug (seed 9)\nschema = 1\n";
-    let reason = Claim { shown: Shown::Reason("a reason: with (more)".to_owned()), seed: 7 };
+    let text = "# progress: a comment\n# uses: a-reason\n# finds: a_bug (seed 9)\nschema = 1\n";
+    let reason = Claim { shown: Shown::Reason("a-reason".to_owned()), seed: 7 };
     assert_eq!(claims(text, 7), [reason, Claim { shown: Shown::Plant("a_bug".to_owned()), seed: 9 }]);
 }

@@ -5,7 +5,6 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test reads its files")]
 
-mod excuses;
 mod head;
 mod known;
 
@@ -16,6 +15,7 @@ use std::sync::Mutex;
 
 use head::{Claim, Shown};
 use serde_json::Value;
+use sim::catalog::{ReasonKind, reasons};
 
 struct Plan {
     path: PathBuf,
@@ -78,7 +78,7 @@ impl Plan {
             }
             for Claim { shown, .. } in claims.iter().filter(|claim| claim.seed == seed) {
                 let holds = match shown {
-                    Shown::Reason(why) => run.uses(why),
+                    Shown::Reason(id) => run.uses(id),
                     Shown::Branch(name) => run.reaches(name),
                     Shown::Plant(name) => self.run(seed, Some(name)).code == Some(1),
                 };
@@ -93,9 +93,8 @@ impl Plan {
 }
 
 impl Run {
-    fn uses(&self, why: &str) -> bool {
-        let lists = ["excused", "by_design", "unjudged"].map(|kind| self.result["usage"][kind].as_array());
-        lists.into_iter().flatten().flatten().any(|row| row[2] == why || row["why"] == why)
+    fn uses(&self, id: &str) -> bool {
+        self.result["reasons"].get(id).is_some()
     }
 
     fn reaches(&self, branch: &str) -> bool {
@@ -135,11 +134,12 @@ fn every_plan_has_an_assertion() {
 
 #[test]
 fn every_excuse_is_used_by_a_kept_plan_or_listed_as_without_one() {
-    let mut unused = excuses::all();
+    let exemptions = reasons().into_iter().filter(|(reason, _)| reason.kind == ReasonKind::Excuse);
+    let mut unused: BTreeSet<String> = exemptions.map(|(reason, _)| reason.id.to_owned()).collect();
     assert!(!unused.is_empty());
     for claim in plans("tests/plans").iter().flat_map(Plan::claims) {
-        if let Shown::Reason(why) = claim.shown {
-            unused.remove(&why);
+        if let Shown::Reason(id) = claim.shown {
+            unused.remove(&id);
         }
     }
     let lines = include_str!("without-plan.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'));

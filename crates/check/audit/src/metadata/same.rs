@@ -59,7 +59,7 @@ pub struct SameMetadata {
 
 impl SameMetadata {
     /// A checker that shares what is read from the log.
-    pub fn reading(log: Committed) -> Self {
+    pub(super) fn reading(log: Committed) -> Self {
         Self { log, ..Self::default() }
     }
 }

@@ -1,4 +1,4 @@
-//! C-OWED: what a node owes without being asked is done (docs/rules.md#c-owed-work-done).
+//! C-OWED: what a node owes without being asked is done (docs/protocol-checks.md#background-work).
 //!
 //! At each [`Survey`] the rules list what is undone. The `Debts` keep since when, and judges that by the stopwatch of
 //! the host. So a rule compares states only, and has no excuse of its own for time.

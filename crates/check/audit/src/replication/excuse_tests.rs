@@ -234,7 +234,7 @@ fn a_wrong_batch_that_both_disks_had_fails_after_a_takeover() {
         fixture.high_watermark(2, ReplicaRole::Follower, 1, 2, &[]);
         excuses(fixture, "C-LOGMATCH")
     };
-    assert_eq!([1, 2].map(with_original_of), [Some(vec![OTHER_DISK]), None]);
+    assert_eq!([1, 2].map(with_original_of), [Some(vec![OTHER_DISK.id]), None]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The rules of Kafka's protocols (docs/rules.md), judged at the step that breaks them, before any harm follows.
+//! The rules of Kafka's protocols (docs/protocol-checks.md), judged at the step that breaks them.
 //!
 //! | module | has |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! The stopwatch of a host, by which all checks measure its waits (docs/rules.md#the-stopwatch).
+//! The stopwatch of a host, by which all checks measure its waits (docs/protocol-checks.md#the-stopwatch).
 //!
 //! A wait has three parts: the host works to set a timer, the timer runs by the host's monotonic clock, and the host
 //! works to act on it. Any hindrance holds up the work. Only a long one counts for the timer, so that a disk which is

@@ -310,7 +310,8 @@ fn what_a_group_passes_over_in_a_deleted_topic_and_in_its_successor_is_counted()
     history.gone = vec![true, false];
     history.reads = history::Reads::from_iter([history::Read { load: 0, ..sample::read(2, 0) }]);
     let aside = crate::judge(&fixture.run).set_aside.into_iter().filter(|it| it.slug == "at-least-once");
-    assert_eq!(Vec::from_iter(aside.map(|it| it.items)), [2, 3]);
+    let counts = collections::SortedMap::from_iter(aside.map(|it| (it.reason.id, it.items)));
+    assert_eq!(Vec::from_iter(counts), [("offset-from-earlier-topic", 3), ("record-topic-deleted", 2)]);
 }
 
 #[test]

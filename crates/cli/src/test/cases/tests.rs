@@ -28,7 +28,7 @@ fn worked_off(at_once: usize, result: impl Fn(usize, &Queue) -> &'static str) ->
             if !text.is_empty() {
                 line.contention = serde_json::from_value(json!(text)).ok();
                 verdict = if line.contention.is_some() { SweepVerdict::Inconclusive } else { SweepVerdict::Fail };
-                line.fingerprint = Some(Fingerprint::of_rule(&text));
+                line.fingerprint = Some(Fingerprint::from(text.clone()));
                 line.symptoms.push(Symptom { check: text.clone(), ..Symptom::default() });
                 line.program_breach_ns = Some(start_ns + 5);
                 line.signature.clone_from(&text);

@@ -13,6 +13,10 @@ use transport::client::{ClientOptions, Connection};
 use crate::caller::{Caller, To};
 use crate::verdict::{default, demand};
 
+check::rules! {
+    WRONG_PASSWORD = "api-conduct/wrong-password", "a wrong password is accepted";
+}
+
 pub struct Logins {
     /// They have TLS at most.
     credentials: Arc<Credentials>,
@@ -50,7 +54,7 @@ impl Logins {
         }
         if caller.one_in(2) {
             let is_accepted = log_in(&new, &self.wrong, caller.rng.random()).await?;
-            caller.judge(demand(!is_accepted, "a wrong password is accepted", format_args!("a failed login")));
+            caller.judge(demand(!is_accepted, WRONG_PASSWORD, format_args!("a failed login")));
         }
         new.send(&ListGroupsRequest::default()).await.ok().map(drop)
     }

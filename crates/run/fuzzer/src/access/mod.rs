@@ -2,7 +2,7 @@
 //!
 //! It needs no model: C-ACL, C-LOGIN and C-QUOTA judge its responses by the metadata of the node that gave them.
 
-mod logins;
+pub(crate) mod logins;
 mod requests;
 
 use load::access::{acl, creation, deletion, quota};

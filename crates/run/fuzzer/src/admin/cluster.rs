@@ -20,7 +20,13 @@ use crate::caller::{Caller, To};
 use crate::topics::{TIMEOUT_MS, Topic, replicas};
 use crate::verdict::{default, demand, same};
 
-const CLAIM: &str = "a request about the cluster does not get its error";
+check::rules! {
+    CLUSTER_ERROR = "api-conduct/cluster-error", "a request about the cluster does not get its error";
+    CLUSTER_ID = "api-conduct/cluster-id", "a cluster has two ids";
+    QUORUM_DESCRIPTION = "api-conduct/quorum-description",
+        "a quorum is not described with its voters, of which the leader has what is committed", tags: [Quorum];
+    UNREADABLE_REQUEST = "api-conduct/unreadable-request", "a request that cannot be read gets a response";
+}
 
 /// The types of endpoints.
 const BROKERS: i8 = 1;
@@ -42,12 +48,12 @@ async fn describe_cluster(caller: &mut Caller, to: To<'_>, served: i8) -> Option
         BROKERS | CONTROLLERS => ErrorCode::MismatchedEndpointType,
         _ => ErrorCode::UnsupportedEndpointType,
     };
-    caller.expect(response.error_code, &[error], CLAIM)?;
+    caller.expect(response.error_code, &[error], CLUSTER_ERROR)?;
     if !error.is_ok() {
         return None;
     }
     let known = caller.cluster().metadata().cluster_id.clone()?;
-    caller.judge(same(&response.cluster_id, &known, "a cluster has two ids"))
+    caller.judge(same(&response.cluster_id, &known, CLUSTER_ID))
 }
 
 async fn describe_quorum(caller: &mut Caller, to: To<'_>) -> Option<DescribeQuorumResponse> {
@@ -58,10 +64,10 @@ async fn describe_quorum(caller: &mut Caller, to: To<'_>) -> Option<DescribeQuor
         ..default()
     };
     let response = caller.ask(to, DescribeQuorumRequest { topics: vec![topic], ..default() }).await?;
-    caller.expect(response.error_code, &[ErrorCode::None], CLAIM)?;
+    caller.expect(response.error_code, &[ErrorCode::None], CLUSTER_ERROR)?;
     let own = caller.only(response.topics.iter().flat_map(|it| &it.partitions))?;
     let error = if partition_index == 0 { ErrorCode::None } else { ErrorCode::UnknownTopicOrPartition };
-    caller.expect(own.error_code, &[error], CLAIM).filter(|()| error.is_ok())?;
+    caller.expect(own.error_code, &[error], CLUSTER_ERROR).filter(|()| error.is_ok())?;
     let voters = caller.scenario().cluster.controller_hosts().len();
     let mut described = Vec::from_iter(&own.current_voters);
     let mut has_all = described.len() == voters;
@@ -72,8 +78,7 @@ async fn describe_quorum(caller: &mut Caller, to: To<'_>) -> Option<DescribeQuor
     }
     let holding = described.iter().filter(|voter| voter.log_end_offset >= own.high_watermark).count();
     let is_whole = has_all && described.iter().any(|voter| voter.replica_id == own.leader_id);
-    let claim = "a quorum is not described with its voters, of which the leader has what is committed";
-    caller.judge(demand(is_whole && holding > 0, claim, format_args!("{voters} voters")))?;
+    caller.judge(demand(is_whole && holding > 0, QUORUM_DESCRIPTION, format_args!("{voters} voters")))?;
     Some(response)
 }
 
@@ -137,7 +142,7 @@ pub async fn update_features(caller: &mut Caller) -> Option<()> {
     };
     let code = caller.ask(To::Anybody, request).await?.error_code;
     let refusal = ErrorCode::InvalidUpdateVersion;
-    caller.expect(code, &[refusal, if may_pass { ErrorCode::None } else { refusal }], CLAIM)
+    caller.expect(code, &[refusal, if may_pass { ErrorCode::None } else { refusal }], CLUSTER_ERROR)
 }
 
 /// Sends a request that every cluster refuses which has no authorizer, no SASL and a static quorum.
@@ -174,11 +179,11 @@ pub async fn ask_in_vain(caller: &mut Caller) -> Option<()> {
         4 => (caller.ask(to, SaslAuthenticateRequest::default()).await?.error_code, E::IllegalSaslState),
         5 => {
             let code = caller.ask(to, AddRaftVoterRequest { voter_id: NO_BROKER, ..default() }).await?.error_code;
-            return caller.expect(code, OF_VOTERS, CLAIM);
+            return caller.expect(code, OF_VOTERS, CLUSTER_ERROR);
         }
         6 => {
             let code = caller.ask(to, RemoveRaftVoterRequest { voter_id: NO_BROKER, ..default() }).await?.error_code;
-            return caller.expect(code, OF_VOTERS, CLAIM);
+            return caller.expect(code, OF_VOTERS, CLUSTER_ERROR);
         }
         7 => (
             caller.ask(to, UnregisterBrokerRequest { broker_id: NO_BROKER, ..default() }).await?.error_code,
@@ -201,7 +206,7 @@ pub async fn ask_in_vain(caller: &mut Caller) -> Option<()> {
             (caller.ask_in(to, 3..=i16::MAX, request).await?.error_code, E::InvalidRequest)
         }
     };
-    caller.expect(code, &[error], CLAIM)
+    caller.expect(code, &[error], CLUSTER_ERROR)
 }
 
 /// Asks for the metadata of a topic that does not exist.
@@ -221,7 +226,7 @@ pub async fn ask_for_unknown(caller: &mut Caller) -> Option<()> {
     let request = MetadataRequest { topics, allow_auto_topic_creation: may_create && !caller.is_ended(), ..default() };
     let response = caller.ask_in(To::Anybody, versions, request).await?;
     let code = caller.only(response.topics)?.error_code;
-    caller.expect(code, &[error], CLAIM)
+    caller.expect(code, &[error], CLUSTER_ERROR)
 }
 
 /// Sends what a broker cannot read or does not serve.
@@ -242,6 +247,9 @@ pub async fn send_garbage(caller: &mut Caller) -> Option<()> {
 pub async fn send_unreadable(caller: &mut Caller, node: NodeId, (api_key, api_version): (ApiKey, i16)) -> Option<()> {
     let request = EncodedRequest { api_key, api_version, body: vec![0x7f; 3].into(), answered: true };
     let outcome = caller.connect(node, None).await?.send_encoded(request).await;
-    let claim = "a request that cannot be read gets a response";
-    caller.judge(demand(outcome.is_err(), claim, format_args!("none to {} v{api_version}", api_key.name())))
+    caller.judge(demand(
+        outcome.is_err(),
+        UNREADABLE_REQUEST,
+        format_args!("none to {} v{api_version}", api_key.name()),
+    ))
 }

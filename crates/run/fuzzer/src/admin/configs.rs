@@ -16,6 +16,16 @@ use crate::caller::{Caller, To};
 use crate::topics::Topic;
 use crate::verdict::{among, default, demand};
 
+check::rules! {
+    CONFIG_OF_UNKNOWN_TOPIC = "api-conduct/config-of-unknown-topic", "an unknown topic is configured";
+    TOPIC_CONFIG_ERROR = "api-conduct/topic-config-error", "a change of a topic's configuration does not get its error";
+    TOPIC_CONFIG_DESCRIPTION = "api-conduct/topic-config-description", "the configuration of a topic cannot be described";
+    CONFIG_ERROR = "api-conduct/config-error", "a change of a configuration does not get its error";
+    CONFIG_DESCRIPTION = "api-conduct/config-description", "a configuration cannot be described";
+    REFUSED_CONFIG_SET = "api-conduct/refused-config-set", "a value is set that was refused or only validated";
+    RESOURCE_ERROR = "api-conduct/resource-error", "a request for a resource does not get its error";
+}
+
 /// The types of resources.
 pub const TOPIC: i8 = 2;
 pub const BROKER: i8 = 4;
@@ -160,10 +170,9 @@ impl Managed {
             Resource { kind: TOPIC, name: &self.topic.name, changes: &changes },
         ];
         let codes = alter(caller, To::Anybody, &resources, replace, validate_only).await?;
-        caller.expect(codes[0], &[ErrorCode::UnknownTopicOrPartition], "an unknown topic is configured");
+        caller.expect(codes[0], &[ErrorCode::UnknownTopicOrPartition], CONFIG_OF_UNKNOWN_TOPIC);
         let error = if is_invalid { ErrorCode::InvalidConfig } else { ErrorCode::None };
-        let verdict =
-            among(decided(caller, codes[1])?, &[error], "a change of a topic's configuration does not get its error");
+        let verdict = among(decided(caller, codes[1])?, &[error], TOPIC_CONFIG_ERROR);
         caller.judge(self.unless_repeated(verdict))?;
         if !is_invalid && !validate_only {
             self.model.alter(&changes, replace);
@@ -174,7 +183,7 @@ impl Managed {
     /// Asks any broker for the configuration, and then for the partitions.
     pub async fn describe(&self, caller: &mut Caller) -> Option<()> {
         let result = describe(caller, To::Anybody, (TOPIC, &self.topic.name), None).await?;
-        caller.expect(result.error_code, &[ErrorCode::None], "the configuration of a topic cannot be described")?;
+        caller.expect(result.error_code, &[ErrorCode::None], TOPIC_CONFIG_DESCRIPTION)?;
         let own = result.configs.iter().filter(|it| it.config_source == OF_TOPIC);
         let own = own.filter_map(|it| {
             Some((it.name.to_string(), it.value.as_ref().filter(|value| !value.is_empty())?.to_string()))
@@ -205,19 +214,18 @@ pub async fn alter_others(caller: &mut Caller) -> Option<()> {
     let code = alter(caller, to, &[Resource { kind, name: &name, changes: &changes }], false, validate_only).await?[0];
     let errors: &[_] =
         if is_invalid { &[ErrorCode::InvalidConfig, ErrorCode::InvalidRequest] } else { &[ErrorCode::None] };
-    caller.expect(code, errors, "a change of a configuration does not get its error")?;
+    caller.expect(code, errors, CONFIG_ERROR)?;
     let keys = if caller.one_in(8) { None } else { Some(key) };
     let result = describe(caller, to, (kind, &name), keys).await?;
-    caller.expect(result.error_code, &[ErrorCode::None], "a configuration cannot be described")?;
+    caller.expect(result.error_code, &[ErrorCode::None], CONFIG_DESCRIPTION)?;
     let has_never =
         result.configs.iter().any(|it| it.name == key && it.value.as_deref() == Some(&(NEVER + 7).to_string()));
-    caller.judge(demand(!has_never, "a value is set that was refused or only validated", format_args!("another {key}")))
+    caller.judge(demand(!has_never, REFUSED_CONFIG_SET, format_args!("another {key}")))
 }
 
 /// Asks for resources that cannot be described or changed, and for the list of those that can.
 pub async fn ask_for_resources(caller: &mut Caller) -> Option<()> {
     use ErrorCode as E;
-    const CLAIM: &str = "a request for a resource does not get its error";
     let absent = NO_BROKER.to_string();
     let (kind, name, error) = caller.pick(&[
         (TOPIC, "a b", E::InvalidTopicException),
@@ -239,8 +247,8 @@ pub async fn ask_for_resources(caller: &mut Caller) -> Option<()> {
             let resource_types = caller.pick(&[vec![], vec![kind]]);
             let error = if resource_types == [77] { E::UnsupportedVersion } else { E::None };
             let response = caller.ask(To::Anybody, ListConfigResourcesRequest { resource_types, ..default() }).await?;
-            return caller.expect(response.error_code, &[error], CLAIM);
+            return caller.expect(response.error_code, &[error], RESOURCE_ERROR);
         }
     };
-    caller.expect(code, &[error], CLAIM)
+    caller.expect(code, &[error], RESOURCE_ERROR)
 }

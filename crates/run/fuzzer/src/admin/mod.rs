@@ -1,13 +1,13 @@
 //! An administrator that uses every administrative and describing API, on one topic after the other. Every second
 //! client of a load sends the [`rare`] requests instead.
 
-mod cluster;
-mod configs;
+pub(crate) mod cluster;
+pub(crate) mod configs;
 mod invalid;
-mod model;
-mod rare;
-mod replicas;
-mod topic;
+pub(crate) mod model;
+pub(crate) mod rare;
+pub(crate) mod replicas;
+pub(crate) mod topic;
 
 use protocol::TopicPartition;
 use protocol::topics::METADATA_TOPIC;

@@ -10,6 +10,11 @@ use runtime::surprise::Excuse;
 
 use crate::verdict::{Unless, Verdict, demand, same};
 
+check::rules! {
+    TOPIC_CONFIG = "api-conduct/topic-config", "a topic has a configuration that was never acknowledged";
+    PARTITION_COUNT = "api-conduct/partition-count", "a topic has a number of partitions that was not acknowledged";
+}
+
 /// The property that has the number of the last change, above a size that no log reaches.
 pub const STAMP: &str = "retention.bytes";
 const FIRST_STAMP: usize = 1 << 30;
@@ -79,15 +84,13 @@ impl Model {
     /// Judges the configuration that a broker shows.
     pub fn shows(&self, shown: &Configs) -> Verdict {
         let expected = self.stamped(shown).or(self.history.last()).map(|(configs, _)| configs);
-        same(&Some(shown), &expected, "a topic has a configuration that was never acknowledged")
-            .unless(DECIDED, self.since)
+        same(&Some(shown), &expected, TOPIC_CONFIG).unless(DECIDED, self.since)
     }
 
     /// Judges the number of partitions at a broker that has shown this configuration before.
     pub fn counts(&self, shown: &Configs, count: i32) -> Verdict {
         let range = self.stamped(shown).map_or(0, |(_, least)| *least)..=self.partitions;
-        let claim = "a topic has a number of partitions that was not acknowledged";
-        demand(range.contains(&count), claim, format_args!("from {} to {}", range.start(), range.end()))
+        demand(range.contains(&count), PARTITION_COUNT, format_args!("from {} to {}", range.start(), range.end()))
             .unless(DECIDED, self.since)
     }
 }

@@ -17,7 +17,18 @@ use crate::caller::{Caller, To, UNKNOWN};
 use crate::topics::{NO_PARTITION, TIMEOUT_MS, placement};
 use crate::verdict::{among, default, demand, same};
 
-const UNKNOWN_CLAIM: &str = "an unknown partition is administered";
+check::rules! {
+    UNKNOWN_PARTITION_ADMINISTERED = "api-conduct/unknown-partition-administered", "an unknown partition is administered";
+    REASSIGNMENT_REFUSED = "api-conduct/reassignment-refused", "a reassignment is refused as a whole";
+    REASSIGNMENT_ERROR = "api-conduct/reassignment-error", "a reassignment does not get its error";
+    REASSIGNMENT_LIST = "api-conduct/reassignment-list", "reassignments cannot be listed";
+    REASSIGNMENT_TARGET = "api-conduct/reassignment-target", "a reassignment goes on towards other replicas than were acknowledged";
+    ELECTION_TYPE_ERROR = "api-conduct/election-type-error", "an election does not get the error of its type";
+    ELECTION_ERROR = "api-conduct/election-error", "an election gets an error that has no reason";
+    LOG_DIR_DESCRIPTION = "api-conduct/log-dir-description", "a log directory cannot be described";
+    EMPTY_LOG_SIZE = "api-conduct/empty-log-size", "a topic without records has a log with a size";
+    LOG_DIR_MOVE_ERROR = "api-conduct/log-dir-move-error", "a move to a log directory does not get its error";
+}
 
 impl Managed {
     /// Reassigns a partition, or cancels that, and lists what goes on. `None` if the topic has to be given up.
@@ -40,15 +51,15 @@ impl Managed {
         let response = caller
             .ask(To::Anybody, AlterPartitionReassignmentsRequest { timeout_ms: TIMEOUT_MS, topics, ..default() })
             .await?;
-        caller.expect(response.error_code, &[E::None], "a reassignment is refused as a whole")?;
+        caller.expect(response.error_code, &[E::None], REASSIGNMENT_REFUSED)?;
         let of = |index| {
             response.responses.iter().flat_map(|it| &it.partitions).filter(move |it| it.partition_index == index)
         };
         let unknown = caller.only(of(NO_PARTITION))?;
         let own = caller.only(of(index))?;
-        caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_CLAIM)?;
+        caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_PARTITION_ADMINISTERED)?;
         let code = decided(caller, own.error_code)?;
-        caller.judge(self.unless_repeated(among(code, permitted, "a reassignment does not get its error")))?;
+        caller.judge(self.unless_repeated(among(code, permitted, REASSIGNMENT_ERROR)))?;
         if code == E::InvalidReplicaAssignment {
             return Some(());
         }
@@ -63,15 +74,11 @@ impl Managed {
             ..default()
         };
         let listed = caller.ask(To::Anybody, request).await?;
-        caller.expect(listed.error_code, &[E::None], "reassignments cannot be listed")?;
+        caller.expect(listed.error_code, &[E::None], REASSIGNMENT_LIST)?;
         let own = listed.topics.iter().filter(|it| it.name == self.topic.name).flat_map(|it| &it.partitions);
         for moving in own.filter(|it| it.partition_index == index) {
             let staying = moving.replicas.iter().copied().filter(|id| !moving.removing_replicas.contains(id));
-            let verdict = same(
-                &Some(staying.collect()),
-                &target,
-                "a reassignment goes on towards other replicas than were acknowledged",
-            );
+            let verdict = same(&Some(staying.collect()), &target, REASSIGNMENT_TARGET);
             caller.judge(self.unless_repeated(verdict))?;
         }
         Some(())
@@ -90,18 +97,14 @@ impl Managed {
             )
             .await?;
         let error = if election_type == 2 { E::InvalidRequest } else { E::None };
-        caller.expect(response.error_code, &[error], "an election does not get the error of its type")?;
+        caller.expect(response.error_code, &[error], ELECTION_TYPE_ERROR)?;
         let elected = if error.is_ok() { &response.replica_election_results[..] } else { &[] };
         for result in elected.iter().flat_map(|it| &it.partition_result) {
             if result.partition_id == NO_PARTITION {
-                caller.expect(result.error_code, UNKNOWN, UNKNOWN_CLAIM)?;
+                caller.expect(result.error_code, UNKNOWN, UNKNOWN_PARTITION_ADMINISTERED)?;
             } else {
                 let permitted = [E::None, E::ElectionNotNeeded, E::PreferredLeaderNotAvailable];
-                let verdict = among(
-                    decided(caller, result.error_code)?,
-                    &permitted,
-                    "an election gets an error that has no reason",
-                );
+                let verdict = among(decided(caller, result.error_code)?, &permitted, ELECTION_ERROR);
                 caller.judge(self.unless_repeated(verdict))?;
             }
         }
@@ -114,14 +117,10 @@ impl Managed {
         let own = DescribableLogDirTopic { topic: name.clone(), partitions: vec![0, NO_PARTITION], ..default() };
         let topics = caller.pick(&[None, Some(vec![]), Some(vec![own])]);
         let dir = caller.ask(To::Anybody, DescribeLogDirsRequest { topics, ..default() }).await?.results.pop()?;
-        caller.expect(dir.error_code, &[ErrorCode::None], "a log directory cannot be described")?;
+        caller.expect(dir.error_code, &[ErrorCode::None], LOG_DIR_DESCRIPTION)?;
         let mut partitions = dir.topics.iter().filter(|it| it.name == name).flat_map(|it| &it.partitions);
         let is_empty = partitions.all(|it| it.partition_size == 0 && it.partition_index != NO_PARTITION);
-        caller.judge(demand(
-            is_empty,
-            "a topic without records has a log with a size",
-            format_args!("only empty logs of {name}"),
-        ))?;
+        caller.judge(demand(is_empty, EMPTY_LOG_SIZE, format_args!("only empty logs of {name}")))?;
         let (path, error) =
             caller.pick(&[(dir.log_dir, ErrorCode::None), ("/elsewhere".into(), ErrorCode::LogDirNotFound)]);
         let topics = vec![AlterReplicaLogDirTopic { name, partitions: vec![0], ..default() }];
@@ -129,6 +128,6 @@ impl Managed {
             AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path, topics, ..default() }], ..default() };
         let response = caller.ask(To::Node(caller.node), request).await?;
         let code = caller.only(response.results.iter().flat_map(|it| &it.partitions))?.error_code;
-        caller.expect(code, &[error], "a move to a log directory does not get its error")
+        caller.expect(code, &[error], LOG_DIR_MOVE_ERROR)
     }
 }

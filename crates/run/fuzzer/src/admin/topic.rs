@@ -17,8 +17,20 @@ use super::invalid::INVALID_OF_TOPICS;
 use super::model::{DECIDED, Model};
 use crate::caller::{Caller, To, UNKNOWN};
 use crate::plain::Plain;
-use crate::topics::{TIMEOUT_MS, Topic, creatable, placed, placement, replicas};
+use crate::topics::{TIMEOUT_MS, TOPIC_NOT_CREATED, Topic, creatable, placed, placement, replicas};
 use crate::verdict::{Unless, Verdict, among, default, demand, same};
+
+check::rules! {
+    INVALID_TOPIC_ERROR = "api-conduct/invalid-topic-error", "an invalid topic does not get its error";
+    UNKNOWN_TOPIC_DELETED = "api-conduct/unknown-topic-deleted", "a topic is deleted that does not exist";
+    REFUSED_TOPIC_EXISTS = "api-conduct/refused-topic-exists", "a topic exists that was refused or only validated";
+    TOPIC_GONE = "api-conduct/topic-gone", "a topic that was created is gone", tags: [DataLoss];
+    TOPIC_NOT_DELETED = "api-conduct/topic-not-deleted", "a topic cannot be deleted";
+    DELETED_TOPIC_BACK = "api-conduct/deleted-topic-back", "a topic that was deleted is back";
+    MORE_PARTITIONS_ERROR = "api-conduct/more-partitions-error", "a request for more partitions does not get its error";
+    TOPIC_DESCRIPTION = "api-conduct/topic-description", "a topic cannot be described";
+    DESCRIBED_PARTITIONS = "api-conduct/described-partitions", "a description does not have each partition once";
+}
 
 /// The most partitions of a topic.
 const GROWN: i32 = 3;
@@ -80,15 +92,11 @@ pub async fn create(caller: &mut Caller, validate_only: bool) -> Option<Managed>
     let code = caller.definite(own.error_code)?;
     // All brokers that it would get may be fenced.
     let permitted = [ErrorCode::None, ErrorCode::InvalidReplicationFactor, ErrorCode::InvalidReplicaAssignment];
-    caller.judge(among(code, &permitted, "a valid topic is not created").unless(DECIDED, model.since))?;
+    caller.judge(among(code, &permitted, TOPIC_NOT_CREATED).unless(DECIDED, model.since))?;
     if code.is_ok() {
         for (name, error) in refusals {
             let code = caller.only(of(&name))?.error_code;
-            caller.expect(
-                code,
-                &[error, ErrorCode::InvalidReplicaAssignment],
-                "an invalid topic does not get its error",
-            )?;
+            caller.expect(code, &[error, ErrorCode::InvalidReplicaAssignment], INVALID_TOPIC_ERROR)?;
         }
     }
     model.alter(&[stamp], true);
@@ -115,7 +123,7 @@ pub async fn delete(caller: &mut Caller, topic: &Topic) -> Option<ErrorCode> {
     let is_own = |name: &Option<Str>, id: Uuid| name.as_ref() == Some(&topic.name) || !id.is_zero() && id == topic.id;
     let (own, others): (Vec<_>, Vec<_>) = response.responses.iter().partition(|it| is_own(&it.name, it.topic_id));
     let deleted = others.iter().find(|it| it.error_code == 0);
-    caller.judge(same(&deleted, &None, "a topic is deleted that does not exist"))?;
+    caller.judge(same(&deleted, &None, UNKNOWN_TOPIC_DELETED))?;
     decided(caller, caller.only(own)?.error_code)
 }
 
@@ -125,11 +133,7 @@ pub async fn listed(caller: &mut Caller) -> Option<Vec<Topic>> {
     let topics = caller.ask(To::Anybody, request).await?.topics.into_iter();
     let topics: Vec<Topic> = topics.filter_map(|it| Some(Topic { name: it.name?, id: it.topic_id })).collect();
     let refused = topics.iter().find(|it| it.name.starts_with(&*caller.name(NEVER)));
-    caller.judge(demand(
-        refused.is_none(),
-        "a topic exists that was refused or only validated",
-        format_args!("no {}", Plain(&refused)),
-    ))?;
+    caller.judge(demand(refused.is_none(), REFUSED_TOPIC_EXISTS, format_args!("no {}", Plain(&refused))))?;
     Some(topics.into_iter().filter(|it| it.name.starts_with(&*caller.name(OWN))).collect())
 }
 
@@ -145,11 +149,7 @@ impl Managed {
         let request = CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: true, ..default() };
         let response = caller.ask(To::Anybody, request).await?;
         let code = decided(caller, caller.only(response.topics)?.error_code)?;
-        caller.judge(self.unless_repeated(among(
-            code,
-            &[ErrorCode::TopicAlreadyExists],
-            "a topic that was created is gone",
-        )))
+        caller.judge(self.unless_repeated(among(code, &[ErrorCode::TopicAlreadyExists], TOPIC_GONE)))
     }
 
     /// Deletes the topic, and then again.
@@ -159,9 +159,9 @@ impl Managed {
         if disabled.contains(&code) && caller.is_set("delete.topic.enable") {
             return None;
         }
-        caller.judge(self.unless_repeated(among(code, &[ErrorCode::None], "a topic cannot be deleted")))?;
+        caller.judge(self.unless_repeated(among(code, &[ErrorCode::None], TOPIC_NOT_DELETED)))?;
         let code = delete(caller, &self.topic).await?;
-        caller.judge(self.unless_repeated(among(code, UNKNOWN, "a topic that was deleted is back")))
+        caller.judge(self.unless_repeated(among(code, UNKNOWN, DELETED_TOPIC_BACK)))
     }
 
     /// Adds a partition, or only validates that, or asks for what cannot be. `None` if the topic has to be given up.
@@ -187,8 +187,7 @@ impl Managed {
         // The brokers may be fenced, and a reassignment adds replicas for a while.
         let unplaced =
             if error.is_ok() { [E::InvalidReplicationFactor, E::InvalidReplicaAssignment] } else { [error; 2] };
-        let verdict =
-            among(code, &[error, unplaced[0], unplaced[1]], "a request for more partitions does not get its error");
+        let verdict = among(code, &[error, unplaced[0], unplaced[1]], MORE_PARTITIONS_ERROR);
         caller.judge(self.unless_repeated(verdict))?;
         if code.is_ok() && !validate_only {
             self.model.partitions = count;
@@ -210,7 +209,7 @@ impl Managed {
             let request = MetadataRequest { topics: Some(vec![own]), allow_auto_topic_creation: false, ..default() };
             let response = caller.ask_in(To::Node(node), if by_id { 12 } else { 0 }..=i16::MAX, request).await?;
             let own = caller.only(response.topics)?;
-            caller.expect(own.error_code, &[ErrorCode::None], "a topic cannot be described")?;
+            caller.expect(own.error_code, &[ErrorCode::None], TOPIC_DESCRIPTION)?;
             indexes.extend(own.partitions.iter().map(|it| it.partition_index));
             indexes.stable_sort();
         } else {
@@ -223,7 +222,7 @@ impl Managed {
             for _ in 0..=GROWN {
                 let response = caller.ask(To::Node(node), request.clone()).await?;
                 for own in response.topics.iter().filter(|it| it.name.as_ref() == Some(&name)) {
-                    caller.expect(own.error_code, &[ErrorCode::None], "a topic cannot be described")?;
+                    caller.expect(own.error_code, &[ErrorCode::None], TOPIC_DESCRIPTION)?;
                     indexes.extend(own.partitions.iter().map(|it| it.partition_index));
                 }
                 let Some(next) = response.next_cursor else { break };
@@ -232,7 +231,7 @@ impl Managed {
             }
         }
         let count = i32::try_from(indexes.len()).ok()?;
-        caller.judge(same(&indexes, &(0..count).collect(), "a description does not have each partition once"))?;
+        caller.judge(same(&indexes, &(0..count).collect(), DESCRIBED_PARTITIONS))?;
         Some(count)
     }
 }

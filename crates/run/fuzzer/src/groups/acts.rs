@@ -14,6 +14,12 @@ use super::model::{INSTANCE, Removal};
 use crate::caller::{ANY_VERSION, To};
 use crate::verdict::{PROMPT, among, default};
 
+check::rules! {
+    UNKNOWN_GROUP_EPOCH = "api-conduct/unknown-group-epoch", "a request with an epoch that the group has never had is not refused", tags: [Group];
+    LEAVE_ERROR = "api-conduct/leave-error", "a member that leaves gets an error that has no reason", tags: [Member];
+    pub(super) SILENT_MEMBER = "api-conduct/silent-member", "a silent member stays in its group", tags: [Group];
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Act {
     Commit,
@@ -176,8 +182,7 @@ impl Member {
             Act::Twin | Act::WrongEpoch => {
                 let ahead = Identity { epoch: who.epoch + 1_000, ..who };
                 if let Some(code) = self.speak_as(&ahead).await {
-                    let claim = "a request with an epoch that the group has never had is not refused";
-                    self.caller.judge(among(code, &[NO_MEMBER, OTHER_EPOCH].concat(), claim));
+                    self.caller.judge(among(code, &[NO_MEMBER, OTHER_EPOCH].concat(), UNKNOWN_GROUP_EPOCH));
                 }
             }
         }
@@ -230,7 +235,7 @@ impl Member {
                 self.disturb(Duration::ZERO);
             }
             Some(code) => {
-                self.caller.judge(among(code, &NO_MEMBER, "a member that leaves gets an error that has no reason"));
+                self.caller.judge(among(code, &NO_MEMBER, LEAVE_ERROR));
                 self.vanish();
             }
             None => self.vanish(),
@@ -259,9 +264,8 @@ impl Member {
         // The response to another request proves that the coordinator's time has passed, too.
         let nobody = Identity { id: "nobody".into(), is_classic: true, ..default() };
         self.heartbeat_as(&nobody).await;
-        let claim = "a silent member stays in its group";
         self.membership(|membership| {
-            membership.due = Some(Removal { due, since: membership.renewed, claim, is_of_session: true });
+            membership.due = Some(Removal { due, since: membership.renewed, rule: SILENT_MEMBER, is_of_session: true });
         });
         self.beat().await;
         if !self.is_stalling() {

@@ -19,6 +19,15 @@ use crate::offsets::Offsets;
 use crate::topics::TIMEOUT_MS;
 use crate::verdict::{Unless, among, default, demand, same};
 
+check::rules! {
+    GROUP_OFFSETS_ERROR = "api-conduct/group-offsets-error", "a request about a group's offsets gets an error that has no reason", tags: [Group, Offsets];
+    OFFSET_WITHOUT_TRANSACTION = "api-conduct/offset-without-transaction", "an offset waits for a transaction that never was", tags: [Offsets, Transaction];
+    GROUP_DESCRIPTION = "api-conduct/group-description", "a group cannot be described", tags: [Group];
+    GROUP_LIST = "api-conduct/group-list", "groups cannot be listed";
+    GROUP_FILTER = "api-conduct/group-filter", "a list has a group that its filter excludes", tags: [Group];
+    GROUP_NOT_LISTED = "api-conduct/group-not-listed", "a group with a member is not listed", tags: [Group];
+}
+
 /// The most partitions of the topic that grows.
 const GROWN: i32 = 3;
 
@@ -54,30 +63,33 @@ pub async fn act(caller: &mut Caller, group: &std::sync::Arc<Group>, act: Act) -
 
 async fn use_offsets(caller: &mut Caller, group: &Group, offsets: &mut Offsets, act: Act) -> Option<()> {
     use ErrorCode as E;
-    const NO_REASON: &str = "a request about a group's offsets gets an error that has no reason";
     let is_empty = match act {
         Act::Commit => {
             let code = offsets.commit(caller, 0, default()).await?;
-            caller.judge(among(code, &[E::None, E::UnknownMemberId], NO_REASON))?;
+            caller.judge(among(code, &[E::None, E::UnknownMemberId], GROUP_OFFSETS_ERROR))?;
             code.is_ok()
         }
         Act::DeleteGroup => {
             let code = offsets.delete_group(caller).await?;
-            caller.judge(among(code, &[E::None, E::GroupIdNotFound, E::NonEmptyGroup], NO_REASON))?;
+            caller.judge(among(code, &[E::None, E::GroupIdNotFound, E::NonEmptyGroup], GROUP_OFFSETS_ERROR))?;
             code != E::NonEmptyGroup
         }
         Act::DeleteOffset => {
             let (topic, count) = caller.pick(&offsets.topics);
             let partition = topic.partition(caller.rng.random_range(0..count));
             let code = offsets.delete(caller, &partition).await?;
-            caller.judge(among(code, &[E::None, E::GroupIdNotFound, E::GroupSubscribedToTopic], NO_REASON))?;
+            caller.judge(among(
+                code,
+                &[E::None, E::GroupIdNotFound, E::GroupSubscribedToTopic],
+                GROUP_OFFSETS_ERROR,
+            ))?;
             let verdict = group.model(|model| model.found_unsubscribed(&topic.name, caller.span));
             return caller.judge(if code == E::GroupSubscribedToTopic { Ok(()) } else { verdict });
         }
         _ => {
             let require_stable = caller.one_in(2);
             let (_, unstable) = offsets.fetch(caller, require_stable).await?;
-            return caller.judge(same(&unstable[..], &[], "an offset waits for a transaction that never was"));
+            return caller.judge(same(&unstable[..], &[], OFFSET_WITHOUT_TRANSACTION));
         }
     };
     caller.judge(group.model(|model| model.found_empty(is_empty, caller.span)))
@@ -100,7 +112,7 @@ async fn describe(caller: &mut Caller, group: &Group) -> Option<()> {
         (own.error_code, own.members.into_iter().map(|member| member.member_id).collect())
     };
     let permitted = [ErrorCode::None, ErrorCode::GroupIdNotFound, ErrorCode::UnsupportedVersion];
-    caller.expect(code, &permitted, "a group cannot be described")?;
+    caller.expect(code, &permitted, GROUP_DESCRIPTION)?;
     caller.judge(group.model(|model| model.described(is_classic, &members, caller.span)))
 }
 
@@ -111,13 +123,13 @@ async fn list(caller: &mut Caller, group: &Group) -> Option<()> {
         caller.pick(&[None, None, Some("Classic"), Some("consumer")]).map(Str::from).into_iter().collect();
     let request = ListGroupsRequest { states_filter, types_filter, ..default() };
     let listed = caller.ask(To::Group(&group.name), request.clone()).await?;
-    caller.expect(listed.error_code, &[ErrorCode::None], "groups cannot be listed")?;
+    caller.expect(listed.error_code, &[ErrorCode::None], GROUP_LIST)?;
     let passes = |filter: &[Str], value: &str| filter.iter().all(|wanted| wanted.eq_ignore_ascii_case(value));
     let stray = listed
         .groups
         .iter()
         .find(|it| !passes(&request.states_filter, &it.group_state) || !passes(&request.types_filter, &it.group_type));
-    caller.judge(same(&stray, &None, "a list has a group that its filter excludes"))?;
+    caller.judge(same(&stray, &None, GROUP_FILTER))?;
     let has_it = listed.groups.iter().any(|it| it.group_id == group.name);
     let is_filtered = !request.states_filter.is_empty() || !request.types_filter.is_empty();
     let witness = group.model(|model| {
@@ -126,7 +138,7 @@ async fn list(caller: &mut Caller, group: &Group) -> Option<()> {
             .find(|(_, membership)| membership.is_durable)
             .map(|(_, membership)| membership.clone())
     })?;
-    let verdict = demand(has_it || is_filtered, "a group with a member is not listed", format_args!("{}", group.name));
+    let verdict = demand(has_it || is_filtered, GROUP_NOT_LISTED, format_args!("{}", group.name));
     let verdict = witness.unless_moved(caller.span.heard, verdict);
     if verdict.is_err() {
         // A broker that has ceased to be the coordinator says so only when it is asked for the group.

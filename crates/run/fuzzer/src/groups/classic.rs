@@ -19,9 +19,17 @@ use crate::caller::ANY_VERSION;
 use crate::plain::Plain;
 use crate::verdict::{COMMITTED, IN_MEMORY, Unless, among, default, demand, same};
 
-pub const CONSUMER: &str = "consumer";
+check::rules! {
+    CLASSIC_ERROR = "api-conduct/classic-error", "a classic member gets an error that has no reason", tags: [Member];
+    MEMBER_WITHOUT_SYNC = "api-conduct/member-without-sync", "a member that does not sync stays in its group", tags: [Group];
+    GROUP_PROTOCOL = "api-conduct/group-protocol", "a group has a protocol that a member does not support", tags: [Group];
+    MEMBER_LIST = "api-conduct/member-list", "the list of members is not the leader's alone, with its subscription";
+    SUBSCRIPTION_PROTOCOL = "api-conduct/subscription-protocol", "a leader got the subscription for another protocol";
+    MEMBER_WITHOUT_REJOIN = "api-conduct/member-without-rejoin", "a member that does not join again stays in its group", tags: [Group];
+    UNKNOWN_MEMBER_LEAVES = "api-conduct/unknown-member-leaves", "a member leaves that has never joined", tags: [Member];
+}
 
-const NO_REASON: &str = "a classic member gets an error that has no reason";
+pub const CONSUMER: &str = "consumer";
 
 impl Member {
     pub fn join_request(&self) -> JoinGroupRequest {
@@ -103,7 +111,7 @@ impl Member {
         self.judge_join(&joined)?;
         self.subscribed();
         if is_new && self.life.omission == Omission::Syncing {
-            self.stall(self.group.longest(), Some("a member that does not sync stays in its group"));
+            self.stall(self.group.longest(), Some(MEMBER_WITHOUT_SYNC));
             return None;
         }
         self.sync(&joined).await
@@ -112,20 +120,21 @@ impl Member {
     fn judge_join(&self, joined: &JoinGroupResponse) -> Option<()> {
         let protocols = &self.life.protocols;
         let protocol = protocols.iter().find(|name| joined.protocol_name.as_deref() == Some(**name));
-        let claim = "a group has a protocol that a member does not support";
-        let verdict = demand(protocol.is_some(), claim, format_args!("one of {}", Plain(protocols)));
+        let verdict = demand(protocol.is_some(), GROUP_PROTOCOL, format_args!("one of {}", Plain(protocols)));
         self.caller.judge(verdict.unless(COMMITTED, self.caller.span.sent))?;
         let protocol = *protocol?;
         let id = &self.life.who.id;
         let own = joined.members.iter().find(|member| member.member_id == *id).map(|member| &member.metadata);
         let expected = (joined.leader == *id).then(|| self.metadata(protocol));
-        let verdict =
-            same(&own, &expected.as_ref(), "the list of members is not the leader's alone, with its subscription");
+        let verdict = same(&own, &expected.as_ref(), MEMBER_LIST);
         self.caller.judge(verdict.unless(COMMITTED, self.caller.span.sent))?;
         for member in &joined.members {
             let read: ConsumerProtocolSubscription = versioned::read_known(&member.metadata).unwrap_or_default();
-            let claim = "a leader got the subscription for another protocol";
-            self.caller.judge(same(&read.user_data, &Some(Bytes::from_static(protocol.as_bytes())), claim))?;
+            self.caller.judge(same(
+                &read.user_data,
+                &Some(Bytes::from_static(protocol.as_bytes())),
+                SUBSCRIPTION_PROTOCOL,
+            ))?;
             self.judge(|model, _, span| model.is_present(&member.member_id, span))?;
         }
         Some(())
@@ -224,9 +233,8 @@ impl Member {
         let is_waited_for = is_hurried || !self.life.is_synced;
         // A member that did not sync and hears of a further rebalance has the time of that one.
         if is_hurried && !self.life.has_news && (self.life.omission == Omission::Yielding || self.is_stalling()) {
-            let claim =
-                self.life.who.instance.is_none().then_some("a member that does not join again stays in its group");
-            self.stall(self.group.longest(), claim);
+            let rule = self.life.who.instance.is_none().then_some(MEMBER_WITHOUT_REJOIN);
+            self.stall(self.group.longest(), rule);
         }
         self.judge(|model, id, span| model.accepted(id, span))?;
         self.membership(|membership| {
@@ -256,10 +264,10 @@ impl Member {
             }
             // A coordinator that has loaded the group knows only the chosen protocol of each member.
             ErrorCode::InconsistentGroupProtocol if self.life.protocols.len() == 1 => {
-                self.caller.judge(among(code, &[ErrorCode::None], NO_REASON).unless(IN_MEMORY, self.group.since));
+                self.caller.judge(among(code, &[ErrorCode::None], CLASSIC_ERROR).unless(IN_MEMORY, self.group.since));
             }
             _ => {
-                let verdict = among(code, &[ErrorCode::None], NO_REASON);
+                let verdict = among(code, &[ErrorCode::None], CLASSIC_ERROR);
                 self.caller.judge(verdict.unless(COMMITTED, self.caller.span.sent).or_after(IN_MEMORY));
             }
         }
@@ -282,11 +290,11 @@ impl Member {
             MemberIdentity { member_id, group_instance_id: instance, reason: Some("it is done".into()), ..default() },
         ];
         let (code, left) = self.ask(ANY_VERSION, request, |it| it.error_code).await?;
-        self.caller.judge(among(code, &[ErrorCode::None], NO_REASON))?;
+        self.caller.judge(among(code, &[ErrorCode::None], CLASSIC_ERROR))?;
         let (nobody, own): (Vec<_>, Vec<_>) = left.members.iter().partition(|member| member.member_id == "nobody");
         let nobody = self.caller.only(nobody)?.error_code;
         let own = self.caller.only(own)?.error_code;
-        self.caller.expect(nobody, &[ErrorCode::UnknownMemberId], "a member leaves that has never joined")?;
+        self.caller.expect(nobody, &[ErrorCode::UnknownMemberId], UNKNOWN_MEMBER_LEAVES)?;
         self.caller.definite(own)
     }
 }

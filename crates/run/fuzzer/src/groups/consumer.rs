@@ -13,6 +13,13 @@ use super::model::Partitions;
 use crate::caller::ANY_VERSION;
 use crate::verdict::{COMMITTED, Unless, among, default, demand};
 
+check::rules! {
+    MEMBER_EPOCH_BACK = "api-conduct/member-epoch-back", "the epoch of a member goes back", tags: [Member];
+    FULL_HEARTBEAT = "api-conduct/full-heartbeat", "a heartbeat with all fields gets no assignment";
+    MEMBER_WITHOUT_REVOCATION = "api-conduct/member-without-revocation", "a member that does not revoke stays in its group", tags: [Group];
+    HEARTBEAT_ERROR = "api-conduct/heartbeat-error", "a heartbeat gets an error that has no reason";
+}
+
 /// The epochs with which a member leaves, and with which a static one leaves for a while.
 pub const LEAVES: i32 = -1;
 pub const PAUSES: i32 = -2;
@@ -88,14 +95,13 @@ impl Member {
         self.life.missed = 0;
         let before = self.life.who.epoch;
         let span = self.caller.span;
-        let verdict = demand(
-            response.member_epoch >= before,
-            "the epoch of a member goes back",
-            format_args!("{before} or more"),
-        );
+        let verdict = demand(response.member_epoch >= before, MEMBER_EPOCH_BACK, format_args!("{before} or more"));
         self.caller.judge(verdict.unless(COMMITTED, span.sent))?;
-        let claim = "a heartbeat with all fields gets no assignment";
-        self.caller.judge(demand(!is_full || response.assignment.is_some(), claim, format_args!("an assignment")))?;
+        self.caller.judge(demand(
+            !is_full || response.assignment.is_some(),
+            FULL_HEARTBEAT,
+            format_args!("an assignment"),
+        ))?;
         self.life.who.epoch = response.member_epoch;
         // A group that changes its protocol before its first generation has the epoch 0, with which nobody can stay.
         if response.member_epoch == 0 {
@@ -125,7 +131,7 @@ impl Member {
     fn reconcile(&mut self, assigned: Partitions) -> Option<()> {
         let must_revoke = !self.life.owned.is_subset(&assigned);
         if must_revoke && self.life.omission == Omission::Yielding {
-            self.stall(millis(self.life.rebalance_ms), Some("a member that does not revoke stays in its group"));
+            self.stall(millis(self.life.rebalance_ms), Some(MEMBER_WITHOUT_REVOCATION));
         }
         if self.is_stalling() {
             return None;
@@ -157,7 +163,7 @@ impl Member {
             }
             // The cluster may lack the protocol or the assignor.
             E::UnsupportedVersion | E::UnsupportedAssignor => self.vanish(),
-            _ => _ = self.caller.judge(among(code, &[E::None], "a heartbeat gets an error that has no reason")),
+            _ => _ = self.caller.judge(among(code, &[E::None], HEARTBEAT_ERROR)),
         }
         None
     }

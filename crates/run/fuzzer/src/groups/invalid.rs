@@ -12,6 +12,10 @@ use super::member::Member;
 use crate::caller::{Caller, To};
 use crate::verdict::default;
 
+check::rules! {
+    INVALID_MEMBER_REQUEST = "api-conduct/invalid-member-request", "an invalid request of a member does not get its error", tags: [Member];
+}
+
 /// What RE2 does not take for an expression.
 const NO_PATTERNS: &[&str] = &[
     "(",
@@ -30,8 +34,6 @@ const NO_PATTERNS: &[&str] = &[
     "[[:no:]]",
     "\\",
 ];
-
-const CLAIM: &str = "an invalid request of a member does not get its error";
 
 pub async fn send(caller: &mut Caller, group: &Arc<Group>) -> Option<()> {
     use ErrorCode as E;
@@ -69,7 +71,7 @@ pub async fn send(caller: &mut Caller, group: &Arc<Group>) -> Option<()> {
     };
     let code = caller.ask(to, join).await?.error_code;
     // A group that is full, or that takes no classic members, says so first.
-    caller.expect(code, &[error, E::GroupMaxSizeReached, E::InconsistentGroupProtocol], CLAIM)
+    caller.expect(code, &[error, E::GroupMaxSizeReached, E::InconsistentGroupProtocol], INVALID_MEMBER_REQUEST)
 }
 
 /// A heartbeat, a sync or a leave of a member that has never joined.
@@ -87,7 +89,7 @@ async fn of_nobody(caller: &mut Caller, group: &Group) -> Option<()> {
             (code, if caller.version >= 5 { ErrorCode::InconsistentGroupProtocol } else { error })
         }
     };
-    caller.expect(code, &[error, also], CLAIM)
+    caller.expect(code, &[error, also], INVALID_MEMBER_REQUEST)
 }
 
 async fn heartbeat(caller: &mut Caller, to: To<'_>, mut request: ConsumerGroupHeartbeatRequest) -> Option<()> {
@@ -122,5 +124,5 @@ async fn heartbeat(caller: &mut Caller, to: To<'_>, mut request: ConsumerGroupHe
     }
     errors.extend([E::UnsupportedVersion, E::UnsupportedAssignor, E::GroupMaxSizeReached]);
     let code = caller.ask(to, request).await?.error_code;
-    caller.expect(code, &errors, CLAIM)
+    caller.expect(code, &errors, INVALID_MEMBER_REQUEST)
 }

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use check::Rule;
 use protocol::messages::OffsetCommitRequest;
 use protocol::run_time::Time;
 use protocol::{ErrorCode, Str};
@@ -14,6 +15,10 @@ use super::group::{Group, Subscription};
 use super::model::{GroupModel, Membership, Partitions, Removal};
 use crate::caller::{Caller, Question, To};
 use crate::verdict::{Span, Verdict, among, default};
+
+check::rules! {
+    COMMIT_ERROR = "api-conduct/commit-error", "a commit gets an error that has no reason", tags: [Offsets];
+}
 
 /// The errors that tell a member that it is none.
 pub const NO_MEMBER: [ErrorCode; 3] =
@@ -224,11 +229,11 @@ impl Member {
         self.life.stalls_until > Time::ZERO
     }
 
-    /// From now on the member only sends heartbeats. If there is a claim, it must be removed within `timeout`.
-    pub fn stall(&mut self, timeout: Duration, claim: Option<&'static str>) {
+    /// From now on the member only sends heartbeats. If there is a rule, it must be removed within `timeout`.
+    pub fn stall(&mut self, timeout: Duration, rule: Option<&'static Rule>) {
         let due = self.caller.span.heard + timeout;
         let since = self.caller.span.sent;
-        let removal = claim.map(|claim| Removal { due, since, claim, is_of_session: false });
+        let removal = rule.map(|rule| Removal { due, since, rule, is_of_session: false });
         self.membership(|membership| membership.due = removal);
         self.life.omission = Omission::Nothing;
         self.life.stalls_until = due + 2 * self.group.timeout;
@@ -252,7 +257,7 @@ impl Member {
         let code = offsets.commit(&mut self.caller, if who.is_classic { 0 } else { 9 }, request).await;
         self.group.put_offsets(offsets);
         let permitted = [&[ErrorCode::None, ErrorCode::RebalanceInProgress][..], &NO_MEMBER, &OTHER_EPOCH].concat();
-        self.caller.judge(among(code?, &permitted, "a commit gets an error that has no reason"))?;
+        self.caller.judge(among(code?, &permitted, COMMIT_ERROR))?;
         code
     }
 }

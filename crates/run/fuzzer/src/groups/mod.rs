@@ -3,14 +3,14 @@
 //! In an episode a few members misbehave for a while, then behave until the group has settled, and leave. The next
 //! episode has other protocols and acts, and may have the same group.
 
-mod acts;
-mod admin;
-mod classic;
-mod consumer;
+pub(crate) mod acts;
+pub(crate) mod admin;
+pub(crate) mod classic;
+pub(crate) mod consumer;
 mod group;
-mod invalid;
-mod member;
-mod model;
+pub(crate) mod invalid;
+pub(crate) mod member;
+pub(crate) mod model;
 #[cfg(test)]
 mod tests;
 

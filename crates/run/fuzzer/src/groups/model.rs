@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use check::Rule;
 use collections::{SortedMap, SortedSet};
 use protocol::run_time::{Time, nanos};
 use protocol::{Bytes, Str, TopicPartition};
@@ -13,6 +14,24 @@ use runtime::surprise::Excuse;
 
 use crate::plain::Plain;
 use crate::verdict::{COMMITTED, IN_MEMORY, PROMPT, Span, Unless, Verdict, demand};
+
+check::rules! {
+    INSTANCE_ID_TAKEN = "api-conduct/instance-id-taken", "a member took an instance id that another one has not released", tags: [Member];
+    FORMER_MEMBER_BACK = "api-conduct/former-member-back", "a member that has left or was replaced is back", tags: [Member];
+    MEMBER_LOST_PLACE = "api-conduct/member-lost-place", "a member that kept to its timeouts lost its place", tags: [Member];
+    WAITING_MEMBER_LOST_PLACE = "api-conduct/waiting-member-lost-place", "a member lost its place while it waited for a response", tags: [Member];
+    GROUP_TAKEN_FOR_EMPTY = "api-conduct/group-taken-for-empty", "a group with a member is taken for empty", tags: [Group];
+    GROUP_NOT_EMPTY = "api-conduct/group-not-empty", "a group that all members have left is not empty", tags: [Group];
+    SUBSCRIBED_OFFSET_DELETED = "api-conduct/subscribed-offset-deleted",
+        "the offset of a topic is deleted to which a member is subscribed", tags: [Member, Offsets];
+    MEMBER_NOT_DESCRIBED = "api-conduct/member-not-described", "the description of a group lacks a member", tags: [Group];
+    OTHER_ASSIGNMENT = "api-conduct/other-assignment", "a member got another assignment than its leader gave it", tags: [Member];
+    UNSUBSCRIBED_TOPIC = "api-conduct/unsubscribed-topic", "a member got a partition of a topic to which it is not subscribed", tags: [Member];
+    PARTITION_STILL_OWNED = "api-conduct/partition-still-owned", "a member got a partition that another one still owns", tags: [Member];
+    ENDLESS_REBALANCE = "api-conduct/endless-rebalance", "a group goes on rebalancing without a reason", tags: [Group];
+    PARTITION_WITHOUT_OWNER = "api-conduct/partition-without-owner", "a group has settled without an owner for a partition", tags: [Group];
+    UNEVEN_ASSIGNMENT = "api-conduct/uneven-assignment", "a group has settled with an uneven assignment", tags: [Group];
+}
 
 pub type Partitions = SortedSet<TopicPartition>;
 
@@ -30,7 +49,7 @@ pub struct Removal {
     /// When it sent the request that showed this.
     pub since: Time,
     /// What is reported if it stays.
-    pub claim: &'static str,
+    pub rule: &'static Rule,
     /// Whether its session ends, and not the wait for its join, sync or revocation.
     pub is_of_session: bool,
 }
@@ -157,8 +176,7 @@ impl GroupModel {
         let replaced = self.members.iter().find(|(other, old)| is_replaced(other, old)).map(|(other, _)| other.clone());
         if let Some((other, old)) = replaced.and_then(|other| self.members.remove_entry(&other)) {
             let is_held = !old.is_classic && !membership.is_classic && old.is_certain_at(membership.admitted.heard);
-            let claim = "a member took an instance id that another one has not released";
-            let verdict = demand(!is_held, claim, format_args!("UNRELEASED_INSTANCE_ID: {other} has it"));
+            let verdict = demand(!is_held, INSTANCE_ID_TAKEN, format_args!("UNRELEASED_INSTANCE_ID: {other} has it"));
             old.unless_moved(membership.admitted.heard, verdict)?;
             self.gone.insert(other, (membership.admitted, membership.is_durable));
         }
@@ -189,8 +207,7 @@ impl GroupModel {
     pub fn is_present(&self, id: &Str, span: Span) -> Verdict {
         let Some((left, is_durable)) = self.gone.get(id) else { return Ok(()) };
         let moved = if *is_durable { &[Excuse::NewLeader] } else { IN_MEMORY };
-        let claim = "a member that has left or was replaced is back";
-        demand(span.sent < left.heard, claim, format_args!("no member {id}"))
+        demand(span.sent < left.heard, FORMER_MEMBER_BACK, format_args!("no member {id}"))
             .unless(COMMITTED, left.sent)
             .or_after(moved)
     }
@@ -198,12 +215,12 @@ impl GroupModel {
     /// The coordinator has accepted a request of a member.
     pub fn accepted(&self, id: &Str, span: Span) -> Verdict {
         let Some(membership) = self.members.get(id) else { return Ok(()) };
-        let Some(Removal { due, since, claim, is_of_session }) = membership.due else { return Ok(()) };
+        let Some(Removal { due, since, rule, is_of_session }) = membership.due else { return Ok(()) };
         // A change of the group's protocol begins all timers again.
         if self.is_mixed() {
             return Ok(());
         }
-        let verdict = demand(span.proven <= due + PROMPT, claim, format_args!("no member {id} any more"));
+        let verdict = demand(span.proven <= due + PROMPT, rule, format_args!("no member {id} any more"));
         let earliest = since.min(membership.renewed).min(membership.unhurried);
         if verdict.is_err() && since < membership.renewed.min(membership.unhurried) {
             instrument::sometimes!("removal_timed_from_request");
@@ -220,16 +237,14 @@ impl GroupModel {
     /// The coordinator has told a member that it is none.
     pub fn refused(&mut self, id: &Str, span: Span) -> Verdict {
         let Some(membership) = self.members.remove(id) else { return Ok(()) };
-        let claim = "a member that kept to its timeouts lost its place";
         membership.unless_moved(
             span.heard,
-            demand(!membership.is_certain_at(span.heard), claim, format_args!("{id} is a member")),
+            demand(!membership.is_certain_at(span.heard), MEMBER_LOST_PLACE, format_args!("{id} is a member")),
         )?;
         // While its request waits at the coordinator, a classic member has no deadline.
         let arrived = span.sent + 2 * PROMPT;
         let has_waited = membership.is_classic && !self.is_mixed() && membership.is_certain_at(arrived);
-        let claim = "a member lost its place while it waited for a response";
-        let verdict = demand(!has_waited, claim, format_args!("{id} is a member"));
+        let verdict = demand(!has_waited, WAITING_MEMBER_LOST_PLACE, format_args!("{id} is a member"));
         membership.unless_moved(arrived, verdict).or_after(IN_MEMORY).or_after(&[Excuse::SlowRequest])
     }
 
@@ -243,12 +258,11 @@ impl GroupModel {
     /// Judges a response that says whether the group has members.
     pub fn found_empty(&mut self, is_empty: bool, span: Span) -> Verdict {
         if let Some((id, membership)) = self.certain_members(span).next() {
-            let claim = "a group with a member is taken for empty";
-            let verdict = demand(!is_empty, claim, format_args!("a refusal: {id} is a member"));
+            let verdict = demand(!is_empty, GROUP_TAKEN_FOR_EMPTY, format_args!("a refusal: {id} is a member"));
             return membership.unless_moved(span.heard, verdict);
         }
         if self.members.is_empty() && self.entering == 0 && self.disturbed + self.hold < span.proven {
-            let verdict = demand(is_empty, "a group that all members have left is not empty", format_args!("success"));
+            let verdict = demand(is_empty, GROUP_NOT_EMPTY, format_args!("success"));
             // No member need have noticed a failover.
             let until_ns = span.proven.0;
             let renewed = self.unknown_member.map(|(from, hold)| Excuse::SessionRenewed {
@@ -278,8 +292,11 @@ impl GroupModel {
         for (id, membership) in self.certain_members(span) {
             let is_subscribed =
                 membership.subscribed.is_some_and(|since| since <= span.sent) && membership.topics.contains(topic);
-            let claim = "the offset of a topic is deleted to which a member is subscribed";
-            let verdict = demand(!is_subscribed, claim, format_args!("GROUP_SUBSCRIBED_TO_TOPIC because of {id}"));
+            let verdict = demand(
+                !is_subscribed,
+                SUBSCRIBED_OFFSET_DELETED,
+                format_args!("GROUP_SUBSCRIBED_TO_TOPIC because of {id}"),
+            );
             // The log of a classic group may have an earlier subscription.
             membership.unless_moved(span.heard, verdict).or_after(if membership.is_classic {
                 IN_MEMORY
@@ -301,8 +318,7 @@ impl GroupModel {
         for (id, membership) in
             self.certain_members(span).filter(|(_, membership)| membership.is_durable && is_owed(membership))
         {
-            let verdict =
-                demand(members.contains(id), "the description of a group lacks a member", format_args!("{id}"));
+            let verdict = demand(members.contains(id), MEMBER_NOT_DESCRIBED, format_args!("{id}"));
             membership.unless_moved(span.heard, verdict).or_after(&[Excuse::NewLeader])?;
         }
         Ok(())
@@ -323,9 +339,11 @@ impl GroupModel {
     /// A classic member has got its assignment.
     pub fn synced(&self, generation: i32, id: &Str, assignment: &Bytes) -> Verdict {
         let given = self.given.get(&(generation, assignment_key(id))).map_or(&[][..], Vec::as_slice);
-        let claim = "a member got another assignment than its leader gave it";
-        let verdict =
-            demand(self.is_mixed() || given.contains(assignment), claim, format_args!("one of {}", Plain(given)));
+        let verdict = demand(
+            self.is_mixed() || given.contains(assignment),
+            OTHER_ASSIGNMENT,
+            format_args!("one of {}", Plain(given)),
+        );
         // A loss may bring back a member of KIP-848. Then no leader assigns, but the coordinator.
         match self.consumer_came {
             Some(since) if given.is_empty() => verdict.unless(&[Excuse::Loss], since),
@@ -337,9 +355,11 @@ impl GroupModel {
     pub fn grant(&mut self, id: &Str, partitions: &Partitions, now: Time) -> Verdict {
         let Some(membership) = self.members.get(id) else { return Ok(()) };
         let foreign = partitions.iter().find(|partition| !membership.topics.contains(&partition.topic));
-        let claim = "a member got a partition of a topic to which it is not subscribed";
-        let verdict =
-            demand(foreign.is_none(), claim, format_args!("only partitions of {}", Plain(&membership.topics)));
+        let verdict = demand(
+            foreign.is_none(),
+            UNSUBSCRIBED_TOPIC,
+            format_args!("only partitions of {}", Plain(&membership.topics)),
+        );
         // A static member that returns to a classic group gets what its predecessor had.
         if !membership.is_classic || membership.instance.is_none() {
             verdict.unless(&[Excuse::LateRequest], membership.admitted.sent)?;
@@ -350,8 +370,11 @@ impl GroupModel {
             .filter(|(other, it)| *other != id && it.is_certain_at(now) && membership.is_certain_at(now));
         for (other, owner) in others {
             let shared = owner.owned.intersection(partitions).next();
-            let claim = "a member got a partition that another one still owns";
-            let verdict = demand(shared.is_none(), claim, format_args!("not {}, which {other} owns", Plain(shared)));
+            let verdict = demand(
+                shared.is_none(),
+                PARTITION_STILL_OWNED,
+                format_args!("not {}, which {other} owns", Plain(shared)),
+            );
             owner.unless_moved(now, verdict)?;
         }
         self.members.entry(id.clone()).and_modify(|membership| membership.owned.clone_from(partitions));
@@ -386,7 +409,7 @@ impl GroupModel {
         let owned: SortedMap<&Str, &Partitions> =
             self.members.iter().map(|(id, membership)| (id, &membership.owned)).collect();
         let is_calm = self.members.values().all(|membership| !membership.is_hurried);
-        demand(is_calm, "a group goes on rebalancing without a reason", format_args!("no further rebalance"))?;
+        demand(is_calm, ENDLESS_REBALANCE, format_args!("no further rebalance"))?;
         for topic in self
             .members
             .values()
@@ -396,8 +419,11 @@ impl GroupModel {
             for index in 0..self.partitions.get(topic).copied().unwrap_or(0) {
                 let partition = TopicPartition::new(topic.clone(), index);
                 let has_owner = owned.values().any(|owned| owned.contains(&partition));
-                let claim = "a group has settled without an owner for a partition";
-                demand(has_owner, claim, format_args!("an owner of {partition} among {}", Plain(&owned)))?;
+                demand(
+                    has_owner,
+                    PARTITION_WITHOUT_OWNER,
+                    format_args!("an owner of {partition} among {}", Plain(&owned)),
+                )?;
             }
         }
         // Both of Kafka's assignors are even among members of one subscription: in all, or in each topic.
@@ -410,11 +436,7 @@ impl GroupModel {
         let are_alike =
             self.members.values().all(|membership| !membership.is_classic && membership.topics == first.topics);
         let is_fair = !are_alike || is_even(None) || first.topics.iter().all(|topic| is_even(Some(topic)));
-        demand(
-            is_fair,
-            "a group has settled with an uneven assignment",
-            format_args!("an even one, not {}", Plain(&owned)),
-        )
+        demand(is_fair, UNEVEN_ASSIGNMENT, format_args!("an even one, not {}", Plain(&owned)))
     }
 }
 

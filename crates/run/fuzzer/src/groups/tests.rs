@@ -7,7 +7,8 @@ use protocol::{Str, TopicPartition};
 use runtime::surprise::Excuse;
 
 use super::model::{GroupModel, Membership, Partitions, ROUNDS, Removal};
-use crate::verdict::{Span, claim, default};
+use crate::groups::acts::SILENT_MEMBER;
+use crate::verdict::{Span, default, violated_rule};
 
 fn at(ms: u64) -> Span {
     let time = Time(ms * 1_000_000);
@@ -63,10 +64,10 @@ fn a_member_that_is_gone_or_due_is_not_accepted() {
     model.left(&a, at(500));
     assert!(model.is_present(&a, at(499)).is_ok());
     assert!(model.is_present(&a, at(500)).is_err());
-    let removal = Removal { due: Time(SECOND), since: Time::ZERO, claim: "it stays", is_of_session: true };
+    let removal = Removal { due: Time(SECOND), since: Time::ZERO, rule: SILENT_MEMBER, is_of_session: true };
     model.members.get_mut(&b).unwrap().due = Some(removal);
-    assert_eq!(claim(model.accepted(&b, at(1_100))), None);
-    assert_eq!(claim(model.accepted(&b, at(1_101))), Some("it stays"));
+    assert_eq!(violated_rule(model.accepted(&b, at(1_100))), None);
+    assert_eq!(violated_rule(model.accepted(&b, at(1_101))), Some(SILENT_MEMBER.name.to_owned()));
 }
 
 #[test]
@@ -77,12 +78,12 @@ fn a_group_is_judged_once_all_members_have_had_their_rounds() {
         model.grant(&b, &partitions(of_b), Time::ZERO).unwrap();
         model.disturb(Time::ZERO, hold);
         let mut rounds = (1..=u64::from(ROUNDS)).flat_map(|ms| [(&a, ms), (&b, ms)]);
-        claim(rounds.try_for_each(|(id, ms)| model.round(id, false, at(ms))))
+        violated_rule(rounds.try_for_each(|(id, ms)| model.round(id, false, at(ms))))
     };
     assert_eq!(settled(&[0, 1], &[2, 3], Duration::ZERO), None);
-    assert_eq!(settled(&[0, 1], &[2], Duration::ZERO), Some("a group has settled without an owner for a partition"));
+    assert_eq!(settled(&[0, 1], &[2], Duration::ZERO), Some("api-conduct/partition-without-owner".to_owned()));
     assert_eq!(settled(&[0, 1], &[2], Duration::from_millis(1)), None);
-    assert_eq!(settled(&[0, 1, 2], &[3], Duration::ZERO), Some("a group has settled with an uneven assignment"));
+    assert_eq!(settled(&[0, 1, 2], &[3], Duration::ZERO), Some("api-conduct/uneven-assignment".to_owned()));
 }
 
 #[test]
@@ -109,7 +110,7 @@ fn a_loss_excuses_only_an_assignment_that_the_coordinator_may_have_made() {
 fn a_session_is_timed_from_its_last_renewal() {
     let (mut model, [a, _]) = two();
     let renewed = at(400).sent;
-    let removal = Removal { due: Time(SECOND), since: renewed, claim: "it stays", is_of_session: true };
+    let removal = Removal { due: Time(SECOND), since: renewed, rule: SILENT_MEMBER, is_of_session: true };
     let membership = model.members.get_mut(&a).unwrap();
     membership.renewed = renewed;
     membership.due = Some(removal);

@@ -1,6 +1,6 @@
 //! Commits, fetches and deletes the offsets of one group, with requests that are invalid in part.
 
-mod model;
+pub(crate) mod model;
 
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
@@ -18,6 +18,13 @@ use super::topics::{NO_PARTITION, Topic};
 use super::verdict::{default, demand};
 use model::OffsetModel;
 pub use model::Stored;
+
+check::rules! {
+    INVALID_COMMIT_PARTS = "api-conduct/invalid-commit-parts", "a commit does not refuse exactly its invalid parts", tags: [Offsets];
+    OFFSET_FETCH_REFUSED = "api-conduct/offset-fetch-refused", "a fetch of offsets is refused", tags: [Offsets];
+    OFFSET_REFUSED = "api-conduct/offset-refused", "a fetch of an offset is refused", tags: [Offsets];
+    UNKNOWN_OFFSET_DELETED = "api-conduct/unknown-offset-deleted", "the offset of an unknown partition is deleted", tags: [Offsets];
+}
 
 /// One partition of a commit.
 pub struct Part {
@@ -77,9 +84,12 @@ impl Offsets {
         for part in parts {
             let &(_, code) = caller.only(results.iter().filter(|(index, _)| *index == part.index))?;
             let is_right = if part.is_valid { *shared.get_or_insert(code) == code } else { code != 0 };
-            let claim = "a commit does not refuse exactly its invalid parts";
             let expected = if part.is_valid { "the code of the other valid ones" } else { "an error" };
-            caller.judge(demand(is_right, claim, format_args!("partition {}: {expected}", part.index)))?;
+            caller.judge(demand(
+                is_right,
+                INVALID_COMMIT_PARTS,
+                format_args!("partition {}: {expected}", part.index),
+            ))?;
         }
         caller.definite(shared?)
     }
@@ -132,7 +142,7 @@ impl Offsets {
         let is_of_all = !require_stable && caller.one_in(2);
         let (code, fetched) =
             self.fetched(caller, &topic, (!is_of_all).then(|| (0..count).collect()), require_stable).await?;
-        caller.expect(code, &[ErrorCode::None], "a fetch of offsets is refused")?;
+        caller.expect(code, &[ErrorCode::None], OFFSET_FETCH_REFUSED)?;
         let mut unstable = Vec::new();
         for index in 0..count {
             let mut found = fetched.iter().filter(|it| it.index == index).peekable();
@@ -142,7 +152,7 @@ impl Offsets {
                 unstable.push(topic.partition(index));
                 continue;
             }
-            caller.expect(code, &[ErrorCode::None], "a fetch of an offset is refused")?;
+            caller.expect(code, &[ErrorCode::None], OFFSET_REFUSED)?;
             let stored = found.map(|it| &it.stored).filter(|stored| stored.offset != -1);
             let partition = topic.partition(index);
             caller.judge(if require_stable {
@@ -214,7 +224,7 @@ impl Offsets {
                 response.topics.iter().flat_map(|it| &it.partitions).filter(move |it| it.partition_index == index)
             };
             let unknown = caller.only(of(NO_PARTITION))?.error_code;
-            caller.expect(unknown, UNKNOWN, "the offset of an unknown partition is deleted")?;
+            caller.expect(unknown, UNKNOWN, UNKNOWN_OFFSET_DELETED)?;
             caller.definite(caller.only(of(partition.partition))?.error_code)
         });
         self.deleted(caller, std::slice::from_ref(partition), code, sent)

@@ -8,6 +8,11 @@ use runtime::surprise::Excuse;
 use crate::plain::Plain;
 use crate::verdict::{COMMITTED, Unless, Verdict, default, demand};
 
+check::rules! {
+    FETCHED_OFFSET = "api-conduct/fetched-offset", "a fetched offset is not the last committed one", tags: [DataLoss, Offsets];
+    OFFSET_GONE = "api-conduct/offset-gone", "a committed offset is gone", tags: [DataLoss, Offsets];
+}
+
 /// What a commit stores. No two commits have the same offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Stored {
@@ -66,11 +71,10 @@ impl OffsetModel {
             (got, value) => got.is_none() && value.is_none(),
         };
         let place = values.iter().position(is_got);
-        let claim =
-            if got.is_some() { "a fetched offset is not the last committed one" } else { "a committed offset is gone" };
+        let rule = if got.is_some() { FETCHED_OFFSET } else { OFFSET_GONE };
         let doubt = doubtful.iter().find(|(value, _)| is_got(value));
         let doubt = doubt.map(|(_, sent)| Excuse::NewLeaderEarlier { sent_ns: sent.0 });
-        let verdict = demand(place.is_some(), claim, format_args!("{partition}: one of {}", Plain(&values)));
+        let verdict = demand(place.is_some(), rule, format_args!("{partition}: one of {}", Plain(&values)));
         verdict.unless(COMMITTED, *since).or_after(doubt.as_slice())?;
         values.drain(..place.unwrap_or(0));
         Ok(())

@@ -15,6 +15,23 @@ use crate::caller::{ANY_VERSION, Caller, To, UNKNOWN};
 use crate::topics::{NO_PARTITION, Topic};
 use crate::verdict::{Unless, among, default, demand, same};
 
+check::rules! {
+    OFFSET_OUT_OF_RANGE = "api-conduct/offset-out-of-range", "an offset of the log is out of range", tags: [Offsets];
+    pub(crate) FETCH_ERROR = "api-conduct/fetch-error", "a fetch gets an error that has no reason";
+    FALSE_DIVERGENCE = "api-conduct/false-divergence", "a consumer is told that its log diverges";
+    FETCH_BEYOND_LOG = "api-conduct/fetch-beyond-log", "a fetch beyond the log is served";
+    EMPTY_FETCH = "api-conduct/empty-fetch", "a fetch below the high watermark gets no batch";
+    FETCH_SIZE = "api-conduct/fetch-size", "a fetch gets more than it has asked for";
+    FETCHED_BATCHES = "api-conduct/fetched-batches", "the batches of a fetch do not lead from its offset to the high watermark", tags: [DataLoss, Offsets];
+    SESSIONLESS_FETCH = "api-conduct/sessionless-fetch", "a fetch without a session is refused as a whole";
+    UNKNOWN_PARTITION_FETCH = "api-conduct/unknown-partition-fetch", "a fetch of an unknown partition does not get its error";
+    UNKNOWN_LEADER_EPOCH = "api-conduct/unknown-leader-epoch", "a fetch with an unknown leader epoch is served";
+    NEXT_SESSION_FETCH = "api-conduct/next-session-fetch", "the next fetch of a session is refused";
+    FORGOTTEN_PARTITION = "api-conduct/forgotten-partition", "a session has a partition that it was to forget";
+    SESSION_ERROR = "api-conduct/session-error", "a fetch outside its session does not get its error";
+    SESSION_WITHHOLDS = "api-conduct/session-withholds", "a session withholds committed records";
+}
+
 /// An offset that no log reaches, and an epoch or session epoch that none has.
 const FAR: i32 = 1 << 30;
 
@@ -83,22 +100,16 @@ impl Partition {
         let is_leader = wanted.is_of_leader || caller.version < 11;
         if code == ErrorCode::OffsetOutOfRange {
             let is_outside = !is_leader || !(self.log.deleted_below..=self.log.end).contains(&offset);
-            let verdict =
-                demand(is_outside, "an offset of the log is out of range", format_args!("the records from {offset}"));
+            let verdict = demand(is_outside, OFFSET_OUT_OF_RANGE, format_args!("the records from {offset}"));
             return caller.judge(verdict.unless(TAKEN, since));
         }
         let permitted = [ErrorCode::None, ErrorCode::CorruptMessage, ErrorCode::UnsupportedCompressionType];
-        caller.judge(among(code, &permitted, "a fetch gets an error that has no reason"))?;
+        caller.judge(among(code, &permitted, FETCH_ERROR))?;
         if !code.is_ok() || data.preferred_read_replica >= 0 {
             return None;
         }
-        let claim = "a consumer is told that its log diverges";
-        caller.judge(same(&data.diverging_epoch.end_offset, &-1, claim).unless(TAKEN, since))?;
-        caller.judge(demand(
-            offset < i64::from(FAR),
-            "a fetch beyond the log is served",
-            format_args!("OFFSET_OUT_OF_RANGE"),
-        ))?;
+        caller.judge(same(&data.diverging_epoch.end_offset, &-1, FALSE_DIVERGENCE).unless(TAKEN, since))?;
+        caller.judge(demand(offset < i64::from(FAR), FETCH_BEYOND_LOG, format_args!("OFFSET_OUT_OF_RANGE")))?;
         if is_leader {
             caller.judge(self.log.ends_at(data.high_watermark).or_after(&[Excuse::NewLeader]))?;
         }
@@ -107,28 +118,22 @@ impl Partition {
         }
         let batches = batches::whole(data.records.as_ref())?;
         let is_starved = offset < data.high_watermark && !has_records;
-        let claim = "a fetch below the high watermark gets no batch";
         caller.judge(
-            demand(!is_starved, claim, format_args!("the batch with {offset}")).unless(&[Excuse::Loss], since),
+            demand(!is_starved, EMPTY_FETCH, format_args!("the batch with {offset}")).unless(&[Excuse::Loss], since),
         )?;
         let size = data.records.as_ref().map_or(0, Chunks::len);
         let limit = batches
             .first()
             .map_or(0, |first| first.bytes.len())
             .max(wanted.asked.partition_max_bytes.unsigned_abs() as usize);
-        caller.judge(demand(
-            size <= limit,
-            "a fetch gets more than it has asked for",
-            format_args!("{limit} bytes at most"),
-        ))?;
+        caller.judge(demand(size <= limit, FETCH_SIZE, format_args!("{limit} bytes at most")))?;
         let mut next = offset;
         for (place, batch) in batches.iter().enumerate() {
             let base = batch.header.base_offset.0;
             let end = batch.header.next_offset().0;
             let follows = (base == next || place == 0 && base < next) && next < end && end <= data.high_watermark;
-            let claim = "the batches of a fetch do not lead from its offset to the high watermark";
             caller.judge(
-                demand(follows, claim, format_args!("one with {next}, not {base}..{end}"))
+                demand(follows, FETCHED_BATCHES, format_args!("one with {next}, not {base}..{end}"))
                     .unless(&[Excuse::Loss], since),
             )?;
             let mut records = batches::records(batch).into_iter();
@@ -170,18 +175,14 @@ impl Partition {
         request.topics.splice(..0, strays.iter().map(stray));
         let response =
             caller.ask_in(To::Node(node), if is_epoch_wrong { 9..=i16::MAX } else { ANY_VERSION }, request).await?;
-        caller.expect(response.error_code, &[ErrorCode::None], "a fetch without a session is refused as a whole")?;
+        caller.expect(response.error_code, &[ErrorCode::None], SESSIONLESS_FETCH)?;
         for (topic, index) in strays {
             let code = caller.only(parts(&response, topic, index))?.error_code;
-            caller.expect(code, UNKNOWN, "a fetch of an unknown partition does not get its error");
+            caller.expect(code, UNKNOWN, UNKNOWN_PARTITION_FETCH);
         }
         let data = caller.only(parts(&response, &self.topic, self.index))?.clone();
         if is_epoch_wrong {
-            return caller.expect(
-                data.error_code,
-                &[ErrorCode::UnknownLeaderEpoch],
-                "a fetch with an unknown leader epoch is served",
-            );
+            return caller.expect(data.error_code, &[ErrorCode::UnknownLeaderEpoch], UNKNOWN_LEADER_EPOCH);
         }
         self.fetched(caller, &wanted, &data, has_records(&response))
     }
@@ -232,7 +233,7 @@ impl Session {
         };
         let response = caller.ask_in(To::Node(self.node), versions, request).await?;
         let permitted = [ErrorCode::None, ErrorCode::FetchSessionIdNotFound];
-        caller.expect(response.error_code, &permitted, "the next fetch of a session is refused")?;
+        caller.expect(response.error_code, &permitted, NEXT_SESSION_FETCH)?;
         if response.error_code != 0 {
             return None;
         }
@@ -241,7 +242,7 @@ impl Session {
             match (self.wanted.get(&partition.index), given.peek()) {
                 (None, given) => caller.judge(demand(
                     given.is_none(),
-                    "a session has a partition that it was to forget",
+                    FORGOTTEN_PARTITION,
                     format_args!("no {}", partition.index),
                 ))?,
                 (Some(wanted), None) if self.epoch > 0 => partition.omitted(caller, wanted, has_records(&response))?,
@@ -267,11 +268,7 @@ impl Session {
         };
         let request = FetchRequest { session_id: id, session_epoch: epoch, ..default() };
         let response = caller.ask_in(To::Node(self.node), Self::versions(uses_ids), request).await?;
-        caller.expect(
-            response.error_code,
-            &[error, E::FetchSessionIdNotFound],
-            "a fetch outside its session does not get its error",
-        )?;
+        caller.expect(response.error_code, &[error, E::FetchSessionIdNotFound], SESSION_ERROR)?;
         if error == E::InvalidFetchSessionEpoch { Some(()) } else { None }
     }
 }
@@ -282,8 +279,7 @@ impl Partition {
         caller.subject.partitions = vec![self.topic.partition(self.index)];
         let offset = wanted.asked.fetch_offset;
         let is_owed = wanted.is_of_leader && !has_records && offset < self.log.end;
-        let verdict =
-            demand(!is_owed, "a session withholds committed records", format_args!("the batch with {offset}"));
+        let verdict = demand(!is_owed, SESSION_WITHHOLDS, format_args!("the batch with {offset}"));
         caller.judge(verdict.unless(TAKEN, self.log.since).or_after(&[Excuse::NewLeader]))
     }
 }

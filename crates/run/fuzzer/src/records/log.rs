@@ -10,6 +10,16 @@ use crate::batches::Written;
 use crate::plain::Plain;
 use crate::verdict::{Unless, Verdict, demand, same};
 
+check::rules! {
+    REFUSED_BATCH_STORED = "api-conduct/refused-batch-stored", "a log has a record of a batch that was refused", tags: [DataLoss];
+    RECORD_CHANGED = "api-conduct/record-changed", "an offset has another record than before", tags: [DataLoss, Offsets];
+    LOG_END_BELOW_COMMIT = "api-conduct/log-end-below-commit", "a log ends below what is committed", tags: [DataLoss];
+    RECORDS_MISSING = "api-conduct/records-missing", "a log lacks records that nobody has deleted", tags: [DataLoss];
+    DELETED_RECORDS_BACK = "api-conduct/deleted-records-back", "deleted records are back", tags: [DataLoss];
+    LOOKUP_BY_TIME = "api-conduct/lookup-by-time", "a lookup by time does not find the first such record";
+    EPOCH_END = "api-conduct/epoch-end", "a leader epoch does not end behind its last record";
+}
+
 /// How many records the model remembers.
 const REMEMBERED: usize = 200;
 
@@ -63,12 +73,14 @@ impl Log {
 
     /// A record is committed at this offset.
     pub fn learn(&mut self, offset: i64, written: Written, epoch: Option<i32>) -> Verdict {
-        let claim = "a log has a record of a batch that was refused";
-        demand(!self.refused.contains(&written.number), claim, format_args!("no record {}", written.number))?;
+        demand(
+            !self.refused.contains(&written.number),
+            REFUSED_BATCH_STORED,
+            format_args!("no record {}", written.number),
+        )?;
         let known = self.known.entry(offset).or_insert(Known { offset, written, epoch });
         known.epoch = known.epoch.or(epoch);
-        same(&(offset, written), &(offset, known.written), "an offset has another record than before")
-            .unless(TAKEN, self.since)?;
+        same(&(offset, written), &(offset, known.written), RECORD_CHANGED).unless(TAKEN, self.since)?;
         self.end = self.end.max(offset + 1);
         if self.known.len() > REMEMBERED {
             self.known.pop_first();
@@ -78,8 +90,7 @@ impl Log {
 
     /// Judges the end that a leader has named.
     pub fn ends_at(&self, end: i64) -> Verdict {
-        let claim = "a log ends below what is committed";
-        demand(end >= self.end, claim, format_args!("{} or more", self.end)).unless(TAKEN, self.since)
+        demand(end >= self.end, LOG_END_BELOW_COMMIT, format_args!("{} or more", self.end)).unless(TAKEN, self.since)
     }
 
     pub fn deleted(&mut self, below: i64, sent: Time) {
@@ -90,12 +101,8 @@ impl Log {
     pub fn starts_at(&self, start: i64) -> Verdict {
         let (least, sent) = self.start;
         let most = self.deleted_below;
-        demand(
-            start <= most,
-            "a log lacks records that nobody has deleted",
-            format_args!("a start of {most} or less"),
-        )?;
-        let verdict = demand(start >= least, "deleted records are back", format_args!("a start of {least} or more"));
+        demand(start <= most, RECORDS_MISSING, format_args!("a start of {most} or less"))?;
+        let verdict = demand(start >= least, DELETED_RECORDS_BACK, format_args!("a start of {least} or more"));
         verdict.unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::Failover], sent)
     }
 
@@ -121,11 +128,14 @@ impl Log {
         let is_first = first.is_none_or(|first| (0..=first.offset).contains(&offset));
         let is_its =
             offset < 0 || timestamp >= time && self.timestamp_at(offset).is_none_or(|known| known == timestamp);
-        let claim = "a lookup by time does not find the first such record";
-        demand(is_first && is_its, claim, format_args!("{}, or an earlier record at or after {time}", Plain(first)))
-            .unless(TAKEN, self.since)
-            // A search reads only the headers of the batches that it passes over, so it checks no CRC.
-            .or_after(&[Excuse::DamagedSegment])
+        demand(
+            is_first && is_its,
+            LOOKUP_BY_TIME,
+            format_args!("{}, or an earlier record at or after {time}", Plain(first)),
+        )
+        .unless(TAKEN, self.since)
+        // A search reads only the headers of the batches that it passes over, so it checks no CRC.
+        .or_after(&[Excuse::DamagedSegment])
     }
 
     /// Judges the record with the largest timestamp. One above the high watermark hides it.
@@ -137,8 +147,7 @@ impl Log {
     /// Judges where a leader epoch is said to end.
     pub fn epoch_ends(&self, epoch: i32, end: i64) -> Verdict {
         let stray = self.present().find(|known| known.epoch.is_some_and(|of| (of <= epoch) != (known.offset < end)));
-        let claim = "a leader epoch does not end behind its last record";
-        demand(stray.is_none(), claim, format_args!("an end that agrees with {}", Plain(stray)))
+        demand(stray.is_none(), EPOCH_END, format_args!("an end that agrees with {}", Plain(stray)))
             .unless(TAKEN, self.since)
     }
 }

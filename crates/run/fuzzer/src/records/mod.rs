@@ -1,11 +1,11 @@
 //! A client that writes and reads a topic with two partitions in all ways that the protocol has, right and wrong.
 
-mod fetch;
+pub(crate) mod fetch;
 mod invalid;
-mod log;
-mod offsets;
+pub(crate) mod log;
+pub(crate) mod offsets;
 mod partition;
-mod produce;
+pub(crate) mod produce;
 
 use std::time::Duration;
 

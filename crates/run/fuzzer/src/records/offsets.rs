@@ -18,6 +18,17 @@ use crate::caller::{Caller, To, UNKNOWN};
 use crate::topics::{NO_PARTITION, TIMEOUT_MS};
 use crate::verdict::{COMMITTED, Unless, among, default, same};
 
+check::rules! {
+    UNKNOWN_PARTITION_ERROR = "api-conduct/unknown-partition-error", "a request for an unknown partition does not get its error";
+    LIST_OFFSETS_ERROR = "api-conduct/list-offsets-error", "a request for an offset does not get its error", tags: [Offsets];
+    TIERED_OFFSET = "api-conduct/tiered-offset", "a log without tiered storage has such an offset", tags: [Offsets];
+    EPOCH_END_WITHHELD = "api-conduct/epoch-end-withheld", "a leader does not say where an epoch ends";
+    DELETION_BEYOND_LOG = "api-conduct/deletion-beyond-log", "records are deleted below an offset that the log lacks", tags: [Offsets];
+    DELETION_REFUSED = "api-conduct/deletion-refused", "committed records cannot be deleted";
+    PRODUCERS_DESCRIPTION = "api-conduct/producers-description", "the producers of a partition cannot be described";
+    DESCRIBED_PRODUCER = "api-conduct/described-producer", "a producer is not described by its last batch";
+}
+
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const NEWEST: i64 = -3;
@@ -25,8 +36,6 @@ const EARLIEST_LOCAL: i64 = -4;
 /// The special timestamps, each with the version that brought it. No version has the last one.
 const SPECIAL: [(i64, i16); 7] =
     [(LATEST, 1), (EARLIEST, 1), (NEWEST, 7), (EARLIEST_LOCAL, 8), (-5, 9), (-6, 11), (-7, i16::MAX)];
-
-const UNKNOWN_CLAIM: &str = "a request for an unknown partition does not get its error";
 
 impl Partition {
     /// Asks the leader, or any replica, which may be about to lead.
@@ -58,10 +67,9 @@ impl Partition {
         caller.expect(
             unknown.error_code,
             &[ErrorCode::UnknownTopicOrPartition, ErrorCode::UnsupportedVersion],
-            UNKNOWN_CLAIM,
+            UNKNOWN_PARTITION_ERROR,
         )?;
-        let verdict =
-            among(caller.definite(own.error_code)?, &[error], "a request for an offset does not get its error");
+        let verdict = among(caller.definite(own.error_code)?, &[error], LIST_OFFSETS_ERROR);
         caller.judge(verdict.unless(&[Excuse::Loss], self.log.since))?;
         if !error.is_ok() {
             return None;
@@ -72,7 +80,7 @@ impl Partition {
             LATEST => self.log.ends_at(own.offset),
             EARLIEST | EARLIEST_LOCAL => self.log.starts_at(own.offset),
             NEWEST => self.log.found_newest(found),
-            ..0 => same(&own.offset, &-1, "a log without tiered storage has such an offset"),
+            ..0 => same(&own.offset, &-1, TIERED_OFFSET),
             time => self.log.found(time, found),
         })
     }
@@ -95,8 +103,8 @@ impl Partition {
         let of = |index| response.topics.iter().flat_map(|it| &it.partitions).filter(move |it| it.partition == index);
         let unknown = caller.only(of(NO_PARTITION))?;
         let own = caller.only(of(self.index))?;
-        caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_CLAIM)?;
-        caller.expect(own.error_code, &[ErrorCode::None], "a leader does not say where an epoch ends")?;
+        caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_PARTITION_ERROR)?;
+        caller.expect(own.error_code, &[ErrorCode::None], EPOCH_END_WITHHELD)?;
         caller.judge(self.log.epoch_ends(leader_epoch, own.end_offset))
     }
 
@@ -120,16 +128,11 @@ impl Partition {
             |index| response.topics.iter().flat_map(|it| &it.partitions).filter(move |it| it.partition_index == index);
         let unknown = caller.only(of(NO_PARTITION))?;
         let own = caller.only(of(self.index))?;
-        caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_CLAIM)?;
+        caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_PARTITION_ERROR)?;
         if offset != valid {
-            return caller.expect(
-                own.error_code,
-                &[ErrorCode::OffsetOutOfRange],
-                "records are deleted below an offset that the log lacks",
-            );
+            return caller.expect(own.error_code, &[ErrorCode::OffsetOutOfRange], DELETION_BEYOND_LOG);
         }
-        let verdict =
-            among(caller.definite(own.error_code)?, &[ErrorCode::None], "committed records cannot be deleted");
+        let verdict = among(caller.definite(own.error_code)?, &[ErrorCode::None], DELETION_REFUSED);
         caller.judge(verdict.unless(TAKEN, self.log.since).or_after(&[Excuse::NewLeader]))?;
         self.log.deleted(offset, caller.span.sent);
         Some(())
@@ -150,12 +153,12 @@ impl Partition {
             |index| response.topics.iter().flat_map(|it| &it.partitions).filter(move |it| it.partition_index == index);
         let unknown = caller.only(of(NO_PARTITION))?;
         let own = caller.only(of(self.index))?;
-        caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_CLAIM)?;
-        caller.expect(own.error_code, &[ErrorCode::None], "the producers of a partition cannot be described")?;
+        caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_PARTITION_ERROR)?;
+        caller.expect(own.error_code, &[ErrorCode::None], PRODUCERS_DESCRIPTION)?;
         let found = own.active_producers.iter().find(|it| it.producer_id == writer.next.id);
         let got = found.map(|it| (it.producer_epoch, it.last_sequence, it.current_txn_start_offset));
         let expected = (writer.next.epoch.into(), writer.next.after(-1).sequence, -1);
-        let verdict = same(&got, &Some(expected), "a producer is not described by its last batch");
+        let verdict = same(&got, &Some(expected), DESCRIBED_PRODUCER);
         caller.judge(verdict.unless(COMMITTED, sent).or_after(&[Excuse::Failover]))
     }
 }

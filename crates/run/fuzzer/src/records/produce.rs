@@ -13,6 +13,18 @@ use crate::caller::{Caller, To, UNKNOWN};
 use crate::topics::{NO_PARTITION, Topic};
 use crate::verdict::{COMMITTED, Unless, among, default, demand, same};
 
+check::rules! {
+    INVALID_PRODUCE_ERROR = "api-conduct/invalid-produce-error", "an invalid part of a Produce request does not get its error";
+    VALID_BATCH_REFUSED = "api-conduct/valid-batch-refused", "a valid batch is refused";
+    ACKS_ERROR = "api-conduct/acks-error", "a Produce request does not get the error of its acks or of its missing id";
+    NO_PRODUCER_ID = "api-conduct/no-producer-id", "an idempotent producer gets no id";
+    NEXT_BATCH_REFUSED = "api-conduct/next-batch-refused", "the next batch of a producer is refused";
+    UNKNOWN_BATCH_TAKEN = "api-conduct/unknown-batch-taken", "a leader does not refuse a batch that it cannot know";
+    BATCH_FORGOTTEN = "api-conduct/batch-forgotten", "a leader has forgotten one of the last five batches";
+    REPEATED_BATCH_OFFSET = "api-conduct/repeated-batch-offset", "a repeated batch does not get its first offset", tags: [Offsets];
+    OUT_OF_ORDER_ERROR = "api-conduct/out-of-order-error", "a batch out of order does not get its error";
+}
+
 /// How many batches of a producer a leader remembers.
 const REMEMBERED: usize = 5;
 
@@ -49,10 +61,10 @@ impl Partition {
         let response = caller.ask_in(self.to_leader(), versions_for(&batch), produce(parts)).await?;
         for (topic, index, errors) in refusals {
             let code = produced(caller, &response, topic, index)?.error_code;
-            caller.expect(code, &errors, "an invalid part of a Produce request does not get its error");
+            caller.expect(code, &errors, INVALID_PRODUCE_ERROR);
         }
         let result = produced(caller, &response, &self.topic, self.index)?;
-        caller.expect(result.error_code, &[ErrorCode::None], "a valid batch is refused")?;
+        caller.expect(result.error_code, &[ErrorCode::None], VALID_BATCH_REFUSED)?;
         caller.judge(self.log.ends_at(result.base_offset))?;
         self.took(caller, &batch, result)
     }
@@ -83,13 +95,13 @@ impl Partition {
         let response = caller.ask_in(To::Node(node), versions_for(&batch), request).await?;
         let code = produced(caller, &response, &self.topic, self.index)?.error_code;
         let also = if is_transactional { ErrorCode::TransactionalIdAuthorizationFailed } else { error };
-        caller.expect(code, &[error, also], "a Produce request does not get the error of its acks or of its missing id")
+        caller.expect(code, &[error, also], ACKS_ERROR)
     }
 
     /// Takes a new producer id. A leader accepts any first sequence number, so some begin near the end.
     async fn new_writer(caller: &mut Caller) -> Option<Writer> {
         let response = caller.ask(To::Anybody, InitProducerIdRequest { transactional_id: None, ..default() }).await?;
-        caller.expect(response.error_code, &[ErrorCode::None], "an idempotent producer gets no id")?;
+        caller.expect(response.error_code, &[ErrorCode::None], NO_PRODUCER_ID)?;
         let sequence = caller.pick(&[0, 0, 77, i32::MAX - 7, i32::MAX]);
         let next = Producer { id: response.producer_id, epoch: caller.pick(&[0, 0, i16::MAX - 2]), sequence };
         Some(Writer { next, since: caller.span.sent, acknowledged: default(), unanswered: None })
@@ -135,11 +147,7 @@ impl Partition {
         for (batch, pending) in batches.iter().zip(pending) {
             let response = caller.receive(pending).await?;
             let result = produced(caller, &response, &self.topic, self.index)?;
-            let verdict = among(
-                caller.definite(result.error_code)?,
-                &[ErrorCode::None],
-                "the next batch of a producer is refused",
-            );
+            let verdict = among(caller.definite(result.error_code)?, &[ErrorCode::None], NEXT_BATCH_REFUSED);
             caller.judge(verdict.unless(COMMITTED, writer.since))?;
             if !is_repeated {
                 caller.judge(self.log.ends_at(result.base_offset))?;
@@ -178,15 +186,13 @@ impl Partition {
         let got = self.send_one(caller, &batch).await?;
         let refusal = ErrorCode::OutOfOrderSequenceNumber;
         let verdict = match got {
-            (code, _) if age == REMEMBERED => {
-                among(code, &[refusal], "a leader does not refuse a batch that it cannot know")
-            }
+            (code, _) if age == REMEMBERED => among(code, &[refusal], UNKNOWN_BATCH_TAKEN),
             // Kafka's snapshots have only the last batch of a producer.
             (code, _) if code == refusal && age > 0 => {
-                let verdict = among(code, &[ErrorCode::None], "a leader has forgotten one of the last five batches");
+                let verdict = among(code, &[ErrorCode::None], BATCH_FORGOTTEN);
                 return caller.judge(verdict.unless(COMMITTED, sent).or_after(&[Excuse::Failover]));
             }
-            _ => same(&got, &(ErrorCode::None, offset), "a repeated batch does not get its first offset"),
+            _ => same(&got, &(ErrorCode::None, offset), REPEATED_BATCH_OFFSET),
         };
         caller.judge(verdict.unless(COMMITTED, since))
     }
@@ -209,8 +215,7 @@ impl Partition {
             }
             return None;
         };
-        let verdict =
-            demand(code == error, "a batch out of order does not get its error", format_args!("{}", error.name()));
+        let verdict = demand(code == error, OUT_OF_ORDER_ERROR, format_args!("{}", error.name()));
         caller.judge(verdict.unless(COMMITTED, since))?;
         for written in batches::records(&batch).values() {
             self.log.refuse(written.number);

@@ -15,6 +15,18 @@ use crate::plain::Plain;
 use crate::topics::NO_PARTITION;
 use crate::verdict::{COMMITTED, Unless, Verdict, among, demand, same};
 
+check::rules! {
+    TRANSACTION_REQUEST_REFUSED = "api-conduct/transaction-request-refused", "a right request of a transaction is refused", tags: [Transaction];
+    NO_PRODUCER_EPOCH = "api-conduct/no-producer-epoch", "a producer gets no epoch";
+    NEW_PRODUCER_EPOCH = "api-conduct/new-producer-epoch", "a new producer does not get a later epoch";
+    REPEATED_INIT_PRODUCER_ID = "api-conduct/repeated-init-producer-id", "a repeated InitProducerId does not get the same epoch";
+    UNKNOWN_PARTITION_ADDED = "api-conduct/unknown-partition-added", "a partition joins a transaction together with an unknown one", tags: [Transaction];
+    BATCH_OVERTAKES = "api-conduct/batch-overtakes", "a batch overtakes one that was refused";
+    END_TXN_EPOCH = "api-conduct/end-txn-epoch", "the end of a transaction does not give the next epoch", tags: [Transaction];
+    REPEATED_END_TXN = "api-conduct/repeated-end-txn", "a repeated EndTxn does not get the first response";
+    OTHER_OUTCOME_ERROR = "api-conduct/other-outcome-error", "an EndTxn with the other outcome does not get its error";
+}
+
 pub const NO_IDENTITY: Identity = (-1, -1);
 
 /// A producer gets a new id instead of an epoch above this one.
@@ -60,7 +72,7 @@ impl Transactor {
 
     /// Judges the code of a request that is right. `None` if the transaction cannot go on.
     fn goes_on(&self, open: &Open, code: ErrorCode) -> Option<()> {
-        let verdict = among(code, &[ErrorCode::None], "a right request of a transaction is refused");
+        let verdict = among(code, &[ErrorCode::None], TRANSACTION_REQUEST_REFUSED);
         self.caller.judge(if FENCED.contains(&code) {
             self.unless_aborted(open, verdict)
         } else {
@@ -76,12 +88,11 @@ impl Transactor {
         let sent = self.caller.now();
         let named = if is_known { before } else { NO_IDENTITY };
         let (code, got) = self.init_as(named, timeout_ms).await?;
-        self.caller.judge(among(code, &[ErrorCode::None], "a producer gets no epoch").unless(COMMITTED, self.since))?;
+        self.caller.judge(among(code, &[ErrorCode::None], NO_PRODUCER_EPOCH).unless(COMMITTED, self.since))?;
         // Requests without a response may have used up further epochs.
         let is_newer =
             if got.0 == before.0 { got.1 > before.1 } else { before == NO_IDENTITY || before.1 > LAST_EPOCH / 2 };
-        let verdict =
-            demand(is_newer, "a new producer does not get a later epoch", format_args!("one after {}", Plain(before)));
+        let verdict = demand(is_newer, NEW_PRODUCER_EPOCH, format_args!("one after {}", Plain(before)));
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
         self.identity = got;
         self.timeout_ms = timeout_ms;
@@ -89,8 +100,7 @@ impl Transactor {
         if is_known && self.caller.one_in(2) && got.0 == before.0 {
             // The coordinator keeps the last epoch only in memory.
             let again = self.init_as(named, timeout_ms).await?;
-            let verdict =
-                same(&again, &(ErrorCode::None, got), "a repeated InitProducerId does not get the same epoch");
+            let verdict = same(&again, &(ErrorCode::None, got), REPEATED_INIT_PRODUCER_ID);
             self.caller.judge(verdict.unless(COMMITTED, sent).or_after(&[Excuse::Failover]))?;
         }
         Some(())
@@ -101,8 +111,7 @@ impl Transactor {
         if !self.is_version_2 && !open.joined.contains_key(&partition) {
             if self.caller.one_in(4) {
                 let codes = self.add_as(self.identity, &[partition, NO_PARTITION]).await?;
-                let claim = "a partition joins a transaction together with an unknown one";
-                self.caller.expect(codes[0], &[ErrorCode::OperationNotAttempted], claim)?;
+                self.caller.expect(codes[0], &[ErrorCode::OperationNotAttempted], UNKNOWN_PARTITION_ADDED)?;
             }
             let code = self.add_as(self.identity, &[partition]).await?[0];
             let code = self.caller.definite(code)?;
@@ -132,8 +141,7 @@ impl Transactor {
             let response = self.caller.receive(pending).await?;
             let result = produced(&self.caller, &response, &self.topic, partition)?;
             if has_gap {
-                let verdict =
-                    demand(result.error_code != 0, "a batch overtakes one that was refused", format_args!("an error"));
+                let verdict = demand(result.error_code != 0, BATCH_OVERTAKES, format_args!("an error"));
                 self.caller.judge(verdict.unless(COMMITTED, sent).or_after(&[Excuse::Failover]))?;
                 continue;
             }
@@ -196,11 +204,7 @@ impl Transactor {
             () if before.1 < LAST_EPOCH => next == (before.0, before.1 + 1),
             () => next.0 != before.0 && next.1 == 0,
         };
-        let verdict = demand(
-            is_next,
-            "the end of a transaction does not give the next epoch",
-            format_args!("the one after {}", Plain(before)),
-        );
+        let verdict = demand(is_next, END_TXN_EPOCH, format_args!("the one after {}", Plain(before)));
         // Below version 2 a cluster has no new id after a timeout or a failover. The producer then begins anew.
         if next == (before.0, i16::MAX) && !self.has_cluster_version_2() {
             instrument::sometimes!("last_epoch_without_new_id");
@@ -221,9 +225,9 @@ impl Transactor {
         let commits = self.caller.one_in(2);
         let (code, next) = self.end_as(before, commits).await?;
         let verdict = if commits == committed {
-            same(&(code, next), &(ErrorCode::None, self.identity), "a repeated EndTxn does not get the first response")
+            same(&(code, next), &(ErrorCode::None, self.identity), REPEATED_END_TXN)
         } else {
-            among(code, &[ErrorCode::InvalidTxnState], "an EndTxn with the other outcome does not get its error")
+            among(code, &[ErrorCode::InvalidTxnState], OTHER_OUTCOME_ERROR)
         };
         self.caller.judge(verdict.unless(COMMITTED, self.since))
     }

@@ -3,11 +3,11 @@
 //!
 //! In version 1 it takes a new epoch for each transaction, since a late marker could otherwise end the next one.
 
-mod course;
-mod model;
+pub(crate) mod course;
+pub(crate) mod model;
 mod producer;
-mod reads;
-mod wrong;
+pub(crate) mod reads;
+pub(crate) mod wrong;
 
 use protocol::ErrorCode;
 use protocol::run_time::Time;
@@ -20,6 +20,10 @@ use super::topics;
 use super::verdict::default;
 use course::NO_IDENTITY;
 use producer::{Open, Transactor};
+
+check::rules! {
+    MEMBERLESS_OFFSET = "api-conduct/memberless-offset", "an offset of a group without members cannot be changed", tags: [Group, Offsets];
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Act {
@@ -195,11 +199,7 @@ impl Transactor {
         } else {
             self.offsets.commit(&mut self.caller, 5, default()).await?
         };
-        self.caller.expect(
-            code.code(),
-            &[ErrorCode::None, ErrorCode::GroupIdNotFound],
-            "an offset of a group without members cannot be changed",
-        )?;
+        self.caller.expect(code.code(), &[ErrorCode::None, ErrorCode::GroupIdNotFound], MEMBERLESS_OFFSET)?;
         open.offsets.retain(|partition, _| !self.offsets.model.is_written_since(partition, sent));
         Some(())
     }

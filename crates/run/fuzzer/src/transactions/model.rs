@@ -7,6 +7,14 @@ use runtime::surprise::Excuse;
 use crate::plain::Plain;
 use crate::verdict::{COMMITTED, Unless, Verdict, demand, same};
 
+check::rules! {
+    OFFSET_REUSED = "api-conduct/offset-reused", "a new record gets an offset that was read before", tags: [DataLoss, Offsets];
+    ACKNOWLEDGED_RECORD_CHANGED = "api-conduct/acknowledged-record-changed", "an offset has another record than was acknowledged", tags: [DataLoss, Offsets];
+    UNCOMMITTED_VISIBLE = "api-conduct/uncommitted-visible", "a record is visible that was not committed", tags: [DataLoss];
+    COMMITTED_ABORTED = "api-conduct/committed-aborted", "a record of a committed transaction is aborted", tags: [DataLoss, Transaction];
+    TRANSACTION_RECORD_GONE = "api-conduct/transaction-record-gone", "an acknowledged record of a transaction is gone", tags: [DataLoss, Transaction];
+}
+
 /// The bits of a record's number that count within its transaction. The others are the transaction's number.
 const WITHIN: u32 = 16;
 
@@ -39,7 +47,7 @@ impl Position {
     pub fn written(&mut self, offset: i64) -> Verdict {
         let next = self.next;
         self.next = next.min(offset);
-        demand(offset >= next, "a new record gets an offset that was read before", format_args!("at least {next}"))
+        demand(offset >= next, OFFSET_REUSED, format_args!("at least {next}"))
             .unless(&[Excuse::Loss, Excuse::FormerLeaderEarlier], self.since)
     }
 }
@@ -88,18 +96,14 @@ impl TransactionModel {
         let acknowledged = self.unread.remove(&(partition, offset)).unwrap_or(number);
         let known = usize::try_from(number >> WITHIN).ok().and_then(|at| self.transactions.get_mut(at));
         let Some((outcome, began)) = known.filter(|(_, began)| *began > Time::ZERO) else { return Ok(()) };
-        same(&number, &acknowledged, "an offset has another record than was acknowledged").unless(COMMITTED, *began)?;
+        same(&number, &acknowledged, ACKNOWLEDGED_RECORD_CHANGED).unless(COMMITTED, *began)?;
         if *outcome == TransactionOutcome::Unknown {
             *outcome = if is_returned { TransactionOutcome::Committed } else { TransactionOutcome::Uncommitted };
         }
-        let claim = if is_returned {
-            "a record is visible that was not committed"
-        } else {
-            "a record of a committed transaction is aborted"
-        };
+        let rule = if is_returned { UNCOMMITTED_VISIBLE } else { COMMITTED_ABORTED };
         let verdict = demand(
             is_returned == (*outcome == TransactionOutcome::Committed),
-            claim,
+            rule,
             format_args!("offset {offset} as {}", Plain(outcome)),
         );
         verdict.unless(COMMITTED, *began)
@@ -111,8 +115,7 @@ impl TransactionModel {
             return Ok(());
         };
         let began = self.transactions[(number >> WITHIN) as usize].1;
-        demand(false, "an acknowledged record of a transaction is gone", format_args!("one at {offset}"))
-            .unless(COMMITTED, began)
+        demand(false, TRANSACTION_RECORD_GONE, format_args!("one at {offset}")).unless(COMMITTED, began)
     }
 }
 

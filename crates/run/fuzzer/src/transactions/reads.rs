@@ -18,7 +18,19 @@ use super::producer::{Identity, Open, Transactor};
 use crate::batches::{self, fetch_topic};
 use crate::caller::To;
 use crate::plain::Plain;
+use crate::records::fetch::FETCH_ERROR;
 use crate::verdict::{COMMITTED, IN_MEMORY, PROMPT, Unless, among, default, demand, same};
+
+check::rules! {
+    HANGING_TRANSACTION = "api-conduct/hanging-transaction", "a transaction hangs: its coordinator has ended it", tags: [Transaction];
+    OFFSET_OF_ENDED_TRANSACTION = "api-conduct/offset-of-ended-transaction", "an offset waits for a transaction that has ended", tags: [Offsets, Transaction];
+    PENDING_OFFSET_SERVED = "api-conduct/pending-offset-served", "an offset is served while a transaction is about to replace it", tags: [Offsets, Transaction];
+    TRANSACTIONAL_ID_NOT_FOUND = "api-conduct/transactional-id-not-found", "a transactional id is not found";
+    TRANSACTION_DESCRIPTION = "api-conduct/transaction-description", "an open transaction is described as something else", tags: [Transaction];
+    TRANSACTION_LIST = "api-conduct/transaction-list", "transactions cannot be listed";
+    TRANSACTION_FILTER = "api-conduct/transaction-filter", "a list of transactions does not follow its filters";
+    COMMIT_AFTER_TIMEOUT = "api-conduct/commit-after-timeout", "a transaction is committed after its timeout", tags: [Transaction];
+}
 
 /// What a coordinator tells of a transaction.
 #[derive(PartialEq)]
@@ -57,8 +69,7 @@ impl Transactor {
         if code == ErrorCode::OffsetOutOfRange {
             self.positions[index].next = 0;
         }
-        let verdict =
-            among(code, &[ErrorCode::None, ErrorCode::CorruptMessage], "a fetch gets an error that has no reason");
+        let verdict = among(code, &[ErrorCode::None, ErrorCode::CorruptMessage], FETCH_ERROR);
         self.caller.judge(verdict.unless(COMMITTED, Time::ZERO))?;
         if !code.is_ok() {
             return None;
@@ -89,7 +100,7 @@ impl Transactor {
 
     /// No transaction is open in a partition. A breach is about the id that may have left one.
     fn judge_stable(&mut self, index: usize, last_stable: i64, high_watermark: i64) -> Option<()> {
-        let verdict = same(&last_stable, &high_watermark, "a transaction hangs: its coordinator has ended it")
+        let verdict = same(&last_stable, &high_watermark, HANGING_TRANSACTION)
             .unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::NewLeader], Time::ZERO);
         if last_stable == high_watermark {
             self.former_ids[index] = None;
@@ -112,15 +123,18 @@ impl Transactor {
     pub async fn read_offsets(&mut self, open: Option<&Open>, is_settled: bool) -> Option<()> {
         let (fetched, unstable) = self.offsets.fetch(&mut self.caller, true).await?;
         if is_settled && self.is_alone() {
-            let verdict = same(&unstable[..], &[], "an offset waits for a transaction that has ended");
+            let verdict = same(&unstable[..], &[], OFFSET_OF_ENDED_TRANSACTION);
             self.caller.judge(verdict.unless(COMMITTED, Time::ZERO))?;
         }
         let open = open?;
         let served = open.offsets.keys().find(|partition| partition.topic == fetched && !unstable.contains(partition));
-        let claim = "an offset is served while a transaction is about to replace it";
         self.caller.judge(self.unless_aborted(
             open,
-            demand(served.is_none(), claim, format_args!("UNSTABLE_OFFSET_COMMIT for {}", Plain(&served))),
+            demand(
+                served.is_none(),
+                PENDING_OFFSET_SERVED,
+                format_args!("UNSTABLE_OFFSET_COMMIT for {}", Plain(&served)),
+            ),
         ))
     }
 
@@ -132,8 +146,7 @@ impl Transactor {
             .await?;
         let own =
             self.caller.only(response.transaction_states.into_iter().filter(|it| it.transactional_id == self.id))?;
-        let verdict =
-            among(self.caller.definite(own.error_code)?, &[ErrorCode::None], "a transactional id is not found");
+        let verdict = among(self.caller.definite(own.error_code)?, &[ErrorCode::None], TRANSACTIONAL_ID_NOT_FOUND);
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
         Some(own)
     }
@@ -157,7 +170,7 @@ impl Transactor {
             timeout_ms: self.timeout_ms,
             partitions: open.joined.keys().copied().collect(),
         };
-        let verdict = same(&got, &expected, "an open transaction is described as something else");
+        let verdict = same(&got, &expected, TRANSACTION_DESCRIPTION);
         self.caller.judge(self.unless_aborted(open, verdict))?;
 
         let pattern = format!(r"\Q{}\E.*", self.caller.name(""));
@@ -171,15 +184,11 @@ impl Transactor {
         };
         let sent = self.caller.span.sent;
         let listed = self.caller.ask(To::Node(self.caller.node), request).await?;
-        self.caller.expect(listed.error_code, &[ErrorCode::None], "transactions cannot be listed")?;
+        self.caller.expect(listed.error_code, &[ErrorCode::None], TRANSACTION_LIST)?;
         let is_listed = listed.transaction_states.iter().any(|it| it.transactional_id == self.id);
         // A broker that has ceased to be the coordinator says so only when it is asked for the id.
         if is_listed != is_ongoing && self.described().await?.transaction_state == "Ongoing" {
-            let verdict = demand(
-                false,
-                "a list of transactions does not follow its filters",
-                format_args!("{}: {is_ongoing}", self.id),
-            );
+            let verdict = demand(false, TRANSACTION_FILTER, format_args!("{}: {is_ongoing}", self.id));
             self.caller.judge(verdict.unless(COMMITTED, sent).or_after(IN_MEMORY))?;
         }
         Some(())
@@ -202,7 +211,7 @@ impl Transactor {
             self.decide(open, false);
             return None;
         };
-        let verdict = demand(!code.is_ok(), "a transaction is committed after its timeout", format_args!("an error"));
+        let verdict = demand(!code.is_ok(), COMMIT_AFTER_TIMEOUT, format_args!("an error"));
         self.caller.judge(verdict.unless(COMMITTED, open.began).or_after(IN_MEMORY).or_after(&[late]));
         None
     }

@@ -9,6 +9,12 @@ use crate::batches::{Producer, produced};
 use crate::caller::To;
 use crate::verdict::{COMMITTED, Unless, among};
 
+check::rules! {
+    WRONG_PRODUCER = "api-conduct/wrong-producer", "a request with a wrong producer id or epoch is not refused";
+    UNFITTING_BATCH_ERROR = "api-conduct/unfitting-batch-error", "a batch that does not fit its transaction does not get its error", tags: [Transaction];
+    INVALID_TRANSACTION_REQUEST = "api-conduct/invalid-transaction-request", "an invalid request of a transactional producer does not get its error";
+}
+
 /// Without it a leader does not ask the coordinator about the batches of version 1.
 const VERIFICATION: &str = "transaction.partition.verification.enable";
 
@@ -46,7 +52,7 @@ impl Transactor {
                 self.end_as(wrong, commits).await?.0
             }
         };
-        let verdict = among(code, FENCED, "a request with a wrong producer id or epoch is not refused");
+        let verdict = among(code, FENCED, WRONG_PRODUCER);
         self.caller.judge(verdict.unless(COMMITTED, self.since))
     }
 
@@ -77,7 +83,7 @@ impl Transactor {
         } else {
             return Some(());
         };
-        let verdict = among(code, errors, "a batch that does not fit its transaction does not get its error");
+        let verdict = among(code, errors, UNFITTING_BATCH_ERROR);
         self.caller.judge(self.unless_aborted(open, verdict))
     }
 
@@ -91,7 +97,7 @@ impl Transactor {
             1 => (self.init_as((self.identity.0, -1), self.timeout_ms).await?.0, ErrorCode::InvalidRequest),
             _ => (self.end_as(self.identity, true).await?.0, ErrorCode::InvalidTxnState),
         };
-        let verdict = among(code, &[error], "an invalid request of a transactional producer does not get its error");
+        let verdict = among(code, &[error], INVALID_TRANSACTION_REQUEST);
         self.caller.judge(verdict.unless(COMMITTED, self.since))
     }
 }

@@ -4,12 +4,20 @@ use check::{StoryLine, Violation};
 use history::counted;
 
 use crate::checks::copies::{Copies, visible};
-use crate::checks::inputs::output_story;
+use crate::checks::inputs::{ACKS, output_story};
 use crate::findings::Findings;
 use crate::model::log::BatchOutcome;
 use crate::model::queues::Acknowledgement;
 use crate::view::{ProgramView, Stored};
 use crate::words::{Evidence, duration, share, shown};
+
+check::rules! {
+    ACCEPT_BEFORE_COMMIT = "input-lost/accept-before-commit",
+        "Accept a record only after the transaction of its output is committed; else release it.", tags: [DataLoss];
+    EARLY_ACCEPT = "input-lost/early-accept",
+        "Accept a record only after its output is acknowledged; else release it. Without \
+         share.acknowledgement.mode=explicit, each poll accepts all records of the one before.", tags: [DataLoss];
+}
 
 const SLUG: &str = "input-lost";
 
@@ -121,13 +129,10 @@ fn violation(copies: &Copies<'_>, claim: String, count: usize, first: &Accepted<
     story.extend(sent.into_iter().flat_map(|send| output_story(view, send)));
     let evidence = Evidence { claim, count, at: first.acknowledgement.at, story: view.with_incidents(story) };
     if is_aborted {
-        evidence.cure("Accept a record only after the transaction of its output is committed; else release it.")
+        evidence.cure(ACCEPT_BEFORE_COMMIT)
     } else if sent.is_some_and(|send| send.done_at().is_some()) {
-        evidence.cure("Write the outputs with acks=all.")
+        evidence.cure(ACKS)
     } else {
-        evidence.cure(
-            "Accept a record only after its output is acknowledged; else release it. Without \
-             share.acknowledgement.mode=explicit, each poll accepts all records of the one before.",
-        )
+        evidence.cure(EARLY_ACCEPT)
     }
 }

@@ -12,6 +12,14 @@ use crate::model::sends::Send;
 use crate::view::ProgramView;
 use crate::words::{Evidence, line, offsets, share};
 
+check::rules! {
+    BY_CLUSTER = "acked-lost/by-cluster", "This is no mistake of the program. If the faults destroy every copy, say keep = \"nothing\".", tags: [DataLoss];
+    ACKS = "acked-lost/acks", "Use acks=all: the leader then answers only when its followers have the records.", tags: [DataLoss];
+    SEQUENCE_REUSED = "acked-lost/sequence-reused",
+        "The broker took it for the retry of an earlier batch with its sequence number. A producer that gives a send \
+         up needs a new epoch.", tags: [DataLoss];
+}
+
 const SLUG: &str = "acked-lost";
 
 /// An acknowledged send whose batch is gone.
@@ -48,9 +56,8 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     if let Some(first) = unexplained.first() {
         let lost = unexplained.iter().map(|(send, _)| send.records.len()).sum();
         let claim = format!("the cluster lost {} of {}", counted(lost, "committed record"), view.name());
-        let cure = "This is no mistake of the program. If the faults destroy every copy, say keep = \"nothing\".";
         findings.blames_cluster = true;
-        return findings.report(SLUG, evidence(view, claim, lost, *first, "").cure(cure));
+        return findings.report(SLUG, evidence(view, claim, lost, *first, "").cure(BY_CLUSTER));
     }
     taken_for_retries(view, findings);
     let lost = not_written_again(view, &alone);
@@ -59,10 +66,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     if let Some(first) = lost.first() {
         let claim = format!("{} lost {}", view.name(), share(lost.len(), acked, "acknowledged record"));
         let evidence = evidence(view, claim, lost.len(), *first, " alone, since the request has acks=1");
-        findings.report(
-            SLUG,
-            evidence.cure("Use acks=all: the leader then answers only when its followers have the records."),
-        );
+        findings.report(SLUG, evidence.cure(ACKS));
     }
 }
 
@@ -88,9 +92,7 @@ fn taken_for_retries(view: ProgramView<'_>, findings: &mut Findings) {
     );
     let story =
         view.with_incidents(vec![view.by(send.at, send.by, "sends it with a sequence number that it has used")]);
-    let cure = "The broker took it for the retry of an earlier batch with its sequence number. A producer that gives a \
-                send up needs a new epoch.";
-    findings.report(SLUG, Evidence { claim, count: lost.len(), at, story }.cure(cure));
+    findings.report(SLUG, Evidence { claim, count: lost.len(), at, story }.cure(SEQUENCE_REUSED));
 }
 
 /// The send of each record that the program has not made up for. Content that the topic has several times is no

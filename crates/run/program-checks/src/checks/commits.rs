@@ -11,10 +11,15 @@ use crate::model::logs::LogId;
 use crate::view::{Effective, ProgramView, Stored};
 use crate::words::{Evidence, line, offsets, share, shown};
 
-pub(crate) const CURE_OF_RESET: &str =
-    "Set auto.offset.reset=earliest: without a committed offset, `latest` passes over what has come meanwhile.";
-pub(crate) const CURE_OF_SEEK: &str = "Go on at the committed offset, and commit only the offset behind the last \
-     record that was handled. If it seeks forward on purpose, allow `skipped` in [expect].";
+check::rules! {
+    pub(crate) OFFSET_RESET = "skipped/offset-reset",
+        "Set auto.offset.reset=earliest: without a committed offset, `latest` passes over what has come meanwhile.", tags: [DataLoss], also_in: ["input-lost"];
+    pub(crate) SEEK = "skipped/seek",
+        "Go on at the committed offset, and commit only the offset behind the last record that was handled. If it \
+         seeks forward on purpose, allow `skipped` in [expect].", tags: [DataLoss], also_in: ["input-lost"];
+    REVOKED_PARTITION = "foreign-commit/revoked-partition",
+        "Forget the offsets of a partition when it is revoked or lost, and commit only for assigned partitions.";
+}
 
 /// A commit that has moved the offset of a partition's owner back.
 struct Overwrite<'a> {
@@ -81,8 +86,7 @@ pub(crate) fn foreign(view: ProgramView<'_>, findings: &mut Findings) {
         wrong,
     ];
     let evidence = Evidence { claim, count: harmful.len(), at: commit.at, story: view.with_incidents(story) };
-    let cure = "Forget the offsets of a partition when it is revoked or lost, and commit only for assigned partitions.";
-    findings.report("foreign-commit", evidence.cure(cure));
+    findings.report("foreign-commit", evidence.cure(REVOKED_PARTITION));
 }
 
 pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: &[Reading<'_>]) {
@@ -115,8 +119,8 @@ pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: 
     story.extend(reading.goes_on(view, record.write.at, record.offset));
     let evidence = Evidence { claim, count: skipped.len(), at: commit.at, story: view.with_incidents(story) };
     if record.offset < reading.reset_to {
-        findings.report("skipped", evidence.cure(CURE_OF_RESET));
+        findings.report("skipped", evidence.cure(OFFSET_RESET));
     } else {
-        findings.report("skipped", evidence.cure(CURE_OF_SEEK));
+        findings.report("skipped", evidence.cure(SEEK));
     }
 }

@@ -14,6 +14,10 @@ use crate::model::requests::{Requests, StandingError, is_passing, is_routine};
 use crate::view::ProgramView;
 use crate::words::{Evidence, duration, last_words, shown};
 
+check::rules! {
+    RETRIABLE_ERROR = "crashed/retriable-error", "Try again after this error. If it exits on purpose, to be started again, allow `crashed` in [expect].";
+}
+
 const SLUG: &str = "crashed";
 
 /// A process that ends so soon after an error has not tried for long. Later it may give up.
@@ -53,9 +57,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
         story.retain(|line| Time(line.at_ns) + STRUCK_WITHIN >= since);
         story.push(view.by(at, *process, format!("has printed{}", last_words(&exit.last_lines))));
         let evidence = Evidence { claim, count: 1, at: since, story: view.with_incidents(story) };
-        let cure =
-            "Try again after this error. If it exits on purpose, to be started again, allow `crashed` in [expect].";
-        findings.report(SLUG, evidence.cure(cure));
+        findings.report(SLUG, evidence.cure(RETRIABLE_ERROR));
     }
 }
 

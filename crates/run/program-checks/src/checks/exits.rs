@@ -8,6 +8,10 @@ use crate::model::instances::LastExit;
 use crate::view::ProgramView;
 use crate::words::{Evidence, line, shown};
 
+check::rules! {
+    FAILED = "exit-code/failed", "Its own output says what has failed.";
+}
+
 const SLUG: &str = "exit-code";
 
 /// So many of its last lines are the evidence.
@@ -32,7 +36,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
                 let lines: Vec<&str> = last_lines.lines().filter(|text| !text.trim().is_empty()).collect();
                 let story = lines[lines.len().saturating_sub(LINES)..].iter().map(|text| line(*at, host, shown(text)));
                 let evidence = Evidence { claim: format!("{host} {exit}"), count: 1, at: *at, story: story.collect() };
-                findings.report(SLUG, evidence.cure("Its own output says what has failed."));
+                findings.report(SLUG, evidence.cure(FAILED));
             }
         }
     }

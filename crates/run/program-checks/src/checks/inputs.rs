@@ -6,7 +6,7 @@ use history::counted;
 use protocol::run_time::Time;
 
 use crate::checks::acked::successor;
-use crate::checks::commits::{CURE_OF_RESET, CURE_OF_SEEK};
+use crate::checks::commits::{OFFSET_RESET, SEEK};
 use crate::checks::copies::{Copies, visible};
 use crate::checks::reading::Reading;
 use crate::checks::retries::why_failed;
@@ -16,6 +16,18 @@ use crate::model::logs::LogId;
 use crate::model::sends::Send;
 use crate::view::{ProgramView, Stored};
 use crate::words::{Evidence, duration, offsets, share, shown};
+
+check::rules! {
+    ABORTED_OUTPUT = "input-lost/aborted-output",
+        "Commit offsets in the transaction of their outputs, and after an abort go back to the committed offset.", tags: [DataLoss];
+    pub(crate) ACKS = "input-lost/acks", "Write the outputs with acks=all.", tags: [DataLoss];
+    FAILED_SEND = "input-lost/failed-send", "Look at the result of each send, and commit an offset only after its output is acknowledged.", tags: [DataLoss];
+    NEVER_SENT = "input-lost/never-sent",
+        "It went on without sending the output. Commit an offset only after its output is acknowledged, also after \
+         an error or a rebalance. If it drops inputs on purpose, say `filters = true`.", tags: [DataLoss];
+    EARLY_COMMIT = "input-lost/early-commit",
+        "Commit an offset only after its output is acknowledged (automatic commits do not wait for that).", tags: [DataLoss];
+}
 
 const SLUG: &str = "input-lost";
 
@@ -165,20 +177,13 @@ fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (readin
         }
     }
     match (sent, written) {
-        (_, Some((_, BatchOutcome::Aborted(_)))) => evidence.cure(
-            "Commit offsets in the transaction of their outputs, and after an abort go back to the committed offset.",
-        ),
-        (Some(send), _) if send.done_at().is_some() => evidence.cure("Write the outputs with acks=all."),
-        (Some(_), _) => evidence
-            .cure("Look at the result of each send, and commit an offset only after its output is acknowledged."),
-        _ if input.offset < reading.reset_to => evidence.cure(CURE_OF_RESET),
-        _ if reading.gap_with(input.offset).is_some() => evidence.cure(CURE_OF_SEEK),
-        _ if later_commits >= 2 => evidence.cure(
-            "It went on without sending the output. Commit an offset only after its output is acknowledged, also after \
-             an error or a rebalance. If it drops inputs on purpose, say `filters = true`.",
-        ),
-        _ => evidence
-            .cure("Commit an offset only after its output is acknowledged (automatic commits do not wait for that)."),
+        (_, Some((_, BatchOutcome::Aborted(_)))) => evidence.cure(ABORTED_OUTPUT),
+        (Some(send), _) if send.done_at().is_some() => evidence.cure(ACKS),
+        (Some(_), _) => evidence.cure(FAILED_SEND),
+        _ if input.offset < reading.reset_to => evidence.cure(OFFSET_RESET),
+        _ if reading.gap_with(input.offset).is_some() => evidence.cure(SEEK),
+        _ if later_commits >= 2 => evidence.cure(NEVER_SENT),
+        _ => evidence.cure(EARLY_COMMIT),
     }
 }
 

@@ -13,6 +13,23 @@ use crate::model::sends::Send;
 use crate::view::{ProgramView, Stored};
 use crate::words::{Evidence, line, share};
 
+check::rules! {
+    SHARE_ISOLATION = "output-unfounded/share-isolation", "Give the group share.isolation.level=read_committed.", tags: [DataLoss];
+    UNCOMMITTED_INPUT = "output-unfounded/uncommitted-input", "Read with isolation.level=read_committed.", tags: [DataLoss];
+    NO_INPUT = "output-unfounded/no-input", "No record of {} has its {}. Keep that unchanged, or `match` something else.", tags: [DataLoss];
+    SHARE_GROUP = "output-twice/share-group", "A share group may deliver a record twice. Promise at-least-once, or read in a consumer group.", tags: [DataLoss];
+    NO_TRANSACTION = "output-twice/no-transaction", "Write the outputs and commit the offsets in one transaction, or promise at-least-once.", tags: [DataLoss];
+    OFFSETS_OUTSIDE = "output-twice/offsets-outside", "Commit the offsets in the transaction of their outputs (sendOffsetsToTransaction).", tags: [DataLoss];
+    FORMER_OWNER = "output-twice/former-owner",
+        "Give the consumer's group metadata to sendOffsetsToTransaction, so that a former owner is fenced.", tags: [DataLoss];
+    READ_AGAIN = "output-twice/read-again",
+        "Commit the offset behind the last input in each transaction, read with isolation.level=read_committed, and \
+         after an error or a rebalance go on at the committed offset.", tags: [DataLoss];
+    REORDERED_SHARE_GROUP = "reordered/share-group", "A share group keeps no order. Read in a consumer group.";
+    HANDLING = "reordered/handling", "Handle the inputs of a key one after the other, and do not go on after a send has failed.", tags: [DataLoss];
+    RETRY_OF_OUTPUT = "reordered/retry-of-output", "Enable idempotence, and handle the inputs of a key one after the other.", tags: [DataLoss];
+}
+
 /// A visible record that the program has written.
 #[derive(Clone, Copy)]
 struct Output<'a> {
@@ -82,11 +99,9 @@ pub(crate) fn unfounded(copies: &Copies<'_>, findings: &mut Findings) {
     let from = &copies.pipeline.from;
     let by = &copies.pipeline.by;
     let violation = match aborted_input {
-        Some(_) if view.reads_as_queue(from) => evidence.cure("Give the group share.isolation.level=read_committed."),
-        Some(_) => evidence.cure("Read with isolation.level=read_committed."),
-        None => {
-            evidence.cure(&format!("No record of {from} has its {by}. Keep that unchanged, or `match` something else."))
-        }
+        Some(_) if view.reads_as_queue(from) => evidence.cure(SHARE_ISOLATION),
+        Some(_) => evidence.cure(UNCOMMITTED_INPUT),
+        None => evidence.cure_naming(NO_INPUT, &[from, &by]),
     };
     findings.report("output-unfounded", violation);
 }
@@ -208,19 +223,15 @@ pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
         }
     }
     let violation = if view.reads_as_queue(&copies.pipeline.from) {
-        evidence.cure("A share group may deliver a record twice. Promise at-least-once, or read in a consumer group.")
+        evidence.cure(SHARE_GROUP)
     } else if one.send.transaction.is_none() {
-        evidence.cure("Write the outputs and commit the offsets in one transaction, or promise at-least-once.")
+        evidence.cure(NO_TRANSACTION)
     } else if !commits_in_transactions {
-        evidence.cure("Commit the offsets in the transaction of their outputs (sendOffsetsToTransaction).")
+        evidence.cure(OFFSETS_OUTSIDE)
     } else if one.send.by.instance != again.send.by.instance && commits_without_member {
-        evidence
-            .cure("Give the consumer's group metadata to sendOffsetsToTransaction, so that a former owner is fenced.")
+        evidence.cure(FORMER_OWNER)
     } else {
-        evidence.cure(
-            "Commit the offset behind the last input in each transaction, read with isolation.level=read_committed, and \
-             after an error or a rebalance go on at the committed offset.",
-        )
+        evidence.cure(READ_AGAIN)
     };
     findings.report("output-twice", violation);
 }
@@ -270,11 +281,11 @@ pub(crate) fn order(copies: &Copies<'_>, findings: &mut Findings) {
     let late_send = early.output.send;
     let evidence = Evidence { claim, count: swapped.len(), at: late_send.at, story };
     let violation = if view.reads_as_queue(&copies.pipeline.from) {
-        evidence.cure("A share group keeps no order. Read in a consumer group.")
+        evidence.cure(REORDERED_SHARE_GROUP)
     } else if late_send.is_idempotent {
-        evidence.cure("Handle the inputs of a key one after the other, and do not go on after a send has failed.")
+        evidence.cure(HANDLING)
     } else {
-        evidence.cure("Enable idempotence, and handle the inputs of a key one after the other.")
+        evidence.cure(RETRY_OF_OUTPUT)
     };
     findings.report("reordered", violation);
 }

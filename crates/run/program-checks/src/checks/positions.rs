@@ -6,6 +6,11 @@ use crate::model::log::BatchOutcome;
 use crate::view::Stored;
 use crate::words::{Evidence, line, share};
 
+check::rules! {
+    EARLY_POSITION = "input-lost/early-position",
+        "Store a position only when the outputs before it are acknowledged, and go on there after a restart.", tags: [DataLoss];
+}
+
 const SLUG: &str = "input-lost";
 
 /// The inputs of a partition count from its first output on. A program may begin anywhere.
@@ -47,6 +52,5 @@ pub(crate) fn judge(copies: &Copies<'_>, findings: &mut Findings, has_caught_up:
         line(input.write.at, "", "the input is written; it never gets an output"),
         line(next.write.at, view.name(), format!("writes {} for a later input of that partition", view.place(next))),
     ]);
-    let cure = "Store a position only when the outputs before it are acknowledged, and go on there after a restart.";
-    findings.report(SLUG, Evidence { claim, count: lost.len(), at: next.write.at, story }.cure(cure));
+    findings.report(SLUG, Evidence { claim, count: lost.len(), at: next.write.at, story }.cure(EARLY_POSITION));
 }

@@ -18,6 +18,13 @@ use crate::model::sends::Send;
 use crate::view::{ProgramView, Stored};
 use crate::words::{Evidence, error, share};
 
+check::rules! {
+    NO_IDEMPOTENCE = "retry-duplicate/no-idempotence",
+        "Enable idempotence (enable.idempotence=true, with acks=all): the broker then knows a retry.", tags: [DataLoss];
+    RETRY = "reordered/retry",
+        "Enable idempotence (enable.idempotence=true, with acks=all): the broker then knows a retry.", tags: [DataLoss];
+}
+
 /// No client gives a request up sooner while its connection stands.
 const TIMEOUT_MIN: Duration = Duration::from_millis(500);
 /// No client sends a record to another partition sooner. Sooner, it is a record for each partition.
@@ -26,8 +33,6 @@ const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// So many undisturbed records, all different, show that a program does not repeat itself.
 const DIFFERENT_MIN: usize = 10;
-
-const CURE: &str = "Enable idempotence (enable.idempotence=true, with acks=all): the broker then knows a retry.";
 
 /// A record in one send.
 #[derive(Clone, Copy)]
@@ -204,7 +209,7 @@ fn duplicates(view: ProgramView<'_>, findings: &mut Findings, topic: &str, sends
         ),
     ];
     let evidence = Evidence { claim, count: twice.len(), at: again.send.at, story: view.with_incidents(story) };
-    findings.report("retry-duplicate", evidence.cure(CURE));
+    findings.report("retry-duplicate", evidence.cure(NO_IDEMPOTENCE));
 }
 
 /// Why a client took a send for failed.
@@ -280,7 +285,7 @@ fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &
         view.place(&first.record)
     );
     let story = view.with_incidents(overtaken(view, first));
-    findings.report("reordered", Evidence { claim, count: late.len(), at: first.again.at, story }.cure(CURE));
+    findings.report("reordered", Evidence { claim, count: late.len(), at: first.again.at, story }.cure(RETRY));
 }
 
 fn overtaken(view: ProgramView<'_>, Overtaken { record, first, again, later }: &Overtaken<'_>) -> Vec<StoryLine> {

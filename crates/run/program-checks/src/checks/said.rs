@@ -19,6 +19,16 @@ use crate::model::sends::Send;
 use crate::view::{ProgramView, Stored};
 use crate::words::{Evidence, share, shown};
 
+check::rules! {
+    BEFORE_COMMIT = "said-lost/before-commit", "Call a record accepted only after its transaction is committed.", tags: [DataLoss];
+    ACKS = "said-lost/acks", "Use acks=all, and wait for the delivery report.", tags: [DataLoss];
+    FAILED_SEND = "said-lost/failed-send", "Call a record accepted only if its delivery report has no error.", tags: [DataLoss];
+    BEFORE_REPORT = "said-lost/before-report", "Wait for the delivery report: until then a record may be only in the client's buffer.", tags: [DataLoss];
+    EARLY_COMMIT = "said-lost/early-commit",
+        "Commit an offset only after its record is done; automatic commits do not wait for that. Flush each line.", tags: [DataLoss];
+    EARLY_ACCEPT = "said-lost/early-accept", "Accept a record only after it is done; by default the next poll accepts it. Flush each line.", tags: [DataLoss];
+}
+
 const SLUG: &str = "said-lost";
 
 /// How a line names a record.
@@ -183,14 +193,10 @@ pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
     }
     let evidence = Evidence { claim, count: lost.len(), at: said.at, story: view.with_incidents(story) };
     let violation = match (sent, written) {
-        (_, Some((_, BatchOutcome::Aborted(_)))) => {
-            evidence.cure("Call a record accepted only after its transaction is committed.")
-        }
-        (Some(send), _) if send.done_at().is_some() => evidence.cure("Use acks=all, and wait for the delivery report."),
-        (Some(_), _) => evidence.cure("Call a record accepted only if its delivery report has no error."),
-        (None, _) => {
-            evidence.cure("Wait for the delivery report: until then a record may be only in the client's buffer.")
-        }
+        (_, Some((_, BatchOutcome::Aborted(_)))) => evidence.cure(BEFORE_COMMIT),
+        (Some(send), _) if send.done_at().is_some() => evidence.cure(ACKS),
+        (Some(_), _) => evidence.cure(FAILED_SEND),
+        (None, _) => evidence.cure(BEFORE_REPORT),
     };
     findings.report(SLUG, violation);
 }
@@ -297,13 +303,9 @@ pub(crate) fn done(
             let mut story =
                 vec![view.commit_line(commit, record.log, &format!("; no line names offset {}", record.offset))];
             story.extend(reading.what_followed(view, commit, record.offset));
-            evidence("committed", story).cure(
-                "Commit an offset only after its record is done; automatic commits do not wait for that. Flush each \
-                 line.",
-            )
+            evidence("committed", story).cure(EARLY_COMMIT)
         }
-        Settled::Accept(accepted) => evidence("accepted", accepted.story(view, "no line names it"))
-            .cure("Accept a record only after it is done; by default the next poll accepts it. Flush each line."),
+        Settled::Accept(accepted) => evidence("accepted", accepted.story(view, "no line names it")).cure(EARLY_ACCEPT),
     };
     findings.report(SLUG, violation);
 }

@@ -17,6 +17,15 @@ use crate::progress::watched::{State, Wait, Watched};
 use crate::view::ProgramView;
 use crate::words::{duration, line, shown};
 
+check::rules! {
+    READS_AGAIN = "stalled/reads-again",
+        "It reads these records again and again. Handle a poll's records within max.poll.interval.ms (lower \
+         max.poll.records), and do not retry a record for ever.";
+    LEFT_GROUP = "stalled/left-group", "Keep polling after an error, and within max.poll.interval.ms. A process whose consumer has ended should exit.";
+    NO_FETCH = "stalled/no-fetch", "It fetches no more. Keep polling after an error, resume what was paused, or exit to be started again.";
+    NO_COMMIT = "stalled/no-commit", "Its client fetches, but nothing is committed: look for a loop that has ended, or a call that never returns.";
+}
+
 /// So many commits show how a group commits.
 const COMMITS_MIN: usize = 3;
 /// So many responses with records show that a member polls.
@@ -338,18 +347,9 @@ fn violation(
     }
     Some(match watched.crash_loop() {
         Some(crash) => watched.crashing(claim, story, crash),
-        None if circle.is_some() => watched.evidence(claim, story).cure(
-            "It reads these records again and again. Handle a poll's records within max.poll.interval.ms (lower \
-             max.poll.records), and do not retry a record for ever.",
-        ),
-        None if has_left => watched.evidence(claim, story).cure(
-            "Keep polling after an error, and within max.poll.interval.ms. A process whose consumer has ended should exit.",
-        ),
-        None if backlog.unfetched > 0 => watched.evidence(claim, story).cure(
-            "It fetches no more. Keep polling after an error, resume what was paused, or exit to be started again.",
-        ),
-        None => watched.evidence(claim, story).cure(
-            "Its client fetches, but nothing is committed: look for a loop that has ended, or a call that never returns.",
-        ),
+        None if circle.is_some() => watched.evidence(claim, story).cure(READS_AGAIN),
+        None if has_left => watched.evidence(claim, story).cure(LEFT_GROUP),
+        None if backlog.unfetched > 0 => watched.evidence(claim, story).cure(NO_FETCH),
+        None => watched.evidence(claim, story).cure(NO_COMMIT),
     })
 }

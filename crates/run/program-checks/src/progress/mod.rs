@@ -2,11 +2,11 @@
 //!
 //! Silence alone proves nothing, since a program may have finished. A violation needs work that is left undone.
 
-mod group;
-mod queue;
-mod reader;
+pub(crate) mod group;
+pub(crate) mod queue;
+pub(crate) mod reader;
 pub(crate) mod watched;
-mod writer;
+pub(crate) mod writer;
 
 use std::time::Duration;
 
@@ -22,6 +22,10 @@ use crate::model::traffic::Traffic;
 use crate::progress::watched::{State, Wait, Watched};
 use crate::view::{Ending, ProgramView};
 use crate::words::{Evidence, duration, line};
+
+check::rules! {
+    WAITS_FOR_BROKER = "stalled/waits-for-broker", "It waits for a broker that is down. After a lost connection, ask again who leads and who coordinates.";
+}
 
 const SLUG: &str = "stalled";
 
@@ -128,8 +132,7 @@ fn judge_standstill(view: ProgramView<'_>, findings: &mut Findings, Standstill {
     lines.extend_from_slice(story);
     lines.push(line(*until, "", "the broker starts again, and later the program catches up"));
     lines.stable_sort_by_key(|line| line.at_ns);
-    let cure = "It waits for a broker that is down. After a lost connection, ask again who leads and who coordinates.";
-    findings.report(SLUG, Evidence { claim, count: 1, at: *since, story: lines }.cure(cure));
+    findings.report(SLUG, Evidence { claim, count: 1, at: *since, story: lines }.cure(WAITS_FOR_BROKER));
 }
 
 /// Whether the world kept pace with the wall clock for a third of the wait at a stretch, after a stall had begun.

@@ -7,8 +7,13 @@ use protocol::run_time::Time;
 
 use crate::model::log::BatchOutcome;
 use crate::model::queues::Queue;
+use crate::progress::reader::NO_POSITION;
 use crate::progress::watched::{State, Watched};
 use crate::words::{duration, line, shown};
+
+check::rules! {
+    NO_ACKNOWLEDGEMENT = "stalled/no-acknowledgement", "Its client fetches, but nothing is acknowledged. Accept, release or reject each record.";
+}
 
 /// How long records may stay with a member that is gone: until its partitions are assigned anew and its locks end.
 pub(super) fn hold_time(session: Duration, queue: &Queue) -> Duration {
@@ -65,11 +70,9 @@ pub(super) fn state(watched: Watched<'_>, name: &str, queue: &Queue) -> Option<S
     let story = Vec::from_iter(story);
     Some(State::Stalled(Box::new(match crash {
         Some(crash) => watched.crashing(claim, story, crash),
-        None if wait.now - membership.fetched_at < wait.length() / 2 => watched
-            .evidence(claim, story)
-            .cure("Its client fetches, but nothing is acknowledged. Accept, release or reject each record."),
-        None => watched
-            .evidence(claim, story)
-            .cure("It reads no further. Keep fetching after an error, or exit to be started again."),
+        None if wait.now - membership.fetched_at < wait.length() / 2 => {
+            watched.evidence(claim, story).cure(NO_ACKNOWLEDGEMENT)
+        }
+        None => watched.evidence(claim, story).cure(NO_POSITION),
     })))
 }

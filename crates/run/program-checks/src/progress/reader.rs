@@ -9,6 +9,10 @@ use crate::model::log::BatchOutcome;
 use crate::progress::watched::{State, Watched};
 use crate::words::{duration, line};
 
+check::rules! {
+    pub(crate) NO_POSITION = "stalled/no-position", "It reads no further. Keep fetching after an error, or exit to be started again.";
+}
+
 /// A program that has read everything and has sent nothing for so long has done its work.
 const QUIET: Duration = Duration::from_secs(3);
 
@@ -52,9 +56,7 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
             let story = vec![line(fetched_at, view.name(), "gets records for the last time")];
             State::Stalled(Box::new(match crash {
                 Some(crash) => watched.crashing(claim, story, crash),
-                None => watched
-                    .evidence(claim, story)
-                    .cure("It reads no further. Keep fetching after an error, or exit to be started again."),
+                None => watched.evidence(claim, story).cure(NO_POSITION),
             }))
         }
         _ => State::Unclear("it was still at work; see `patience`".to_owned()),

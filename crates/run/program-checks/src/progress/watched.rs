@@ -10,6 +10,10 @@ use crate::last_requests;
 use crate::view::ProgramView;
 use crate::words::{Evidence, last_words, line, shown};
 
+check::rules! {
+    CRASH_LOOP = "stalled/crash-loop", "It fails again after each start. Its last lines say why.";
+}
+
 /// The time since all faults have ended and the cluster is whole.
 #[derive(Clone, Copy)]
 pub struct Wait {
@@ -57,7 +61,7 @@ impl Watched<'_> {
     pub fn crashing(self, claim: String, story: Vec<StoryLine>, crash: StoryLine) -> Violation {
         let mut evidence = self.evidence(claim, story);
         evidence.story.push(crash);
-        evidence.cure("It fails again after each start. Its last lines say why.")
+        evidence.cure(CRASH_LOOP)
     }
 
     pub fn evidence(self, claim: String, story: Vec<StoryLine>) -> Evidence {

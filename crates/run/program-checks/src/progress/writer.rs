@@ -12,6 +12,12 @@ use crate::progress::watched::{State, Watched};
 use crate::view::ProgramView;
 use crate::words::{duration, line};
 
+check::rules! {
+    NO_WRITE = "stalled/no-write",
+        "Go on after a failed send; after a fatal error, make a new producer or exit. If its work has an end, let it \
+         exit and say `once = true`.";
+}
+
 /// So many acknowledged requests make a steady writer.
 const STEADY: usize = 10;
 /// That of most clients.
@@ -65,10 +71,7 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
                 let text = format!("sends to {}, but {}", view.logs[send.log].name(), why_failed(send));
                 story.push(view.by(send.at, send.by, text));
             }
-            watched.evidence(claim, story).cure(
-                "Go on after a failed send; after a fatal error, make a new producer or exit. If its work has an end, \
-                 let it exit and say `once = true`.",
-            )
+            watched.evidence(claim, story).cure(NO_WRITE)
         }
         (None, _) => {
             let during = fault.map_or(String::new(), |fault| format!(" during `{}`", fault.what));

@@ -22,21 +22,17 @@ fn the_cure_of_a_lost_input_follows_from_what_became_of_its_output() {
     lab.commit(1);
     lab.assert_clean("(input-lost, 1)");
     lab.commit(2);
-    lab.assert_broken(
-        "input-lost",
-        "app lost 1 of 2 inputs, the first is orders/0 offset 1 (key b)",
-        "automatic commits",
-    );
+    lab.assert_broken("input-lost/early-commit", "app lost 1 of 2 inputs, the first is orders/0 offset 1 (key b)");
     lab.send("invoices", "b", Refused);
-    lab.assert_broken("input-lost", "1 of 2", "result of each send");
+    lab.assert_broken("input-lost/failed-send", "1 of 2");
     lab.acks = 1;
     lab.send("invoices", "b", AckedAlone);
     lab.elect("invoices", 1, true);
-    lab.assert_broken("input-lost", "1 of 2", "acks=all");
+    lab.assert_broken("input-lost/acks", "1 of 2");
     lab.producer = Some((7, true));
     lab.send("invoices", "b", Acked);
     lab.end_transaction(false);
-    lab.assert_broken("input-lost", "1 of 2", "in the transaction");
+    lab.assert_broken("input-lost/aborted-output", "1 of 2");
 }
 
 #[test]
@@ -44,7 +40,7 @@ fn the_story_of_a_lost_input_has_the_end_of_its_process() {
     let mut lab = fetched("key", "", "a b");
     lab.commit(1);
     lab.exit(3, false);
-    let story = lab.assert_broken("input-lost", "1 of 1", "Commit").story;
+    let story = lab.assert_broken("input-lost/early-commit", "1 of 1").story;
     let texts: Vec<&str> = story.iter().map(|line| line.text.as_str()).collect();
     assert_eq!(texts, ["commits 1 for orders/0; no output is stored for offset 0", "exited with code 3"]);
 }
@@ -81,7 +77,7 @@ fn filtered_nameless_alike_and_compacted_inputs_need_no_output_of_their_own() {
     copy("", "a =x").assert_clean("1 input without a key");
     copy("", "a=1 a=2").assert_clean("2 inputs share a key");
     let mut lab = copy("", "a b=1 b=2");
-    lab.assert_broken("input-lost", "offset 1", "Commit");
+    lab.assert_broken("input-lost/early-commit", "offset 1");
     lab.event("orders", &Observation::LogCleaned { partition: TopicPartition::new("orders", 0), end: Offset(3) });
     lab.assert_clean("(input-lost, 1)");
 }
@@ -104,7 +100,7 @@ fn a_field_of_json_may_change_its_type() {
     let mut lab = fetched("json:/id", "", r#"={"id":1} ={"id":2}"#);
     lab.send("invoices", r#"={"sum":3,"id":"1"}"#, Acked);
     lab.commit(2);
-    lab.assert_broken("input-lost", "1 of 2 inputs, the first is orders/0 offset 1", "Commit");
+    lab.assert_broken("input-lost/early-commit", "1 of 2 inputs, the first is orders/0 offset 1");
 }
 
 #[test]
@@ -119,11 +115,7 @@ fn a_second_output_is_counted_unless_exactly_once_is_promised() {
         lab
     };
     repeat("").assert_clean("(duplicates, 1)");
-    repeat("promise = ['exactly-once']").assert_broken(
-        "output-twice",
-        "two outputs for 1 of 1 input",
-        "one transaction",
-    );
+    repeat("promise = ['exactly-once']").assert_broken("output-twice/no-transaction", "two outputs for 1 of 1 input");
     let mut lab = fetched("key", "", "a");
     lab.send("invoices", "a", Unanswered);
     lab.send("invoices", "a", Acked);
@@ -139,7 +131,7 @@ fn several_outputs_of_an_input_are_no_duplicates_unless_they_are_equal() {
     lab.send("invoices", "b=2", Acked);
     lab.assert_clean("(further outputs of an input, 2)");
     lab.send("invoices", "b=1", Acked);
-    lab.assert_broken("output-twice", "(key b)", "one transaction");
+    lab.assert_broken("output-twice/no-transaction", "(key b)");
 }
 
 #[test]
@@ -153,7 +145,7 @@ fn an_output_needs_an_input_that_was_not_aborted() {
     lab.send("invoices", "a", Acked);
     lab.assert_clean("(output-unfounded, 1)");
     lab.send("invoices", "b", Acked);
-    lab.assert_broken("output-unfounded", "1 of 2 outputs without a committed input", "read_committed");
+    lab.assert_broken("output-unfounded/uncommitted-input", "1 of 2 outputs without a committed input");
 }
 
 #[test]
@@ -164,11 +156,8 @@ fn the_first_outputs_of_a_key_keep_the_order_of_their_inputs() {
         lab
     };
     for by in ["key", "value"] {
-        copy(by, "promise = ['order']", "a=3 a=1").assert_broken(
-            "reordered",
-            "the first is for orders/0 offset 0",
-            "one after",
-        );
+        copy(by, "promise = ['order']", "a=3 a=1")
+            .assert_broken("reordered/retry-of-output", "the first is for orders/0 offset 0");
         copy(by, "promise = ['order']", "b=2 a=1 a=3 a=1").assert_clean("(reordered, 3)");
         copy(by, "", "a=3 a=1").assert_clean("(output-unfounded, 2)");
     }
@@ -186,5 +175,5 @@ fn an_input_may_still_be_between_the_stages_of_a_program() {
     lab.commit(1);
     lab.send("stage", "b", Acked);
     lab.commit(2);
-    lab.assert_broken("input-lost", "1 of 1 input", "Commit");
+    lab.assert_broken("input-lost/early-commit", "1 of 1 input");
 }

@@ -29,10 +29,10 @@ fn crash(acked: usize, sends: &[Then], after_ms: u64) -> Lab {
 
 #[test]
 fn a_crash_after_an_error_that_can_be_retried_is_told_with_its_requests() {
-    let violation = crash(3, &[Refused; 3], 9_000).assert_broken("crashed", "NOT_LEADER_OR_FOLLOWER", "Try again");
+    let violation = crash(3, &[Refused; 3], 9_000).assert_broken("crashed/retriable-error", "NOT_LEADER_OR_FOLLOWER");
     let story = format!("{:?}", violation.story);
     assert!(story.contains("its last Produce to b1") && story.contains("3 times") && story.contains("boom"), "{story}");
-    crash(3, &[Unanswered], 10).assert_broken("crashed", "its Produce without a response", "Try again");
+    crash(3, &[Unanswered], 10).assert_broken("crashed/retriable-error", "its Produce without a response");
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn a_crash_at_a_call_to_join_again_is_a_finding() {
         lab.exit(1, false);
         lab
     };
-    crash(ErrorCode::IllegalGeneration).assert_broken("crashed", "ILLEGAL_GENERATION for Heartbeat", "Try again");
+    crash(ErrorCode::IllegalGeneration).assert_broken("crashed/retriable-error", "ILLEGAL_GENERATION for Heartbeat");
     crash(ErrorCode::FencedInstanceId).assert_clean("app-1 exited with code 1");
 }
 
@@ -62,7 +62,7 @@ fn a_start_that_fails_at_such_an_error_is_a_finding_if_an_earlier_process_has_wo
         lab.exit(1, false);
         lab
     };
-    restart(3, 9_000, &[Refused]).assert_broken("crashed", "NOT_LEADER_OR_FOLLOWER", "Try again");
+    restart(3, 9_000, &[Refused]).assert_broken("crashed/retriable-error", "NOT_LEADER_OR_FOLLOWER");
     for lab in [
         restart(0, 1_000, &[Refused]),
         restart(3, 11_000, &[Refused]),
@@ -111,5 +111,5 @@ fn an_error_of_a_former_leader_is_no_cause_once_the_next_one_has_given_records()
         lab
     };
     crash(true).assert_clean("app-1 exited with code 1");
-    crash(false).assert_broken("crashed", "NOT_LEADER_OR_FOLLOWER for Fetch", "Try again");
+    crash(false).assert_broken("crashed/retriable-error", "NOT_LEADER_OR_FOLLOWER for Fetch");
 }

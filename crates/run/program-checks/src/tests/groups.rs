@@ -48,9 +48,8 @@ fn a_former_owner_must_not_move_an_offset_back() {
         let mut lab = handed_over(hand_over);
         lab.commit(2);
         lab.assert_broken(
-            "foreign-commit",
+            "foreign-commit/revoked-partition",
             "app-1 moved the offset of orders/0 back from 4 to 2 while app-2 owned it",
-            "revoked",
         );
     }
 }
@@ -80,7 +79,7 @@ fn a_commit_past_what_nobody_has_got_skips_it() {
     lab.fetch(4..6, true);
     lab.assert_clean("(skipped, 2)");
     lab.commit(6);
-    lab.assert_broken("skipped", "skipped 2 of 6 records, the first is orders/0 offset 2", "committed offset");
+    lab.assert_broken("skipped/seek", "skipped 2 of 6 records, the first is orders/0 offset 2");
     lab.assign("app-2");
     lab.fetch(2..4, true);
     lab.assert_clean("(skipped, 6)");
@@ -106,7 +105,7 @@ fn the_first_position_is_free_until_a_reset_loses_records() {
         lab
     };
     seek(false).assert_clean("(skipped, 2)");
-    seek(true).assert_broken("skipped", "skipped 2 of 5 records", "auto.offset.reset=earliest");
+    seek(true).assert_broken("skipped/offset-reset", "skipped 2 of 5 records");
 }
 
 #[test]
@@ -123,7 +122,7 @@ fn what_retention_took_before_the_commit_is_not_skipped() {
     let mut lab = begun("");
     lab.commit(6);
     trim(&mut lab);
-    lab.assert_broken("skipped", "skipped 4 of 6", "committed offset");
+    lab.assert_broken("skipped/seek", "skipped 4 of 6");
 }
 
 #[test]
@@ -152,7 +151,7 @@ fn a_program_without_members_is_judged_by_its_commits() {
     lab.assert_clean("protocol: Manual");
     lab.fetch(0..2, true);
     lab.commit(3);
-    lab.assert_broken("skipped", "offset 2", "committed offset");
+    lab.assert_broken("skipped/seek", "offset 2");
 }
 
 #[test]
@@ -166,9 +165,8 @@ fn what_is_committed_must_be_called_done_by_key_or_by_place() {
         lab.say(lines[0]);
         lab.say("done invoices/0@1");
         lab.assert_broken(
-            "said-lost",
+            "said-lost/early-commit",
             "1 of 2 records that it never called done, the first is orders/0 offset 1",
-            "Flush",
         );
         lab.say(lines[1]);
         lab.assert_clean("(said-lost, 2)");

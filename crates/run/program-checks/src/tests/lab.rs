@@ -404,13 +404,14 @@ impl Lab {
         self.verdict().programs.remove(0)
     }
 
-    /// Asserts that this check is broken with this claim, and that its cure has these words.
+    /// Asserts that the rule with this name is violated, and that the description has these counts and places.
     #[track_caller]
-    pub fn assert_broken(&self, slug: &str, claim: &str, cure: &str) -> Violation {
+    pub fn assert_broken(&self, rule: &str, claim: &str) -> Violation {
+        let (slug, _) = rule.split_once('/').expect("a rule name");
         let finding = self.verdict().findings.into_iter().find(|finding| finding.slug == slug).expect("a check");
         let Judgement::Violated(violation) = finding.judgement else { panic!("{finding:?}") };
         assert!(violation.claim.contains(claim), "{}", violation.claim);
-        assert!(violation.evidence[0].1.contains(cure), "{:?}", violation.evidence);
+        assert_eq!(violation.rule_name(), rule);
         *violation
     }
 

@@ -38,7 +38,7 @@ fn a_writer_that_is_silent_after_a_failed_send_has_stalled() {
     let mut lab = writer();
     lab.send("orders", "a", Refused);
     assert_eq!(lab.wait(|_| {}), 60);
-    lab.assert_broken("stalled", "app has written nothing for 62", "failed send");
+    lab.assert_broken("stalled/no-write", "app has written nothing for 62");
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_writer_that_one_partition_keeps_refusing_has_not_caught_up() {
 fn a_program_that_fails_at_each_start_has_stalled() {
     let mut lab = writer();
     lab.wait(|lab| lab.exit(1, false));
-    lab.assert_broken("stalled", "written nothing", "after each start");
+    lab.assert_broken("stalled/crash-loop", "written nothing");
 }
 
 #[test]
@@ -96,8 +96,8 @@ fn a_group_whose_lag_does_not_fall_has_stalled_unless_the_machine_was_busy() {
         assert_eq!(lab.wait(meanwhile), 66);
         lab
     };
-    stall(false, |_| {}).assert_broken("stalled", "3 records behind from orders/0 offset 5", "fetches no more");
-    stall(true, |_| {}).assert_broken("stalled", "3 records behind", "nothing is committed");
+    stall(false, |_| {}).assert_broken("stalled/no-fetch", "3 records behind from orders/0 offset 5");
+    stall(true, |_| {}).assert_broken("stalled/no-commit", "3 records behind");
     stall(true, |lab| lab.send("invoices", "a", Acked)).assert_clean("and at work");
     stall(true, |lab| lab.note(&Happening::Behind(SECOND))).assert_clean("the machine was busy");
     let once = |lab: &mut Lab| {
@@ -105,7 +105,7 @@ fn a_group_whose_lag_does_not_fall_has_stalled_unless_the_machine_was_busy() {
             lab.note(&Happening::Behind(SECOND));
         }
     };
-    stall(true, once).assert_broken("stalled", "3 records behind", "nothing is committed");
+    stall(true, once).assert_broken("stalled/no-commit", "3 records behind");
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn a_group_that_reads_a_record_again_and_again_has_stalled_although_it_writes() 
         }
         lab.send("invoices", "a", Acked);
     });
-    lab.assert_broken("stalled", "1 record behind", "again and again");
+    lab.assert_broken("stalled/reads-again", "1 record behind");
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_new_process_may_wait_for_its_assignment_if_it_has_asked_for_one() {
         lab
     };
     restart(Lab::join).assert_clean("was still 1 record behind");
-    restart(|_| {}).assert_broken("stalled", "1 record behind", "fetches no more");
+    restart(|_| {}).assert_broken("stalled/no-fetch", "1 record behind");
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn a_reader_may_leave_its_group_while_all_is_calm() {
         lab
     };
     leave(true).assert_clean("it may have finished");
-    leave(false).assert_broken("stalled", "1 record behind", "max.poll.interval.ms");
+    leave(false).assert_broken("stalled/left-group", "1 record behind");
 }
 
 /// In ms.
@@ -250,7 +250,7 @@ fn a_group_gets_the_time_that_its_records_take_at_its_own_pace() {
         lab
     };
     with_backlog(35).assert_clean("and at work");
-    with_backlog(31).assert_broken("stalled", "31 records behind", "nothing is committed");
+    with_backlog(31).assert_broken("stalled/no-commit", "31 records behind");
 }
 
 #[test]
@@ -260,7 +260,7 @@ fn a_member_that_has_stopped_asking_for_its_assignment_has_stalled() {
     lab.note(&Happening::Started);
     lab.join();
     lab.wait(|_| {});
-    let story = lab.assert_broken("stalled", "1 record behind", "fetches no more").story;
+    let story = lab.assert_broken("stalled/no-fetch", "1 record behind").story;
     assert!(story.iter().any(|line| &*line.host == "app-1" && line.text.contains("its last JoinGroup")), "{story:?}");
 }
 
@@ -270,7 +270,7 @@ fn a_writer_that_falls_silent_within_a_transaction_has_stalled() {
     lab.producer = Some((7, true));
     lab.send("orders", "a", Acked);
     lab.wait(|_| {});
-    lab.assert_broken("stalled", "written nothing", "new producer");
+    lab.assert_broken("stalled/no-write", "written nothing");
 }
 
 #[test]
@@ -283,7 +283,7 @@ fn a_standstill_without_one_broker_counts_if_the_program_works_again_with_it() {
         lab.wait(meanwhile);
         lab
     };
-    standstill(|lab| lab.write_steadily(1)).assert_broken("stalled", "one broker was down", "ask again who leads");
+    standstill(|lab| lab.write_steadily(1)).assert_broken("stalled/waits-for-broker", "one broker was down");
     standstill(|_| {}).assert_clean("it may have finished");
 }
 
@@ -297,5 +297,5 @@ fn after_a_cut_the_wait_is_longer_by_the_pause_of_tcp() {
     lab.faults[0].end_ns = lab.faults[0].start_ns + 40 * SECOND;
     // The wait begins 2 s after the end of the cut.
     assert_eq!(lab.wait(|_| {}), 66 + 38);
-    lab.assert_broken("stalled", "3 records behind", "fetches no more");
+    lab.assert_broken("stalled/no-fetch", "3 records behind");
 }

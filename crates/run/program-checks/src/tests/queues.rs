@@ -79,12 +79,12 @@ fn an_input_is_lost_once_its_accept_is_stored_without_an_output() {
     acknowledge(&mut lab, 1, ACCEPT, ErrorCode::FencedLeaderEpoch);
     lab.assert_clean("(input-lost, 1)");
     acknowledge(&mut lab, 1, ACCEPT, ErrorCode::None);
-    lab.assert_broken("input-lost", "app lost 1 of 2 inputs, the first is orders/0 offset 1", "only after its output");
+    lab.assert_broken("input-lost/early-accept", "app lost 1 of 2 inputs, the first is orders/0 offset 1");
     lab.acks = 1;
     lab.send("invoices", "b", AckedAlone);
     lab.assert_clean("it accepted 1 input up to");
     lab.elect("invoices", 1, true);
-    lab.assert_broken("input-lost", "1 of 2", "acks=all");
+    lab.assert_broken("input-lost/acks", "1 of 2");
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn an_accepted_record_needs_its_line() {
     acknowledge(&mut lab, 1, REJECT, ErrorCode::None);
     lab.assert_clean("(said-lost, 1)");
     acknowledge(&mut lab, 2, ACCEPT, ErrorCode::None);
-    lab.assert_broken("said-lost", "app accepted 1 of 2 records that it never called done", "only after it is done");
+    lab.assert_broken("said-lost/early-accept", "app accepted 1 of 2 records that it never called done");
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn a_share_group_that_leaves_records_is_stalled_after_its_locks() {
     acknowledge(&mut lab, 0, ACCEPT, ErrorCode::None);
     acknowledge(&mut lab, 2, REJECT, ErrorCode::None);
     assert_eq!(lab.wait(|_| {}), 35);
-    lab.assert_broken("stalled", "is 1 record behind from orders/0 offset 1 on", "reads no further");
+    lab.assert_broken("stalled/no-position", "is 1 record behind from orders/0 offset 1 on");
     acknowledge(&mut lab, 1, ACCEPT, ErrorCode::None);
     assert_eq!(lab.wait(|_| {}), 0);
     lab.assert_clean("(stalled, 1)");

@@ -25,7 +25,7 @@ fn what_only_a_failed_leader_has_acknowledged_is_lost() {
     lab.elect("orders", 1, true);
     lab.load("x y");
     let claim = "app lost 2 of 3 acknowledged records, the first is orders/0 offset 1 (key b)";
-    let story = lab.assert_broken("acked-lost", claim, "acks=all").story;
+    let story = lab.assert_broken("acked-lost/acks", claim).story;
     assert_eq!(story.iter().map(|line| &*line.host).collect::<Vec<_>>(), ["b1", "b2"]);
 }
 
@@ -49,7 +49,7 @@ fn a_record_that_the_program_writes_again_is_not_lost() {
     let mut lab = alone("");
     lab.elect("orders", 1, true);
     lab.send("orders", "b", Acked);
-    lab.assert_broken("acked-lost", "lost 1 of", "acks=all");
+    lab.assert_broken("acked-lost/acks", "lost 1 of");
     lab.send("orders", "c", Acked);
     lab.assert_clean("(lost and written again, 2)");
 }
@@ -76,7 +76,7 @@ fn the_loss_of_a_committed_record_is_that_of_a_setting_or_of_the_cluster() {
         lab
     };
     lose(false).assert_clean("as unclean.leader.election.enable = true allows");
-    lose(true).assert_broken("acked-lost", "the cluster lost 1 committed record", "no mistake of the program");
+    lose(true).assert_broken("acked-lost/by-cluster", "the cluster lost 1 committed record");
     assert_eq!(lose(true).row().broken, [""; 0]);
 }
 
@@ -99,9 +99,8 @@ fn a_retry_is_a_duplicate_also_if_it_is_split_or_has_new_timestamps() {
         lab.send("orders", "a", Acked);
         lab.send("orders", "b", Acked);
         lab.assert_broken(
-            "retry-duplicate",
+            "retry-duplicate/no-idempotence",
             "stored 2 of 12 records twice, the first is orders/0 offset 10",
-            "idempotence",
         );
         assert_eq!(lab.row().broken, ["retry-duplicate"]);
     }
@@ -116,7 +115,7 @@ fn equal_records_on_purpose_are_no_retries() {
     lab.assert_clean("(retry-duplicate, 4)");
     lab.send("orders", "c c", Unanswered);
     lab.send("orders", "c c", Acked);
-    lab.assert_broken("retry-duplicate", "orders/0 offset 4", "idempotence");
+    lab.assert_broken("retry-duplicate/no-idempotence", "orders/0 offset 4");
 }
 
 #[test]
@@ -140,7 +139,7 @@ fn a_new_process_a_new_epoch_and_a_compacted_topic_may_repeat_a_record() {
         lab.send("orders", "a", Acked);
         lab
     };
-    repeat(|_| {}, None).assert_broken("retry-duplicate", "(key a)", "idempotence");
+    repeat(|_| {}, None).assert_broken("retry-duplicate/no-idempotence", "(key a)");
     repeat(|lab| lab.note(&Happening::Started), None).assert_clean("(retry-duplicate, 2)");
     repeat(|_| {}, Some((7, false))).assert_clean("1 record twice despite idempotence");
     repeat(|lab| lab.traffic.compacts("orders"), None).assert_clean("(stored twice in compacted topics, 1)");
@@ -157,7 +156,7 @@ fn a_retry_behind_a_later_record_of_its_connection_is_reordered() {
         lab.send("orders", "a", Acked);
         lab
     };
-    overtake(1).assert_broken("reordered", "stored 1 of 2 records behind later ones", "idempotence");
+    overtake(1).assert_broken("reordered/retry", "stored 1 of 2 records behind later ones");
     overtake(2).assert_clean("(reordered, 2)");
 }
 
@@ -180,13 +179,13 @@ fn what_was_called_accepted_must_be_stored() {
     lab.assert_clean("1 record accepted before they were stored");
     lab.load("b");
     lab.say("accepted b");
-    lab.assert_broken("said-lost", "app lost 1 of 2 records that it called accepted", "client's buffer");
+    lab.assert_broken("said-lost/before-report", "app lost 1 of 2 records that it called accepted");
     lab.send("orders", "b", Refused);
-    lab.assert_broken("said-lost", "1 of 2", "has no error");
+    lab.assert_broken("said-lost/failed-send", "1 of 2");
     lab.producer = Some((7, true));
     lab.send("orders", "b", Acked);
     lab.end_transaction(false);
-    lab.assert_broken("said-lost", "1 of 2", "transaction is committed");
+    lab.assert_broken("said-lost/before-commit", "1 of 2");
 }
 
 #[test]
@@ -207,7 +206,7 @@ fn the_exit_code_of_a_suite_counts_and_that_of_a_service_is_a_warning() {
         lab.exit(code, was_asked);
         lab
     };
-    let story = end("once = true", 1, false).assert_broken("exit-code", "app-1 exited with code 1", "output").story;
+    let story = end("once = true", 1, false).assert_broken("exit-code/failed", "app-1 exited with code 1").story;
     assert_eq!(story[0].text, "boom \u{fffd}[2J");
     end("once = true", 0, false).assert_clean("(exit-code, 1)");
     end("once = true", 1, true).assert_clean("had to be stopped");
@@ -253,5 +252,5 @@ fn a_new_record_that_is_acknowledged_as_a_retry_is_lost() {
         lab
     };
     after("a").assert_clean("(retry-duplicate, 1)");
-    after("b").assert_broken("acked-lost", "1 record acknowledged that no leader stored", "new epoch");
+    after("b").assert_broken("acked-lost/sequence-reused", "1 record acknowledged that no leader stored");
 }

@@ -1,5 +1,7 @@
 //! The top level of `result.json`.
 
+use std::collections::BTreeMap;
+
 use scenario::timers::Bound;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -71,6 +73,8 @@ pub struct StoredResult {
     pub rule: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<Fingerprint>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub reasons: BTreeMap<String, String>,
 }
 
 impl StoredResult {
@@ -86,6 +90,7 @@ impl From<&RunResult> for StoredResult {
         Self {
             rule: fingerprint.as_ref().map(|it| it.rule.clone()),
             fingerprint,
+            reasons: result.reasons.clone(),
             schema_version: result.schema_version,
             scenario: result.scenario.clone(),
             about: result.about.clone(),

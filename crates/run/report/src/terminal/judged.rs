@@ -11,7 +11,7 @@ pub(super) fn failure(out: &mut String, slug: &str, violation: &ViolationRow, st
     for line in wrap("FAIL  ", &words_of(&format!("{slug} — {}", violation.claim)), " ", WIDTH) {
         push(out, &line.strip_prefix("FAIL").map_or_else(|| line.clone(), |rest| style.bad("FAIL") + rest));
     }
-    for (label, text) in &violation.evidence {
+    for (label, text) in violation.details() {
         let label = printed(label);
         for line in wrap(&format!("  {label:<8} "), &words_of(text), " ", WIDTH) {
             push(out, &line);

@@ -50,7 +50,7 @@ fn evidence(out: &mut String, violation: &ViolationRow, with_story: bool, style:
             say(out, &format!("  {:>9}  {:<width$}  ", story_time(line.at_ns), line.host), &line.text);
         }
     }
-    for (label, text) in &violation.evidence {
+    for (label, text) in violation.details() {
         let label = printed(label);
         for line in wrap(&format!("  {label:>9}  "), &words_of(text), " ", WIDTH) {
             push(out, &style.bold(&line));

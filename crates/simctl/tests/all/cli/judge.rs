@@ -1,6 +1,7 @@
 //! `judge`, `run --history`, and the checks of real brokers in `bench`.
 
 use crate::cli::support::{PLANT, Workdir};
+use crate::messages::headline;
 
 /// The example of the manual.
 fn example() -> &'static str {
@@ -16,7 +17,8 @@ fn the_verdict_on_a_file_is_the_exit_code() {
         workdir.run("judge history.jsonl", code, words)
     };
     let without = |word: &str| example().lines().filter(|line| !line.contains(word)).collect::<Vec<_>>().join("\n");
-    judge(example(), 1, "acked-durable — an acknowledged record is gone");
+    let lost = headline("acked-durable/gone");
+    judge(example(), 1, &lost);
     let held = judge(&without(r#""value": "b""#), 0, "PASS");
     assert!(
         held.lines().any(|it| it.split_whitespace().eq(["acked-durable", "acknowledged", "records", "1"])),

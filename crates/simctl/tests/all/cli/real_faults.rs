@@ -2,6 +2,7 @@
 
 use super::support::{Workdir, words};
 use super::targets::{foreign, scenario};
+use crate::messages::message;
 
 /// Our own broker as one that simctl does not know, behind a shell that stays.
 fn write_broker_file(workdir: &Workdir) {
@@ -47,8 +48,7 @@ timeline.faults = [
 ]
 expect.keep = "nothing""#;
     workdir.write("t.toml", &scenario(1, timeline).replace("brokers = 1", "brokers = 1, controllers = 1"));
-    let printed =
-        workdir.run("run t.toml --seed 1 --on local --broker broker.toml", 1, "an acknowledged record is gone");
+    let printed = workdir.run("run t.toml --seed 1 --on local --broker broker.toml", 1, message("acked-durable/gone"));
     assert!(words(&printed).contains("2 nodes of another") && printed.contains("--broker broker.toml"), "{printed}");
     assert_eq!(["started", "formatted"].map(|name| workdir.read(name).matches("b1").count()), [3, 2]);
     assert!(workdir.read("results/runs/latest/nodes.log").contains("== b1"));

@@ -1,6 +1,7 @@
 //! A story follows the thing that broke and names the wrong step; `replay` shows more of that thing.
 
 use crate::cli::support::Workdir;
+use crate::messages::message;
 
 /// Runs a scenario with a planted bug, whose report must have all these phrases. Lines may break anywhere.
 #[track_caller]
@@ -23,7 +24,7 @@ fn a_commit_of_a_former_member_leads_to_its_response_and_the_groups_record() {
 #[test]
 fn a_hanging_transaction_leads_to_its_unconfirmed_batch() {
     let phrases =
-        ["about transaction ", "before the coordinator had confirmed", "TransactionLog (", "first wrong step"];
+        ["about transaction ", message("committed-first/verification"), "TransactionLog (", "first wrong step"];
     tells(&Workdir::new(), "hanging-transaction --seed 1 --plant late_produce_hangs_txn", &phrases);
 }
 

@@ -1,6 +1,7 @@
 //! What can be learnt of one run: its story, its page, its replay, the waits of a record, a smaller scenario.
 
 use crate::cli::support::{PLANT, Workdir};
+use crate::messages::message;
 
 #[test]
 fn a_failed_run_has_a_story_a_page_and_a_token() {
@@ -8,7 +9,7 @@ fn a_failed_run_has_a_story_a_page_and_a_token() {
     let scenario = workdir.run("list --show canary", 0, "").replace("The last in-sync", "</script><b>");
     workdir.write("own.toml", &scenario.replace("\"200ms\"", "\"200ms\", label = \"</noscript><b>\""));
     workdir.run(&format!("run own.toml --seed 1 --plant {PLANT} --out ."), 1, "next   simctl shrink");
-    let printed = workdir.run("explain latest", 0, "an acknowledged record is gone");
+    let printed = workdir.run("explain latest", 0, message("acked-durable/gone"));
     for words in ["ack orders/0", "power_off b", "<- first wrong step"] {
         assert!(printed.contains(words), "no `{words}` in\n{printed}");
     }

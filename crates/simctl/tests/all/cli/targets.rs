@@ -5,6 +5,7 @@ use std::process::{Child, Command, Stdio};
 
 use super::ports::free_ports;
 use super::support::{Workdir, send_signal, wait_until, words};
+use crate::messages::message;
 
 pub(super) fn scenario(brokers: u32, more: &str) -> String {
     format!(
@@ -167,7 +168,7 @@ fn a_loss_on_real_brokers_is_found() {
 timeline.faults = [{ at = "work + 1s", wipe = "b1", restart_after = "100ms" }]
 expect.keep = "nothing""#;
     workdir.write("t.toml", &scenario(1, wipe).replace("brokers = 1", "brokers = 1, controllers = 1"));
-    workdir.run("run t.toml --seed 1 --on local", 1, "an acknowledged record is gone");
+    workdir.run("run t.toml --seed 1 --on local", 1, message("acked-durable/gone"));
 }
 
 #[test]
@@ -183,7 +184,7 @@ expect.keep = "nothing""#;
         let result = workdir.json("results/runs/latest/result.json");
         let check = result["checks"].as_array().unwrap().iter().find(|it| it["id"] == "C-ACK1").unwrap();
         assert!(check["outcome"] != "violated" && result["measured"]["lost"] != 0, "{check}");
-        assert!(result["usage"]["excused"].to_string().contains("a later leader epoch"), "{}", result["usage"]);
+        assert!(result["reasons"].get("acks-one-lost-in-election").is_some(), "{}", result["usage"]);
     }
 }
 

@@ -96,9 +96,7 @@ impl Diagnosis {
         if first.check != check && (root.first_wrong.is_none() || root.first_wrong != failure.first_wrong) {
             let when = first.at_ns.map_or(String::new(), |at| format!(" at {}", story_time(at)));
             failure.evidence.push(("cause".to_owned(), format!("{} broke{when}: {}", first.check, first.claim)));
-            failure
-                .evidence
-                .extend(root.evidence.iter().map(|(label, text)| (String::new(), format!("{label}: {text}"))));
+            failure.evidence.extend(root.details().map(|(label, text)| (String::new(), format!("{label}: {text}"))));
         }
         root.at_ns = first.at_ns.or(root.at_ns);
         let until = root.at_ns.map_or(Time::NEVER, Time) + AFTER_FAILURE;

@@ -1,4 +1,4 @@
-//! Finds what a failure is about: the names of the run that its claim and its evidence contain, and what these lead to.
+//! Finds what a failure is about: from the tags of its rule, and from the names of the run in its evidence.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -12,6 +12,7 @@ use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{NodeId, Offset, TopicPartition};
 use report::ViolationRow;
 use runtime::Observation;
+use sim::catalog::{NamedRule, Tag};
 use transcript::{Content, words};
 
 use super::run_index::{END, RunIndex};
@@ -54,11 +55,14 @@ impl Subject {
     pub fn of(run: &RunIndex<'_>, id: &str, failure: &ViolationRow, kind: Kind, request: Option<&Content>) -> Self {
         let mut lines: Vec<_> = failure.story.iter().filter(|line| line.by_check).collect();
         lines.stable_sort_by_key(|line| !line.first_wrong);
-        let mut text = format!("{} ; ", failure.claim);
-        for (label, evidence) in failure.evidence.iter().filter(|(label, _)| label != "bound") {
+
+        // A crash has no rule, and its message may contain names. The message of a rule is never searched.
+        let rule = failure.rule_name().and_then(NamedRule::find);
+        let mut text = if rule.is_some() { String::new() } else { format!("{} ; ", failure.claim) };
+        for (label, evidence) in failure.details().filter(|(label, _)| label != "bound") {
             text += &format!("{label} {evidence} ; ");
         }
-        for line in &lines {
+        for line in lines.iter().filter(|line| rule.is_none() || line.text != failure.claim) {
             text += &format!("{} ; ", line.text);
         }
         let words: Vec<&str> = words(&text).collect();
@@ -68,7 +72,8 @@ impl Subject {
         subject.read(run, &words);
 
         let says = |any: &[&str]| words.iter().any(|word| any.contains(word));
-        subject.is_of_offsets = id == "C-EOS" || says(&["offset", "offsets", "commit"]);
+        let is_about = |tag, in_evidence: &[&str]| rule.is_some_and(|rule| rule.has_tag(tag)) || says(in_evidence);
+        subject.is_of_offsets = id == "C-EOS" || is_about(Tag::Offsets, &["offset", "offsets", "commit"]);
         let names_coordinator = says(&["coordinator"]);
         let crashed_in = |subject: &Self, topic: &str| {
             kind == Kind::Crash && names_coordinator && subject.partition.as_ref().is_some_and(|it| it.topic == topic)
@@ -76,7 +81,7 @@ impl Subject {
         let in_request = |label| if names_coordinator { request?.name(label).map(str::to_owned) } else { None };
         if id.contains("TXN")
             || id == "C-EOS"
-            || says(&["transaction", "marker"])
+            || is_about(Tag::Transaction, &["transaction", "marker"])
             || subject.is_disputed(run)
             || crashed_in(&subject, TRANSACTIONS_TOPIC)
         {
@@ -85,8 +90,8 @@ impl Subject {
         }
         if id.contains("GRP")
             || id == "C-EOS"
-            || says(&["group", "generation"])
-            || (says(&["member"]) && subject.name_in(run, &words, GROUP).is_some())
+            || is_about(Tag::Group, &["group", "generation"])
+            || (is_about(Tag::Member, &["member"]) && subject.name_in(run, &words, GROUP).is_some())
             || crashed_in(&subject, OFFSETS_TOPIC)
         {
             subject.group =
@@ -99,7 +104,8 @@ impl Subject {
         {
             subject.partition = request.partitions().next().cloned();
         }
-        if subject.partition.is_none() && (id.contains("RAFT") || id == "C-META" || says(&["quorum"])) {
+        if subject.partition.is_none() && (id.contains("RAFT") || id == "C-META" || is_about(Tag::Quorum, &["quorum"]))
+        {
             subject.partition = Some(metadata_log());
         }
         subject

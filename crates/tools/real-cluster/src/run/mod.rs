@@ -18,6 +18,7 @@ mod machines;
 mod means;
 mod names;
 mod observer;
+mod old_shards;
 mod partitions;
 mod premises;
 mod proxy;

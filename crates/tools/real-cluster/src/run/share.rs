@@ -1,5 +1,7 @@
 //! What one shard of a run has counted and found, and the result of all shards together.
 
+use std::collections::BTreeMap;
+
 use audit::event::Stamped;
 use collections::StableSort;
 use history::counts::Counts;
@@ -18,12 +20,15 @@ use super::saved::SavedEvent;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Share {
     counts: Counts,
+    #[serde(deserialize_with = "super::old_shards::read_checks")]
     checks: Vec<CheckRow>,
     excused: Vec<Excuse>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     by_design: Vec<Excuse>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     not_judged: Vec<NotJudged>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    reasons: BTreeMap<String, String>,
     #[serde(rename = "misses")]
     inconclusive_reasons: Vec<String>,
     windows: Vec<Window>,
@@ -55,6 +60,7 @@ impl Share {
             excused: result.excused.clone(),
             by_design: result.by_design.clone(),
             not_judged: result.not_judged.clone(),
+            reasons: result.reasons.clone(),
             inconclusive_reasons,
             windows: course.windows.to_vec(),
             faults: spans(course.faults),
@@ -93,6 +99,7 @@ impl Share {
         self.excused.extend(other.excused);
         self.by_design.extend(other.by_design);
         self.not_judged.extend(other.not_judged);
+        self.reasons.extend(other.reasons);
         let mut new_reasons = other.inconclusive_reasons;
         new_reasons.retain(|reason| !self.inconclusive_reasons.contains(reason));
         self.inconclusive_reasons.extend(new_reasons);
@@ -113,6 +120,7 @@ impl Share {
         inconclusive_reasons: Vec<String>,
     ) -> Vec<Stamped> {
         result.checks = self.checks;
+        result.reasons = self.reasons;
         result.reached = self.reached;
         result.virtual_ns = self.end_ns;
         result.exchanges = self.exchanges;
@@ -206,6 +214,7 @@ expect = {}"#;
             excused: Vec::new(),
             by_design: Vec::new(),
             not_judged: Vec::new(),
+            reasons: BTreeMap::new(),
             inconclusive_reasons: Vec::new(),
             windows: vec![
                 Window { name: "setup".to_owned(), start_ns: 0, end_ns: origin_ns, measured: false },

@@ -4,8 +4,9 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use chrono::NaiveDate;
-use report::rules::{self, Rule};
+use report::rules;
 use report::{Fingerprint, Mark};
+use sim::catalog::{NamedRule, Tag};
 
 use super::ceiling::Ceiling;
 use crate::sweep::record::Record;
@@ -75,7 +76,7 @@ impl Known {
             return None;
         }
         let position = |scope: Scope| self.entries.iter().position(|entry| entry.scope == scope);
-        let check = Rule::named(&fingerprint.rule)?.check();
+        let check = NamedRule::find(&fingerprint.rule)?.check();
         position(Scope::Fingerprint(fingerprint.clone())).or_else(|| position(Scope::Check(check.to_owned())))
     }
 
@@ -90,7 +91,7 @@ impl Known {
                     return Some(Standing { fingerprint: later.clone(), entry: None });
                 }
             }
-            let objectives = record.fingerprints().filter(|it| it.rule == rules::MISSED);
+            let objectives = record.fingerprints().filter(|it| it.rule == rules::MISSED.name);
             for other in objectives.chain(record.line.iter().flat_map(|line| &line.doubts)) {
                 if self.entry_of(other).is_none() {
                     return Some(Standing { fingerprint: other.clone(), entry: None });
@@ -135,11 +136,11 @@ impl<'a> Allowance<'a> {
 
 /// What the failure is, if no entry may cover it.
 pub(super) fn why_never_known(fingerprint: &Fingerprint) -> Option<&'static str> {
-    match Rule::named(&fingerprint.rule) {
+    match NamedRule::find(&fingerprint.rule) {
         None => Some("a failure of a rule without a name"),
-        Some(rule) if rule.name == rules::PANIC => Some("a panic"),
+        Some(rule) if rule.name == rules::PANIC.name => Some("a panic"),
         Some(rule) if rule.check() == "run" => Some("a run without a result that can be trusted"),
-        Some(rule) if rule.is_of_records && fingerprint.mark != Some(Mark::Border) => {
+        Some(rule) if rule.has_tag(Tag::DataLoss) && fingerprint.mark != Some(Mark::Border) => {
             Some("a lost, changed or invented record outside a border")
         }
         Some(_) => None,
@@ -149,7 +150,7 @@ pub(super) fn why_never_known(fingerprint: &Fingerprint) -> Option<&'static str>
 /// The highest ceiling that an entry may have.
 pub(super) fn highest_ceiling(scope: &Scope) -> Ceiling {
     match scope {
-        Scope::Fingerprint(it) if Rule::named(&it.rule).is_some_and(Rule::is_of_user) => Ceiling::OF_USER,
+        Scope::Fingerprint(it) if NamedRule::find(&it.rule).is_some_and(NamedRule::is_of_user) => Ceiling::OF_USER,
         _ => Ceiling::OF_CLUSTER,
     }
 }

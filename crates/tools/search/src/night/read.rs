@@ -6,9 +6,9 @@ use std::path::Path;
 use chrono::{Days, NaiveDate};
 use collections::StableSort;
 use problem::{Place, Problem, Severity, Text, most_like};
-use report::rules::{Rule, broad_checks};
 use report::{Fingerprint, Mark};
 use server::input;
+use sim::catalog::{NamedRule, broad_checks};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -142,13 +142,13 @@ impl Reader {
     fn fingerprint(&mut self, value: &Value<'_>) -> Option<Scope> {
         let fingerprint = Fingerprint::from(self.text(value)?.to_owned());
         let name = fingerprint.rule.as_str();
-        let Some(rule) = Rule::named(name) else {
+        let Some(rule) = NamedRule::find(name) else {
             let advice = if name.contains('+') {
                 format!("the marks are +{}", Mark::ALL.map(Mark::word).join(", +"))
             } else if broad_checks().any(|slug| slug == name) {
                 format!("for the whole check write `check = \"{name}\"`")
             } else {
-                let names = Rule::all().iter().map(|rule| rule.name.as_str());
+                let names = NamedRule::all().iter().map(|rule| rule.name.as_str());
                 meant(name, names).unwrap_or_else(|| "`simctl list --rules` shows them".to_owned())
             };
             self.error(value.span(), format!("there is no rule `{name}`")).label(advice);

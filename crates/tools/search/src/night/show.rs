@@ -4,9 +4,9 @@ use std::path::Path;
 
 use chrono::Days;
 use history::counted;
-use report::rules::Rule;
 use report::{shell_word, words_of, wrap};
 use serde_json::{Value, json};
+use sim::catalog::NamedRule;
 
 use super::book::{Alarm, Night, Share, Status};
 use super::ceiling::Ceiling;
@@ -267,7 +267,7 @@ fn runs_in(night: &PastNight, alarm: &Alarm<'_>) -> usize {
     for (fingerprint, runs) in &night.alarms {
         let is_its = match &alarm.scope {
             Scope::Fingerprint(own) => own == fingerprint,
-            Scope::Check(slug) => Rule::named(&fingerprint.rule).is_some_and(|rule| rule.check() == slug),
+            Scope::Check(slug) => NamedRule::find(&fingerprint.rule).is_some_and(|rule| rule.check() == slug),
         };
         if is_its {
             sum += runs;

@@ -61,12 +61,12 @@ impl Record {
             (SweepVerdict::Pass, _) => return None,
             (SweepVerdict::Hung, _) => rules::HUNG,
             (SweepVerdict::Nondeterministic, _) => rules::NONDETERMINISTIC,
-            (SweepVerdict::Bug, Some(Line { fingerprint: Some(own), .. })) if own.rule == rules::BROKEN_LAW => {
-                &own.rule
+            (SweepVerdict::Bug, Some(Line { fingerprint: Some(own), .. })) if own.rule == rules::BROKEN_LAW.name => {
+                rules::BROKEN_LAW
             }
             (SweepVerdict::Bug, _) | (_, None) => rules::NO_RESULT,
             (_, Some(Line { fingerprint: Some(own), .. })) => return Some(own.clone()),
-            (_, Some(_)) => "unnamed",
+            (_, Some(_)) => return Some(Fingerprint::from("unnamed".to_owned())),
         };
         Some(Fingerprint::of_rule(rule))
     }

@@ -6,7 +6,7 @@ use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource
 use protocol::{ErrorCode, Str};
 use rand::RngExt;
 
-use super::outcome::{CLAIM, Outcome};
+use super::outcome::{Outcome, RARE_ERROR};
 use crate::admin::configs::{self, BROKER, BROKER_LOGGER, GROUP, Resource, TOPIC};
 use crate::admin::model::{APPEND, Change, DELETE, SET};
 use crate::caller::{Caller, To};
@@ -141,6 +141,6 @@ pub async fn change(caller: &mut Caller) -> Outcome {
     let changes = [Change { name: key, operation: SET, value: caller.rng.random_range(1..=3).to_string() }];
     let resource = Resource { kind, name: &Str::EMPTY, changes: &changes };
     let code = configs::alter(caller, to, &[resource], kind == BROKER_LOGGER, false).await?[0];
-    caller.expect(code, &errors, CLAIM)?;
+    caller.expect(code, &errors, RARE_ERROR)?;
     Some((configs::describe(caller, to, (BROKER, &Str::EMPTY), None).await?.error_code, vec![ErrorCode::None]))
 }

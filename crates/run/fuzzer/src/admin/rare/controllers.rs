@@ -14,7 +14,7 @@ use protocol::{ApiKey, Bytes, ErrorCode, NodeId, Str, Uuid};
 use rand::RngExt;
 
 use super::configs;
-use super::outcome::{CLAIM, Outcome};
+use super::outcome::{Outcome, RARE_ERROR};
 use crate::admin::cluster::{api_versions, controller, send_unreadable};
 use crate::admin::topic::NO_BROKER;
 use crate::batches::fetch_topic;
@@ -131,7 +131,7 @@ async fn register_for_a_moment(caller: &mut Caller, node: NodeId, request: Broke
     let registered = caller.post(node, 4..=i16::MAX, request).await?;
     let removed = caller.post(node, ANY_VERSION, removal.clone()).await;
     if let Some(response) = caller.receive(registered).await {
-        caller.expect(response.error_code, &[E::None], CLAIM);
+        caller.expect(response.error_code, &[E::None], RARE_ERROR);
     }
     if let Some(removed) = removed {
         caller.receive(removed).await;

@@ -19,7 +19,7 @@ use rand::RngExt;
 use runtime::surprise::Excuse;
 use scenario::{node, timers};
 
-use super::outcome::{CLAIM, Outcome};
+use super::outcome::{Outcome, RARE_ERROR};
 use crate::caller::{Caller, To};
 use crate::topics::Topic;
 use crate::verdict::{COMMITTED, IN_MEMORY, Unless, among, default};
@@ -67,7 +67,7 @@ pub async fn ask(caller: &mut Caller, topic: &Topic) -> Outcome {
                 return None;
             }
             let early = Excuse::FastTimer { from_ns: group.since.0, due_ns: due.0, seen_ns: caller.span.heard.0 };
-            let verdict = among(caller.definite(code)?, &errors, CLAIM).unless(COMMITTED, group.since);
+            let verdict = among(caller.definite(code)?, &errors, RARE_ERROR).unless(COMMITTED, group.since);
             caller.judge(verdict.or_after(IN_MEMORY).or_after(&[early]));
             None
         }
@@ -177,7 +177,9 @@ impl Group<'_> {
             (caller.pick(PATTERNS), E::None)
         };
         let joined = caller.ask(to, self.heartbeat(caller, pattern)).await?;
-        caller.expect(joined.error_code, &[error, E::UnsupportedVersion], CLAIM).filter(|()| joined.error_code == 0)?;
+        caller
+            .expect(joined.error_code, &[error, E::UnsupportedVersion], RARE_ERROR)
+            .filter(|()| joined.error_code == 0)?;
         let member = (joined.member_id?, joined.member_epoch);
         match caller.rng.random_range(0..3) {
             0 => self.commit(caller, member, E::UnsupportedVersion).await,

@@ -4,17 +4,17 @@
 mod configs;
 mod controllers;
 mod groups;
-mod outcome;
-mod records;
+pub(crate) mod outcome;
+pub(crate) mod records;
 mod share_groups;
-mod topics;
+pub(crate) mod topics;
 mod transactions;
 
 use rand::RngExt;
 
 use crate::caller::Caller;
 use crate::topics::{Topic, create};
-use outcome::{CLAIM, Outcome};
+use outcome::{Outcome, RARE_ERROR};
 
 pub async fn run(mut caller: Caller) {
     let Some(topic) = create(&mut caller, "rare", 2, &[]).await else { return };
@@ -23,7 +23,7 @@ pub async fn run(mut caller: Caller) {
         caller.subject.group = None;
         caller.subject.partitions = vec![topic.partition(0)];
         if let Some((code, permitted)) = ask(&mut caller, &topic).await {
-            caller.expect(code, &permitted, CLAIM);
+            caller.expect(code, &permitted, RARE_ERROR);
         }
         caller.take_breach();
     }

@@ -2,7 +2,10 @@
 
 use protocol::ErrorCode;
 
-pub const CLAIM: &str = "a rare request does not get its error";
+check::rules! {
+    /// Applies to the rarely used admin requests. Released fingerprints have this name for it.
+    pub RARE_ERROR = "api-conduct/unnamed", "a rare request does not get its error";
+}
 
 /// The error code of a response, and the permitted ones. `None` if there is nothing more to judge.
 pub type Outcome = Option<(i16, Vec<ErrorCode>)>;

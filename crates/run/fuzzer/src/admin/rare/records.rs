@@ -13,12 +13,17 @@ use rand::RngExt;
 use runtime::surprise::Excuse;
 use scenario::timers;
 
-use super::outcome::{CLAIM, Outcome};
+use super::outcome::{Outcome, RARE_ERROR};
 use crate::admin::topic::NO_BROKER;
 use crate::batches::{ProducePart, fetch_topic, produce, produced};
 use crate::caller::{Caller, To};
 use crate::topics::{TIMEOUT_MS, Topic};
 use crate::verdict::{COMMITTED, Unless, default, demand, same};
+
+check::rules! {
+    SESSION_NAME = "api-conduct/session-name", "a session keeps a name that no topic can have";
+    DELETE_ALL_RECORDS = "api-conduct/delete-all-records", "a deletion of all records leaves one";
+}
 
 /// A batch of one record with so many zeros.
 fn zeros(caller: &Caller, codec: Codec, bytes: usize) -> Option<Chunks> {
@@ -82,7 +87,7 @@ pub async fn read(caller: &mut Caller, topic: &Topic) -> Outcome {
             let request = FetchRequest { session_epoch: 0, topics, ..default() };
             let response = caller.ask_in(To::Anybody, 7..=12, request).await?;
             if has_own_limits {
-                caller.judge(same(&response.session_id, &0, "a session keeps a name that no topic can have"))?;
+                caller.judge(same(&response.session_id, &0, SESSION_NAME))?;
             }
             Some((response.responses.first()?.partitions.first()?.error_code, vec![E::UnknownTopicOrPartition]))
         }
@@ -109,16 +114,15 @@ pub async fn delete_all(caller: &mut Caller, topic: &Topic) -> Outcome {
     let since = caller.now();
     let response = caller.ask(to, produce(vec![ProducePart::new(topic, 0, zeros(caller, Codec::None, 1))])).await?;
     let written = produced(caller, &response, topic, 0)?;
-    caller.expect(written.error_code, &[E::None], CLAIM)?;
+    caller.expect(written.error_code, &[E::None], RARE_ERROR)?;
     let partitions = vec![DeleteRecordsPartition { offset: -1, ..default() }];
     let topics = vec![DeleteRecordsTopic { name: topic.name.clone(), partitions, ..default() }];
     let mut response = caller.ask(to, DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS, ..default() }).await?;
     let deleted = response.topics.pop()?.partitions.pop()?;
-    caller.expect(deleted.error_code, &[E::None], CLAIM)?;
+    caller.expect(deleted.error_code, &[E::None], RARE_ERROR)?;
     let start = deleted.low_watermark;
     let offset = written.base_offset;
-    let verdict =
-        demand(start > offset, "a deletion of all records leaves one", format_args!("a start above {offset}"));
+    let verdict = demand(start > offset, DELETE_ALL_RECORDS, format_args!("a start above {offset}"));
     caller.judge(verdict.unless(COMMITTED, since).or_after(&[Excuse::NewLeader]));
     None
 }

@@ -21,6 +21,10 @@ use crate::caller::{Caller, To};
 use crate::topics::{TIMEOUT_MS, Topic, creatable, placed, replicas};
 use crate::verdict::{default, same};
 
+check::rules! {
+    PAGE_SIZE = "api-conduct/page-size", "a page that is not the last one is not full";
+}
+
 /// The most records of one request to the controller.
 const RECORDS_MAX: i32 = 10_000;
 
@@ -126,7 +130,7 @@ pub async fn describe(caller: &mut Caller, topic: &Topic) -> Outcome {
             let page = caller.ask(to, DescribeTopicPartitionsRequest { response_partition_limit, ..default() }).await?;
             page.next_cursor?;
             let count = page.topics.iter().map(|it| it.partitions.len()).sum::<usize>().try_into().ok();
-            caller.judge(same(&count, &Some(response_partition_limit), "a page that is not the last one is not full"));
+            caller.judge(same(&count, &Some(response_partition_limit), PAGE_SIZE));
             None
         }
         3 => {

@@ -8,7 +8,12 @@ const PRODUCE: &str = r#"at = "storm", force_error = "Produce writers-1 -> leade
 
 /// How many responses the rules have passed over.
 fn passed_over(run: &Run) -> u64 {
-    run.0.not_judged.iter().filter(|row| row.why == "a fault forced the response").map(|row| row.items).sum()
+    run.0
+        .not_judged
+        .iter()
+        .filter(|row| Some(&row.why) == run.0.reasons.get("forced-response"))
+        .map(|row| row.items)
+        .sum()
 }
 
 #[test]

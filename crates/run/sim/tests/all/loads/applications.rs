@@ -167,7 +167,8 @@ fn latest_passes_over_what_was_written_before_the_group_came() {
         (100..140).contains(&reader.reset) && reader.reset + reader.read + reader.lag == reader.acked,
         "{reader:?}"
     );
-    let by_design = result.by_design.iter().find(|row| row.why.contains("auto.offset.reset")).expect("a count");
+    let by_design =
+        result.by_design.iter().find(|row| row.why == result.reasons["offset-reset-to-latest"]).expect("a count");
     assert_eq!(by_design.items, reader.reset);
 }
 

@@ -26,7 +26,7 @@ pub fn steps(run: &RunIndex<'_>, subject: &Subject) -> Vec<WrongStep> {
 }
 
 fn is_about(violation: &ViolationRow, subject: &Subject) -> bool {
-    violation.evidence.iter().any(|(label, name)| match label.as_str() {
+    violation.details().any(|(label, name)| match label.as_str() {
         "group" => subject.group.as_ref() == Some(name),
         "transactional id" => subject.transaction.as_ref() == Some(name),
         _ => false,

@@ -1,0 +1,35 @@
+//! Lists the files of this crate that declare rules. A test of `tidy` names any that is missing.
+
+use check::Rule;
+
+pub const RULES: &[&[&Rule]] = &[
+    crate::access::logins::RULES,
+    crate::admin::cluster::RULES,
+    crate::admin::configs::RULES,
+    crate::admin::model::RULES,
+    crate::admin::rare::outcome::RULES,
+    crate::admin::rare::records::RULES,
+    crate::admin::rare::topics::RULES,
+    crate::admin::replicas::RULES,
+    crate::admin::topic::RULES,
+    crate::caller::RULES,
+    crate::groups::acts::RULES,
+    crate::groups::admin::RULES,
+    crate::groups::classic::RULES,
+    crate::groups::consumer::RULES,
+    crate::groups::invalid::RULES,
+    crate::groups::member::RULES,
+    crate::groups::model::RULES,
+    crate::offsets::RULES,
+    crate::offsets::model::RULES,
+    crate::records::fetch::RULES,
+    crate::records::log::RULES,
+    crate::records::offsets::RULES,
+    crate::records::produce::RULES,
+    crate::topics::RULES,
+    crate::transactions::course::RULES,
+    crate::transactions::RULES,
+    crate::transactions::model::RULES,
+    crate::transactions::reads::RULES,
+    crate::transactions::wrong::RULES,
+];

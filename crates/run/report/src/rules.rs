@@ -1,0 +1,33 @@
+//! The rules for failures that no check finds, and the rule name of a violation.
+
+use check::{RULE_LABEL, Rule};
+
+use crate::result::ViolationRow;
+
+check::rules! {
+    pub PANIC = "crash/panic", "a process panicked";
+    pub EXIT = "crash/exit", "a process ended by itself, and no fault explains that";
+    pub NO_CLUSTER = "crash/no-cluster", "the cluster did not form";
+    pub MISSED = "objective/missed", "an SLO was missed";
+    pub NOT_REACHED = "inconclusive/not-reached", "an event of `reach` did not happen";
+    pub NO_WORK = "inconclusive/no-work", "a load did no work, or a written fault had no effect";
+    pub NOT_JUDGED = "inconclusive/not-judged", "an invariant or an SLO could not be judged";
+    pub HUNG = "run/hung", "the run did not end";
+    pub NONDETERMINISTIC = "run/nondeterministic", "two runs of one seed differ";
+    pub BROKEN_LAW = "run/broken-law", "the figures of the run contradict each other";
+    pub NO_RESULT = "run/no-result", "simctl ended without a result";
+}
+
+pub const WITHOUT_CHECK: &[&Rule] = RULES;
+
+impl ViolationRow {
+    /// The name of the violated rule. `None` for a user's own checker, and in results of earlier releases.
+    pub fn rule_name(&self) -> Option<&str> {
+        self.evidence.iter().find(|(label, _)| label == RULE_LABEL).map(|(_, name)| name.as_str())
+    }
+
+    /// The evidence without the rule's name.
+    pub fn details(&self) -> impl Iterator<Item = &(String, String)> {
+        self.evidence.iter().filter(|(label, _)| label != RULE_LABEL)
+    }
+}
