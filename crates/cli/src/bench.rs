@@ -10,11 +10,11 @@ use pages::sheet::{Cell, Sheet, Table};
 use real_cluster::local;
 use real_cluster::measure::{MeasureError, brokers, check_measurable, measure, measure_and_judge};
 use report::measure::RampRow;
+use report::metrics::{self, Amount, Amounts, Kind, Ranking, Unit};
 use report::{Judged, Usage, Verdict};
 use runtime::Address;
+use scenario::metric::View;
 use scenario::{Reading, Scenario};
-use search::amount::{Amount, Ranking};
-use search::figures::{self, Amounts, Unit};
 use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
@@ -68,23 +68,6 @@ pub struct BenchArguments {
     #[command(flatten)]
     pub on: TargetArguments,
 }
-
-const FIGURES: &[&str] = &[
-    "offered",
-    "throughput",
-    "capacity",
-    "p50",
-    "p90",
-    "p99",
-    "p99.9",
-    "e2e-p99",
-    "lag",
-    "outage",
-    "recovered",
-    "errors",
-    "cpu",
-    "client-cpu",
-];
 
 fn unfit(error: MeasureError) -> CommandError {
     CommandError::Unfit(error.to_string())
@@ -158,7 +141,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
             run
         };
         let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
-        let mut figures = figures::of_measured(&(&run.measured).into(), &run.outages);
+        let mut figures = metrics::of_measured(&(&run.measured).into(), &run.outages);
         for (key, nanos) in ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns) {
             if acked > 0 && nanos > 0 {
                 figures.insert(key.to_owned(), Amount::exact(nanos as f64 / acked as f64 / 1e3));
@@ -242,8 +225,8 @@ fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Amounts>)]) {
         table.columns.push(("error".to_owned(), meaning.to_owned()));
     }
     table.columns.push(("unit".to_owned(), "Of the figures".to_owned()));
-    for kind in figures::distinct_in(&Vec::from_iter(sides.iter().flat_map(|(_, runs)| runs))) {
-        if kind.is_of_objective() || !FIGURES.contains(&kind.family.as_str()) {
+    for kind in metrics::distinct_in(&Vec::from_iter(sides.iter().flat_map(|(_, runs)| runs))) {
+        if kind.is_of_objective() || !kind.metric.is_in(View::Bench) {
             continue;
         }
         let mut row = vec![Cell::text(&kind.key)];
@@ -279,7 +262,8 @@ fn expected(usage: &Usage, simulated: &[Amounts]) -> Option<Table> {
     ];
     let mut table = Table::new("expected", "What to expect of real brokers", 1, &columns);
     let has = |key| ranking(simulated, key).median().is_some();
-    for kind in figures::some(if has("capacity") { &["capacity"] } else { &["p50", "p99"] }) {
+    let keys: &[&str] = if has("capacity") { &["capacity"] } else { &["p50", "p99"] };
+    for kind in keys.iter().copied().filter_map(Kind::parse) {
         if let Some(median) = ranking(simulated, &kind.key).median()
             && let Some(range) = usage.expected(&kind.key, median.value)
         {
@@ -308,7 +292,7 @@ fn add_ramp(sheet: &mut Sheet, ramp: &RampRow) {
         table.rows.push(vec![offered, acked, p50, p99, Cell::text(step.saturated.unwrap_or_default()).toned("bad")]);
     }
     sheet.tables.push(table);
-    sheet.plots.extend(["throughput", "latency"].into_iter().zip(plot::of_ramp(ramp)));
+    sheet.plots.extend(["throughput", "latency"].map(str::to_owned).into_iter().zip(plot::of_ramp(ramp)));
 }
 
 #[cfg(test)]

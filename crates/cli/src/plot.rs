@@ -9,10 +9,13 @@ use collections::SortedSet;
 use computer::folder;
 use history::{Seconds, counted};
 use pages::curves::{Choice, NamedRun, OverlayError, Series, overlay};
+use pages::plot::Axis;
+use report::metrics::{self, Kind};
 use report::{StoredResult, read_result};
+use scenario::Metric;
 use server::paths::typed;
 
-use crate::arguments::values::instant;
+use crate::arguments::values::{instant, metric};
 use crate::shared::terminal::Terminal;
 
 const RESULT: &str = "result.json";
@@ -36,6 +39,9 @@ pub struct PlotArguments {
     /// A panel for each [default: throughput,p99,e2e-p99,lag,consumers]
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = series(), hide_possible_values = true)]
     pub series: Vec<Series>,
+    /// Draw a bar for each run instead, with its value of this metric
+    #[arg(long, value_name = "NAME", value_parser = metric, conflicts_with_all = ["series", "loads", "groups", "from", "to"])]
+    pub metric: Option<Metric>,
     /// Draw this load that produces, not all together; may be repeated
     #[arg(long = "load", value_name = "NAME")]
     pub loads: Vec<String>,
@@ -78,6 +84,8 @@ enum PlotError {
     Names { runs: usize, names: usize },
     #[error("the plot is SVG, and {} does not end with .svg\n  try -o {}", path.display(), meant.display())]
     NotSvg { path: PathBuf, meant: PathBuf },
+    #[error("{run} did not record {}, which needs {}", metric.name(), metric.spec().needs.describe())]
+    NotMeasured { run: String, metric: Metric },
     #[error(transparent)]
     File(#[from] folder::ReadError),
     #[error(transparent)]
@@ -132,11 +140,28 @@ fn draw(arguments: &PlotArguments) -> Result<String, PlotError> {
     choice.from = arguments.from.map(|ns| Seconds(ns).as_f64());
     choice.to = arguments.to.map(|ns| Seconds(ns).as_f64());
     let names = if names.is_empty() { own_names(&results, paths) } else { names.clone() };
+    if let Some(metric) = arguments.metric {
+        return draw_bars(metric, &choice.title, names, &results);
+    }
+
     let mut runs = Vec::new();
     for (name, result) in names.into_iter().zip(results) {
         runs.push(NamedRun::new(name, result));
     }
     Ok(overlay(&runs, &choice)?)
+}
+
+fn draw_bars(metric: Metric, title: &str, mut names: Vec<String>, runs: &[StoredResult]) -> Result<String, PlotError> {
+    let Kind { key, unit, .. } = Kind::of(metric);
+    let mut values = Vec::new();
+    for (name, run) in names.iter_mut().zip(runs) {
+        let amount = *metrics::of_result(run).get(&key).ok_or(PlotError::NotMeasured { run: name.clone(), metric })?;
+        if amount.is_lower_bound {
+            name.push_str(" (lower bound)");
+        }
+        values.push(Some(amount.value));
+    }
+    Ok(Axis { name: "", values: names, mark: None }.bars(title, unit, &[(&key, values)]))
 }
 
 fn read(path: &Path) -> Result<StoredResult, PlotError> {

@@ -4,11 +4,12 @@ use clap::Args;
 use computer::folder::marked;
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet};
+use report::metrics::{self, Amounts};
+use scenario::metric::{Metric, View};
 use scenario::{Scenario, timers};
-use search::figures::{self, Amounts};
 use search::seeds::Seeds;
 
-use crate::arguments::values::set;
+use crate::arguments::values::{metric, set};
 use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
 use crate::shared::answers::cluster::{ClusterArguments, describe, refuse_staged, staged};
 use crate::shared::answers::overview::{self, Compared, Words};
@@ -40,39 +41,15 @@ pub struct WhatifArguments {
     /// The number of seeds, from 1 on; or the seeds: 1..201
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, default_value = "20")]
     pub seeds: Seeds,
+    /// Also show and plot these metrics, like rebalances,dip
+    #[arg(long = "metric", value_name = "NAME", value_delimiter = ',', value_parser = metric)]
+    pub metrics: Vec<Metric>,
     #[command(flatten)]
     pub batch: BatchArguments,
 }
 
 const SIDES: [&str; 2] = ["before", "after"];
 const WORDS: Words = Words { subject: "case", sides: SIDES, when: ["before the change", "after it"] };
-const FIGURES: &[&str] = &[
-    "throughput",
-    "p50",
-    "p99",
-    "e2e-p99",
-    "lag",
-    "outage",
-    "recovered",
-    "not-recovered",
-    "no-progress",
-    "rebalance-time",
-    "roll-time",
-    "errors",
-    "lost",
-    "expired",
-    "evicted",
-    "repeated",
-    "redelivered",
-    "archived",
-    "crashes",
-    "fencings",
-    "leader-changes",
-    "isr-shrinks",
-    "elections",
-];
-/// What a setting costs shows best without faults.
-const COSTS: &[&str] = &["syncs", "requests", "network-bytes", "cpu", "cross-rack-gb", "cross-rack-cost"];
 /// An operator does not notice a smaller difference.
 const NOTICED: f64 = 0.05;
 /// Cases share the seeds as far as each keeps this many.
@@ -220,7 +197,7 @@ fn roll_ms(side: &Scenario) -> u64 {
 }
 
 pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
-    let WhatifArguments { cluster, sets, own_faults, seeds, batch } = arguments;
+    let WhatifArguments { cluster, sets, own_faults, seeds, metrics: requested, batch } = arguments;
     let cases: &[_] = if *own_faults { &OWN } else { &CASES };
     if !own_faults {
         refuse_staged(sets, |_| false)?;
@@ -272,15 +249,23 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     let mut differing = Vec::new();
     for (index, case) in cases.iter().copied().enumerate() {
         let own = rest.split_off(..seeds_of(index).count()).expect("each seed has two runs");
-        all.push(add_case(&mut sheet, case, own)?);
+        all.push(add_case(&mut sheet, case, own, requested)?);
         if own.iter().any(|[a, b]| a.line.figures != b.line.figures) {
             differing.push(case.name);
         }
     }
     overview::add(&mut sheet, &all, &WORDS);
     conclude(&mut sheet, &all, &differing);
+    let amounts = Vec::from_iter(runs.iter().map(|run| run.line.amounts()));
+    sheet.notes.extend(metrics::explain_missing(requested, &Vec::from_iter(&amounts)));
+
     // The first of the usual cases has no fault.
-    add_plots(&mut sheet, if *own_faults { &all } else { &all[1..] });
+    let with_faults = if *own_faults { &all[..] } else { &all[1..] };
+    add_plot(&mut sheet, with_faults, "outage", "Mean outage");
+    add_plot(&mut sheet, with_faults, "leader-changes", "Mean changes of leaders");
+    for name in requested.iter().map(|metric| metric.name()) {
+        add_plot(&mut sheet, &all, &name, &format!("Mean {name}"));
+    }
     batch::publish(sheet, &runs, &out, terminal)
 }
 
@@ -300,20 +285,21 @@ fn add_case(
     sheet: &mut Sheet,
     NamedCase { name, file, case }: NamedCase,
     runs: &[[FinishedRun; 2]],
+    requested: &[Metric],
 ) -> Result<Compared, CommandError> {
     let amounts: Vec<[Amounts; 2]> = runs.iter().map(|[a, b]| [a.line.amounts(), b.line.amounts()]).collect();
     let pairs: Vec<Pair<'_>> = amounts.iter().map(<[Amounts; 2]>::each_ref).collect();
-    let (main, costs): (&[&str], _) = match case {
-        Case::Calm => (&["p50", "p99"], COSTS),
-        Case::Own => (&["outage", "no-progress", "rebalance-time", "p50", "p99", "e2e-p99", "lag", "recovered"], COSTS),
-        _ => (&["outage", "leader-changes"], &[][..]),
+    let main: &[&str] = match case {
+        Case::Calm => &["p50", "p99"],
+        Case::Own => &["outage", "no-progress", "rebalance-time", "p50", "p99", "e2e-p99", "lag", "recovered"],
+        _ => &["outage", "leader-changes"],
     };
     for run in &runs[0] {
         run.keep()?;
     }
-    let families = [FIGURES, costs].concat();
-    let mut kinds = figures::distinct_in(pairs.as_flattened());
-    kinds.retain(|kind| kind.is_of_objective() || families.contains(&kind.family.as_str()));
+    let shows_costs = matches!(case, Case::Calm | Case::Own);
+    let mut kinds = metrics::distinct_in(pairs.as_flattened());
+    kinds.retain(|kind| kind.is_shown(View::Whatif, requested) || shows_costs && kind.metric.is_in(View::Cost));
     let mut differences: Vec<Difference> =
         kinds.into_iter().filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
     // A record that is refused gets its response quickly, which is no gain.
@@ -324,6 +310,7 @@ fn add_case(
     let shown = if case == Case::Own { main } else { &main[..1] };
     let mut shown: Vec<String> = shown.iter().map(|&key| key.to_owned()).collect();
     shown.extend(differences.iter().filter(|it| it.kind.is_of_objective()).map(|it| it.kind.key.clone()));
+    shown.extend(requested.iter().map(|metric| metric.name()));
     let mut table = pairs::table(file, &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
     let mut worst = Vec::new();
     for difference in &differences {
@@ -335,7 +322,7 @@ fn add_case(
         worst.push(cell.command.clone());
         if difference.call != Call::Same
             || difference.is_loss_of_records()
-            || difference.kind.is_of_objective()
+            || shown.contains(&difference.kind.key)
             || main.contains(&difference.kind.key.as_str())
         {
             table.rows.push(difference.row(cell));
@@ -369,14 +356,12 @@ fn conclude(sheet: &mut Sheet, all: &[Compared], differing: &[&str]) {
     }
 }
 
-fn add_plots(sheet: &mut Sheet, with_faults: &[Compared]) {
-    for (key, title) in [("outage", "Mean outage"), ("leader-changes", "Mean changes of leaders")] {
-        let cases: Vec<(&String, &Difference)> = with_faults
-            .iter()
-            .filter_map(|case| Some((&case.name, case.differences.iter().find(|it| it.kind.key == key)?)))
-            .collect();
-        let axis = Axis { name: "", values: cases.iter().map(|(name, it)| it.label(name)).collect(), mark: None };
-        let series = [0, 1].map(|side| (SIDES[side], cases.iter().map(|(_, it)| Some(it.means[side].value)).collect()));
-        sheet.plots.extend(cases.first().map(|(_, first)| (key, axis.bars(title, first.kind.unit, &series))));
-    }
+fn add_plot(sheet: &mut Sheet, cases: &[Compared], key: &str, title: &str) {
+    let cases: Vec<(&String, &Difference)> = cases
+        .iter()
+        .filter_map(|case| Some((&case.name, case.differences.iter().find(|it| it.kind.key == key)?)))
+        .collect();
+    let axis = Axis { name: "", values: cases.iter().map(|(name, it)| it.label(name)).collect(), mark: None };
+    let series = [0, 1].map(|side| (SIDES[side], cases.iter().map(|(_, it)| Some(it.means[side].value)).collect()));
+    sheet.plots.extend(cases.first().map(|(_, first)| (key.to_owned(), axis.bars(title, first.kind.unit, &series))));
 }

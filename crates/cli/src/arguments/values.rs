@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use chrono::NaiveDate;
+use report::metrics::OBJECTIVES;
+use scenario::Metric;
 use scenario::units::ParseError;
 
 /// Why the value of an option cannot be read.
@@ -10,8 +12,8 @@ use scenario::units::ParseError;
 pub enum ValueError {
     #[error("a share is from 0% to 100%, like 5%")]
     Share,
-    #[error("there is no figure `{key}`; figures: {}", known.join(", "))]
-    UnknownFigure { key: String, known: Vec<String> },
+    #[error("there is no figure `{key}`; {advice}")]
+    UnknownFigure { key: String, advice: String },
     #[error("the form is 5%, FIGURE=5% or FIGURE=any")]
     Allowance,
     #[error("a number from 1 on, or `all`")]
@@ -68,17 +70,23 @@ pub fn share(text: &str) -> Result<u32, ValueError> {
     }
 }
 
+/// The name or an alias of a metric.
+pub fn metric(text: &str) -> Result<Metric, ValueError> {
+    let key = text.trim().to_owned();
+    Metric::find(&key).map(Metric::stored_as).ok_or_else(|| {
+        let suggestion = Metric::suggest(key.split('(').next().unwrap_or_default());
+        let advice = suggestion.map_or(format!("figures: {}", Metric::list()), |it| format!("did you mean `{it}`?"));
+        ValueError::UnknownFigure { key, advice }
+    })
+}
+
 /// `5%`, `p99=10%` or `events=any`: a figure or all of them, and the share by which it may get worse.
 pub fn allowance(text: &str) -> Result<(Option<String>, f64), ValueError> {
     let (key, amount) = match text.split_once('=') {
-        Some((key, amount)) => (Some(search::figures::key_of(key.trim()).to_owned()), amount),
+        Some((key, amount)) if key.trim() == OBJECTIVES => (Some(OBJECTIVES.to_owned()), amount),
+        Some((key, amount)) => (Some(metric(key)?.name()), amount),
         None => (None, text),
     };
-    let mut known: Vec<String> = search::figures::kinds().map(|kind| kind.key).collect();
-    known.push(search::figures::OBJECTIVES.to_owned());
-    if let Some(key) = key.as_ref().filter(|key| !known.contains(key)) {
-        return Err(ValueError::UnknownFigure { key: key.clone(), known });
-    }
     match (amount.trim(), scenario::units::percent(amount.trim())) {
         ("any", _) => Ok((key, f64::INFINITY)),
         (_, Some(hundredths)) => Ok((key, hundredths as f64 / 1e4)),

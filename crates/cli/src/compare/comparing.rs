@@ -2,18 +2,25 @@
 
 use collections::{SortedSet, StableSort};
 use pages::sheet::Table;
-use search::figures::Kind;
+use report::metrics::Kind;
+use scenario::metric::{Metric, View};
 
 use super::arguments::CompareArguments;
 
 /// By how much a figure may get worse unless `--allow` says otherwise.
 pub const ALLOWED: f64 = 0.01;
 pub const SIDES: [&str; 2] = ["A", "B"];
-const MAIN: &[&str] = &["throughput", "p50", "p99", "e2e-p99", "lag", "outage", "recovered", "evicted", "repeated"];
 
 /// Whether a figure is shown even if it is the same.
 pub fn is_main(kind: &Kind) -> bool {
-    kind.is_of_objective() || MAIN.contains(&kind.key.as_str())
+    let was_requested = !kind.metric.is_in(View::Compare);
+    kind.is_of_objective() || kind.is_of_run() && (kind.metric.is_in(View::Key) || was_requested)
+}
+
+/// The metrics that are compared only because `--allow` gives them a limit.
+pub fn requested(arguments: &CompareArguments) -> Vec<Metric> {
+    let limits = arguments.allow.iter().filter(|(_, share)| share.is_finite());
+    limits.filter_map(|(name, _)| Metric::find(name.as_ref()?)).filter(|it| !it.is_in(View::Compare)).collect()
 }
 
 /// Says that lower bounds leave these figures of a scenario open, unless `--allow` accepts any change of them all.
@@ -22,8 +29,8 @@ pub fn undecided<'a>(
     kinds: impl Iterator<Item = &'a Kind>,
     arguments: &CompareArguments,
 ) -> Option<String> {
-    let mut families: Vec<&str> = kinds.map(|kind| kind.family.as_str()).collect();
-    families.retain(|family| allowed(arguments, family).is_none_or(f64::is_finite));
+    let limited = kinds.filter(|kind| allowed(arguments, kind).is_none_or(f64::is_finite));
+    let mut families: Vec<&str> = limited.map(|kind| kind.family.as_str()).collect();
     families.stable_sort();
     families.dedup();
     let flags: Vec<String> = families.iter().map(|family| format!("{family}=any")).collect();
@@ -31,10 +38,10 @@ pub fn undecided<'a>(
     (!flags.is_empty()).then(|| format!("In {name}, lower bounds leave figures open; --allow {flags} accepts that."))
 }
 
-/// The share by which `--allow` lets the figures of a family get worse.
-pub fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
+/// The share by which `--allow` lets a metric get worse.
+pub fn allowed(arguments: &CompareArguments, kind: &Kind) -> Option<f64> {
     let of = |key: Option<&str>| arguments.allow.iter().rfind(|(of, _)| of.as_deref() == key).map(|(_, share)| *share);
-    of(Some(key)).or(of(None))
+    of(Some(&kind.metric.name())).or(of(Some(&kind.family))).or(of(None))
 }
 
 /// The lines of a scenario, each with the heading of its table.

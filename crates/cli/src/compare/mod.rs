@@ -9,9 +9,10 @@ mod welch;
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
 use report::Verdict;
+use report::metrics::{self, Kind, Unit};
+use scenario::Metric;
 use search::child::ChildRun;
 use search::divergence;
-use search::figures::{self, Unit};
 
 use crate::shared::answers::batch::{self, CommandError};
 use crate::shared::answers::overview::{self, Compared, Words};
@@ -24,8 +25,9 @@ use side::{Run, Side};
 const WORDS: Words = Words { subject: "scenario", sides: SIDES, when: ["in A", "in B"] };
 
 pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
-    let a = Side::read(&arguments.a).map_err(CommandError::usage)?;
-    let b = Side::read(&arguments.b).map_err(CommandError::usage)?;
+    let requested = comparing::requested(arguments);
+    let a = Side::read(&arguments.a).map_err(CommandError::usage)?.select(&requested);
+    let b = Side::read(&arguments.b).map_err(CommandError::usage)?.select(&requested);
     let mut sheet = Sheet {
         title: format!("compare {} with {}", arguments.a.display(), arguments.b.display()),
         notes: vec![format!("A: {}", a.about), format!("B: {}", b.about)],
@@ -115,8 +117,8 @@ fn gaps(sides: [&Side; 2], pairs: &[[&Run; 2]], arguments: &CompareArguments) ->
         gaps.push(format!("Pairs with a run that has no figures: {without}."));
     }
     for runs in pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario) {
-        let is_judged = |key: &String| !is_cost(key) && allowed(arguments, key).is_none_or(f64::is_finite);
-        let gone: Vec<String> = only_in(0, runs).into_iter().filter(is_judged).collect();
+        let is_judged = |kind: &Kind| !is_cost(kind.metric) && allowed(arguments, kind).is_none_or(f64::is_finite);
+        let gone: Vec<String> = only_in(0, runs).filter(is_judged).map(|kind| kind.key).collect();
         if !gone.is_empty() {
             let name = &runs[0][0].scenario;
             gaps.push(format!("In {name}, B lacks: {}; --allow FIGURE=any accepts that.", gone.join(", ")));
@@ -126,21 +128,21 @@ fn gaps(sides: [&Side; 2], pairs: &[[&Run; 2]], arguments: &CompareArguments) ->
 }
 
 /// Whether a figure is the price of some work, which a side lacks if it has not done that work.
-fn is_cost(key: &str) -> bool {
-    key.starts_with("service-") || ["cpu", "client-cpu", "sync-time"].contains(&key)
+const fn is_cost(metric: Metric) -> bool {
+    matches!(metric, Metric::Service(_) | Metric::Cpu | Metric::ClientCpu | Metric::SyncTime)
 }
 
 /// The figures that only this side has.
-fn only_in(side: usize, runs: &[[&Run; 2]]) -> Vec<String> {
-    let has = |side: usize, key: &String| runs.iter().any(|pair| pair[side].figures.contains_key(key));
-    figures::kinds().map(|kind| kind.key).filter(|key| has(side, key) && !has(1 - side, key)).collect()
+fn only_in(side: usize, runs: &[[&Run; 2]]) -> impl Iterator<Item = Kind> {
+    let own = metrics::all_in(&Vec::from_iter(runs.iter().map(|pair| &pair[side].figures))).into_iter();
+    own.filter(move |kind| kind.is_of_run() && !runs.iter().any(|pair| pair[1 - side].figures.contains_key(&kind.key)))
 }
 
 /// The figures of a scenario's whole runs that only one side has, in sentences.
 fn one_sided(runs: &[[&Run; 2]]) -> Vec<String> {
     let mut sentences = Vec::new();
     for (side, word) in SIDES.iter().enumerate() {
-        let only = only_in(side, runs);
+        let only = Vec::from_iter(only_in(side, runs).map(|kind| kind.key));
         if !only.is_empty() {
             sentences.push(format!("In {} only {word} has: {}.", runs[0][0].scenario, only.join(", ")));
         }
@@ -152,15 +154,15 @@ fn one_sided(runs: &[[&Run; 2]]) -> Vec<String> {
 fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> Compared {
     let name = &runs[0][0].scenario;
     let pairs: Vec<Pair<'_>> = runs.iter().map(|pair| pair.map(|run| &run.figures)).collect();
-    let kinds = figures::distinct_in(pairs.as_flattened());
-    let differences = kinds.into_iter().filter(|kind| kind.key != "offered").filter_map(|kind| {
-        let allowed = allowed(arguments, &kind.family);
+    let kinds = metrics::distinct_in(pairs.as_flattened());
+    let differences = kinds.into_iter().filter_map(|kind| {
+        let allowed = allowed(arguments, &kind);
         // For a single pair a limit of the user's is all there is to go by.
         let chance = if allowed.is_some() && pairs.len() == 1 { 0.0 } else { pairs::chance(&kind, &pairs) };
         Difference::of(kind, &pairs, allowed.unwrap_or(ALLOWED), chance)
     });
     let differences: Vec<_> = differences
-        .filter(|it| arguments.verbose || it.call != Call::Same || !it.kind.key.starts_with("service-"))
+        .filter(|it| arguments.verbose || it.call != Call::Same || !matches!(it.kind.metric, Metric::Service(_)))
         .collect();
 
     let file: String = name.chars().filter(|letter| letter.is_ascii_alphanumeric() || "-_".contains(*letter)).collect();
@@ -174,11 +176,11 @@ fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArgume
         sheet.explain(&difference.kind);
     }
     let latencies: Vec<&Difference> =
-        differences.iter().filter(|it| it.kind.is_of_run() && it.kind.key.starts_with('p')).collect();
+        differences.iter().filter(|it| it.kind.is_of_run() && matches!(it.kind.metric, Metric::Produce(_))).collect();
     if sheet.plots.is_empty() && !latencies.is_empty() {
         let axis = Axis { name, values: latencies.iter().map(|it| it.label(&it.kind.key)).collect(), mark: None };
         let series = [0, 1].map(|side| (SIDES[side], latencies.iter().map(|it| Some(it.means[side].value)).collect()));
-        sheet.plots.push(("latency", axis.plot("Latency", Unit::Micros, &series)));
+        sheet.plots.push(("latency".to_owned(), axis.plot("Latency", Unit::Micros, &series)));
     }
     sheet.tables.push(table);
     let shown = differences.iter().filter(|it| arguments.verbose || is_main(&it.kind));

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use collections::StableSort;
 use computer::folder;
+use report::metrics::{self, Amounts};
 use report::{Build, StoredResult, Verdict, read_result};
+use scenario::metric::{Metric, View};
 use search::child::ChildRun;
-use search::figures::{self, Amounts};
 use search::sweep::merge::{has_journal, journals};
 use search::sweep::part::Part;
 use search::token;
@@ -189,13 +190,25 @@ impl Side {
         let run = Run {
             has_passed: result.verdict == Verdict::Pass,
             has_failed: !matches!(result.verdict, Verdict::Pass | Verdict::Slo | Verdict::Inconclusive),
-            figures: figures::of_result(&result),
+            figures: metrics::of_result(&result),
             child: ChildRun { plant: result.plant, ..ChildRun::new(&plan, result.seed, LIMIT) },
             scenario: result.scenario,
             trace: result.trace_hash,
         };
         let target = result.target;
         Ok(Self { target, options, about, runs: vec![run], plan: folder::read(&plan).ok(), gaps: Vec::new() })
+    }
+
+    /// Keeps only the metrics to compare. A requested one that no run has is a gap, so that a gate cannot pass on it.
+    pub fn select(mut self, requested: &[Metric]) -> Self {
+        let all = Vec::from_iter(self.runs.iter().map(|run| &run.figures));
+        self.gaps.extend(metrics::explain_missing(requested, &all));
+        for kind in metrics::all_in(&all).iter().filter(|kind| !kind.is_shown(View::Compare, requested)) {
+            for run in &mut self.runs {
+                run.figures.remove(&kind.key);
+            }
+        }
+        self
     }
 
     pub fn is_simulated(&self) -> bool {

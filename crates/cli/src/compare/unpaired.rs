@@ -3,8 +3,7 @@
 
 use pages::sheet::{Cell, Sheet, Table};
 use report::Verdict;
-use search::amount::Amount;
-use search::figures::{self, Amounts, Kind, NotRecovered, Unit};
+use report::metrics::{self, Amount, Amounts, Kind, NotRecovered, Unit};
 
 use super::arguments::CompareArguments;
 use super::comparing::{ALLOWED, SIDES, allowed, changed_lines, is_main, undecided};
@@ -49,7 +48,7 @@ impl Difference {
         let values = samples.map(|amounts| Vec::from_iter(amounts.iter().map(|amount| amount.value)));
         let mut interval = welch::interval([&values[0], &values[1]]);
         let call = interval.map(|[from, to]| {
-            let begins_to_lose = LOSSES.contains(&kind.family.as_str()) && a == 0.0;
+            let begins_to_lose = LOSSES.contains(&kind.metric) && a == 0.0;
             if allowed.is_infinite() || (b - a).abs() <= (allowed + 1e-9) * a {
                 Call::Same
             } else if (from..=to).contains(&0.0) && !begins_to_lose {
@@ -112,10 +111,10 @@ impl Findings {
         let mut differences = Vec::new();
         let mut gone = Vec::new();
         let all: Vec<&Amounts> = runs.into_iter().flatten().map(|run| &run.figures).collect();
-        for kind in figures::distinct_in(&all).into_iter().filter(|kind| kind.key != "offered") {
+        for kind in metrics::distinct_in(&all) {
             let [a, b] =
                 runs.map(|runs| Vec::from_iter(runs.iter().filter_map(|run| run.figures.get(&kind.key).copied())));
-            let allowed = allowed(arguments, &kind.family).unwrap_or(ALLOWED);
+            let allowed = allowed(arguments, &kind).unwrap_or(ALLOWED);
             let is_owed = kind.is_of_run() && allowed.is_finite() && !(is_a_simulated && is_simulated_only(&kind.key));
             match (a.is_empty(), b.is_empty()) {
                 (false, false) => differences.extend(Difference::of(kind, [&a, &b], allowed)),
@@ -232,13 +231,13 @@ mod tests {
 
     fn call(key: &str, a: &[f64], b: &[f64], allowed: f64) -> Option<Call> {
         let [a, b] = [a, b].map(|values| Vec::from_iter(values.iter().copied().map(Amount::exact)));
-        Difference::of(figures::some(&[key]).remove(0), [&a, &b], allowed)?.call
+        Difference::of(Kind::parse(key).unwrap(), [&a, &b], allowed)?.call
     }
 
     #[test]
     fn two_bounds_are_neither_the_same_nor_better() {
         let call = |a: Amount, b: Amount| {
-            Difference::of(figures::some(&["recovered"]).remove(0), [&[a; 2], &[b; 2]], 0.01).unwrap().call
+            Difference::of(Kind::parse("recovered").unwrap(), [&[a; 2], &[b; 2]], 0.01).unwrap().call
         };
         assert_eq!(call(Amount::at_least(25.0), Amount::at_least(25.0)), Some(Call::Unknown));
         assert_eq!(call(Amount::at_least(25.0), Amount::at_least(4.0)), Some(Call::Unknown));

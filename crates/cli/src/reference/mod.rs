@@ -3,6 +3,7 @@
 mod commands;
 mod errors;
 mod markdown;
+mod metrics;
 mod rules;
 mod verdicts;
 
@@ -41,6 +42,11 @@ fn the_page_of_verdicts_is_current() {
 fn the_pages_of_rules_and_reasons_are_current() {
     assert_current("rules.md", &rules::rules_page());
     assert_current("reasons.md", &rules::reasons_page());
+}
+
+#[test]
+fn the_page_of_metrics_is_current() {
+    assert_current("run-metrics.md", &metrics::page());
 }
 
 #[test]

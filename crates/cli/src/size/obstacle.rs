@@ -5,10 +5,10 @@ use std::time::Duration;
 use history::counted;
 use protocol::run_time::nanos;
 use report::measure::OUTAGE_NS;
+use report::metrics::{Amount, Unit};
 use report::{duration, rate};
+use scenario::metric::Need;
 use scenario::{Effective, Limit, Load, Metric, Op, Scenario, Scope, Slo, Statistic};
-use search::amount::Amount;
-use search::figures::Unit;
 
 use super::demand::{HandlingTime, is_measured, lasting_rate, per_second};
 use super::pace::Took;
@@ -216,7 +216,8 @@ impl Miss {
 }
 
 const fn is_of_readers(slo: &Slo) -> bool {
-    matches!(slo.metric, Metric::EndToEnd(_) | Metric::Lag | Metric::DrainTime | Metric::Recover)
+    let needs = slo.metric.spec().needs;
+    matches!(needs, Need::Delivery | Need::Consumer | Need::DrainPhase) || matches!(slo.metric, Metric::Recover)
 }
 
 /// The objectives that a run of this size has missed.

@@ -46,21 +46,16 @@ impl<'a> Worst<'a> {
             one.is_missed.cmp(&other.is_missed).then(badness(one).total_cmp(&badness(other)))
         })?;
         // If more is better, a bound of another run hides no worse figure.
-        let is_bound = is_bound(objective) || sign > 0.0 && all().any(|(_, it)| is_bound(it));
+        let is_bound = objective.is_lower_bound || sign > 0.0 && all().any(|(_, it)| it.is_lower_bound);
         Some(Self { run, objective, is_bound })
     }
 
     pub fn shown(&self) -> String {
         let Objective { shown, value, .. } = self.objective;
-        if self.is_bound && !is_bound(self.objective) && value.is_some() {
+        if self.is_bound && !self.objective.is_lower_bound && value.is_some() {
             format!(">= {shown}")
         } else {
             shown.clone()
         }
     }
-}
-
-/// Whether the true figure may be higher.
-fn is_bound(objective: &Objective) -> bool {
-    objective.shown.starts_with('>')
 }

@@ -5,26 +5,16 @@ use std::time::Duration;
 
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
-use scenario::{Metric, Slo};
-use search::figures::Unit;
+use report::metrics::Unit;
+use scenario::Slo;
 use search::line::Objective;
 
 use super::run::{Run, Worst};
 use super::subject::Subject;
 use super::trial::{Outcome, SurgeRun, Trial, deciding, slowest};
 
-/// The first objectives have a plot each.
-const PLOTS: [&str; 6] = ["objective-1", "objective-2", "objective-3", "objective-4", "objective-5", "objective-6"];
-
-/// The unit of an objective in files and plots, and the factor from that of its metric.
-const fn unit(slo: &Slo) -> (Unit, f64) {
-    match slo.metric {
-        Metric::Throughput | Metric::Capacity => (Unit::PerSecond, 1.0),
-        metric if metric.is_count() => (Unit::Count, 1.0),
-        Metric::Availability => (Unit::Count, 100.0),
-        _ => (Unit::Micros, 1e-3),
-    }
-}
+/// So many SLOs have a plot each.
+const MAX_PLOTS: usize = 6;
 
 /// The runs with all brokers, and those with one down.
 fn halves(trial: &Trial) -> [(&'static str, &[Run]); 2] {
@@ -144,7 +134,7 @@ fn results(runs: &[Run], surge: Option<&SurgeRun>, slos: &[Slo]) -> io::Result<V
         };
         let it = worst.objective;
         let mut cell = Cell::text(worst.shown()).toned(if it.is_missed { "bad" } else { "" });
-        cell.value = it.value.map(|value| value * unit(slo).1);
+        cell.value = it.value.map(|value| Unit::of(slo.metric).convert_slo_value(value));
         if worst.is_bound {
             bounds.push(it.text.as_str());
         }
@@ -161,12 +151,12 @@ fn add_plots(sheet: &mut Sheet, head: &str, slos: &[Slo], trials: &[Trial]) {
     let has_down = trials.iter().any(|trial| trial.whole < trial.runs.len());
     let enough = trials.iter().position(|trial| trial.outcome() == Outcome::Met);
     let axis = Axis { name: &name, values: trials.iter().map(label).collect(), mark: enough.map(|at| (at, "enough")) };
-    for ((index, slo), file) in slos.iter().enumerate().zip(PLOTS) {
-        let (unit, factor) = unit(slo);
+    for (index, slo) in slos.iter().enumerate().take(MAX_PLOTS) {
+        let unit = Unit::of(slo.metric);
         let line = |half: usize, of: fn(&Objective) -> Option<f64>| -> Vec<Option<f64>> {
             trials
                 .iter()
-                .map(|trial| Some(of(Worst::of(halves(trial)[half].1, index, slo)?.objective)? * factor))
+                .map(|trial| Some(unit.convert_slo_value(of(Worst::of(halves(trial)[half].1, index, slo)?.objective)?)))
                 .collect()
         };
         let mut series = vec![
@@ -175,6 +165,6 @@ fn add_plots(sheet: &mut Sheet, head: &str, slos: &[Slo], trials: &[Trial]) {
             ("one down", line(1, |it| it.value)),
         ];
         series.retain(|(_, figures)| figures.iter().any(Option::is_some));
-        sheet.plots.push((file, axis.plot(&slo.text.value, unit, &series)));
+        sheet.plots.push((format!("objective-{}", index + 1), axis.plot(&slo.text.value, unit, &series)));
     }
 }

@@ -5,8 +5,8 @@ use std::io;
 use history::counted;
 use pages::sheet::{Cell, Sheet, Table};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use report::metrics::Unit;
 use scenario::Scenario;
-use search::figures::Unit;
 
 use crate::shared::answers::batch::FinishedRun;
 

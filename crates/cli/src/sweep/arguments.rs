@@ -4,12 +4,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use scenario::Metric;
 use search::seeds::{Seeds, Shard};
 use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::night::NightOptions;
-use crate::arguments::values::{AtMost, at_least_one, at_most, set, share, time};
+use crate::arguments::values::{AtMost, at_least_one, at_most, metric, set, share, time};
 
 /// `simctl sweep`.
 #[derive(Args, Debug)]
@@ -54,6 +55,9 @@ pub struct SweepArguments {
     /// Set a property or a value of the scenario; A,B,C sweeps over these
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
+    /// Also show and plot these metrics, like rebalances,dip
+    #[arg(long = "metric", value_name = "NAME", value_delimiter = ',', value_parser = metric)]
+    pub metrics: Vec<Metric>,
     /// The CPU time limit of each run (wall time: 5x)
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
     pub timeout: Duration,

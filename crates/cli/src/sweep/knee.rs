@@ -1,8 +1,8 @@
 //! The order of a sweep's values from easy to hard, and the value at which latency bends.
 
 use collections::StableSort;
+use report::metrics::Figures;
 use scenario::units;
-use search::figures::Figures;
 
 /// With a lower p99, records that a short phase lacks are only on their way.
 const WAITING_US: f64 = 500_000.0;

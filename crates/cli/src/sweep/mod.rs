@@ -66,7 +66,8 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     }
     let plant = arguments.plant.clone();
     let corpus = arguments.corpus.as_ref().map(|root| root.display().to_string());
-    let order = Order { shard, plant, double_run, corpus, ..Order::new(files, seeds, sets) };
+    let metrics = arguments.metrics.iter().map(|metric| metric.name()).collect();
+    let order = Order { shard, plant, double_run, corpus, metrics, ..Order::new(files, seeds, sets) };
     let mut parts = parts(&order, &readings, terminal);
     interrupt::listen_for_sweep();
     if let Err(error) = claim_files(out, &parts) {

@@ -3,10 +3,10 @@
 use computer::folder::marked;
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
+use report::metrics::{self, Amount, Amounts, Figures, NotRecovered, Ranking, Unit};
 use report::svg::SERIES;
-use search::amount::{Amount, Ranking};
+use scenario::metric::{Metric, View};
 use search::child::{ChildRun, Report};
-use search::figures::{self, Amounts, Figures, NotRecovered, Unit};
 
 use super::arguments::{MessageFormat, SweepArguments};
 use super::knee::{self, Knee, knee};
@@ -15,9 +15,6 @@ use crate::shared::answers::batch::{self, BatchArguments, CommandError, Finished
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 
-const FIGURES: &[&str] = &["offered", "throughput", "capacity", "p50", "p99", "p99.9", "outage", "errors"];
-/// The figures that have rows in a second table.
-const FURTHER: &[&str] = &["e2e-p99", "lag", "recovered", "evicted", "repeated"];
 const VALUES_MAX: usize = 200;
 
 /// Splits a value at the commas outside of brackets and quotation marks.
@@ -124,12 +121,12 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
         .run(&children, terminal)?;
 
     let mut sheet = Sheet { title: format!("{name} over {key}"), notes, ..Sheet::default() };
-    fill(&mut sheet, key, values, &runs.chunks(seeds.len()).collect::<Vec<_>>());
+    fill(&mut sheet, key, values, &runs.chunks(seeds.len()).collect::<Vec<_>>(), &arguments.metrics);
     batch::publish(sheet, &runs, &out, terminal)
 }
 
 /// `runs` has those of each value.
-fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) {
+fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]], requested: &[Metric]) {
     let points: Vec<Figures> = runs.iter().copied().map(medians).collect();
     let order = knee::order(values, &points, runs[0].len());
     let values: Vec<&str> = order.iter().map(|index| values[*index]).collect();
@@ -152,8 +149,10 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
     sheet.set_verdict(&verdict, "warn");
     sheet.answer = vec![answer];
 
-    let mut kinds = figures::some(FIGURES);
-    kinds.retain(|kind| points.iter().any(|point| point.contains_key(&kind.key)));
+    let amounts: Vec<Amounts> = runs.iter().copied().flatten().map(|run| run.line.amounts()).collect();
+    sheet.notes.extend(metrics::explain_missing(requested, &Vec::from_iter(&amounts)));
+    let all = metrics::distinct_in(&Vec::from_iter(&amounts));
+    let kinds = Vec::from_iter(all.iter().filter(|kind| kind.is_of_run() && kind.is_shown(View::Column, requested)));
     let mut columns = vec![("value", "A click shows the command of its first seed")];
     columns.extend(kinds.iter().map(|kind| (kind.key.as_str(), kind.meaning.as_str())));
     columns.extend([
@@ -187,7 +186,7 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
         values: values.iter().map(|value| (*value).to_owned()).collect(),
         mark: if let Knee::At(at) = knee { Some((at, "knee")) } else { None },
     };
-    let mut add_plot = |file: &'static str, title: &str, unit: Unit, keys: &[&str]| {
+    let mut add_plot = |file: &str, title: &str, unit: Unit, keys: &[&str]| {
         let mut series = Vec::new();
         let mut note = "";
         for key in keys {
@@ -199,13 +198,11 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
                 series.push((*key, medians.iter().map(|it| it.map(|it| it.value)).collect()));
             }
         }
-        if !series.is_empty() {
-            sheet.plots.push((file, axis.plot(&format!("{title}{note}"), unit, &series)));
+        if !series.is_empty() && sheet.plots.iter().all(|(known, _)| known != file) {
+            sheet.plots.push((file.to_owned(), axis.plot(&format!("{title}{note}"), unit, &series)));
         }
     };
     add_plot("throughput", "Throughput", Unit::PerSecond, &["offered", "throughput", "capacity"]);
-    let amounts: Vec<Amounts> = runs.iter().copied().flatten().map(|run| run.line.amounts()).collect();
-    let all = figures::distinct_in(&Vec::from_iter(&amounts));
     let of_loads = all.iter().filter(|kind| kind.is_of_load() && kind.family == "p99");
     let of_loads: Vec<&str> = of_loads.map(|kind| kind.key.as_str()).collect();
     if of_loads.is_empty() {
@@ -217,6 +214,9 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
         add_plot("latency", &title, Unit::Micros, &of_loads[..SERIES.len()]);
     }
     add_plot("outage", "Outage", Unit::Micros, &["outage"]);
+    for kind in kinds.iter().filter(|kind| requested.contains(&kind.metric)) {
+        add_plot(&kind.key, &kind.key, kind.unit, &[&kind.key]);
+    }
 }
 
 /// The median of a figure in those of the runs that have it.
@@ -224,12 +224,13 @@ fn median(runs: &[FinishedRun], key: &str) -> Option<Amount> {
     Ranking::of(runs.iter().filter_map(|run| run.line.amount(key))).median()
 }
 
-/// The median of each of [`FIGURES`] that the runs have.
+/// The median of each column's metric that the runs have.
 fn medians(runs: &[FinishedRun]) -> Figures {
-    FIGURES.iter().filter_map(|&key| Some((key.to_owned(), median(runs, key)?.value))).collect()
+    let columns = Metric::all().into_iter().filter(|metric| metric.is_in(View::Column));
+    columns.filter_map(|metric| Some((metric.name(), median(runs, &metric.name())?.value))).collect()
 }
 
-/// Adds the table of [`FURTHER`] figures and of objectives, and the runs that did not recover.
+/// Adds the table of the key metrics without a column, of loads and of SLOs, and the runs that did not recover.
 fn add_further(sheet: &mut Sheet, values: &[&str], runs: &[&[FinishedRun]]) {
     let amounts: Vec<Vec<Amounts>> =
         runs.iter().map(|own| own.iter().map(|run| run.line.amounts()).collect()).collect();
@@ -242,9 +243,10 @@ fn add_further(sheet: &mut Sheet, values: &[&str], runs: &[&[FinishedRun]]) {
         ("unit", "Of the median and the worst"),
     ];
     let mut table = Table { hidden: 1, is_grouped: true, ..Table::new("figures", "Further figures", 2, &columns) };
-    for kind in figures::distinct_in(&Vec::from_iter(amounts.iter().flatten())) {
-        let family = kind.family.as_str();
-        if !(kind.is_of_objective() || FURTHER.contains(&family) || kind.is_of_load() && FIGURES.contains(&family)) {
+    for kind in metrics::distinct_in(&Vec::from_iter(amounts.iter().flatten())) {
+        let is_further =
+            if kind.metric.is_in(View::Column) { !kind.is_of_run() } else { kind.is_shown(View::Key, &[]) };
+        if !is_further {
             continue;
         }
         for (value, own) in values.iter().zip(&amounts) {

@@ -21,6 +21,7 @@ use crate::played::{MissedFault, PlayedFault, spans};
 use crate::result::{Build, CheckOutcome, RunResult};
 use crate::shortfall::{Holds, Outcomes, Reason, Shortfall};
 use crate::stored::read::SCHEMA_VERSION;
+use crate::stored::result::StoredResult;
 use crate::verdict::VerdictReason;
 use crate::work::{self, LoadSource, WorkInput};
 use crate::{acks, laws, symptom};
@@ -222,30 +223,6 @@ impl Course<'_> {
         let Self { elections, candidacies, end_ns, .. } = *self;
         let throttled = &ThrottledWriter::all(scenario, result.exchanges.as_ref());
         let facts = &OutageFacts { setup, gaps, milestones, active_controllers, faults, pipelines, throttled, end_ns };
-        let objectives = ObjectiveInput {
-            scenario,
-            history,
-            gaps,
-            measured: &measured,
-            delivery: &delivery,
-            windows,
-            faults: &spans(faults),
-            faults_of_controller: &spans(faults.iter().filter(|fault| fault.hit_controller)),
-            elections,
-            candidacies,
-            causes: &|gap, partition| outage::causes_of(facts, gap, partition),
-            kept,
-            scale: result.scale,
-            end_ns,
-        };
-        let safe = is_safe(result);
-        result.slo = objectives.judge(safe);
-        for ((row, objective), recovery) in result.slo.iter_mut().zip(&scenario.expect.slo).zip(recoveries) {
-            if let Some(judged) = objectives.judge_recovery(objective, safe, recovery) {
-                *row = judged;
-            }
-        }
-        result.bound = scenario.needs_cluster().then(|| objectives.bound());
         result.outages = outage::find(facts);
         match &result.real {
             // Only the first shard knows the faults.
@@ -264,7 +241,35 @@ impl Course<'_> {
         result.measured = measured;
         result.delivery = delivery;
         result.delivery.group_sizes = GroupSize::of_events(&result.measured.groups, milestones, end_ns);
+
+        let objectives = ObjectiveInput {
+            scenario,
+            history,
+            gaps,
+            measured: &result.measured,
+            delivery: &result.delivery,
+            windows,
+            faults: &spans(faults),
+            faults_of_controller: &spans(faults.iter().filter(|fault| fault.hit_controller)),
+            elections,
+            candidacies,
+            causes: &|gap, partition| outage::causes_of(facts, gap, partition),
+            kept,
+            stored: &|| in_real_units(result),
+            scale: result.scale,
+            end_ns,
+        };
+        let bound = scenario.needs_cluster().then(|| objectives.bound());
+        (result.slo, result.slo_metrics) = objectives.judge(is_safe(result), &recoveries);
+        result.bound = bound;
     }
+}
+
+/// A scaled copy. The result itself is scaled only after its consistency checks.
+fn in_real_units(result: &RunResult) -> StoredResult {
+    let mut copy = result.clone();
+    result.scale.apply(&mut copy);
+    StoredResult::from(&copy)
 }
 
 /// Whether real brokers fell behind the loads after their first quarter, by more than a hiccup at the end explains.

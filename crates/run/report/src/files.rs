@@ -7,14 +7,17 @@ use serde::Serialize;
 use crate::benchmark_file::benchmark_file;
 use crate::csv::csv;
 use crate::measure::Latency;
+use crate::metrics::{self, Amount, Amounts};
 use crate::plot;
 use crate::responses::Responses;
 use crate::result::{Build, Cost, RunResult, SloVerdict};
+use crate::stored::result::StoredResult;
 use crate::terminal::record;
 
 /// Name and content of every file except `env.json`. `resolved` is the scenario as it was run.
 pub fn files(result: &RunResult, resolved: &str) -> Vec<(&'static str, Vec<u8>)> {
-    let mut json = serde_json::to_vec_pretty(result).expect("a result is plain data");
+    let stored = StoredResult::from(result);
+    let mut json = serde_json::to_vec_pretty(&stored).expect("a result is plain data");
     json.push(b'\n');
     let mut list = vec![
         ("result.json", json),
@@ -24,6 +27,7 @@ pub fn files(result: &RunResult, resolved: &str) -> Vec<(&'static str, Vec<u8>)>
         ("phases.csv", phases(result)),
         ("faults.csv", faults(result)),
         ("slo.csv", slo(result)),
+        ("metrics.csv", metric_table(&metrics::of_result(&stored))),
     ];
     if !result.measured.ramps.is_empty() {
         list.push(("ramp.csv", ramps(result)));
@@ -120,6 +124,14 @@ pub fn seconds(nanos: u64) -> String {
 /// A number of a distribution; empty without samples.
 fn of(latency: &Latency, value: u64) -> String {
     if latency.samples == 0 { String::new() } else { value.to_string() }
+}
+
+fn metric_table(amounts: &Amounts) -> Vec<u8> {
+    let rows = metrics::all_in(&[amounts]).into_iter().map(|kind| {
+        let Amount { value, is_lower_bound } = amounts[&kind.key];
+        vec![kind.key, value.to_string(), kind.unit.word().to_owned(), is_lower_bound.to_string()]
+    });
+    csv(&["metric", "value", "unit", "is_lower_bound"], rows)
 }
 
 fn timeseries(result: &RunResult) -> Vec<u8> {

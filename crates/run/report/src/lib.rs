@@ -31,6 +31,7 @@ mod marks;
 pub mod markup;
 pub mod measure;
 pub mod meters;
+pub mod metrics;
 mod not_judged;
 pub mod objective;
 pub mod outage;

@@ -17,6 +17,7 @@ use crate::fingerprint::Mark;
 use crate::idle::IdleRow;
 use crate::measure::benchmark::BenchmarkFigures;
 use crate::measure::{Delivery, Measured, PhaseDelivery, PhaseRow, Window};
+use crate::metrics::amount::Amounts;
 use crate::not_judged::NotJudged;
 use crate::programs::{Contention, ProgramRow};
 use crate::real_target::RealTarget;
@@ -388,6 +389,8 @@ pub struct RunResult {
     // Findings.
     pub checks: Vec<CheckRow>,
     pub slo: Vec<SloRow>,
+    /// The values that were computed with the SLOs. The stored result adds the metrics that follow from the tables.
+    pub(crate) slo_metrics: Amounts,
     pub reached: Vec<ReachRow>,
     /// By the slug of a broken check: what had happened to the subject of its wrong step.
     pub marks: SortedMap<String, Mark>,

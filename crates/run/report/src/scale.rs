@@ -46,9 +46,13 @@ impl Scale {
         if parts.is_empty() { None } else { Some(parts.join("; ")) }
     }
 
-    /// What the simulated value of a metric is multiplied by.
+    /// What the simulated value of a metric is multiplied by. Values from `crate::metrics` are scaled already.
     pub(crate) fn of_metric(&self, metric: Metric) -> f64 {
-        use Metric::{Capacity, Errors, Lag, Lost, Repeated, Throughput};
-        if matches!(metric, Throughput | Capacity | Errors | Lag | Lost | Repeated) { self.records as f64 } else { 1.0 }
+        use Metric::{Capacity, Errors, Expired, Lag, Lost, Repeated, Throughput};
+        if matches!(metric, Throughput | Capacity | Errors | Expired | Lag | Lost | Repeated) {
+            self.records as f64
+        } else {
+            1.0
+        }
     }
 }

@@ -300,6 +300,7 @@ fn report_files_are_complete_and_reproducible() {
             "phases.csv",
             "faults.csv",
             "slo.csv",
+            "metrics.csv",
             "plots/throughput.svg",
             "plots/latency.svg"
         ]

@@ -1,7 +1,8 @@
 //! What the name in an objective's parentheses stands for: a topic, a group, a load or a program.
 
+use crate::metric::{Metric, ScopeKind};
 use crate::model::{Load, Scenario};
-use crate::slo::{Metric, Slo};
+use crate::slo::Slo;
 
 /// The part of a run that an objective is about. At most one field is set; without any it is about all.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -23,32 +24,44 @@ impl<'a> Scope<'a> {
 
     /// The names that a metric takes. Of equal ones the first counts.
     pub(crate) fn named(metric: Metric, scenario: &'a Scenario) -> Vec<(&'a str, Self)> {
-        if metric == Metric::Recover {
-            return scenario.programs.iter().map(|program| (program.name.value.as_str(), Self::default())).collect();
-        }
-        let topics = scenario.topics.iter().map(|topic| topic.name.value.as_str());
-        let mut named: Vec<_> = topics.map(|name| (name, Self { topic: Some(name), ..Self::default() })).collect();
-        if takes_readers(metric) {
-            let readers = || scenario.loads.iter().filter(|load| load.consumed().is_some());
-            let scope = |load: &'a Load| Self { reader: Some(load.reader()), ..Self::default() };
-            named.extend(readers().map(|load| (load.reader(), scope(load))));
-            named.extend(readers().map(|load| (load.name.value.as_str(), scope(load))));
-        }
-        if takes_writers(metric) {
-            let writers = scenario.loads.iter().filter(|it| it.written().is_some()).map(|it| it.name.value.as_str());
-            named.extend(writers.map(|name| (name, Self { writer: Some(name), ..Self::default() })));
+        let all = Self::default();
+        let mut named = Vec::new();
+        for kind in metric.spec().scopes {
+            match kind {
+                ScopeKind::Topic => {
+                    let topics = scenario.topics.iter().map(|topic| topic.name.value.as_str());
+                    named.extend(topics.map(|name| (name, Self { topic: Some(name), ..all })));
+                }
+                ScopeKind::Reader => {
+                    let readers = || scenario.loads.iter().filter(|load| load.consumed().is_some());
+                    let scope = |load: &'a Load| Self { reader: Some(load.reader()), ..all };
+                    named.extend(readers().map(|load| (load.reader(), scope(load))));
+                    named.extend(readers().map(|load| (load.name.value.as_str(), scope(load))));
+                }
+                ScopeKind::Writer => {
+                    let writers = scenario.loads.iter().filter(|it| it.written().is_some()).map(|it| &*it.name.value);
+                    named.extend(writers.map(|name| (name, Self { writer: Some(name), ..all })));
+                }
+                ScopeKind::Program => named.extend(scenario.programs.iter().map(|it| (it.name.value.as_str(), all))),
+                ScopeKind::Traffic => named.extend(["producing", "replicating", "consuming"].map(|name| (name, all))),
+            }
         }
         named
     }
 
     /// What the names of a metric are, in the singular and in the plural.
-    pub(crate) const fn nouns(metric: Metric) -> (&'static str, &'static str) {
-        match (takes_readers(metric), takes_writers(metric)) {
-            (true, true) => ("topic, group or load", "topics, groups and loads"),
-            (true, false) => ("topic, group or consuming load", "topics, groups and consuming loads"),
-            (false, true) => ("topic or producing load", "topics and producing loads"),
-            (false, false) if matches!(metric, Metric::Recover) => ("program", "programs"),
-            (false, false) => ("topic", "topics"),
+    pub const fn nouns(metric: Metric) -> (&'static str, &'static str) {
+        use ScopeKind::{Program, Reader, Topic, Traffic, Writer};
+        match metric.spec().scopes {
+            [] => ("", ""),
+            [Topic] => ("topic", "topics"),
+            [Reader] => ("group or consuming load", "groups and consuming loads"),
+            [Writer] => ("producing load", "producing loads"),
+            [Program] => ("program", "programs"),
+            [Traffic] => ("kind of traffic", "kinds of traffic"),
+            [Topic, Reader] => ("topic, group or consuming load", "topics, groups and consuming loads"),
+            [Topic, Writer] => ("topic or producing load", "topics and producing loads"),
+            _ => ("topic, group or load", "topics, groups and loads"),
         }
     }
 
@@ -61,12 +74,4 @@ impl<'a> Scope<'a> {
     pub(crate) fn has_reader(&self, load: &Load) -> bool {
         self.reader.is_none_or(|reader| reader == load.reader())
     }
-}
-
-const fn takes_readers(metric: Metric) -> bool {
-    matches!(metric, Metric::EndToEnd(_) | Metric::Lag) || metric.is_of_groups() || metric.is_of_queues()
-}
-
-const fn takes_writers(metric: Metric) -> bool {
-    matches!(metric, Metric::EndToEnd(_) | Metric::Produce(_) | Metric::Throughput | Metric::Errors | Metric::Lost)
 }

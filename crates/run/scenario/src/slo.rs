@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::diagnostic::{Spanned, code};
+use crate::metric::{Better, Metric, Period, Quantity};
 use crate::units::{self, ParseError};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -17,86 +18,12 @@ pub struct Slo {
     pub value: Limit,
 }
 
-impl Slo {
-    /// Whether it is about records that expired unread. They share [`Metric::Lag`] with those that are still to be
-    /// read.
-    pub fn counts_expired(&self) -> bool {
-        self.text.value.trim_start().starts_with("expired")
-    }
-}
-
 /// A part of an objective with its place in the text.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Placed<T> {
     pub value: T,
     /// Bytes within the objective's text.
     pub at: std::ops::Range<usize>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Metric {
-    /// The latency of a produce, from the intended send to the acknowledgement.
-    Produce(Statistic),
-    /// The latency from the intended send to the record's arrival at a consumer.
-    EndToEnd(Statistic),
-    /// The latency of an echo, from the intended send.
-    Echo(Statistic),
-    /// Acknowledged operations per second.
-    Throughput,
-    /// The longest time between two acknowledgements while a send was pending, in the worst partition of the scope.
-    Unavailable,
-    /// The time from the beginning of a fault until rate and latency are normal again.
-    Recover,
-    /// The number of operations that failed or got no response.
-    Errors,
-    /// The share of the time in which partitions were available: without gaps as in [`Metric::Unavailable`] that
-    /// count as outages.
-    Availability,
-    /// The rate of the last step of a ramp that was not saturated.
-    Capacity,
-    /// How long a phase with `until` took.
-    DrainTime,
-    /// Records that consumers have not read: the most that they had still to read (`lag`), or those that were deleted
-    /// before they read them (`expired`).
-    Lag,
-    /// Acknowledged records of the whole run that are gone at its end.
-    Lost,
-    /// How often a member left its group, because a poll took longer than `max.poll.interval.ms`.
-    Evicted,
-    /// How often a group processed a record again.
-    Repeated,
-    /// How often a group began to share out its partitions.
-    Rebalances,
-    /// How often a share group got a record with a delivery count above 1.
-    Redelivered,
-    /// Records that a share group gave up although no member had accepted or rejected them.
-    Archived,
-}
-
-impl Metric {
-    /// Whether its value is a number of records or events.
-    pub const fn is_count(self) -> bool {
-        matches!(self, Self::Errors | Self::Lag | Self::Lost) || self.is_of_groups() || self.is_of_queues()
-    }
-
-    /// Whether only a share group has it.
-    pub(crate) const fn is_of_queues(self) -> bool {
-        matches!(self, Self::Redelivered | Self::Archived)
-    }
-
-    /// Whether only a group has it.
-    pub(crate) const fn is_of_groups(self) -> bool {
-        matches!(self, Self::Evicted | Self::Repeated | Self::Rebalances)
-    }
-}
-
-/// A statistic of a distribution.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Statistic {
-    /// A quantile in thousandths: 990 is p99.
-    Quantile(u16),
-    Max,
-    Mean,
 }
 
 /// The time that an objective covers.
@@ -131,6 +58,7 @@ pub enum Limit {
     Duration(u64),
     /// Thousandths of an operation per second.
     Rate(u64),
+    /// A whole number, or millionths if the metric is a [`Quantity::Decimal`].
     Count(u64),
     /// Parts per million.
     Share(u32),
@@ -151,68 +79,6 @@ impl fmt::Display for Op {
         })
     }
 }
-
-impl fmt::Display for Metric {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (name, statistic) = match self {
-            Self::Produce(statistic) => ("produce", statistic),
-            Self::EndToEnd(statistic) => ("e2e", statistic),
-            Self::Echo(statistic) => ("echo", statistic),
-            Self::Throughput => return f.write_str("throughput"),
-            Self::Unavailable => return f.write_str("unavailable"),
-            Self::Recover => return f.write_str("recover"),
-            Self::Errors => return f.write_str("errors"),
-            Self::Capacity => return f.write_str("capacity"),
-            Self::DrainTime => return f.write_str("drain_time"),
-            Self::Lag => return f.write_str("lag"),
-            Self::Lost => return f.write_str("lost"),
-            Self::Evicted => return f.write_str("evicted"),
-            Self::Repeated => return f.write_str("repeated"),
-            Self::Redelivered => return f.write_str("redelivered"),
-            Self::Archived => return f.write_str("archived"),
-            Self::Rebalances => return f.write_str("rebalances"),
-            Self::Availability => return f.write_str("availability"),
-        };
-        let statistic = STATISTICS.iter().find(|(_, known)| known == statistic).map_or("?", |(word, _)| word);
-        write!(f, "{name}.{statistic}")
-    }
-}
-
-const STATISTICS: &[(&str, Statistic)] = &[
-    ("p50", Statistic::Quantile(500)),
-    ("p90", Statistic::Quantile(900)),
-    ("p95", Statistic::Quantile(950)),
-    ("p99", Statistic::Quantile(990)),
-    ("p999", Statistic::Quantile(999)),
-    ("p99.9", Statistic::Quantile(999)),
-    ("max", Statistic::Max),
-    ("mean", Statistic::Mean),
-];
-
-const METRICS: &[&str] = &[
-    "produce.p50",
-    "produce.p95",
-    "produce.p99",
-    "produce.p999",
-    "produce.max",
-    "e2e.p99",
-    "echo.p99",
-    "throughput",
-    "availability",
-    "outage",
-    "recovered",
-    "errors",
-    "capacity",
-    "drain_time",
-    "lag",
-    "expired",
-    "lost",
-    "evicted",
-    "repeated",
-    "rebalances",
-    "redelivered",
-    "archived",
-];
 
 const OPERATORS: &[(&str, Op)] =
     &[("<=", Op::AtMost), (">=", Op::AtLeast), ("==", Op::Equal), ("<", Op::Below), (">", Op::Above)];
@@ -244,9 +110,10 @@ pub fn read(text: &str) -> Result<Slo, ParseError> {
         return Err(refuse(0..text.len(), format!("`{text}` compares with nothing"))
             .label("METRIC [in PHASE | after LABEL] <= VALUE"));
     };
+
     let mut words = Words { text: &text[..symbol_at], at: 0 };
     let Some(head) = words.next() else {
-        return Err(refuse(0..text.len(), "an SLO needs a metric".to_owned()).suggest("", "metrics", METRICS));
+        return Err(suggest_metric(refuse(0..text.len(), "an SLO needs a metric".to_owned()), ""));
     };
     let (name, scope) = match head.value.split_once('(') {
         Some((name, rest)) => {
@@ -262,10 +129,15 @@ pub fn read(text: &str) -> Result<Slo, ParseError> {
         None => (head.value, None),
     };
     let name_at = head.at.start..head.at.start + name.len();
-    let metric = metric(name, name_at.clone())?;
-    if scope.is_some() && matches!(metric, Metric::Echo(_) | Metric::Capacity | Metric::DrainTime) {
-        return Err(refuse(head.at, format!("`{name}` has no scope")));
+    let Some(metric) = Metric::find(name) else {
+        return Err(suggest_metric(refuse(name_at, format!("unknown metric `{name}`")), name));
+    };
+    let spec = metric.spec();
+    let example = format!("like `{name} {}`", spec.quantity.example());
+    if scope.is_some() && spec.scopes.is_empty() {
+        return Err(refuse(head.at, format!("`{name}` has no scope")).label(example));
     }
+
     let when = match words.next() {
         None => When::Run,
         Some(word) => {
@@ -287,18 +159,20 @@ pub fn read(text: &str) -> Result<Slo, ParseError> {
     if let Some(more) = words.next() {
         return Err(refuse(more.at, format!("`{}` is one word too many", more.value)));
     }
-    if metric == Metric::Recover && !matches!(when, When::After(_)) {
+
+    if spec.period == Period::Fault && !matches!(when, When::After(_)) {
         return Err(refuse(name_at, format!("`{name}` is measured after a fault"))
             .label(format!("`{name} after LABEL <= 10s`")));
     }
-    // A fault of one phase loses the records of another, and only the end of the run shows which.
-    if metric == Metric::Lost && (when != When::Run || text[symbol_at..].contains(" of ")) {
-        return Err(refuse(name_at, "`lost` is counted at the end of the run, and has no phase".to_owned())
-            .label("like `lost == 0`"));
+    if spec.period == Period::Run && (when != When::Run || text[symbol_at..].contains(" of ")) {
+        return Err(
+            refuse(name_at, format!("`{name}` is counted at the end of the run, and has no phase")).label(example)
+        );
     }
-    if matches!(when, When::After(_)) && metric != Metric::Recover {
+    if matches!(when, When::After(_)) && spec.period != Period::Fault {
         return Err(refuse(name_at, format!("`{name}` is measured in a phase")).label(format!("`{name} in PHASE`")));
     }
+
     let behind = symbol_at + symbol.len();
     let trimmed = text[behind..].trim();
     let start = behind + (text[behind..].len() - text[behind..].trim_start().len());
@@ -306,42 +180,10 @@ pub fn read(text: &str) -> Result<Slo, ParseError> {
     Ok(Slo { text: Spanned::new(text.to_owned(), 0..0), metric, scope, when, op, value })
 }
 
-fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, ParseError> {
-    let statistic = |word: &str| STATISTICS.iter().find(|(known, _)| *known == word).map(|(_, statistic)| *statistic);
-    match name {
-        "throughput" => return Ok(Metric::Throughput),
-        "outage" | "unavailable" => return Ok(Metric::Unavailable),
-        "recovered" | "recover" => return Ok(Metric::Recover),
-        "errors" => return Ok(Metric::Errors),
-        "capacity" => return Ok(Metric::Capacity),
-        "drain_time" => return Ok(Metric::DrainTime),
-        "lag" | "expired" => return Ok(Metric::Lag),
-        "lost" => return Ok(Metric::Lost),
-        "evicted" => return Ok(Metric::Evicted),
-        "repeated" => return Ok(Metric::Repeated),
-        "redelivered" => return Ok(Metric::Redelivered),
-        "archived" => return Ok(Metric::Archived),
-        "rebalances" => return Ok(Metric::Rebalances),
-        "availability" => return Ok(Metric::Availability),
-        _ => {}
-    }
-    // `p99` alone means the latency of a produce.
-    if let Some(statistic) = statistic(name) {
-        return Ok(Metric::Produce(statistic));
-    }
-
-    let found = name.split_once(['.', '-']).and_then(|(of, word)| {
-        let statistic = statistic(word)?;
-        match of {
-            "produce" => Some(Metric::Produce(statistic)),
-            "e2e" => Some(Metric::EndToEnd(statistic)),
-            "echo" => Some(Metric::Echo(statistic)),
-            _ => None,
-        }
-    });
-    found.ok_or_else(|| {
-        ParseError::new(code::BAD_SLO, at, format!("unknown metric `{name}`")).suggest(name, "metrics", METRICS)
-    })
+fn suggest_metric(mut error: ParseError, name: &str) -> ParseError {
+    error.label = Metric::suggest(name).map(|best| format!("did you mean `{best}`?"));
+    error.notes.push(format!("metrics: {}", Metric::list()));
+    error
 }
 
 fn limit(text: &str, start: usize, name: &str, metric: Metric) -> Result<Limit, ParseError> {
@@ -357,27 +199,35 @@ fn limit(text: &str, start: usize, name: &str, metric: Metric) -> Result<Limit, 
         let from = start + text.len() - phase.len();
         return Ok(Limit::PercentOf(hundredths, Placed { value: phase.to_owned(), at: from..from + phase.len() }));
     }
-    match metric {
-        Metric::Unavailable if text == "bound" => Ok(Limit::Bound),
-        Metric::Throughput | Metric::Capacity => {
-            units::rate(text).map(Limit::Rate).map_err(|_| refuse("a rate like `2k/s`, or `98% of steady`"))
+
+    let spec = metric.spec();
+    let relative =
+        |percent| if spec.period == Period::Run { String::new() } else { format!(", or `{percent}% of steady`") };
+    let (limit, expected) = match spec.quantity {
+        Quantity::Time if metric == Metric::Unavailable => {
+            let limit = if text == "bound" { Ok(Limit::Bound) } else { units::duration(text).map(Limit::Duration) };
+            (limit.ok(), format!("a duration like `5s`, `bound`{}", relative(150)))
         }
-        _ if metric.is_count() => text.parse().map(Limit::Count).map_err(|_| refuse("a whole number")),
-        Metric::Availability => {
-            units::share(text).map(Limit::Share).map_err(|_| refuse("a share like `99.9%`, or `98% of steady`"))
+        Quantity::Time => {
+            (units::duration(text).ok().map(Limit::Duration), format!("a duration like `25ms`{}", relative(150)))
         }
-        Metric::Unavailable => units::duration(text)
-            .map(Limit::Duration)
-            .map_err(|_| refuse("a duration like `5s`, `bound`, or `150% of steady`")),
-        _ => units::duration(text)
-            .map(Limit::Duration)
-            .map_err(|_| refuse("a duration like `25ms`, or `150% of steady`")),
-    }
+        Quantity::Rate => (units::rate(text).ok().map(Limit::Rate), format!("a rate like `2k/s`{}", relative(98))),
+        Quantity::Count => (text.parse().ok().map(Limit::Count), "a whole number".to_owned()),
+        Quantity::Decimal => {
+            (units::scaled(text, 1_000_000).map(Limit::Count), "a number without a unit, like `2.5`".to_owned())
+        }
+        Quantity::Share => {
+            let share = if spec.better == Better::Lower { units::share_or_none(text) } else { units::share(text) };
+            (share.ok().map(Limit::Share), format!("a share like `99.9%`{}", relative(98)))
+        }
+    };
+    limit.ok_or_else(|| refuse(&expected))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::metric::Statistic;
     use proptest::prelude::*;
 
     #[test]
@@ -396,7 +246,7 @@ mod tests {
 
     #[test]
     fn every_statistic_is_read() {
-        for (word, statistic) in STATISTICS {
+        for (word, statistic) in Statistic::WORDS {
             assert_eq!(read(&format!("produce.{word} <= 25ms")).unwrap().metric, Metric::Produce(*statistic));
             assert_eq!(read(&format!("{word} in steady <= 25ms")).unwrap().metric, Metric::Produce(*statistic));
             assert_eq!(read(&format!("e2e.{word} <= 25ms")).unwrap().metric, Metric::EndToEnd(*statistic));
@@ -412,8 +262,7 @@ mod tests {
         assert_eq!(metric("outage <= bound"), metric("unavailable <= bound"));
         assert_eq!(metric("recovered after kill <= 1s"), metric("recover after kill <= 1s"));
         assert_eq!(metric("e2e-p99 <= 1s"), metric("e2e.p99 <= 1s"));
-        assert!(read(" expired(logs) in away == 0").unwrap().counts_expired());
-        assert!(!read("lag(expired) == 0").unwrap().counts_expired());
+        assert_eq!([" expired(logs) == 0", "lag(expired) == 0"].map(metric), [Metric::Expired, Metric::Lag]);
     }
 
     #[test]
@@ -435,6 +284,19 @@ mod tests {
         assert_eq!(read("throughput").unwrap_err().code, code::BAD_SLO);
         assert_eq!(read("capacity >= 1k/s").unwrap().metric, Metric::Capacity);
         assert_eq!(read("recover in x <= 1s").unwrap_err().at, 0..7);
+    }
+
+    #[test]
+    fn a_wrong_name_unit_scope_or_phase_gets_a_suggestion() {
+        for (text, label) in [
+            ("isr_shrinks == 0", "did you mean `isr-shrinks`?"),
+            ("isr-shrinks(orders) == 0", "like `isr-shrinks == 0`"),
+            ("no-progress in steady <= 1s", "like `no-progress <= 5s`"),
+            ("no-progress <= 5", "a duration like `25ms`"),
+            ("cross-rack-cost <= $100", "a number without a unit, like `2.5`"),
+        ] {
+            assert_eq!(read(text).unwrap_err().label.as_deref(), Some(label));
+        }
     }
 
     proptest! {

@@ -303,7 +303,7 @@ impl<'a> Quantity<'a> {
 }
 
 /// A decimal number times `factor`. `None` if the result is not a whole number.
-fn scaled(number: &str, factor: u64) -> Option<u64> {
+pub(crate) fn scaled(number: &str, factor: u64) -> Option<u64> {
     let number = number.replace('_', "");
     let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
     if whole.is_empty() || fraction.len() > 18 || (number.contains('.') && fraction.is_empty()) {

@@ -2,8 +2,8 @@
 
 use report::chart::ValueAxis;
 use report::measure::{RampRow, StepRow};
+use report::metrics::Unit;
 use report::svg::{self, Canvas, DIM, HPos, LINE, Legend, MARGIN, SERIES, TEXT, width_of};
-use search::figures::Unit;
 
 /// The sizes of a plot, in pixels.
 const WIDTH: i32 = 440;

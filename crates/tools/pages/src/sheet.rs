@@ -7,9 +7,8 @@ use std::io;
 use std::path::Path;
 
 use computer::{folder, program};
+use report::metrics::{Amount, Kind, Unit};
 use report::{csv_line, table, words_of, wrap};
-use search::amount::Amount;
-use search::figures::{Kind, Unit};
 use serde::Serialize;
 
 use crate::page;
@@ -167,7 +166,7 @@ pub struct Sheet {
     pub tables: Vec<Table>,
     /// Names and SVG.
     #[serde(skip)]
-    pub plots: Vec<(&'static str, String)>,
+    pub plots: Vec<(String, String)>,
     /// The figures that the tables name, with their meanings.
     pub meanings: Vec<(String, String)>,
 }

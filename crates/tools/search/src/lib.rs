@@ -6,10 +6,8 @@
 
 #![doc(hidden)]
 
-pub mod amount;
 pub mod child;
 pub mod divergence;
-pub mod figures;
 mod judged;
 pub mod line;
 pub mod night;

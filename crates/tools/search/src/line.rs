@@ -9,13 +9,12 @@ use collections::{SortedMap, SortedSet};
 use explain::diagnosis::Diagnosis;
 use protocol::run_time::Time;
 use report::measure::{FaultSpan, Totals};
+use report::metrics::{self, Amount, Amounts, Figures};
 use report::symptom::{CRASH, Symptom, fingerprint, symptoms};
 use report::{CaseRow, CheckOutcome, Contention, Cost, Fingerprint, RunResult, SloRow, SloVerdict, Verdict, rules};
 use serde::{Deserialize, Deserializer, Serialize};
 use sim::{Recorded, Trace};
 
-use crate::amount::Amount;
-use crate::figures::{self, Amounts, Figures};
 use crate::judged::JudgedItems;
 
 /// A fault that began.
@@ -41,16 +40,22 @@ pub struct Objective {
     pub value: Option<f64>,
     pub limit: Option<f64>,
     pub is_missed: bool,
+    /// Whether the true value may be higher than `value`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lower_bound: bool,
 }
 
 impl Objective {
-    fn of(row: &SloRow) -> Self {
+    fn of(row: &SloRow, amounts: &Amounts) -> Self {
+        let value = row.value_raw.and_then(rounded);
+        let amount = amounts.get(&metrics::slo_key(&row.expr));
         Self {
             text: row.expr.clone(),
             shown: row.value.clone(),
-            value: row.value_raw.and_then(rounded),
+            value,
             limit: row.limit_raw.and_then(rounded),
             is_missed: row.verdict == SloVerdict::Missed,
+            is_lower_bound: value.is_some() && amount.is_some_and(|amount| amount.is_lower_bound),
         }
     }
 }
@@ -220,6 +225,7 @@ impl Line {
             *faults.entry(row.span.kind.clone()).or_insert(0) += row.span.hits;
         }
         let exits = result.programs.iter().flat_map(|program| &program.activity.exits);
+        let amounts = metrics::of_result(&result.into());
         let line = Self {
             seed: result.seed,
             trace: result.trace_hash.clone(),
@@ -247,7 +253,7 @@ impl Line {
             figures: Figures::new(),
             lower_bounds: SortedSet::new(),
             checks: JudgedItems::of(result),
-            objectives: result.slo.iter().map(Objective::of).collect(),
+            objectives: result.slo.iter().map(|row| Objective::of(row, &amounts)).collect(),
             unserved: measured.unserved.clone(),
             lacks_only_work: result.why.lacks_only_work(),
             contention: result.contention,
@@ -259,7 +265,7 @@ impl Line {
             checkpoints: Vec::new(),
             recorded: Vec::new(),
         };
-        line.with_amounts(figures::of_result(&result.into()))
+        line.with_amounts(amounts)
     }
 
     pub(crate) fn with_amounts(mut self, amounts: Amounts) -> Self {

@@ -2,8 +2,7 @@
 
 use collections::StableSort;
 use pages::sheet::{Cell, Sheet, Table};
-use search::amount::Amount;
-use search::figures::{NotRecovered, Unit};
+use report::metrics::{Amount, NotRecovered, Unit};
 
 use super::pairs::{Call, Difference, Pair};
 
@@ -174,13 +173,12 @@ fn row(name: &str, difference: &Difference, command: Option<String>) -> Vec<Cell
 #[cfg(test)]
 mod tests {
     use super::*;
-    use search::figures;
-    use search::figures::Amounts;
+    use report::metrics::{Amounts, Kind};
 
     fn answer(lost: [f64; 2]) -> Sheet {
         let case = |name: &str, key: &str, values: [f64; 2]| {
             let [a, b] = values.map(|value| Amounts::from([(key.to_owned(), Amount::exact(value))]));
-            let kind = figures::some(&[key]).remove(0);
+            let kind = Kind::parse(key).unwrap();
             let differences = Vec::from_iter(Difference::of(kind, &[[&a, &b]], 0.05, 0.05));
             let not_recovered = not_recovered(&[[&a, &b]]);
             Compared { name: name.to_owned(), differences, main: Vec::new(), worst: vec![None], not_recovered }

@@ -6,8 +6,9 @@
 
 use pages::odds;
 use pages::sheet::{Cell, Table};
-use search::amount::Amount;
-use search::figures::{Amounts, Kind, OBJECTIVES};
+use report::metrics::{Amount, Amounts, Kind};
+use scenario::Statistic::Quantile;
+use scenario::metric::{Metric, View};
 use statrs::distribution::StudentsT;
 
 /// The figures of a seed before and after a change.
@@ -68,7 +69,7 @@ pub struct Difference {
 }
 
 /// The figures that count records which did not reach their readers.
-pub const LOSSES: [&str; 3] = ["lost", "expired", "errors"];
+pub const LOSSES: [Metric; 3] = [Metric::Lost, Metric::Expired, Metric::Errors];
 
 /// The two-sided 99.9 % quantile of Student's t. It is so high because a comparison looks at dozens of figures. The
 /// mean of fewer than five values decides nothing.
@@ -87,21 +88,24 @@ pub fn chance(kind: &Kind, pairs: &[Pair<'_>]) -> f64 {
     let syncs_seldom = |[a, _]: &Pair<'_>| {
         a.get("syncs").zip(a.get("throughput")).is_some_and(|(each, rate)| each.value * rate.value < 50.0)
     };
-    match kind.family.as_str() {
-        "p99" | "p99.9" | "e2e-p99" | "outage" | "capacity" | "lag" | "recovered" | OBJECTIVES => 0.1,
-        "p90" | "events" | "cpu" | "client-cpu" => 0.05,
-        "sync-time" if pairs.iter().any(syncs_seldom) => 0.1,
+    match kind.metric {
+        metric if !metric.is_in(View::Compare) => 0.1,
+        Metric::Produce(Quantile(990 | 999)) | Metric::EndToEnd(_) => 0.1,
+        Metric::Unavailable | Metric::Capacity | Metric::Lag | Metric::Recover => 0.1,
+        Metric::Produce(Quantile(900)) | Metric::Events | Metric::Cpu | Metric::ClientCpu => 0.05,
+        Metric::SyncTime if pairs.iter().any(syncs_seldom) => 0.1,
+        Metric::Service(_) => 0.0,
         // Retries after a fault draw their back-off.
-        key if !key.starts_with("service-") && pairs.iter().any(|[a, _]| a.contains_key("outage")) => 0.05,
+        _ if pairs.iter().any(|[a, _]| a.contains_key("outage")) => 0.05,
         _ => 0.0,
     }
 }
 
 /// A difference up to this says nothing about a single seed: lag is sampled, and recovery is tried in steps of 50 ms.
 fn resolution(kind: &Kind) -> f64 {
-    match kind.family.as_str() {
-        "lag" => 10.0,
-        "recovered" => 100_000.0,
+    match kind.metric {
+        Metric::Lag => 10.0,
+        Metric::Recover => 100_000.0,
         _ => 0.0,
     }
 }
@@ -141,8 +145,7 @@ impl Difference {
         };
         let is_exact = means.iter().all(|mean| !mean.is_lower_bound);
         let interval = (seeds > 1 && is_exact).then_some(interval);
-        let begins_to_lose =
-            LOSSES.contains(&kind.family.as_str()) && with(Call::Worse).any(|(_, [a, _])| a.value == 0.0);
+        let begins_to_lose = LOSSES.contains(&kind.metric) && with(Call::Worse).any(|(_, [a, _])| a.value == 0.0);
         let call = match call(means) {
             _ if better + worse == 0 => Call::Same,
             _ if begins_to_lose && better == 0 => Call::Worse,
@@ -218,7 +221,6 @@ pub fn table(name: &str, title: &str, [a, b]: [&str; 2]) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use search::figures;
 
     fn difference(key: &str, before: &[f64], after: &[f64], allowed: f64) -> Difference {
         let exact = |values: &[f64]| Vec::from_iter(values.iter().copied().map(Amount::exact));
@@ -230,7 +232,7 @@ mod tests {
         let before = runs(before);
         let after = runs(after);
         let pairs: Vec<Pair<'_>> = before.iter().cycle().zip(&after).map(Into::into).collect();
-        Difference::of(figures::some(&[key]).remove(0), &pairs, allowed, 0.015).unwrap()
+        Difference::of(Kind::parse(key).unwrap(), &pairs, allowed, 0.015).unwrap()
     }
 
     fn call_from(key: &str, before: &[f64], after: &[f64], allowed: f64) -> (Call, Option<usize>) {

@@ -81,7 +81,7 @@ fn in_tables(input: &LawInput<'_>, slo: &Slo, topic: Option<&str>) -> Option<(f6
             let seconds = Seconds(windows.map(|window| window.end_ns - window.start_ns).sum()).as_f64();
             exactly(sum(cells(&|row| row.throughput() * row.seconds() / seconds)))
         }
-        Metric::Lag if slo.counts_expired() => exactly(rows.map(|(_, more)| more.expired as f64).sum()),
+        Metric::Expired => exactly(rows.map(|(_, more)| more.expired as f64).sum()),
         // The topics may have their peaks at different times.
         Metric::Lag => {
             let is_one_topic = rows.clone().map(|(row, _)| &row.topic).is_sorted_by(|one, other| one == other);
@@ -109,6 +109,6 @@ fn in_tables(input: &LawInput<'_>, slo: &Slo, topic: Option<&str>) -> Option<(f6
                 .filter(|row| is_to_the_end && (from_ns..input.end_ns).contains(&row.span.start_ns));
             Some((faults.map(|row| row.unavailable_ns).max()? as f64, f64::INFINITY))
         }
-        Metric::Unavailable | Metric::Availability | Metric::Capacity | Metric::DrainTime => None,
+        _ => None,
     }
 }

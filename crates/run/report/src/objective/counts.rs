@@ -5,6 +5,7 @@ use history::counted;
 use protocol::run_time::Time;
 use scenario::{Metric, Scenario, Scope, When, Work};
 
+use super::value::Value;
 use crate::circumstances::AcksRow;
 use crate::measure::{Delivery, Measured, ReaderRow, Window};
 
@@ -15,24 +16,6 @@ pub(crate) enum Kept<'a> {
     Records(&'a [AcksRow]),
     /// The counts of the load generator, and whether it has certainly read every log back.
     Counts { is_read_back: bool },
-}
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Count {
-    Exact { number: u64, samples: u64 },
-    AtLeast { number: u64, why: String },
-    Unknown { why: String },
-}
-
-impl Count {
-    fn unknown(why: &str) -> Self {
-        Self::Unknown { why: why.to_owned() }
-    }
-
-    /// A lower bound of 0 says nothing.
-    fn at_least(number: u64, why: String) -> Self {
-        if number == 0 { Self::Unknown { why } } else { Self::AtLeast { number, why } }
-    }
 }
 
 /// What the counts of one objective are taken from.
@@ -48,12 +31,12 @@ pub(super) struct Counting<'a> {
 
 impl Counting<'_> {
     /// `None` for the other metrics.
-    pub(super) fn count(&self, metric: Metric) -> Option<Count> {
+    pub(super) fn count(&self, metric: Metric) -> Option<Value> {
         match metric {
             Metric::Lost => Some(self.lost()),
             Metric::Evicted => Some(match self.kept {
                 Kept::Records(_) => self.events(|row| &row.evicted_at),
-                Kept::Counts { .. } => Count::unknown("the load generator does not count evictions"),
+                Kept::Counts { .. } => Value::unknown("the load generator does not count evictions"),
             }),
             Metric::Repeated => Some(self.repeated()),
             Metric::Redelivered => Some(self.events_of_queues(|row| &row.redelivered_at)),
@@ -63,7 +46,7 @@ impl Counting<'_> {
         }
     }
 
-    fn lost(&self) -> Count {
+    fn lost(&self) -> Value {
         let own = || self.measured.phases.iter().filter(|row| self.scope.has_writer(&row.load, &row.topic));
         match self.kept {
             Kept::Records(all) => {
@@ -72,11 +55,11 @@ impl Counting<'_> {
                 let samples = rows().map(|row| row.acked).sum();
                 let unread: u64 = rows().map(|row| row.unread).sum();
                 if unread > 0 {
-                    Count::at_least(number, format!("{} could not be read back", counted(unread, "record")))
+                    Value::at_least(number, format!("{} could not be read back", counted(unread, "record")))
                 } else if samples == 0 {
-                    Count::unknown("no record was acknowledged in a topic without compaction")
+                    Value::unknown("no record was acknowledged in a topic without compaction")
                 } else {
-                    Count::Exact { number, samples }
+                    Value::count(number, samples)
                 }
             }
             Kept::Counts { is_read_back } => {
@@ -84,57 +67,57 @@ impl Counting<'_> {
                 let samples = own().map(|row| row.acked).sum();
                 let mut loads = self.scenario.loads.iter().filter(|it| own().any(|row| row.load == it.name.value));
                 if number > 0 && own().count() < self.measured.phases.len() {
-                    Count::unknown("the load generator counts lost records only for all loads together")
+                    Value::unknown("the load generator counts lost records only for all loads together")
                 } else if loads.any(|load| matches!(&load.work, Work::Produce(produce) if produce.acks == 0)) {
-                    Count::at_least(number, "the load generator does not follow records with acks=0".to_owned())
+                    Value::at_least(number, "the load generator does not follow records with acks=0".to_owned())
                 } else if !is_read_back {
-                    Count::at_least(number, "not every log may have been read back".to_owned())
+                    Value::at_least(number, "not every log may have been read back".to_owned())
                 } else if samples == 0 {
-                    Count::unknown("no record was acknowledged")
+                    Value::unknown("no record was acknowledged")
                 } else {
-                    Count::Exact { number, samples }
+                    Value::count(number, samples)
                 }
             }
         }
     }
 
-    fn repeated(&self) -> Count {
+    fn repeated(&self) -> Value {
         let number = self.groups().map(|row| row.repeated).sum();
         if matches!(self.kept, Kept::Records(_)) || number == 0 {
             self.events(|row| &row.repeated_at)
         } else if self.scenario.phases.iter().all(|phase| self.is_meant(&phase.name.value, phase.measure)) {
-            Count::Exact { number, samples: self.groups().map(|row| row.read).sum() }
+            Value::count(number, self.groups().map(|row| row.read).sum())
         } else {
-            Count::unknown("the load generator counts repeated records only for all phases together")
+            Value::unknown("the load generator counts repeated records only for all phases together")
         }
     }
 
-    fn rebalances(&self) -> Count {
+    fn rebalances(&self) -> Value {
         let names: SortedSet<&str> = self.groups().map(|row| row.reader.as_str()).collect();
         let rows = || self.measured.groups.iter().filter(|row| names.contains(row.group.as_str()));
         let all = rows().flat_map(|row| &row.rebalances);
         let number = all.filter(|rebalance| self.covers(Time(rebalance.start_ns))).count() as u64;
         // Every group begins with a rebalance.
         match rows().find(|row| row.rebalances.is_empty()) {
-            Some(row) => Count::at_least(number, format!("the group {} was never seen to form", row.group)),
-            None => Count::Exact { number, samples: names.len() as u64 },
+            Some(row) => Value::at_least(number, format!("the group {} was never seen to form", row.group)),
+            None => Value::count(number, names.len() as u64),
         }
     }
 
-    fn events(&self, of: fn(&ReaderRow) -> &Vec<Time>) -> Count {
+    fn events(&self, of: fn(&ReaderRow) -> &Vec<Time>) -> Value {
         let number = self.groups().flat_map(of).filter(|at| self.covers(**at)).count() as u64;
         let samples = self.groups().map(|row| row.read).sum();
         if number == 0 && samples == 0 {
-            return Count::unknown("no group has read a record");
+            return Value::unknown("no group has read a record");
         }
-        Count::Exact { number, samples }
+        Value::count(number, samples)
     }
 
-    fn events_of_queues(&self, of: fn(&ReaderRow) -> &Vec<Time>) -> Count {
+    fn events_of_queues(&self, of: fn(&ReaderRow) -> &Vec<Time>) -> Value {
         let number = self.groups().flat_map(of).filter(|at| self.covers(**at)).count() as u64;
         match self.groups().flat_map(|row| &row.queue).map(|queue| queue.deliveries).sum::<u64>() {
-            0 => Count::at_least(number, "no share group has got a record".to_owned()),
-            samples => Count::Exact { number, samples },
+            0 => Value::at_least(number, "no share group has got a record".to_owned()),
+            samples => Value::count(number, samples),
         }
     }
 
@@ -185,7 +168,7 @@ expect.safety = "all"
 "#;
 
     /// `billing` has one event of each kind in each phase. `search` has read nothing, and never formed.
-    fn count(figure: &str, kept: Kept<'_>, lost: u64) -> Count {
+    fn count(figure: &str, kept: Kept<'_>, lost: u64) -> Value {
         let scenario = &scenario::good(SCENARIO);
         let slo = scenario::slo::read(&format!("{figure} == 0")).unwrap();
         let windows = scenario.phases.iter().zip(0..).map(|(phase, index)| Window {
@@ -225,11 +208,11 @@ expect.safety = "all"
         Counting { scenario, measured, delivery, windows, kept, scope, when: &slo.when }.count(slo.metric).unwrap()
     }
 
-    fn shown(count: Count) -> String {
+    fn shown(count: Value) -> String {
         match count {
-            Count::Exact { number, .. } => number.to_string(),
-            Count::AtLeast { number, .. } => format!("{number} or more"),
-            Count::Unknown { .. } => "?".to_owned(),
+            Value::Exact { number, .. } => number.to_string(),
+            Value::AtLeast { number, .. } => format!("{number} or more"),
+            Value::Unknown { .. } => "?".to_owned(),
         }
     }
 

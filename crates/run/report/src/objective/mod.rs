@@ -1,24 +1,34 @@
-//! Judges objectives: the value, the limit, the number of samples, and the reason if an objective was missed.
+//! Checks SLOs: the value, the limit, the number of samples, and the reason if an SLO was missed.
+//!
+//! Metrics that an SLO can limit to a topic, such as `lag(orders) in rush`, are computed here from the run's records.
+//! All others are looked up in `crate::metrics`, so a new metric needs no code in this folder.
 
 use history::{History, Keep, Seconds, SendOutcome, SendRef, counted};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
+use scenario::metric::{Need, Quantity};
 use scenario::timers::{self, Bound};
-use scenario::{Limit, Metric, Op, Scenario, Scope, Slo, Statistic, When};
+use scenario::{Limit, Metric, Op, Phase, Scenario, Scope, Slo, Statistic, When};
 
 use crate::measure::{
     BIN_NS, Bin, Delivery, FaultRow, FaultSpan, Gap, Gaps, Latency, Measured, OUTAGE_NS, PhaseDelivery, PhaseRow,
     ReaderRow, Stretch, Totals, Window, lag_max, late_after,
 };
+use crate::metrics::amount::{Amount, Amounts};
+use crate::metrics::kind::{scoped_key, slo_key};
+use crate::metrics::record::Tables;
+use crate::metrics::unit::Unit;
 use crate::scale::Scale;
-use crate::{PhasesEnd, SloRow, SloVerdict, count, duration, percent, rate};
-use counts::{Count, Counting};
+use crate::{PhasesEnd, SloRow, SloVerdict, StoredResult, count, duration, percent, rate};
+use counts::Counting;
+use value::Value;
 
 pub(crate) use counts::Kept;
 
 mod counts;
 #[cfg(test)]
 mod tests;
+mod value;
 
 /// What objectives are judged by.
 pub(crate) struct ObjectiveInput<'a> {
@@ -41,6 +51,8 @@ pub(crate) struct ObjectiveInput<'a> {
     /// What was seen of the cluster during a gap.
     pub causes: &'a dyn Fn(&Gap, &TopicPartition) -> Vec<String>,
     pub kept: Kept<'a>,
+    /// Makes the result so far, in the units of the real cluster.
+    pub stored: &'a dyn Fn() -> StoredResult,
     /// Limits are in the units of the real cluster, and the figures here in those of the simulation.
     pub scale: Scale,
     /// When the loads ended.
@@ -64,24 +76,41 @@ pub enum ProgramRecovery {
 }
 
 impl ObjectiveInput<'_> {
-    /// Judges every objective. If a promise was broken (`safe` is false), objectives have no meaning.
-    pub fn judge(&self, safe: bool) -> Vec<SloRow> {
-        self.scenario.expect.slo.iter().map(|slo| self.row(slo, safe, self.value(slo, &slo.when))).collect()
-    }
+    /// Checks every SLO, unless a guarantee was violated (`safe` is false). `recoveries` has one entry per SLO, or none.
+    ///
+    /// Also returns the values that the tables of a result do not have: those of the SLOs, and two metrics of the run.
+    pub fn judge(&self, safe: bool, recoveries: &[ProgramRecovery]) -> (Vec<SloRow>, Amounts) {
+        let mut amounts = Amounts::new();
+        let mut record = |key, metric, when: &When, number: Option<f64>, is_lower_bound| {
+            let amount = match number {
+                // The consumers never caught up, so they would have needed longer than the phase.
+                Some(f64::INFINITY) => Amount::time(self.drain_phase(when).map_or(0, |it| it.length), true),
+                Some(number) => Amount { value: Unit::of(metric).convert_slo_value(number), is_lower_bound },
+                None => return,
+            };
+            amounts.insert(key, amount.rounded());
+        };
 
-    /// Judges `recover(PROGRAM)` by what the judge of programs has found. `None` for another objective.
-    pub fn judge_recovery(&self, slo: &Slo, safe: bool, recovery: ProgramRecovery) -> Option<SloRow> {
-        match recovery {
-            ProgramRecovery::NotAsked => None,
-            ProgramRecovery::Took { nanos } => Some(self.row(slo, safe, Some((nanos, 1)))),
-            ProgramRecovery::Unknown { why } => {
-                let mut row = self.row(slo, safe, None);
-                if safe {
-                    row.why = Some(why);
-                }
-                Some(row)
-            }
+        let mut rows = Vec::new();
+        for (index, slo) in self.scenario.expect.slo.iter().enumerate() {
+            let value = match recoveries.get(index) {
+                Some(ProgramRecovery::Took { nanos }) => Some(Value::Exact { number: *nanos, samples: 1 }),
+                Some(ProgramRecovery::Unknown { why }) => Some(Value::unknown(why)),
+                Some(ProgramRecovery::NotAsked) | None => self.value(slo, &slo.when),
+            };
+            let is_exact = matches!(value, Some(Value::Exact { .. }));
+            let row = self.row(slo, safe, value);
+            record(slo_key(&row.expr), slo.metric, &slo.when, row.value_raw, !is_exact);
+            rows.push(row);
         }
+
+        let run = &When::Run;
+        for (metric, value) in
+            [(Metric::Availability, self.availability(run, None)), (Metric::DrainTime, self.drain_time(run))]
+        {
+            record(metric.name(), metric, run, value.map(|(number, _)| number), false);
+        }
+        (rows, amounts)
     }
 
     /// The bound in the report: the one that the first objective with a bound uses, or else the one that every send
@@ -105,7 +134,12 @@ impl ObjectiveInput<'_> {
         timers::bound(self.scenario, lost)
     }
 
-    fn row(&self, slo: &Slo, safe: bool, value: SampledValue) -> SloRow {
+    fn row(&self, slo: &Slo, safe: bool, measured: Option<Value>) -> SloRow {
+        let (value, why_bound) = match &measured {
+            Some(Value::Exact { number, samples }) => (Some((*number, *samples)), None),
+            Some(Value::AtLeast { number, samples, why }) => (Some((*number, *samples)), Some(why)),
+            Some(Value::Unknown { .. }) | None => (None, None),
+        };
         let (limit, limit_text) = self.limit(slo);
         let mut row = SloRow {
             expr: slo.text.value.clone(),
@@ -119,20 +153,16 @@ impl ObjectiveInput<'_> {
             verdict: SloVerdict::NoSamples,
             why: None,
         };
-        let count = self.count(slo, &slo.when);
-        let (mark, why_bound) = match &count {
-            Some(Count::AtLeast { why, .. }) => (">=", Some(why.clone())),
-            _ => (">", self.why_bound(slo)),
-        };
-        if value.is_some() && why_bound.is_some() {
-            row.value = format!("{mark} {}", row.value);
+        if why_bound.is_some() {
+            row.value = format!("{} {}", if is_count(slo.metric) { ">=" } else { ">" }, row.value);
         }
+
         if !safe {
             row.verdict = SloVerdict::NotJudged;
             row.why = Some("not judged: safety failed".to_owned());
             return row;
         }
-        if let Some(Count::Unknown { why }) = count {
+        if let Some(Value::Unknown { why }) = measured {
             row.why = Some(why);
             return row;
         }
@@ -153,6 +183,7 @@ impl ObjectiveInput<'_> {
             row.why = Some(why.unwrap_or_else(|| "no samples".to_owned()));
             return row;
         };
+
         let met = match slo.op {
             Op::AtMost => value <= limit,
             Op::AtLeast => value >= limit,
@@ -170,6 +201,7 @@ impl ObjectiveInput<'_> {
         } else {
             row.why = self.other_phase(slo, value);
         }
+
         if let Some(why) = why_bound {
             // A bound decides only what every higher value would.
             let is_decided = value > limit || value == limit && matches!(slo.op, Op::AtLeast | Op::Below);
@@ -177,7 +209,7 @@ impl ObjectiveInput<'_> {
                 row.verdict = SloVerdict::NoSamples;
                 row.margin = None;
             }
-            if !is_decided || slo.metric.is_count() {
+            if !is_decided || is_count(slo.metric) {
                 row.why = Some(format!("only a lower bound: {why}"));
             }
         }
@@ -309,53 +341,59 @@ impl ObjectiveInput<'_> {
     }
 
     fn limit(&self, slo: &Slo) -> (Option<f64>, String) {
-        match &slo.value {
-            Limit::Duration(nanos) => (Some(*nanos as f64), duration(*nanos)),
-            Limit::Rate(thousandths) => (Some(*thousandths as f64 / 1e3), rate(*thousandths as f64 / 1e3)),
-            Limit::Count(number) => (Some(*number as f64), count(*number)),
-            Limit::Share(millionths) => {
-                let share = f64::from(*millionths) / 1e6;
-                (Some(share), percent(share))
+        let limit = match &slo.value {
+            Limit::Count(millionths) if slo.metric.spec().quantity == Quantity::Decimal => {
+                let limit = *millionths as f64 / 1e6;
+                return (Some(limit), limit.to_string());
             }
+            Limit::Duration(number) | Limit::Count(number) => *number as f64,
+            Limit::Rate(thousandths) => *thousandths as f64 / 1e3,
+            Limit::Share(millionths) => f64::from(*millionths) / 1e6,
             Limit::Bound => {
                 let bound = self.bound_of(slo);
-                (Some(bound.total_ns as f64), format!("bound {}", duration(bound.total_ns)))
+                return (Some(bound.total_ns as f64), format!("bound {}", duration(bound.total_ns)));
             }
             Limit::PercentOf(hundredths, phase) => {
-                let when = When::Phase(phase.clone());
-                let base = match self.count(slo, &when) {
-                    Some(Count::AtLeast { .. }) => None,
-                    _ => self.value(slo, &when),
+                let base = match self.value(slo, &When::Phase(phase.clone())) {
+                    Some(Value::Exact { number, .. }) => Some(number),
+                    Some(Value::AtLeast { number, .. }) if !is_count(slo.metric) => Some(number),
+                    _ => None,
                 };
-                let limit = base.map(|(base, _)| base * *hundredths as f64 / 1e4);
+                let limit = base.map(|base| base * *hundredths as f64 / 1e4);
                 let percent = *hundredths as f64 / 100.0;
                 let text = limit.map_or("-".to_owned(), |limit| show(slo.metric, limit));
-                (limit, format!("{text} ({percent}% of {})", phase.value))
+                return (limit, format!("{text} ({percent}% of {})", phase.value));
             }
+        };
+        (Some(limit), show(slo.metric, limit))
+    }
+
+    /// In the units of the real cluster. `None` without samples.
+    fn value(&self, slo: &Slo, when: &When) -> Option<Value> {
+        let mut value = self.simulated_value(slo, when)?;
+        if let Value::Exact { number, .. } | Value::AtLeast { number, .. } = &mut value {
+            *number *= self.scale.of_metric(slo.metric);
         }
+        Some(value)
     }
 
-    fn value(&self, slo: &Slo, when: &When) -> SampledValue {
-        let (value, samples) = self.simulated_value(slo, when)?;
-        Some((value * self.scale.of_metric(slo.metric), samples))
-    }
-
-    fn simulated_value(&self, slo: &Slo, when: &When) -> SampledValue {
+    fn simulated_value(&self, slo: &Slo, when: &When) -> Option<Value> {
         let scope = Scope::of(slo, self.scenario)?;
         let totals = Totals::of(self.rows(when, scope).map(|(row, _)| row));
         let of = |statistic: Statistic, latency: &Latency| {
             (latency.samples > 0).then(|| (latency.us(statistic) as f64 * 1e3, latency.samples))
         };
-        match slo.metric {
+
+        let (number, samples) = match slo.metric {
             Metric::Produce(statistic) | Metric::Echo(statistic) => of(statistic, &totals.latency),
             Metric::EndToEnd(statistic) => of(statistic, &totals.e2e),
             Metric::Throughput => Some((totals.throughput()?, totals.acked)),
             Metric::Errors => (totals.offered > 0).then_some((totals.errors as f64, totals.offered)),
             Metric::Unavailable => self.unavailable(when, scope.topic),
-            Metric::Lag => {
+            Metric::Lag | Metric::Expired => {
                 let is_read = |topic: &str| self.delivery.readers.iter().any(|reader| reader.topic == topic);
                 let rows: Vec<_> = self.rows(when, scope).filter(|(row, _)| is_read(&row.topic)).collect();
-                let records = if slo.counts_expired() {
+                let records = if slo.metric == Metric::Expired {
                     rows.iter().map(|(_, more)| more.expired).sum()
                 } else {
                     let bins = self.measured.bins.iter().filter(|bin| {
@@ -371,33 +409,57 @@ impl ObjectiveInput<'_> {
                 let ramp = self.measured.ramps.iter().rfind(|ramp| covers(when, &ramp.phase))?;
                 Some((ramp.capacity_per_s, ramp.steps.len() as u64))
             }
-            Metric::DrainTime => {
-                let phase =
-                    self.scenario.phases.iter().rfind(|phase| phase.until_no_lag && covers(when, &phase.name.value))?;
-                let took = self.phase(&phase.name.value).map(|window| window.end_ns - window.start_ns)?;
-                Some((if took < phase.length { took as f64 } else { f64::INFINITY }, 1))
-            }
+            Metric::DrainTime => self.drain_time(when),
             Metric::Availability => self.availability(when, scope.topic),
             Metric::Recover if matches!(when, When::After(_)) => Some((self.recovery(slo)?.recover_ns? as f64, 1)),
             Metric::Recover => None,
-            Metric::Lost
-            | Metric::Evicted
-            | Metric::Repeated
-            | Metric::Rebalances
-            | Metric::Redelivered
-            | Metric::Archived => match self.count(slo, when)? {
-                Count::Exact { number, samples } => Some((number as f64, samples)),
-                Count::AtLeast { number, .. } => Some((number as f64, 1)),
-                Count::Unknown { .. } => None,
-            },
+            metric => {
+                let Self { scenario, measured, delivery, windows, kept, .. } = *self;
+                let count = Counting { scenario, measured, delivery, windows, kept, scope, when }.count(metric);
+                return Some(count.unwrap_or_else(|| self.look_up(slo, when, scope)));
+            }
+        }?;
+
+        Some(match self.why_bound(slo) {
+            Some(why) => Value::AtLeast { number, samples, why },
+            None => Value::Exact { number, samples },
+        })
+    }
+
+    /// The value of a metric that `crate::metrics` computes.
+    fn look_up(&self, slo: &Slo, when: &When, scope: Scope<'_>) -> Value {
+        let needs = slo.metric.spec().needs;
+        let key = match &slo.scope {
+            Some(name) => scoped_key(slo.metric, scope.reader.unwrap_or(&name.value)),
+            None => slo.metric.name(),
+        };
+        let phase = if let When::Phase(phase) = when { Some(phase.value.as_str()) } else { None };
+
+        let result = (self.stored)();
+        let amounts = Tables { phase, ..result.tables() }.measure_all_scopes();
+        let Some(amount) = amounts.get(&key) else {
+            return Value::Unknown { why: format!("this run did not measure `{key}`: it needs {}", needs.describe()) };
+        };
+
+        let number = Unit::of(slo.metric).to_slo_value(amount.value);
+        if needs == Need::ClusterState && result.real().is_some() {
+            Value::at_least(number as u64, "a real cluster is polled, so a brief change may be missed".to_owned())
+        } else if amount.is_lower_bound {
+            Value::AtLeast { number, samples: 1, why: "it was not over when the phases ended".to_owned() }
+        } else {
+            Value::Exact { number, samples: 1 }
         }
     }
 
-    /// The value of `lost` or of a figure of groups.
-    fn count(&self, slo: &Slo, when: &When) -> Option<Count> {
-        let Self { scenario, measured, delivery, windows, kept, .. } = *self;
-        let scope = Scope::of(slo, scenario)?;
-        Counting { scenario, measured, delivery, windows, kept, scope, when }.count(slo.metric)
+    fn drain_phase(&self, when: &When) -> Option<&Phase> {
+        self.scenario.phases.iter().rfind(|phase| phase.until_no_lag && covers(when, &phase.name.value))
+    }
+
+    /// Infinite if the phase ran out of time.
+    fn drain_time(&self, when: &When) -> SampledValue {
+        let phase = self.drain_phase(when)?;
+        let took = self.phase(&phase.name.value).map(|window| window.end_ns - window.start_ns)?;
+        Some((if took < phase.length { took as f64 } else { f64::INFINITY }, 1))
     }
 
     /// The group or load that an objective names, once for each of its topics.
@@ -470,12 +532,17 @@ fn covers(when: &When, phase: &str) -> bool {
     !matches!(when, When::Phase(name) if name.value != phase)
 }
 
+fn is_count(metric: Metric) -> bool {
+    metric.spec().quantity == Quantity::Count
+}
+
 fn show(metric: Metric, value: f64) -> String {
-    match metric {
+    match metric.spec().quantity {
         _ if value.is_infinite() => "never".to_owned(),
-        Metric::Throughput | Metric::Capacity => rate(value),
-        _ if metric.is_count() => count(value as u64),
-        Metric::Availability => percent(value),
-        _ => duration(value as u64),
+        Quantity::Time => duration(value as u64),
+        Quantity::Rate => rate(value),
+        Quantity::Count => count(value as u64),
+        Quantity::Decimal => Unit::Count.show(value),
+        Quantity::Share => percent(value),
     }
 }

@@ -9,6 +9,8 @@ use crate::borders::BorderRow;
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::fingerprint::Fingerprint;
 use crate::measure::Window;
+use crate::metrics::amount::Amounts;
+use crate::metrics::record::Tables;
 use crate::real_target::RealTarget;
 use crate::responses::Responses;
 use crate::result::{
@@ -75,6 +77,9 @@ pub struct StoredResult {
     pub fingerprint: Option<Fingerprint>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub reasons: BTreeMap<String, String>,
+    /// `None` in a result of an earlier release. [`crate::metrics::of_result`] reads both.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metrics: Option<Amounts>,
 }
 
 impl StoredResult {
@@ -82,12 +87,18 @@ impl StoredResult {
     pub fn real(&self) -> Option<&RealTarget> {
         self.usage.as_ref()?.real.as_ref()
     }
+
+    pub(crate) fn tables(&self) -> Tables<'_> {
+        let Self { measured, windows, usage, responses, .. } = self;
+        let outages = self.outages.as_deref().unwrap_or_default();
+        Tables { measured, outages, windows, usage: usage.as_ref(), responses: responses.as_ref(), phase: None }
+    }
 }
 
 impl From<&RunResult> for StoredResult {
     fn from(result: &RunResult) -> Self {
         let fingerprint = symptom::fingerprint(result);
-        Self {
+        let stored = Self {
             rule: fingerprint.as_ref().map(|it| it.rule.clone()),
             fingerprint,
             reasons: result.reasons.clone(),
@@ -130,7 +141,12 @@ impl From<&RunResult> for StoredResult {
             usage: Some(StoredUsage::from(result)),
             responses: result.exchanges.as_ref().map(Responses::of),
             borders: result.borders.clone(),
-        }
+            metrics: None,
+        };
+
+        let mut metrics = stored.tables().measure();
+        metrics.extend(result.slo_metrics.clone());
+        Self { metrics: Some(metrics), ..stored }
     }
 }
 

@@ -4,11 +4,12 @@
 use crate::diagnostic::{Spanned, code};
 use crate::fault::Action;
 use crate::lint::context::Lint;
+use crate::metric::Metric;
 use crate::model::shape::RateSource;
 use crate::model::{DiskSpec, Work};
 use crate::owed::Owed;
 use crate::scope::Scope;
-use crate::slo::{Limit, Metric, Op, Slo, When};
+use crate::slo::{Limit, Op, Slo, When};
 use crate::units::{show_duration, show_rate};
 
 /// A longer latency depends on timeouts, not on hardware.

@@ -4,9 +4,10 @@ use collections::SortedSet;
 
 use crate::diagnostic::{Suggest, code};
 use crate::lint::context::Lint;
+use crate::metric::{Metric, Need};
 use crate::model::Load;
 use crate::scope::Scope;
-use crate::slo::{Limit, Metric, Placed, Slo, When};
+use crate::slo::{Limit, Placed, Slo, When};
 
 impl Lint<'_> {
     pub(super) fn slo(&mut self, slo: &Slo) {
@@ -55,36 +56,36 @@ impl Lint<'_> {
             loads.iter().filter(|load| scope.has_reader(load) && scope.topic.is_none_or(|topic| load.consumes(topic)));
         let echoes = !self.scenario.needs_cluster();
         let mut phases = self.scenario.phases.iter().filter(|it| phase.is_none_or(|name| it.name.value == name));
-        let fed = match slo.metric {
-            Metric::Capacity => phases.any(|it| it.pacing.ramp().is_some()),
-            Metric::DrainTime => phases.any(|it| it.until_no_lag),
-            Metric::Lag => consumed.next().is_some(),
-            Metric::Produce(_) | Metric::Lost => is_produced,
-            Metric::Evicted | Metric::Repeated => readers.any(|load| load.group_name().is_some()),
-            Metric::Rebalances => readers.any(|load| load.group().is_some()),
-            Metric::Redelivered | Metric::Archived => readers.any(|load| load.queue().is_some()),
-            Metric::EndToEnd(_) => consumed.any(|topic| written().any(|written| written.value == topic.value)),
-            Metric::Echo(_) => echoes,
-            Metric::Throughput | Metric::Unavailable | Metric::Availability | Metric::Recover | Metric::Errors => {
-                is_produced || echoes
-            }
+        let needs = slo.metric.spec().needs;
+        let is_fed = match needs {
+            Need::Sender => is_produced || echoes,
+            Need::Producer => is_produced,
+            Need::Consumer => consumed.next().is_some(),
+            Need::Delivery => consumed.any(|topic| written().any(|written| written.value == topic.value)),
+            Need::EchoLoad => echoes,
+            Need::AnyGroup => readers.any(|load| load.group_name().is_some()),
+            Need::ConsumerGroup => readers.any(|load| load.group().is_some()),
+            Need::ShareGroup => readers.any(|load| load.queue().is_some()),
+            Need::Ramp => phases.any(|it| it.pacing.ramp().is_some()),
+            Need::DrainPhase => phases.any(|it| it.until_no_lag),
+            Need::ClusterState => !echoes,
+            Need::Other(_) => true,
         };
-        if !fed {
-            self.problems
-                .error(
-                    code::VACUOUS_SLO,
-                    slo.text.span.clone(),
-                    format!("`{}` would have no samples: no load feeds it", slo.metric),
-                )
-                .label(match slo.metric {
-                    Metric::Capacity => "it needs a phase whose `rate` is a ramp",
-                    Metric::DrainTime => "it needs a phase with `until`",
-                    Metric::Rebalances if self.scenario.queues().next().is_some() => "a share group has no rebalances",
-                    metric if metric.is_of_queues() => "it needs a load with `protocol = \"share\"`",
-                    metric if metric.is_of_groups() => "it needs a load that consumes with a `group`",
-                    _ => "an SLO without samples is never met",
-                });
+        if is_fed {
+            return;
         }
+
+        let label = match needs {
+            Need::ConsumerGroup if self.scenario.queues().next().is_some() => {
+                format!("a share group has no {}", slo.metric)
+            }
+            Need::Sender | Need::Producer | Need::Consumer | Need::Delivery | Need::EchoLoad => {
+                "an SLO without samples is never met".to_owned()
+            }
+            _ => format!("it needs {}", needs.describe()),
+        };
+        let title = format!("`{}` would have no samples: no load feeds it", slo.metric);
+        self.problems.error(code::VACUOUS_SLO, slo.text.span.clone(), title).label(label);
     }
 
     fn no_such_scope(&mut self, slo: &Slo, name: &Placed<String>) {

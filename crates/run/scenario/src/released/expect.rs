@@ -5,9 +5,10 @@ use std::fmt;
 use history::Keep;
 
 use crate::diagnostic::Spanned;
+use crate::metric::{self, Statistic};
 use crate::model::{self, Allow, Reach};
 use crate::released::newer::with_newer;
-use crate::slo::{self as current, Limit, Op, Placed, Statistic, When};
+use crate::slo::{self as current, Limit, Op, Placed, When};
 
 /// `[expect]`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -66,52 +67,51 @@ impl Slo {
     }
 
     fn current(self) -> current::Slo {
-        let Self { text, metric, scope, when, op, value } = self;
-        current::Slo { text, metric: metric.current(), scope, when, op, value }
+        let metric = match self.metric {
+            Metric::Lag if self.counts_expired() => metric::Metric::Expired,
+            metric => metric.current(),
+        };
+        let Self { text, scope, when, op, value, .. } = self;
+        current::Slo { text, metric, scope, when, op, value }
     }
 
-    /// Whether it is about records that expired unread.
+    /// Whether it is about records that expired unread. The released [`Metric`] has no variant for them.
     pub fn counts_expired(&self) -> bool {
-        self.clone().current().counts_expired()
+        self.text.value.trim_start().starts_with("expired")
     }
 }
 
 impl Metric {
-    const fn of(metric: current::Metric) -> Option<Self> {
+    const fn of(metric: metric::Metric) -> Option<Self> {
         Some(match metric {
-            current::Metric::Produce(statistic) => Self::Produce(statistic),
-            current::Metric::EndToEnd(statistic) => Self::EndToEnd(statistic),
-            current::Metric::Echo(statistic) => Self::Echo(statistic),
-            current::Metric::Throughput => Self::Throughput,
-            current::Metric::Unavailable => Self::Unavailable,
-            current::Metric::Recover => Self::Recover,
-            current::Metric::Errors => Self::Errors,
-            current::Metric::Availability => Self::Availability,
-            current::Metric::Capacity => Self::Capacity,
-            current::Metric::DrainTime => Self::DrainTime,
-            current::Metric::Lag => Self::Lag,
-            current::Metric::Lost
-            | current::Metric::Evicted
-            | current::Metric::Repeated
-            | current::Metric::Redelivered
-            | current::Metric::Archived
-            | current::Metric::Rebalances => return None,
+            metric::Metric::Produce(statistic) => Self::Produce(statistic),
+            metric::Metric::EndToEnd(statistic) => Self::EndToEnd(statistic),
+            metric::Metric::Echo(statistic) => Self::Echo(statistic),
+            metric::Metric::Throughput => Self::Throughput,
+            metric::Metric::Unavailable => Self::Unavailable,
+            metric::Metric::Recover => Self::Recover,
+            metric::Metric::Errors => Self::Errors,
+            metric::Metric::Availability => Self::Availability,
+            metric::Metric::Capacity => Self::Capacity,
+            metric::Metric::DrainTime => Self::DrainTime,
+            metric::Metric::Lag | metric::Metric::Expired => Self::Lag,
+            _ => return None,
         })
     }
 
-    const fn current(self) -> current::Metric {
+    const fn current(self) -> metric::Metric {
         match self {
-            Self::Produce(statistic) => current::Metric::Produce(statistic),
-            Self::EndToEnd(statistic) => current::Metric::EndToEnd(statistic),
-            Self::Echo(statistic) => current::Metric::Echo(statistic),
-            Self::Throughput => current::Metric::Throughput,
-            Self::Unavailable => current::Metric::Unavailable,
-            Self::Recover => current::Metric::Recover,
-            Self::Errors => current::Metric::Errors,
-            Self::Availability => current::Metric::Availability,
-            Self::Capacity => current::Metric::Capacity,
-            Self::DrainTime => current::Metric::DrainTime,
-            Self::Lag => current::Metric::Lag,
+            Self::Produce(statistic) => metric::Metric::Produce(statistic),
+            Self::EndToEnd(statistic) => metric::Metric::EndToEnd(statistic),
+            Self::Echo(statistic) => metric::Metric::Echo(statistic),
+            Self::Throughput => metric::Metric::Throughput,
+            Self::Unavailable => metric::Metric::Unavailable,
+            Self::Recover => metric::Metric::Recover,
+            Self::Errors => metric::Metric::Errors,
+            Self::Availability => metric::Metric::Availability,
+            Self::Capacity => metric::Metric::Capacity,
+            Self::DrainTime => metric::Metric::DrainTime,
+            Self::Lag => metric::Metric::Lag,
         }
     }
 }

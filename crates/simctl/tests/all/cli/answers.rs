@@ -71,7 +71,7 @@ fn compare_finds_nothing_in_a_repetition_and_names_a_sync_and_a_longer_service()
     workdir.run("compare a again/small/1 --gate", 4, "Runs of A that B lacks: 1");
     workdir.run("compare again/small/1 a --gate", 4, "Runs of B that A lacks: 1");
     let mut result = workdir.json("again/small/1/result.json");
-    result["measured"]["lost"].take();
+    result["metrics"].as_object_mut().unwrap().remove("lost");
     workdir.write("again/small/1/result.json", &result.to_string());
     workdir.run("compare a/small/1 again/small/1 --gate", 4, "B lacks: lost");
     workdir.run("compare a/small/1 again/small/1 --gate --allow lost=any", 0, "only A has: lost");

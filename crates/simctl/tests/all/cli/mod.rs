@@ -10,6 +10,7 @@ mod init;
 mod interrupts;
 mod judge;
 mod limits;
+mod metrics;
 mod nights;
 mod outputs;
 mod plots;

@@ -31,6 +31,9 @@ pub(super) struct About {
     pub hardware: String,
     /// Why this is less than a whole sweep. It cannot pass unless this is empty.
     pub incomplete: Vec<String>,
+    /// The values of `--metric`.
+    #[serde(skip)]
+    pub metrics: Vec<String>,
 }
 
 /// A run that did not pass.
@@ -60,7 +63,7 @@ pub(super) fn json(about: &About, records: &[Record], columns: &Columns, rows: &
     let mut all = serde_json::to_value(about).expect("plain data");
     all["totals"] = serde_json::to_value(totals).expect("plain data");
     all["failures"] = serde_json::to_value(failures).expect("plain data");
-    Summary::of(records).add_to(&mut all);
+    Summary::of(records, &about.metrics).add_to(&mut all);
     all["runs"] = rows.iter().map(|row| columns.json(row)).collect();
     let mut bytes = serde_json::to_vec_pretty(&all).expect("plain data");
     bytes.push(b'\n');
@@ -151,6 +154,7 @@ mod tests {
         let timers = "fast".into();
         let hardware = "ideal".into();
         About {
+            metrics: Vec::new(),
             schema_version: 1,
             scenario: "echo".into(),
             command: "simctl sweep".into(),

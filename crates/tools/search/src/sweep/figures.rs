@@ -1,8 +1,7 @@
 //! Statistics over many runs: the median, the 99 % percentile, and the worst value with its seed.
 
+use report::metrics::{Amount, Ranking};
 use serde_json::{Value, json};
-
-use crate::amount::{Amount, Ranking};
 
 /// The values of one figure, each with its seed.
 #[derive(Clone, Debug, Default)]

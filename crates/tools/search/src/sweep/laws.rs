@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use collections::StableSort;
 use proptest::prelude::*;
+use report::metrics::{Amount, Amounts};
 use serde_json::{Value, json};
 
 use super::merge::join;
@@ -14,8 +15,6 @@ use super::row::Columns;
 use super::summary::{Summary, SummaryRow};
 use super::totals::Totals;
 use super::verdict::SweepVerdict;
-use crate::amount::Amount;
-use crate::figures::Amounts;
 use crate::line::Line;
 
 const KEYS: [&str; 6] = ["recovered", "e2e-p99", "capacity", "lag", "slo: e2e.p99 in sale", "slo: availability"];
@@ -70,7 +69,7 @@ fn report(parts: &[Part]) -> Value {
 
 fn summary_json(part: &Part) -> Value {
     let mut json = json!({});
-    Summary::of(&part.records).add_to(&mut json);
+    Summary::of(&part.records, &[]).add_to(&mut json);
     json
 }
 
@@ -95,7 +94,7 @@ proptest! {
     #[test]
     fn a_summary_says_what_its_runs_knew_and_no_more(runs in prop::collection::vec(drawn(), 1..9)) {
         let part = part_of(&runs);
-        let summary = Summary::of(&part.records);
+        let summary = Summary::of(&part.records, &[]);
         let of_key = |key: &str| -> Vec<Amount> {
             runs.iter().filter_map(|run| run.amounts.as_ref()?.get(key).copied()).collect()
         };

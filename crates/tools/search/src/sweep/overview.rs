@@ -4,6 +4,7 @@
 
 use std::path::Path;
 
+use report::metrics::Amount;
 use report::{count, words_of, wrap};
 use serde_json::{Value, json};
 
@@ -14,7 +15,6 @@ use super::part::Part;
 use super::row::fault_words;
 use super::summary::Summary;
 use super::verdict::SweepVerdict;
-use crate::amount::Amount;
 use crate::line::Line;
 use crate::shrink::Shrunk;
 
@@ -206,7 +206,7 @@ fn scenario_json(part: &Part) -> Value {
         "p99_ns": figure("p99", |line| Some(line.latency?.p99_us as f64 * 1e3), false),
         "unavailable_ns": figure("outage", |line| Some(line.unavailable_ns? as f64), false),
     });
-    Summary::of(&part.records).add_to(&mut json);
+    Summary::of(&part.records, &part.head.order.metrics).add_to(&mut json);
     json
 }
 

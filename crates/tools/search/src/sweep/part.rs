@@ -38,6 +38,9 @@ pub struct Order {
     /// The number of runs of each seed, if it is given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeat: Option<u32>,
+    /// The names of the metrics that `--metric` adds to the summary.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub metrics: Vec<String>,
 }
 
 impl Order {
@@ -53,6 +56,7 @@ impl Order {
             corpus: None,
             command_places: None,
             repeat: None,
+            metrics: Vec::new(),
         }
     }
 
@@ -84,6 +88,9 @@ impl Order {
         }
         if let Some(corpus) = &self.corpus {
             text.push_str(&format!(" --corpus {}", shell_word(corpus)));
+        }
+        if !self.metrics.is_empty() {
+            text.push_str(&format!(" --metric {}", shell_word(&self.metrics.join(","))));
         }
         if let Some(shard) = self.shard {
             text.push_str(&format!(" --shard {shard}"));

@@ -1,10 +1,11 @@
 //! A run as a row of the table of a sweep. `sweep.csv` and the `runs` of `sweep.json` are both made of these rows.
 
+use report::metrics::{self, Amounts};
 use report::{csv_line, seconds};
+use scenario::metric::View;
 use serde_json::{Map, Value};
 
 use super::record::Record;
-use crate::figures::{self, Amounts};
 
 /// The faults that have a column: all that scenarios can use.
 pub(super) fn fault_words() -> impl Iterator<Item = &'static str> {
@@ -32,6 +33,8 @@ pub(super) struct Columns {
     names: Vec<String>,
     /// Among them: the keys of the figures of loads and objectives.
     parts: Vec<String>,
+    /// The last columns: all other metrics that the runs have, under their own names.
+    others: Vec<String>,
 }
 
 enum Cell {
@@ -94,8 +97,16 @@ impl Columns {
         for line in records.iter().filter_map(|record| record.line.as_ref()) {
             seen.extend(line.amounts());
         }
-        let kinds = figures::all_in(&[&seen]).into_iter();
-        let parts: Vec<String> = kinds.filter(|kind| !kind.is_of_run()).map(|kind| kind.key).collect();
+        let mut parts = Vec::new();
+        let mut others = Vec::new();
+        for kind in metrics::all_in(&[&seen]) {
+            if !kind.is_of_run() && kind.is_shown(View::Compare, &[]) {
+                parts.push(kind.key);
+            } else if !BOUNDED.iter().chain(&FIGURES).any(|(_, key)| *key == kind.key) {
+                others.push(kind.key);
+            }
+        }
+
         let first = "seed verdict signature trace_hash virtual_s wall_ms cpu_ms peak_bytes events acked thr_per_s \
                      p50_us p99_us p999_us unavailable_s recover_s stuck";
         let mut names: Vec<String> = first.split(' ').map(str::to_owned).collect();
@@ -105,7 +116,9 @@ impl Columns {
         names.extend(["recover_after_s", "lower_bounds"].map(str::to_owned));
         names.extend(parts.iter().cloned());
         names.extend(["rule", "fingerprint"].map(str::to_owned));
-        Self { names, parts }
+        // The column `events` is the total of the run.
+        names.extend(others.iter().map(|key| if key == "events" { "events-per-record" } else { key }.to_owned()));
+        Self { names, parts, others }
     }
 
     /// The first line of `sweep.csv`.
@@ -151,7 +164,8 @@ impl Columns {
         cells.extend(FIGURES.map(|(_, key)| figure(key)));
         cells.push(Cell::decimal(recover_after));
         let mut bounds = Vec::new();
-        for (name, key) in BOUNDED.into_iter().chain(FIGURES).chain(self.parts.iter().map(|key| (&**key, &**key))) {
+        let named_by_key = self.parts.iter().chain(&self.others).map(|key| (&**key, &**key));
+        for (name, key) in BOUNDED.into_iter().chain(FIGURES).chain(named_by_key) {
             if is_bound(key) {
                 bounds.push(name);
             }
@@ -162,6 +176,7 @@ impl Columns {
             Some(fingerprint) => cells.extend([Cell::text(&fingerprint.rule), Cell::Text(fingerprint.to_string())]),
             None => cells.extend([Cell::Empty, Cell::Empty]),
         }
+        cells.extend(self.others.iter().map(|key| figure(key)));
         Row(cells)
     }
 

@@ -1,16 +1,12 @@
 //! The spread of each figure over the runs of one scenario. The terminal, `sweep.json` and the page all show this.
 
+use report::metrics::{self, Amount, Amounts, Kind, NotRecovered};
+use scenario::metric::{Metric, View};
 use serde_json::{Value, json};
 
 use super::figures::{Figure, Spread};
 use super::record::Record;
-use crate::amount::Amount;
-use crate::figures::{self, Amounts, Kind, NotRecovered};
 use crate::line::Line;
-
-/// The figures that a summary has, with those of their loads. It also has those of all objectives.
-const FAMILIES: [&str; 11] =
-    ["throughput", "capacity", "p99", "e2e-p99", "lag", "outage", "recovered", "errors", "lost", "evicted", "repeated"];
 
 #[derive(Clone, Debug)]
 pub struct SummaryRow {
@@ -21,6 +17,8 @@ pub struct SummaryRow {
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
     pub rows: Vec<SummaryRow>,
+    /// A sentence for each requested metric that no run has.
+    pub missing: Vec<String>,
     pub not_recovered: NotRecovered,
 }
 
@@ -46,17 +44,16 @@ fn amounts_of(line: &Line) -> Amounts {
 }
 
 impl Summary {
-    pub fn of(records: &[Record]) -> Self {
+    /// `requested` has the names of further metrics to show.
+    pub fn of(records: &[Record], requested: &[String]) -> Self {
+        let requested = Vec::from_iter(requested.iter().filter_map(|name| Metric::find(name)));
         let mut runs = Vec::new();
         for record in records {
             runs.extend(record.line.as_ref().map(|line| (record.seed, amounts_of(line))));
         }
         let all: Vec<&Amounts> = runs.iter().map(|(_, amounts)| amounts).collect();
         let mut rows = Vec::new();
-        for kind in figures::distinct_in(&all) {
-            if !kind.is_of_objective() && !FAMILIES.contains(&kind.family.as_str()) {
-                continue;
-            }
+        for kind in metrics::distinct_in(&all).into_iter().filter(|kind| kind.is_shown(View::Sweep, &requested)) {
             let mut figure = Figure::default();
             for (seed, amounts) in &runs {
                 figure.add(amounts.get(&kind.key).copied(), *seed);
@@ -65,7 +62,7 @@ impl Summary {
                 rows.push(SummaryRow { kind, spread });
             }
         }
-        Self { rows, not_recovered: NotRecovered::count(all) }
+        Self { rows, missing: metrics::explain_missing(&requested, &all), not_recovered: NotRecovered::count(all) }
     }
 
     pub fn spread(&self, key: &str) -> Option<&Spread> {

@@ -59,6 +59,7 @@ pub fn finish(
     let mut table = columns.csv_head();
     table.extend(rows.iter().map(Row::csv));
     let about = About {
+        metrics: part.head.order.metrics.clone(),
         schema_version: 1,
         scenario: part.head.scenario.clone(),
         command: part.head.order.command(),

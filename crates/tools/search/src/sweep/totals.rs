@@ -5,6 +5,7 @@ use std::time::Duration;
 use collections::SortedMap;
 use computer::exit::{INTERRUPTED, OUT_OF_TIME};
 use protocol::run_time::nanos;
+use report::metrics::{Amount, Unit};
 use report::times::clock;
 use report::{bytes, columns, count, duration, words_of, wrap};
 
@@ -14,8 +15,6 @@ use super::record::Record;
 use super::row::fault_words;
 use super::summary::Summary;
 use super::verdict::SweepVerdict;
-use crate::amount::Amount;
-use crate::figures::Unit;
 use crate::judged::JudgedItems;
 
 /// The exit codes from the worst to the best.
@@ -125,7 +124,7 @@ impl Totals {
             let hardware = head.hardware_name().to_owned();
             let trust = head.hardware.as_ref().map(|profile| profile.trust.clone());
             let timers = head.timers.clone();
-            let summary = Summary::of(records);
+            let summary = Summary::of(records, &head.order.metrics);
             let mut scenario = OfScenario { name, hardware, trust, timers, summary, ..OfScenario::default() };
             for record in records {
                 totals.add(&mut scenario, record);
@@ -272,6 +271,7 @@ impl Totals {
         if !has_loads {
             lines.push(format!("  and {of_loads} figures of single loads (-v, or the page)"));
         }
+        lines.extend(only.summary.missing.iter().map(|sentence| format!("  {sentence}")));
         lines.extend(only.summary.not_recovered_sentence().map(|sentence| format!("  {sentence}")));
     }
 

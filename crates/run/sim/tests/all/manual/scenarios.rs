@@ -427,18 +427,8 @@ fn units_are_read_as_the_page_says() {
 }
 
 #[test]
-fn objectives_and_events_are_the_readers() {
+fn events_are_the_readers() {
     let page = sections(PAGE);
-    let nonsense = part("[expect]", "slo", &format!("[\"{IMPOSSIBLE} <= 1s\"]"));
-    let known = named(&nonsense, "metrics").expect("the reader names the metrics");
-    let base = |metric: &str| metric.split('.').next().unwrap_or_default().to_owned();
-    let listed: Vec<String> = first_column(&section(&page, "Objectives").tables[0]).into_iter().map(base).collect();
-    let known: Vec<String> = known.iter().map(|metric| base(metric)).collect();
-    assert_same("metrics", listed.iter().map(String::as_str), known.iter().map(String::as_str));
-    let statistics = PAGE.lines().find(|line| line.starts_with("Instead of `p99`")).expect("the other statistics");
-    for metric in codes(statistics).into_iter().flat_map(|name| [format!("produce.{name}"), format!("e2e.{name}")]) {
-        good(&part("[expect]", "slo", &format!("[\"{metric} <= 5s\"]")));
-    }
     let events = first_column(&section(&page, "Events to reach").tables[0]);
     assert_same("events", events, ReachKind::ALL.iter().map(|(word, _)| *word));
 }

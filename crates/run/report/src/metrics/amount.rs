@@ -1,12 +1,29 @@
 //! A figure that knows whether it is only a lower bound, and the statistics that keep this knowledge.
 
-use collections::StableSort;
+use collections::{SortedMap, StableSort};
+use serde::{Deserialize, Serialize};
+
+/// The metrics of a run, by the keys of their [`Kind`](super::Kind).
+pub type Amounts = SortedMap<String, Amount>;
 
 /// A value, or the least that it can be, because the run ended before what it measures did.
-#[derive(Clone, Copy, PartialEq, Debug)]
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Amount {
     pub value: f64,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_lower_bound: bool,
+}
+
+impl From<f64> for Amount {
+    fn from(value: f64) -> Self {
+        Self::exact(value)
+    }
+}
+
+impl From<u64> for Amount {
+    fn from(count: u64) -> Self {
+        Self::exact(count as f64)
+    }
 }
 
 impl Amount {
@@ -16,6 +33,16 @@ impl Amount {
 
     pub const fn at_least(value: f64) -> Self {
         Self { value, is_lower_bound: true }
+    }
+
+    /// Times are kept in microseconds.
+    pub(crate) fn time(nanos: u64, is_lower_bound: bool) -> Self {
+        Self { value: nanos as f64 / 1e3, is_lower_bound }
+    }
+
+    /// With so few digits that it reads back from JSON exactly.
+    pub(crate) fn rounded(self) -> Self {
+        Self { value: (self.value * 1e6).round() / 1e6, ..self }
     }
 
     /// The larger of both. It is a bound if either is, since even the smaller one may have any size.

@@ -1,7 +1,7 @@
 //! The figures of stored results that are changed in one respect each.
 
-use report::measure::{Delivery, FaultRow, FaultSpan, GroupRow, Latency, PhaseDelivery, PhaseRow, ReaderRow};
-use report::{OutageRow, RealTarget, SloRow, SloVerdict, StoredResult};
+use crate::measure::{Delivery, FaultRow, FaultSpan, GroupRow, Latency, PhaseDelivery, PhaseRow, ReaderRow};
+use crate::{OutageRow, RealTarget, SloRow, SloVerdict, StoredResult};
 
 use super::*;
 
@@ -9,7 +9,7 @@ const SECOND: u64 = 1_000_000_000;
 
 /// A run of 30 s in which the loads `a` and `b` write to a topic each, and the group `g` reads that of `a`.
 fn result() -> StoredResult {
-    let sample = include_str!("../../../../run/report/src/stored/samples/b572886.json");
+    let sample = include_str!("../stored/samples/b572886.json");
     let mut result: StoredResult = serde_json::from_str(sample).unwrap();
     result.slo.clear();
     result.outages = None;
@@ -29,11 +29,8 @@ fn result() -> StoredResult {
     };
     result.measured.phases = vec![row("a", 2_000), row("b", 4_000_000)];
     result.measured.groups = Some(vec![GroupRow { group: "g".to_owned(), lag: vec![(0, 7)], ..GroupRow::default() }]);
-    let mut reader = ReaderRow::default();
-    reader.reader = "g".to_owned();
-    reader.topic = "a".to_owned();
-    reader.repeated = 12;
-    reader.evictions = 2;
+    let reader =
+        ReaderRow { reader: "g".into(), topic: "a".into(), repeated: 12, evictions: 2, ..ReaderRow::default() };
     delivery(&mut result).readers = vec![reader];
     delivery(&mut result).phases = vec![PhaseDelivery::default(); 2];
     result
@@ -139,22 +136,12 @@ fn a_percentile_that_unfinished_records_may_raise_is_a_bound_also_in_a_missed_ob
 }
 
 #[test]
-fn each_objective_that_counts_is_shown_as_a_count() {
-    for metric in ["errors", "lag", "expired", "lost", "evicted", "repeated", "rebalances"] {
-        let text = format!("{metric} <= 3");
-        assert!(scenario::slo::read(&text).unwrap().metric.is_count());
-        let mut result = result();
-        result.slo = vec![objective(&text, ">= 7", Some(7.0))];
-        assert_eq!(shown(&result, &format!("slo: {metric}")), "> 7");
-    }
-}
-
-#[test]
-fn an_objective_has_the_unit_of_its_metric() {
+fn an_slo_of_an_earlier_release_keeps_its_unit_and_its_lower_bound() {
     for (row, key, expected) in [
         (objective("recover after kill<=5s", "> 25.0s", Some(25e9)), "slo: recover after kill", "> 25.0s"),
         (objective("availability >= 99.9%", "99.5%", Some(0.995)), "slo: availability", "99.5%"),
         (objective("lag(g) in main < 5", "7", Some(7.0)), "slo: lag(g) in main", "7"),
+        (objective("rebalances <= 3", ">= 7", Some(7.0)), "slo: rebalances", "> 7"),
         (objective("throughput >= 50/s", "20/s", Some(20.0)), "slo: throughput", "20/s"),
         (objective("drain_time in main <= 5s", "never", None), "slo: drain_time in main", "> 30.0s"),
         (objective("e2e.p99 <= 1s", "-", None), "slo: e2e.p99", "-"),

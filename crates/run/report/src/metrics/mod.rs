@@ -1,0 +1,73 @@
+//! The values of a run's metrics, which `scenario::metric` declares.
+//!
+//! `record.rs` computes them from the tables of a result, with a call like
+//! `metrics.record_for(Metric::Redelivered, group, count)`. They are stored under the key `metrics` of `result.json`.
+//! Sweeps, `compare`, `whatif` and plots read them as [`Amounts`], and find out what a key means from its [`Kind`].
+
+pub(crate) mod amount;
+pub(crate) mod kind;
+pub(crate) mod record;
+mod recorder;
+mod stored;
+#[cfg(test)]
+mod tests;
+pub(crate) mod unit;
+
+use collections::{SortedMap, SortedSet, StableSort};
+use scenario::Metric;
+
+pub use amount::{Amount, Amounts, Ranking};
+pub use kind::{Kind, OBJECTIVES, slo_key};
+pub use record::of_measured;
+pub use stored::of_result;
+pub use unit::Unit;
+
+/// Like [`Amounts`], without the marks of lower bounds.
+pub type Figures = SortedMap<String, f64>;
+
+/// All kinds that these runs have, in the order of reports: each metric with its loads and groups, then the SLOs.
+pub fn all_in(runs: &[&Amounts]) -> Vec<Kind> {
+    let keys: SortedSet<&String> = runs.iter().flat_map(|run| run.keys()).collect();
+    let mut kinds: Vec<Kind> = keys.iter().filter_map(|key| Kind::parse(key)).collect();
+
+    let table = Metric::all();
+    let position = |kind: &Kind| table.iter().position(|metric| *metric == kind.metric);
+    kinds.stable_sort_by_key(|kind| if kind.is_of_objective() { Some(table.len()) } else { position(kind) });
+    kinds
+}
+
+/// Those of [`all_in`] that are worth a row. The loads of a figure have none if they all repeat it in every run.
+pub fn distinct_in(runs: &[&Amounts]) -> Vec<Kind> {
+    let mut all = all_in(runs);
+    let mut differs: SortedMap<String, bool> = SortedMap::new();
+    for kind in all.iter().filter(|kind| kind.is_of_load()) {
+        let is_other = |run: &&Amounts| run.get(&kind.key).is_some_and(|own| run.get(&kind.family) != Some(own));
+        *differs.entry(kind.family.clone()).or_default() |= runs.iter().any(is_other);
+    }
+    all.retain(|kind| !kind.is_of_load() || differs[&kind.family]);
+    all
+}
+
+/// A sentence for each of the requested metrics that none of these runs has.
+pub fn explain_missing(requested: &[Metric], runs: &[&Amounts]) -> Vec<String> {
+    let missing = requested.iter().filter(|metric| !runs.iter().any(|run| run.contains_key(&metric.name())));
+    missing.map(|it| format!("no run recorded {}, which needs {}", it.name(), it.spec().needs.describe())).collect()
+}
+
+/// How many runs did not recover from their last fault, of those that can tell.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize)]
+pub struct NotRecovered {
+    pub runs: usize,
+    pub of: usize,
+}
+
+impl NotRecovered {
+    pub fn count<'a>(runs: impl IntoIterator<Item = &'a Amounts>) -> Self {
+        let mut count = Self::default();
+        for amount in runs.into_iter().filter_map(|run| run.get(&Metric::NotRecovered.name())) {
+            count.of += 1;
+            count.runs += usize::from(*amount != Amount::exact(0.0));
+        }
+        count
+    }
+}

@@ -1,0 +1,360 @@
+//! Computes each metric from the tables of a run. A metric that the run cannot know is left out, never recorded as 0.
+
+use collections::SortedSet;
+use protocol::ApiKey;
+use protocol::run_time::Time;
+use runtime::Work;
+use scenario::{Metric, Statistic};
+
+use super::amount::{Amount, Amounts};
+use super::recorder::Recorder;
+use crate::circumstances::OutageRow;
+use crate::lower_bounds::PhasesEnd;
+use crate::measure::{BIN_NS, Delivery, FaultRow, Latency, OUTAGE_NS, PhaseRow, Totals, Window};
+use crate::racks::TrafficKind;
+use crate::responses::Responses;
+use crate::stored::measured::StoredMeasured;
+use crate::stored::usage::StoredUsage;
+
+const P99: Statistic = Statistic::Quantile(990);
+
+/// The metrics of a run of which only these tables are known, such as a run of `bench` on real brokers.
+pub fn of_measured(measured: &StoredMeasured, outages: &[OutageRow]) -> Amounts {
+    Tables { measured, outages, windows: &[], usage: None, responses: None, phase: None }.measure()
+}
+
+/// The parts of a result that metrics are computed from. Results of earlier releases lack some.
+#[derive(Clone, Copy)]
+pub(crate) struct Tables<'a> {
+    pub measured: &'a StoredMeasured,
+    pub outages: &'a [OutageRow],
+    pub windows: &'a [Window],
+    pub usage: Option<&'a StoredUsage>,
+    pub responses: Option<&'a Responses>,
+    /// The phase that an SLO names; `None` for all measured phases.
+    pub phase: Option<&'a str>,
+}
+
+/// A latency distribution in which some records may not have finished.
+pub(super) struct Censored {
+    latency: Latency,
+    /// Percentiles from this value on are lower bounds.
+    open_from_us: Option<u64>,
+}
+
+impl Censored {
+    /// `ages_us` are those of the youngest and the oldest unfinished record. They matter if the oldest has waited for
+    /// more than 500 ms. Without ages, any unfinished record may be the youngest.
+    fn new(latency: Latency, ages_us: Option<(u64, u64)>) -> Self {
+        let (youngest_us, oldest_us) = ages_us.unwrap_or((0, latency.max_us));
+        let matters = latency.censored > 0 && oldest_us.saturating_mul(1_000) > OUTAGE_NS;
+        Self { latency, open_from_us: matters.then_some(youngest_us) }
+    }
+
+    pub(super) fn amount(&self, statistic: Statistic) -> Option<Amount> {
+        let is_p95 = statistic == Statistic::Quantile(950);
+        let micros = if is_p95 { self.latency.known_p95_us()? } else { self.latency.us(statistic) };
+        let is_lower_bound = self.open_from_us.is_some_and(|from| from <= micros || statistic == Statistic::Mean);
+        (self.latency.samples > 0).then_some(Amount { value: micros as f64, is_lower_bound })
+    }
+}
+
+impl<'a> Tables<'a> {
+    /// The values that a result stores.
+    pub(crate) fn measure(self) -> Amounts {
+        self.record_all(Recorder::default())
+    }
+
+    /// The values that an SLO can name.
+    pub(crate) fn measure_all_scopes(self) -> Amounts {
+        self.record_all(Recorder::with_all_scopes())
+    }
+
+    fn record_all(self, mut recorder: Recorder) -> Amounts {
+        let metrics = &mut recorder;
+        self.record_producers(metrics);
+        self.record_latencies(metrics);
+        self.record_faults(metrics);
+        self.record_groups(metrics);
+        self.record_responses(metrics);
+        if let Some(delivery) = self.delivery() {
+            self.record_consumers(metrics, delivery);
+            self.record_members(metrics, delivery);
+        }
+        if let Some(usage) = self.usage {
+            self.record_cluster_state(metrics, usage);
+            self.record_resources(metrics, usage);
+        }
+        recorder.finish()
+    }
+
+    fn record_producers(self, metrics: &mut Recorder) {
+        let totals = Totals::of(self.rows());
+        metrics.record_ratio(Metric::Offered, totals.offered, totals.seconds);
+        metrics.record_ratio(Metric::Throughput, totals.acked, totals.seconds);
+        metrics.record(Metric::Errors, totals.errors);
+
+        for load in SortedSet::from_iter(self.rows().map(|row| row.load.as_str())) {
+            let rows = || self.rows().filter(|row| row.load == load);
+            let own = Totals::of(rows());
+            if let Some(throughput) = own.throughput() {
+                let bytes: f64 = rows().map(|row| row.bytes_within as f64).sum();
+                metrics.record_for(Metric::Megabytes, load, bytes / 1e6 / own.seconds);
+                metrics.record_only_for(Metric::Offered, load, own.offered as f64 / own.seconds);
+                metrics.record_only_for(Metric::Throughput, load, throughput);
+                metrics.record_only_for(Metric::Errors, load, own.errors);
+            }
+        }
+
+        if let Some(ramp) = self.measured.ramps.iter().flatten().last() {
+            metrics.record(Metric::Capacity, Amount { value: ramp.capacity_per_s, is_lower_bound: !ramp.is_saturated });
+        }
+        if let Some(lost) = self.measured.lost {
+            metrics.record(Metric::Lost, lost);
+        }
+    }
+
+    fn record_latencies(self, metrics: &mut Recorder) {
+        for (index, row) in self.measured.phases.iter().enumerate().filter(|(_, row)| self.has_row(row)) {
+            let mut record = |metric, latency: &Censored, statistic| {
+                if let Some(amount) = latency.amount(statistic) {
+                    metrics.record_for(metric, &row.load, amount);
+                }
+            };
+            let [acked, e2e] = self.latencies(index);
+            for &(_, statistic) in Statistic::WORDS {
+                record(Metric::Produce(statistic), &acked, statistic);
+                record(Metric::EndToEnd(statistic), &e2e, statistic);
+            }
+            record(Metric::ServiceP99, &Censored::new(row.service, None), P99);
+            record(Metric::LateP99, &Censored::new(row.schedule_lag, None), P99);
+
+            let is_read = self.delivery().is_some_and(|it| it.readers.iter().any(|reader| reader.topic == row.topic));
+            if is_read || row.e2e.samples > 0 {
+                metrics.record_for(Metric::Lag, &row.load, row.lag_max);
+            }
+        }
+    }
+
+    fn record_faults(self, metrics: &mut Recorder) {
+        let faults = &self.measured.faults;
+        let end = PhasesEnd::of(&self.measured.phases, faults);
+        let is_unserved = self.measured.unserved.as_ref().is_some_and(|partitions| !partitions.is_empty());
+        let is_still_out = is_unserved || self.outages.iter().any(|it| end.cuts(Time(it.from_ns), Time(it.to_ns)));
+        let recovery_ns = |row: &FaultRow| row.recover_ns.or(row.recover_after_ns);
+        let has_recovery = faults.iter().any(|row| recovery_ns(row).is_some());
+
+        for row @ FaultRow { span, .. } in faults {
+            metrics.record(Metric::Unavailable, Amount::time(row.unavailable_ns, is_still_out));
+            if span.kind == "roll" {
+                let length_ns = span.end_ns.saturating_sub(span.start_ns);
+                metrics.record(Metric::RollTime, Amount::time(length_ns, span.end_ns >= self.end_ns()));
+            }
+            // A fault of which nothing is known may have had the longest recovery.
+            if has_recovery {
+                metrics.record(Metric::Recover, Amount::time(recovery_ns(row).unwrap_or(0), row.recover_ns.is_none()));
+            }
+        }
+
+        if let Some(last) = faults.last().filter(|last| recovery_ns(last).is_some()) {
+            metrics.record(Metric::NotRecovered, u64::from(last.recover_ns.is_none()));
+        }
+
+        // These compare with the time before the first fault.
+        let first_ns = self.first_fault_ns().unwrap_or(0);
+        if self.measured.bins.iter().any(|bin| bin.acked > 0 && bin.at_ns.saturating_add(BIN_NS) <= first_ns) {
+            for row in faults {
+                metrics.record(Metric::Dip, row.dip_bp.min(0).unsigned_abs() as f64 / 100.0);
+                metrics.record(Metric::LateRecords, row.delayed);
+            }
+        }
+    }
+
+    fn record_groups(self, metrics: &mut Recorder) {
+        let end_ns = self.end_ns();
+        for row in self.measured.groups.iter().flatten() {
+            for stall in &row.stalls {
+                let goes_on = stall.length_ns > OUTAGE_NS && stall.start_ns.saturating_add(stall.length_ns) >= end_ns;
+                metrics.record_for(Metric::NoProgress, &row.group, Amount::time(stall.length_ns, goes_on));
+            }
+
+            // Every group begins with a rebalance. So a group without any was not observed, and gets no values.
+            for rebalance in &row.rebalances {
+                let length_ns = rebalance.end_ns.saturating_sub(rebalance.start_ns);
+                let length_if = |counts| {
+                    if counts { Amount::time(length_ns, rebalance.end_ns >= end_ns) } else { Amount::exact(0.0) }
+                };
+                let is_measured = self.has_instant(rebalance.start_ns);
+                metrics.record_for(Metric::Rebalances, &row.group, u64::from(is_measured));
+                metrics.record_for(Metric::LongestRebalance, &row.group, length_if(is_measured));
+                if let Some(fault_ns) = self.first_fault_ns() {
+                    metrics.record_for(Metric::RebalanceTime, &row.group, length_if(rebalance.start_ns >= fault_ns));
+                }
+            }
+        }
+    }
+
+    fn record_responses(self, metrics: &mut Recorder) {
+        let Some(responses) = self.responses.filter(|responses| !responses.brokers.is_empty()) else { return };
+        let errors = responses.errors.iter().filter(|row| !row.is_handshake());
+        metrics.record(Metric::RequestErrors, errors.map(|row| row.times).fold(0, u64::saturating_add));
+
+        let throttled_ns = responses.throttled.iter().map(|row| row.throttled_ns).max();
+        metrics.record(Metric::Throttled, Amount::time(throttled_ns.unwrap_or(0), false));
+
+        for row in responses.brokers.iter().filter(|row| row.api == ApiKey::Produce.name() && row.latency.samples > 0) {
+            metrics.record(Metric::BrokerP99, row.latency.p99_us);
+        }
+    }
+
+    fn record_consumers(self, metrics: &mut Recorder, delivery: &Delivery) {
+        let phases = &self.measured.phases;
+        for (_, delivered) in phases.iter().zip(&delivery.phases).filter(|(row, _)| self.has_row(row)) {
+            metrics.record(Metric::Expired, delivered.expired);
+        }
+        if !delivery.readers.is_empty() {
+            let bins = self.measured.bins.iter().filter(|bin| self.has_instant(bin.at_ns));
+            metrics.record_ratio(Metric::Consumed, bins.map(|bin| bin.consumed).sum(), Totals::of(self.rows()).seconds);
+        }
+
+        for reader in delivery.readers.iter().filter(|reader| reader.e2e.samples > 0) {
+            // Only the producers' rows have the ages of the records that no consumer got.
+            let mut is_open = false;
+            for (index, _) in phases.iter().enumerate().filter(|(_, row)| row.measured && row.topic == reader.topic) {
+                let [_, e2e] = self.latencies(index);
+                is_open |= e2e.open_from_us.is_some_and(|from| from <= reader.e2e.p99_us);
+            }
+            let amount = Amount { value: reader.e2e.p99_us as f64, is_lower_bound: is_open && reader.e2e.censored > 0 };
+            metrics.record_only_for(Metric::EndToEnd(P99), &reader.reader, amount);
+        }
+
+        for (group, lag) in delivery.lag_by_group(self.measured.groups.iter().flatten()) {
+            let is_measured = |at_ns: &u64| self.rows().any(|row| (row.start_ns..row.end_ns).contains(at_ns));
+            if let Some(lag) = lag.iter().filter(|(at_ns, _)| is_measured(at_ns)).map(|(_, records)| *records).max() {
+                metrics.record_only_for(Metric::Lag, group, lag);
+            }
+            for reader in delivery.readers.iter().filter(|reader| reader.reader == group) {
+                metrics.record_for(Metric::Repeated, group, reader.repeated);
+                if !self.is_from_generator() {
+                    metrics.record_for(Metric::Evicted, group, reader.evictions);
+                }
+                if let Some(queue) = &reader.queue {
+                    metrics.record_for(Metric::Deliveries, group, queue.deliveries);
+                    metrics.record_for(Metric::Redelivered, group, queue.redelivered);
+                    metrics.record_for(Metric::Accepted, group, queue.accepted);
+                    metrics.record_for(Metric::Released, group, queue.released);
+                    metrics.record_for(Metric::Rejected, group, queue.rejected);
+                    metrics.record_for(Metric::Archived, group, reader.archived);
+                }
+            }
+        }
+    }
+
+    fn record_members(self, metrics: &mut Recorder, delivery: &Delivery) {
+        for size in &delivery.group_sizes {
+            metrics.record_for(Metric::Consumers, &size.group, u64::from(size.members));
+        }
+        for group in self.measured.groups.iter().flatten().map(|row| &row.group) {
+            // A group to which nothing happened has no row.
+            let row = delivery.applications.iter().find(|row| row.group == *group);
+            metrics.record_for(Metric::Crashes, group, row.map_or(0, |row| row.crashes));
+            metrics.record_for(Metric::DeadLetters, group, row.map_or(0, |row| row.dead_letters));
+            metrics.record_for(Metric::Skipped, group, row.map_or(0, |row| row.skipped));
+        }
+    }
+
+    fn record_cluster_state(self, metrics: &mut Recorder, usage: &StoredUsage) {
+        metrics.record(Metric::Fencings, usage.times("fenced"));
+        metrics.record(Metric::LeaderChanges, usage.times("leader_changed"));
+        metrics.record(Metric::IsrShrinks, usage.times("isr_shrunk"));
+        metrics.record(Metric::Elections, usage.times("controller_changed"));
+
+        let overlaps = |at_ns: u64| self.has_instant(at_ns) || self.has_instant(at_ns.saturating_add(BIN_NS - 1));
+        let bins = self.measured.bins.iter().filter(|bin| overlaps(bin.at_ns));
+        for (leaderless, under_replicated) in SortedSet::from_iter(bins.map(|it| (it.leaderless, it.under_replicated)))
+        {
+            metrics.record(Metric::Leaderless, u64::from(leaderless));
+            metrics.record(Metric::UnderReplicated, u64::from(under_replicated));
+        }
+    }
+
+    fn record_resources(self, metrics: &mut Recorder, usage: &StoredUsage) {
+        let acked = Totals::of(self.rows()).acked as f64;
+        // Only a simulation counts these.
+        if usage.real.is_none() {
+            metrics.record_ratio(Metric::Syncs, usage.syncs, acked);
+            metrics.record_ratio(Metric::Requests, usage.requests, acked);
+            metrics.record_ratio(Metric::NetworkBytes, usage.network_bytes, acked);
+            metrics.record_ratio(Metric::DiskBytes, usage.disk_bytes, acked);
+            metrics.record_ratio(Metric::Events, usage.events, acked);
+        }
+        metrics.record_ratio(Metric::SyncTime, usage.sync_ns, usage.syncs as f64 * 1e3);
+        for row in usage.resources.iter().filter(|row| self.phase.is_none_or(|phase| phase == row.phase)) {
+            metrics.record(Metric::Busiest, row.busy_bp as f64 / 100.0);
+        }
+
+        for (metric, hosts) in [(Metric::Cpu, "nodes"), (Metric::ClientCpu, "clients")] {
+            let work = usage.work.iter().filter(|row| row.of == hosts);
+            if let Some(cpu_ns) = work.map(|row| row.cpu_ns).reduce(u64::saturating_add) {
+                metrics.record_ratio(metric, cpu_ns, acked * 1e3);
+            }
+        }
+        for &(word, work) in Work::WORDS {
+            if let Some(row) = usage.work.iter().find(|row| row.of == "nodes" && row.kind == word) {
+                metrics.record_ratio(Metric::Service(work), row.cpu_ns, row.times as f64 * 1e3);
+            }
+        }
+
+        let Some(traffic) = usage.racks.as_ref().filter(|traffic| traffic.measured_ns > 0) else { return };
+        metrics.record(Metric::CrossRackGb, traffic.month_gb(traffic.crossing_bytes()));
+        for row in traffic.kinds.iter().filter(|row| row.kind != TrafficKind::Other) {
+            metrics.record_only_for(Metric::CrossRackGb, row.kind.word(), traffic.month_gb(row.crossing_bytes));
+        }
+        if let Some(micros) = traffic.month_cost_micros() {
+            metrics.record_ratio(Metric::CrossRackCost, micros, 1e6);
+        }
+    }
+
+    /// The produce latency and the end-to-end latency of the phase row with this index.
+    pub(super) fn latencies(self, index: usize) -> [Censored; 2] {
+        let row = &self.measured.phases[index];
+        let more = self.delivery().and_then(|delivery| delivery.phases.get(index));
+        [
+            Censored::new(row.latency, more.and_then(|more| more.censored_us)),
+            Censored::new(row.e2e, more.and_then(|more| more.censored_e2e_us)),
+        ]
+    }
+
+    /// The row of each load in the selected phases.
+    fn rows(self) -> impl Iterator<Item = &'a PhaseRow> {
+        self.measured.phases.iter().filter(move |row| self.has_row(row))
+    }
+
+    fn has_row(self, row: &PhaseRow) -> bool {
+        self.phase.map_or(row.measured, |phase| phase == row.phase)
+    }
+
+    fn has_instant(self, at_ns: u64) -> bool {
+        let window = self.windows.iter().find(|window| (window.start_ns..window.end_ns).contains(&at_ns));
+        window.is_some_and(|window| self.phase.map_or(window.measured, |phase| phase == window.name))
+    }
+
+    fn delivery(self) -> Option<&'a Delivery> {
+        self.usage?.delivery.as_ref()
+    }
+
+    /// The load generator does not count evictions.
+    fn is_from_generator(self) -> bool {
+        let real = self.usage.and_then(|usage| usage.real.as_ref());
+        real.is_some_and(|real| real.notes.iter().any(|(name, _)| name == "generator"))
+    }
+
+    fn first_fault_ns(self) -> Option<u64> {
+        self.measured.faults.iter().map(|row| row.span.start_ns).min()
+    }
+
+    /// When the loads ended.
+    fn end_ns(self) -> u64 {
+        self.measured.phases.iter().map(|row| row.end_ns).max().unwrap_or(u64::MAX)
+    }
+}

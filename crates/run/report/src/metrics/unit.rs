@@ -1,0 +1,71 @@
+//! The units in which metrics are stored and shown.
+
+use scenario::Metric;
+use scenario::metric::Quantity;
+
+use super::amount::Amount;
+use crate::format::{duration, percent, rate};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unit {
+    Micros,
+    PerSecond,
+    Count,
+    Percent,
+}
+
+impl Unit {
+    pub const fn of(metric: Metric) -> Self {
+        match metric.spec().quantity {
+            Quantity::Time => Self::Micros,
+            Quantity::Rate => Self::PerSecond,
+            Quantity::Count | Quantity::Decimal => Self::Count,
+            Quantity::Share => Self::Percent,
+        }
+    }
+
+    /// Converts the value of an SLO row to this unit. Those rows have times in ns, and shares from 0 to 1.
+    pub fn convert_slo_value(self, value: f64) -> f64 {
+        match self {
+            Self::Micros => value / 1e3,
+            Self::Percent => value * 100.0,
+            Self::PerSecond | Self::Count => value,
+        }
+    }
+
+    /// The inverse. It rounds as limits are rounded, so that `==` works.
+    pub(crate) fn to_slo_value(self, value: f64) -> f64 {
+        match self {
+            Self::Micros => (value * 1e3).round(),
+            Self::Percent => (value * 1e4).round() / 1e6,
+            Self::PerSecond | Self::Count => value,
+        }
+    }
+
+    pub fn show(self, value: f64) -> String {
+        let digits =
+            if value.fract() == 0.0 { 0 } else { (2.0 - value.abs().log10().floor()).clamp(0.0, 6.0) as usize };
+        match self {
+            Self::Micros if value > 0.0 && value < 100.0 => format!("{value:.digits$}us"),
+            Self::Micros if (1e3..1e4).contains(&value) => format!("{:.2}ms", value / 1e3),
+            Self::Micros => duration((value * 1e3) as u64),
+            Self::PerSecond => rate(value),
+            Self::Count => format!("{value:.digits$}"),
+            Self::Percent => percent(value / 100.0),
+        }
+    }
+
+    pub fn show_amount(self, amount: Amount) -> String {
+        amount.show(|value| self.show(value))
+    }
+
+    /// The unit in JSON and CSV files.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Micros => "us",
+            Self::PerSecond => "per_s",
+            Self::Count => "count",
+            Self::Percent => "percent",
+        }
+    }
+}
