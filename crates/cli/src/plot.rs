@@ -40,7 +40,8 @@ pub struct PlotArguments {
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = series(), hide_possible_values = true)]
     pub series: Vec<Series>,
     /// Draw a bar for each run instead, with its value of this metric
-    #[arg(long, value_name = "NAME", value_parser = metric, conflicts_with_all = ["series", "loads", "groups", "from", "to"])]
+    #[arg(long, value_name = "NAME", value_parser = metric)]
+    #[arg(conflicts_with_all = ["series", "loads", "groups", "from", "to"])]
     pub metric: Option<Metric>,
     /// Draw this load that produces, not all together; may be repeated
     #[arg(long = "load", value_name = "NAME")]

@@ -264,6 +264,7 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     add_plot(&mut sheet, with_faults, "outage", "Mean outage");
     add_plot(&mut sheet, with_faults, "leader-changes", "Mean changes of leaders");
     for name in requested.iter().map(|metric| metric.name()) {
+        sheet.plots.retain(|(file, _)| *file != name);
         add_plot(&mut sheet, &all, &name, &format!("Mean {name}"));
     }
     batch::publish(sheet, &runs, &out, terminal)

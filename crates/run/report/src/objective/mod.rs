@@ -76,7 +76,7 @@ pub enum ProgramRecovery {
 }
 
 impl ObjectiveInput<'_> {
-    /// Checks every SLO, unless a guarantee was violated (`safe` is false). `recoveries` has one entry per SLO, or none.
+    /// Checks every SLO, unless a guarantee was violated (`safe` is false). `recoveries` has one per SLO, or none.
     ///
     /// Also returns the values that the tables of a result do not have: those of the SLOs, and two metrics of the run.
     pub fn judge(&self, safe: bool, recoveries: &[ProgramRecovery]) -> (Vec<SloRow>, Amounts) {

@@ -205,6 +205,6 @@ metrics! {
     /// The mean time of an fsync, with its wait
     SyncTime = metric("sync-time", Time, Overall, Other("a simulated fsync in a measured phase")).shown(&[Compare]);
     /// The mean CPU time of a node for the work `{}`
-    Service(_: Work) = metric("service-{}", Time, Overall, Other("hardware with CPU costs, and nodes that do this work"))
+    Service(_: Work) = metric("service-{}", Time, Overall, Other("hardware with CPU costs, and nodes doing this work"))
         .shown(&[Compare]);
 }
