@@ -173,7 +173,7 @@ fn head(scenario: &Scenario, plan: &Plan, seed: u64, arguments: &ExplainArgument
         return text;
     }
     if let Some(chaos) = &scenario.chaos {
-        let names = |words: &[scenario::ChaosWord]| {
+        let names = |words: &[scenario::FaultKind]| {
             let list: Vec<&str> = words.iter().map(|word| word.word()).collect();
             if list.is_empty() { "nothing".to_owned() } else { list.join(", ") }
         };

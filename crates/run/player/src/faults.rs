@@ -9,7 +9,7 @@ use protocol::run_time::Time;
 use report::SkippedRow;
 use report::measure::FaultSpan;
 use report::played::MissedFault;
-use scenario::{Action, FaultLine, Heal, Sides, Spanned};
+use scenario::{Action, FaultKind, FaultLine, Heal, Sides, Spanned, TargetKind};
 
 use crate::resolve::{Resolved, Resolver};
 use crate::target::{Begun, Fault, Roles, SkipReason, Target};
@@ -17,10 +17,6 @@ use crate::timeline::{BegunFault, Cue, Timeline, Todo};
 
 /// How often the player examines a target that is busy, and the condition of `until`.
 pub const TICK: Duration = Duration::from_millis(50);
-
-/// The faults that `heal` ends on a link.
-const OF_LINKS: &[&str] =
-    &["cut", "slow_link", "loss", "flap", "delay_messages", "late_message", "lost_message", "force_error"];
 
 /// Why the fault of a line has not begun.
 #[derive(Debug, thiserror::Error)]
@@ -68,7 +64,7 @@ pub(crate) async fn begin<'a>(
             heal(target, which, sides.as_ref());
             return Ok(());
         }
-        Action::Topic(_) | Action::Upgrade(_) | Action::Security(_) | Action::BrokerConfig(_) => {}
+        _ if action.target() == scenario::Target::Nobody => {}
         _ if has_no_host && line.within_budget => {
             let reason = SkipReason { reason: "nobody", why: "there is no such host now".to_owned() };
             return Err(leave_out(target, line, line.action.word().to_owned(), reason));
@@ -124,9 +120,8 @@ pub(crate) async fn begin<'a>(
 
 /// Plans the end of a fault, and the start of the hosts that it stops.
 fn plan_end(timeline: &mut Timeline<'_>, line: &FaultLine, index: usize, start: Time, took_hosts_down: bool) {
-    let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
     let (lasts, restarts) = match line.restart_after {
-        _ if goes_on => (line.lasts, None),
+        _ if line.action.goes_on() => (line.lasts, None),
         Some(after) if took_hosts_down => (Some(after), None),
         // No host is down yet: the process may stop by itself.
         Some(after) => (line.lasts.or(Some(after)), Some(after)),
@@ -219,7 +214,9 @@ fn heal<'a>(target: &mut impl Target<'a>, which: &Heal, sides: Option<&Sides>) {
 
     let is_on_link = |span: &FaultSpan| {
         let (Heal::Link(_), Some((from, to))) = (which, sides) else { return false };
-        OF_LINKS.contains(&span.kind.as_str()) && span.hosts.iter().all(|host| from.contains(host) || to.contains(host))
+        let target = FaultKind::named(&span.kind).map(|kind| kind.spec().traits.target);
+        matches!(target, Some(TargetKind::Link | TargetKind::Messages))
+            && span.hosts.iter().all(|host| from.contains(host) || to.contains(host))
     };
     for index in 0..target.timeline().faults.len() {
         let span = &target.timeline().faults[index].span;
@@ -239,12 +236,8 @@ fn describe(line: &FaultLine, hosts: &[String], links: Option<&Sides>) -> String
     };
     let is_one_way = matches!(line.action.target(), scenario::Target::Link(link) if link.value.one_way);
     let way = if is_one_way { "->" } else { "|" };
-    match &line.action {
-        Action::Topic(action) => return format!("{word} {}", action.topic.value),
-        Action::Upgrade(upgrade) => return format!("{word} {}", upgrade.feature),
-        Action::BrokerConfig(change) => return format!("{word} {}", change.subject()),
-        Action::Security(fault) => return format!("{word} {}", fault.subject().unwrap_or_else(|| side(hosts))),
-        _ => {}
+    if let Some(subject) = line.action.subject() {
+        return format!("{word} {subject}");
     }
     match links {
         // If both sides are the same set, the fault hits every pair of it.

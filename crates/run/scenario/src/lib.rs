@@ -60,12 +60,14 @@ pub use chaos::Plan;
 pub use config::Conduct;
 pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code};
 pub use effective::Effective;
+pub use fault::catalog::spec::FaultSpec;
 pub use fault::origin::FaultOrigin;
 pub use fault::{
-    Action, At, Awaited, BrokerConfig, ClientAction, ClockAction, Content, Details, DirectoryFault, DiskAction,
-    ELR_FEATURE, FaultLine, ForcedError, Heal, Implementation, MessageTerm, Mistake, NetworkAction, ProcessAction,
-    SecurityFault, Slower, Target, TopicAction, TopicOrder, Trigger, TriggerEvent, Until, Upgrade, VoterFault,
-    VoterOrder, can_retry, forced_errors, is_here as fault_is_here, words as fault_words,
+    Action, At, Awaited, BrokerConfig, BudgetEffect, ClientAction, ClockAction, Content, Details, DirectoryFault,
+    DiskAction, ELR_FEATURE, FaultKind, FaultLine, ForcedError, Harm, Heal, Implementation, MessageTerm, Mistake,
+    NetworkAction, ProcessAction, SecurityFault, Slower, Support, Target, TargetKind, TopicAction, TopicOrder, Traits,
+    Trigger, TriggerEvent, Until, Upgrade, VoterFault, VoterOrder, can_retry, forced_errors, is_here as fault_is_here,
+    words as fault_words,
 };
 pub use formula::{show_distribution, show_price};
 pub use hardware::prices;
@@ -74,7 +76,7 @@ pub use metric::{Metric, Statistic};
 pub use model::autoscale::Autoscale;
 pub use model::avro::{Avro, AvroError};
 pub use model::case::{Case, Cases, Incident, ProgramState, RequestFault};
-pub use model::chaos::{Chaos, ChaosWord};
+pub use model::chaos::Chaos;
 pub use model::content::{Template, TemplateFields, Values};
 pub use model::costs::Costs;
 pub use model::handling::{CommitAt, GiveUp, Handling, OffsetReset, Poison, SlowRecord, ThreadOrder, Threads};

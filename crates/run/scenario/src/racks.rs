@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use collections::SortedSet;
 
-use crate::fault::{Action, ProcessAction};
+use crate::fault::{Action, Clients};
 use crate::model::{Load, Scenario, client_host};
 
 /// `rack = "own"`: each client of a load reads from the rack in which it stands.
@@ -51,9 +51,9 @@ impl Scenario {
     /// The racks of the clients that a fault hits with their rack. A client has no disk, and no clock that matters.
     pub fn racks_hit_by(&self, action: &Action) -> BTreeMap<String, String> {
         let mut racks = self.racks_of_clients();
-        match action {
-            Action::Network(_) | Action::Process(ProcessAction::Pause(_)) => {}
-            Action::Process(ProcessAction::Kill(_) | ProcessAction::PowerOff { .. }) => {
+        match action.traits().clients {
+            Clients::All if !matches!(action, Action::ForceError(_)) => {}
+            Clients::Killable => {
                 let mortal = SortedSet::from_iter(self.mortal_hosts());
                 racks.retain(|host, _| mortal.contains(host));
             }

@@ -4,8 +4,7 @@ use std::fmt::Write;
 
 use config::Conduct;
 
-use crate::fault::origin::FaultOrigin;
-use crate::fault::{Action, At, FaultLine, Heal, Target, Trigger};
+use crate::fault::FaultLine;
 use crate::formula::{show_distribution, show_factor, show_phase_rate, show_price, show_steps};
 use crate::load_options;
 use crate::model::case::Cases;
@@ -31,7 +30,7 @@ impl Scenario {
 
     /// The value of `timeline.faults`, in one line.
     pub fn resolved_faults(&self) -> String {
-        list(self.faults.iter().map(fault_line))
+        list(self.faults.iter().map(FaultLine::to_toml))
     }
 
     fn write(&self, out: &mut String) -> std::fmt::Result {
@@ -151,7 +150,7 @@ fn write_timeline(out: &mut String, scenario: &Scenario) -> std::fmt::Result {
     }
     writeln!(out, "]\nfaults = [")?;
     for fault in &scenario.faults {
-        writeln!(out, "  {},", fault_line(fault))?;
+        writeln!(out, "  {},", FaultLine::to_toml(fault))?;
     }
     writeln!(out, "]")?;
     if let Some(max_concurrent) = scenario.max_concurrent {
@@ -404,51 +403,4 @@ fn phase_line(phase: &Phase) -> String {
     fields.extend(phase.pacing.rate.as_ref().map(|rate| format!("rate = \"{}\"", show_phase_rate(rate.value))));
     fields.extend(phase.pacing.stops_when_saturated.then(|| "stop_when = \"saturated\"".to_owned()));
     table(&fields)
-}
-
-/// A fault line in the form of a scenario.
-fn fault_line(fault: &FaultLine) -> String {
-    let at = match &fault.at.value {
-        At::Absolute(at) => show_duration(*at),
-        At::Phase(name, 0) => name.clone(),
-        At::Phase(name, offset) => format!("{name}+{}", show_duration(*offset)),
-    };
-    let mut fields = vec![format!("at = {}", quoted(&at))];
-    fields.extend(fault.on.iter().flat_map(Trigger::arguments));
-    fields.push(format!("{} = {}", fault.action.word(), subject(&fault.action)));
-    // Digests are taken of this text, so the order of the keys stays.
-    if let Action::ForceError(_) = fault.action {
-        fields.extend(fault.details.arguments());
-        fields.extend(fault.action.arguments());
-    } else {
-        fields.extend(fault.action.arguments());
-        fields.extend(fault.details.arguments());
-    }
-    fields.extend(fault.lasts.map(|lasts| format!("for = \"{}\"", show_duration(lasts))));
-    fields.extend(fault.restart_after.map(|after| format!("restart_after = \"{}\"", show_duration(after))));
-    if fault.origin == FaultOrigin::DeclaredGenerated {
-        fields.push("generated = true".to_owned());
-    }
-    if fault.within_budget {
-        fields.push("within_budget = true".to_owned());
-    }
-    fields.push(format!("label = {}", quoted(&fault.label)));
-    table(&fields)
-}
-
-/// The value of a fault's word: its hosts, its link, or what else it acts on.
-pub(crate) fn subject(action: &Action) -> String {
-    match action.target() {
-        Target::Hosts([host]) if !matches!(action, Action::Process(_)) => quoted(&host.value.to_string()),
-        Target::Hosts(hosts) => list(hosts.iter().map(|host| quoted(&host.value.to_string()))),
-        Target::Link(link) => quoted(&format!("{}{}", action.before_link(), link.value)),
-        Target::Nobody => match action {
-            Action::Heal(Heal::Label(label)) => quoted(&label.value),
-            Action::Upgrade(upgrade) => quoted(upgrade.feature),
-            Action::Topic(action) => quoted(&action.topic.value),
-            Action::BrokerConfig(change) => quoted(&change.subject()),
-            Action::Security(fault) => fault.value(),
-            _ => quoted("all"),
-        },
-    }
 }

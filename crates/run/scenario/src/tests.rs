@@ -134,6 +134,10 @@ fn ten_mistakes_are_reported_together() {
         .replacen("isr_shrunk(orders)", "isr_shrank(orders)", 1);
     let (said, codes) = problems(&text);
     assert!(codes.len() >= 10, "{codes:?}\n{said}");
+
+    // A new fault should not change the snapshot.
+    let faults = Vec::from_iter(crate::fault_words().filter(|word| crate::fault_is_here(word)));
+    let said = said.replace(&faults.join(", "), "[all faults]");
     insta::assert_snapshot!(said);
 }
 

@@ -2,7 +2,7 @@
 
 use history::hosts::is_broker;
 use history::{Keep, counted};
-use scenario::{ChaosWord, Scenario, Unusual};
+use scenario::{FaultKind, Scenario, Support, Unusual};
 
 use crate::run::{Abilities, Survey, UNCLEAN};
 
@@ -91,21 +91,14 @@ pub fn draw(scenario: &Scenario, seed: u64, abilities: &Abilities, survey: Optio
     Drawn { plan, lacking, lacks_all, dropped, was_unlimited }
 }
 
-/// Whether a target can do the faults of a word to its nodes.
-fn has(abilities: &Abilities, word: ChaosWord) -> bool {
-    use ChaosWord::{
-        AddPartitions, AlterConfig, CreateTopic, Cut, DelayMessages, DeleteRecords, DeleteTopic, ElectLeaders, Flap,
-        Hang, Isolate, LateMessage, LostMessage, Reassign, RecreateTopic, RefuseConnections, ResetConnections, Rest,
-        Roll, SlowLink,
-    };
-    let has_word = |word: &str| abilities.words.iter().any(|known| known == word);
-    match word {
-        AddPartitions | AlterConfig | CreateTopic | DeleteRecords | DeleteTopic | ElectLeaders | Reassign
-        | RecreateTopic | Rest => true,
-        Cut | DelayMessages | Flap | Hang | Isolate | LateMessage | LostMessage | RefuseConnections
-        | ResetConnections | SlowLink => abilities.has_proxied_nodes || has_word(word.word()),
-        Roll => has_word("stop"),
-        _ => has_word(word.word()),
+/// Whether a target can inject this kind of fault into its nodes.
+fn has(abilities: &Abilities, kind: FaultKind) -> bool {
+    let has_hook = |kind: FaultKind| abilities.words.iter().any(|known| known == kind.word());
+    match kind.spec().traits.on_real_cluster {
+        Support::Administrator | Support::BuiltIn => true,
+        Support::ProxyOrHook => abilities.has_proxied_nodes || has_hook(kind),
+        Support::HookOf(other) => has_hook(other),
+        _ => has_hook(kind),
     }
 }
 

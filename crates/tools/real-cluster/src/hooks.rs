@@ -12,15 +12,19 @@ use std::time::Duration;
 use crate::run::{Node, Step};
 use collections::SortedMap;
 use computer::machine::{self, Stopwatch};
-use scenario::{Problems, Source, closest, code};
+use scenario::{FaultKind, Problems, Source, Support, closest, code};
 use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::command_file::{self, CommandFileError, TIMEOUT};
 use crate::manifest::Call;
 
-/// The words that no hook can stand for: they are the run's own business, or need the simulation.
-const NOT_FOR_HOOKS: &[&str] = &["heal", "rest", "run", "roll", "crash_at", "twin", "force_error", "upgrade_feature"];
+/// Whether a hooks file may have a table with this fault name.
+fn takes_hook(word: &str) -> bool {
+    // Of the reserved names, only `run` is not a fault of the cluster.
+    let Some(kind) = FaultKind::named(word) else { return word != "run" };
+    !matches!(kind.spec().traits.on_real_cluster, Support::BuiltIn | Support::HookOf(_) | Support::SimulationOnly)
+}
 
 #[derive(Clone, Debug, Default)]
 pub struct Hooks {
@@ -88,7 +92,7 @@ impl Hooks {
 
     fn add(&mut self, key: &Spanned<impl AsRef<str>>, value: &Spanned<DeValue<'_>>, problems: &mut Problems) {
         let name = key.get_ref().as_ref();
-        let words: Vec<&str> = scenario::fault_words().filter(|word| !NOT_FOR_HOOKS.contains(word)).collect();
+        let words: Vec<&str> = scenario::fault_words().filter(|word| takes_hook(word)).collect();
         let mut wrong = |why: String| _ = problems.error(code::UNKNOWN_KEY, key.span(), why);
         match (name, value.get_ref()) {
             ("cpu", DeValue::String(command)) => self.cpu = Some(command.to_string()),

@@ -38,10 +38,9 @@ fn rows(report: &Report, list: &str) -> Vec<Value> {
 #[test]
 #[ignore = "it takes minutes"]
 fn every_fault_of_the_manual_begins() {
-    let lines = include_str!("../../../../docs/faults.md").lines().filter(|line| !line.contains(" on = "));
-    let examples = lines.filter_map(|line| line.strip_prefix("  { at = ")?.split_once(',')?.1.strip_suffix("},"));
-    for word in scenario::fault_words().filter(|word| scenario::fault_is_here(word) && *word != "heal") {
-        let keys = examples.clone().find(|keys| keys.trim().starts_with(&format!("{word} = "))).expect(word);
+    for kind in scenario::FaultKind::ALL.iter().filter(|kind| **kind != scenario::FaultKind::Heal) {
+        let word = kind.word();
+        let keys = kind.spec().example;
         let sets: &[&str] = match word {
             "add_voter" => &["cluster.config.'wavetank.world.voters'=2"],
             "remove_voter" | "replace_voter" => &["cluster.config.'wavetank.world.voters'=3"],

@@ -1,33 +1,15 @@
 //! What each fault means to the budget: which nodes it makes unreachable, which it disturbs, and whose data it
 //! damages.
 //!
-//! One match covers every action without a wildcard, so a new word does not compile until it is decided here. In
-//! doubt the worse effect is assumed. A fault that turns out to have had no effect is forgiven when it ends
-//! ([`Budget::end`](super::Budget::end)).
+//! The definition of each fault declares its [`BudgetEffect`]s, and this file applies them to the resolved hosts. A
+//! fault that turns out to have had no effect is forgiven when it ends ([`Budget::end`](super::Budget::end)).
 
 use std::collections::BTreeSet;
 
 use history::hosts::node_id;
 use protocol::NodeId;
-use scenario::{Action, ClockAction, Cluster, DirectoryFault, DiskAction, NetworkAction, ProcessAction};
-use world::Lose;
-
-/// What happens to the data of a node.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Harm {
-    /// Unsynced data is lost. If the disk has lied, this includes data that it reported as fsynced.
-    Unsynced,
-    /// Unsynced pages may be lost at any time while the fault lasts: an fsync or a write fails.
-    DropsPages,
-    /// Fsyncs do nothing while the fault lasts. Nothing is lost yet, but the next power failure takes more.
-    Lies,
-    /// Bytes on the disk change, old ones included. Only a wiped disk is clean again.
-    Rot,
-    /// Everything is lost, including the vote in the quorum.
-    Wiped,
-    /// Another process with other data has the node's id while the fault lasts.
-    Twin,
-}
+pub use scenario::Harm;
+use scenario::{Action, BudgetEffect, Cluster, Target, TargetKind};
 
 /// The effect of a fault with resolved hosts.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -57,135 +39,25 @@ impl Impact {
     ) -> Self {
         let mut impact = Self::default();
         let nodes: BTreeSet<NodeId> = hosts.iter().map(|host| node_id(host)).collect();
-        let on = |impact: &mut Self, harm| impact.harm.extend(nodes.iter().map(|node| (*node, harm)));
-        let away = |impact: &mut Self| impact.away.extend(&nodes);
-        let ended = |impact: &mut Self| {
-            impact.away.extend(&nodes);
-            impact.ended.extend(&nodes);
-        };
-        let later = |impact: &mut Self| impact.later.extend(&nodes);
-        let disturbed = |impact: &mut Self| impact.disturbed.extend(&nodes);
-        let grey = |impact: &mut Self| {
-            impact.disturbed.extend(&nodes);
-            impact.grey.extend(&nodes);
-        };
-        match action {
-            Action::Network(action) => match action {
-                NetworkAction::Cut(link) => impact.cut(sides, link.value.one_way, cluster),
-                // Half of the time the link is cut, and the other half it is not.
-                NetworkAction::Flap { link, .. } => {
-                    impact.cut(sides, link.value.one_way, cluster);
-                    impact.worse_link(sides);
-                }
-                NetworkAction::SlowLink { .. }
-                | NetworkAction::Loss { .. }
-                | NetworkAction::DelayMessages { .. }
-                | NetworkAction::ResetLink(_) => impact.worse_link(sides),
-                NetworkAction::ResetHosts(_) => disturbed(&mut impact),
-                NetworkAction::LateMessage { nth: Some(_), .. } | NetworkAction::LostMessage { nth: Some(_), .. } => {
-                    impact.worse_link(sides);
-                }
-                // Without these messages the hosts may be as far from each other as with a cut link.
-                NetworkAction::LateMessage { nth: None, .. } | NetworkAction::LostMessage { nth: None, .. } => {
-                    impact.cut(sides, true, cluster);
-                }
-                // Connections that the node opens itself still work.
-                NetworkAction::RefuseConnections(_) => grey(&mut impact),
-                NetworkAction::Hang(_) => {
-                    grey(&mut impact);
-                    away(&mut impact);
-                }
-                NetworkAction::Isolate(_) | NetworkAction::Swizzle(_) => away(&mut impact),
-            },
-            Action::Process(action) => match action {
-                ProcessAction::Kill(_) | ProcessAction::Stop(_) => ended(&mut impact),
-                // One host at a time, but when its turn comes is unpredictable.
-                ProcessAction::Roll { .. } | ProcessAction::CrashAt { .. } => {
-                    ended(&mut impact);
-                    later(&mut impact);
-                }
-                ProcessAction::Pause(_) => away(&mut impact),
-                ProcessAction::Wipe(_) => {
-                    ended(&mut impact);
-                    on(&mut impact, Harm::Wiped);
-                }
-                ProcessAction::Twin(_) => {
-                    away(&mut impact);
-                    on(&mut impact, Harm::Twin);
-                }
-                ProcessAction::PowerOff { lose, .. } => {
-                    ended(&mut impact);
-                    match lose {
-                        Lose::Unsynced | Lose::Mix => on(&mut impact, Harm::Unsynced),
-                        Lose::Nothing => {}
-                    }
-                }
-            },
-            Action::Disk(action) => match action {
-                DiskAction::Slow { .. } | DiskAction::ShortWrite(..) => disturbed(&mut impact),
-                // With Kafka's conduct the process stops when the room is used up.
-                DiskAction::Full(..) if cluster.conduct().is_kafka() => {
-                    grey(&mut impact);
-                    ended(&mut impact);
-                    later(&mut impact);
-                }
-                // The process still answers the controllers, but requests that need the disk wait or fail.
-                DiskAction::Stall(_) | DiskAction::Full(..) => {
-                    grey(&mut impact);
-                    away(&mut impact);
-                }
-                // The process stops after an error while it reads the metadata log, as after a failed write or fsync.
-                DiskAction::ReadError(..) => {
-                    grey(&mut impact);
-                    away(&mut impact);
-                    later(&mut impact);
-                }
-                DiskAction::WriteError(..) | DiskAction::SyncError(..) => {
-                    away(&mut impact);
-                    later(&mut impact);
-                    on(&mut impact, Harm::DropsPages);
-                }
-                DiskAction::SyncLie(_) => on(&mut impact, Harm::Lies),
-                // These lose unsynced data at the next power failure, even at one that would lose nothing itself.
-                DiskAction::LostRename(_) | DiskAction::ZeroTail(_) => on(&mut impact, Harm::DropsPages),
-                DiskAction::BitRot { .. } | DiskAction::MisdirectedWrite(..) => {
-                    grey(&mut impact);
-                    away(&mut impact);
-                    on(&mut impact, Harm::Rot);
-                }
-            },
-            // The budget counts by nodes, so it takes all replicas of the broker for those of the dead disk.
-            // That loses nothing which was written.
-            Action::Directory(fault) if fault.is_failure() => {
-                grey(&mut impact);
-                away(&mut impact);
-                later(&mut impact);
-            }
-            // The process is killed again when the fault ends. No voter loses its metadata log to this fault.
-            Action::Directory(DirectoryFault::BadStart(_, mistake)) => {
-                ended(&mut impact);
-                later(&mut impact);
-                if mistake.changes_data() {
-                    on(&mut impact, Harm::DropsPages);
+        for effect in action.budget_effects(cluster) {
+            match effect {
+                BudgetEffect::Disturbs => impact.disturbed.extend(&nodes),
+                BudgetEffect::GreyFailure => impact.grey.extend(&nodes),
+                BudgetEffect::Unreachable => impact.away.extend(&nodes),
+                BudgetEffect::EndsProcess => impact.ended.extend(&nodes),
+                BudgetEffect::MayEndLater => impact.later.extend(&nodes),
+                BudgetEffect::Damages(harm) => impact.harm.extend(nodes.iter().map(|node| (*node, *harm))),
+                BudgetEffect::DegradesLink => impact.worse_link(sides),
+                BudgetEffect::CutsLink => {
+                    let is_one_way = matches!(action.target(), Target::Link(link) if link.value.one_way);
+                    // A fault of some messages never separates the two sides completely.
+                    impact.cut(sides, is_one_way || action.traits().target == TargetKind::Messages, cluster);
                 }
             }
-            Action::Directory(_) => {}
-            Action::Clock(action) => match action {
-                // Sessions and timeouts use the monotonic clock. Of these faults only a drift changes it, and only a
-                // little.
-                ClockAction::Offset { .. } | ClockAction::Jump { .. } | ClockAction::Freeze(_) => {}
-                ClockAction::Drift { .. } => disturbed(&mut impact),
-            },
-            // Replicas of a new topic are placed on sound disks, and clients have none.
-            Action::Topic(_) | Action::Upgrade(_) | Action::BrokerConfig(_) | Action::Client(_) | Action::Heal(_) => {}
-            Action::ForceError(forced) if forced.times.is_some() => impact.worse_link(sides),
-            // A node whose every request is refused is as far away as one whose requests are lost.
-            Action::ForceError(_) => impact.cut(sides, true, cluster),
-            // Passwords and rights are those of clients. For a certificate see `Action::at_worst`.
-            Action::Security(_) => {}
-            // For a lost disk see `Action::at_worst`. A leader that is removed hands over.
-            Action::Voters(_) => {}
         }
+        impact.disturbed.extend(&impact.grey);
+        impact.away.extend(&impact.ended);
+
         // Clients have no replicas.
         impact.away.remove(&NodeId::NONE);
         impact.ended.remove(&NodeId::NONE);

@@ -2,10 +2,7 @@
 
 use collections::SortedMap;
 use protocol::ErrorCode;
-use scenario::{
-    Action, ClientAction, ClockAction, DiskAction, FaultLine, NetworkAction, Owed, ProcessAction, SecurityFault,
-    TopicAction, TopicOrder,
-};
+use scenario::{Action, FaultLine, Owed, SecurityFault, TopicAction, TopicOrder};
 
 use crate::idle::IdleRow;
 use crate::result::RunResult;
@@ -23,7 +20,7 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
         let why = match (missed.get(label), hits.get(label)) {
             (Some(why), _) => Some((*why).clone()),
             (None, Some(1..)) => None,
-            (None, Some(0)) => without_effect(&line.action).map(|why| format!("had no effect: {why}")),
+            (None, Some(0)) => Some(format!("had no effect: {}", line.action.kind().spec().no_effect)),
             (None, None) => not_begun(line, result),
         };
         if let Some(why) = why {
@@ -105,70 +102,4 @@ fn not_begun(line: &FaultLine, result: &RunResult) -> Option<String> {
         Some(trigger) => format!("never began: it follows `{}`", trigger.event.value),
         None => "never began: the phases ended before its time".to_owned(),
     })
-}
-
-/// What it means that a fault has no hits. `None` if it owes no effect.
-const fn without_effect(action: &Action) -> Option<&'static str> {
-    Some(match action {
-        Action::Heal(_) => return None,
-        Action::Network(action) => of_network(action),
-        Action::Process(action) => of_process(action),
-        Action::Disk(action) => of_disk(action),
-        Action::Directory(fault) if fault.is_failure() => "no process used that disk",
-        Action::Directory(_) => "no replica began to move",
-        Action::Clock(
-            ClockAction::Offset { .. } | ClockAction::Drift { .. } | ClockAction::Jump { .. } | ClockAction::Freeze(_),
-        ) => "no process read a wrong time",
-        Action::Client(ClientAction::Rest(_)) => "it names no client of a load",
-        Action::ForceError(_) => "no request got the error",
-        Action::Security(SecurityFault::ExpireCertificate(_)) => "no certificate expired",
-        Action::Topic(_)
-        | Action::Upgrade(_)
-        | Action::Voters(_)
-        | Action::BrokerConfig(_)
-        | Action::Security(SecurityFault::ChangePassword(_) | SecurityFault::Revoke(_)) => {
-            "the cluster did not confirm the change"
-        }
-    })
-}
-
-const fn of_network(action: &NetworkAction) -> &'static str {
-    match action {
-        NetworkAction::Cut(_)
-        | NetworkAction::Isolate(_)
-        | NetworkAction::Flap { .. }
-        | NetworkAction::Swizzle(_)
-        | NetworkAction::Hang(_) => "it met no traffic",
-        NetworkAction::SlowLink { .. } | NetworkAction::DelayMessages { .. } => "it delayed no traffic",
-        NetworkAction::Loss { .. } => "it dropped no traffic",
-        NetworkAction::ResetLink(_) | NetworkAction::ResetHosts(_) => "no connection was open",
-        NetworkAction::RefuseConnections(_) => "nobody tried to connect",
-        NetworkAction::LateMessage { .. } | NetworkAction::LostMessage { .. } => "no such message came",
-    }
-}
-
-const fn of_process(action: &ProcessAction) -> &'static str {
-    match action {
-        ProcessAction::Kill(_)
-        | ProcessAction::Stop(_)
-        | ProcessAction::PowerOff { .. }
-        | ProcessAction::CrashAt { .. } => "it ended no running process",
-        ProcessAction::Pause(_) => "no process was running",
-        ProcessAction::Roll { .. } => "it restarted no process",
-        ProcessAction::Wipe(_) => "it erased nothing",
-        ProcessAction::Twin(_) => "no duplicate broker started",
-    }
-}
-
-const fn of_disk(action: &DiskAction) -> &'static str {
-    match action {
-        DiskAction::Slow { .. } | DiskAction::Stall(_) => "it delayed no operation",
-        DiskAction::ReadError(..) => "no read failed",
-        DiskAction::WriteError(..) | DiskAction::Full(..) => "no write failed",
-        DiskAction::SyncError(..) => "no fsync failed",
-        DiskAction::SyncLie(_) => "no fsync lied",
-        DiskAction::ShortWrite(..) | DiskAction::MisdirectedWrite(..) => "it changed no write",
-        DiskAction::LostRename(_) => "no rename was lost",
-        DiskAction::BitRot { .. } | DiskAction::ZeroTail(_) => "it changed no file",
-    }
 }

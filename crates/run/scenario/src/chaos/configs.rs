@@ -3,7 +3,7 @@
 use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, lasting};
 use crate::chaos::targets::{Targets, placeless};
-use crate::fault::{Action, BrokerConfig, DiskAction, FaultLine, ProcessAction, TopicAction, TopicOrder};
+use crate::fault::{Action, BrokerConfig, BudgetEffect, FaultKind, FaultLine, TopicAction, TopicOrder};
 use crate::model::Scenario;
 use crate::property::SMALL_SEGMENTS;
 use crate::timers;
@@ -21,7 +21,7 @@ fn set(name: &'static str, value: impl ToString) -> Setting {
 }
 
 /// Changes one or two properties of a topic, or every third time of brokers.
-pub(super) fn draw(targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
+pub(crate) fn draw(targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
     let topic = targets.topic(dice)?;
     let count = dice.even(1, 2);
     if dice.one_in(3) {
@@ -33,7 +33,7 @@ pub(super) fn draw(targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
 }
 
 /// Lowers the size of a batch or of a segment, of this topic, or that of a batch on brokers.
-pub(super) fn lower(topic: String, targets: &Targets, dice: &mut Dice) -> DrawnFault {
+pub(crate) fn lower(topic: String, targets: &Targets, dice: &mut Dice) -> DrawnFault {
     if dice.one_in(3) {
         let setting = size_of_broker(targets, dice);
         return for_brokers(vec![setting], targets, dice);
@@ -98,10 +98,10 @@ fn of_broker(targets: &Targets, dice: &mut Dice) -> Setting {
 
 /// Takes the changes of `min.insync.replicas` out of a plan that has eligible leader replicas and may lose data. Such a
 /// change ends every eligibility (KIP-966), on which the fault budget relies when it lets a replica lose data.
-pub(super) fn spare_eligible_replicas(scenario: &Scenario, lines: &mut Vec<FaultLine>) {
+pub(crate) fn spare_eligible_replicas(scenario: &Scenario, lines: &mut Vec<FaultLine>) {
     let has_elr = timers::number(scenario, "wavetank.eligible.leader.replicas.version") > 0
         || lines.iter().any(|line| matches!(line.action, Action::Upgrade(_)));
-    if !has_elr || !lines.iter().any(|line| may_lose_data(&line.action)) {
+    if !has_elr || !lines.iter().any(|line| may_lose_data(&line.action, scenario)) {
         return;
     }
     lines.retain_mut(|line| {
@@ -113,20 +113,11 @@ pub(super) fn spare_eligible_replicas(scenario: &Scenario, lines: &mut Vec<Fault
     });
 }
 
-const fn may_lose_data(action: &Action) -> bool {
-    match action {
-        Action::Process(action) => {
-            matches!(action, ProcessAction::PowerOff { .. } | ProcessAction::Wipe(_) | ProcessAction::Twin(_))
-        }
-        Action::Directory(crate::fault::DirectoryFault::BadStart(_, mistake)) => mistake.changes_data(),
-        Action::Voters(fault) => matches!(fault.order, crate::fault::VoterOrder::Replace),
-        Action::Disk(action) => matches!(
-            action,
-            DiskAction::WriteError(..)
-                | DiskAction::SyncError(..)
-                | DiskAction::BitRot { .. }
-                | DiskAction::MisdirectedWrite(..)
-        ),
-        _ => false,
+fn may_lose_data(action: &Action, scenario: &Scenario) -> bool {
+    match action.kind() {
+        FaultKind::PowerOff => true,
+        // These lose data only together with a power failure.
+        FaultKind::FsyncLie | FaultKind::LostRename | FaultKind::ZeroTail => false,
+        _ => action.budget_effects(&scenario.cluster).iter().any(|effect| matches!(effect, BudgetEffect::Damages(_))),
     }
 }

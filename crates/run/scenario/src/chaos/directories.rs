@@ -6,14 +6,14 @@ use crate::chaos::targets::{BrokerDirectories, Targets, placeless};
 use crate::fault::{Action, DirectoryFault, Mistake};
 use crate::term::NodeTerm;
 
-pub(super) fn failure(broker: &BrokerDirectories, dice: &mut Dice) -> DrawnFault {
+pub(crate) fn failure(broker: &BrokerDirectories, dice: &mut Dice) -> DrawnFault {
     let mut fault = at_once(Action::Directory(DirectoryFault::Fail(placeless(NodeTerm::Host(broker.host.clone())))));
     fault.details.dir = Some(placeless(dice.pick(&broker.directories).clone()));
     fault.restart_after = Some(dice.log(500 * MS, 10 * S));
     fault
 }
 
-pub(super) fn moving(broker: &BrokerDirectories, dice: &mut Dice) -> DrawnFault {
+pub(crate) fn moving(broker: &BrokerDirectories, dice: &mut Dice) -> DrawnFault {
     let mut fault = at_once(Action::Directory(DirectoryFault::Move(placeless(NodeTerm::Host(broker.host.clone())))));
     if dice.one_in(2) {
         fault.details.dir = Some(placeless(dice.pick(&broker.directories).clone()));
@@ -21,7 +21,7 @@ pub(super) fn moving(broker: &BrokerDirectories, dice: &mut Dice) -> DrawnFault 
     fault
 }
 
-pub(super) fn bad_start(targets: &Targets, dice: &mut Dice) -> DrawnFault {
+pub(crate) fn bad_start(targets: &Targets, dice: &mut Dice) -> DrawnFault {
     // A broker runs on without a disk, which leads to more states than a refused start.
     let mut mistake = if dice.one_in(2) { Mistake::Unmounted } else { dice.pick(Mistake::WORDS).1 };
     let mut host = dice.pick(&targets.all_brokers()).clone();

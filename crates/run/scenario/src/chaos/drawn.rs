@@ -1,6 +1,6 @@
 //! A fault that is drawn, and the ways to make one.
 
-pub(super) use protocol::run_time::{MILLISECOND as MS, SECOND as S};
+pub(crate) use protocol::run_time::{MILLISECOND as MS, SECOND as S};
 
 use crate::chaos::dice::Dice;
 use crate::chaos::messages::Exchange;
@@ -8,7 +8,7 @@ use crate::chaos::targets::placeless;
 use crate::fault::{Action, Awaited, Details, NetworkAction, ProcessAction, TopicAction, TopicOrder, Until};
 
 /// A drawn fault without its time and its name.
-pub(super) struct DrawnFault {
+pub(crate) struct DrawnFault {
     pub action: Action,
     pub lasts: Option<u64>,
     pub restart_after: Option<u64>,
@@ -24,22 +24,22 @@ impl DrawnFault {
 }
 
 /// A fault without a duration.
-pub(super) fn at_once(action: impl Into<Action>) -> DrawnFault {
+pub(crate) fn at_once(action: impl Into<Action>) -> DrawnFault {
     DrawnFault { action: action.into(), lasts: None, restart_after: None, details: Details::default() }
 }
 
 /// A fault with a duration.
-pub(super) fn lasting(action: impl Into<Action>, lasts: u64) -> DrawnFault {
+pub(crate) fn lasting(action: impl Into<Action>, lasts: u64) -> DrawnFault {
     DrawnFault { lasts: Some(lasts), ..at_once(action) }
 }
 
 /// A fault after which its hosts are started again.
-pub(super) fn returning(action: ProcessAction, restart_after: u64) -> DrawnFault {
+pub(crate) fn returning(action: ProcessAction, restart_after: u64) -> DrawnFault {
     DrawnFault { restart_after: Some(restart_after), ..at_once(action) }
 }
 
 /// Messages are held until a state.
-pub(super) fn held(exchange: Exchange, state: Awaited, nth: Option<u64>, lasts: u64, dice: &mut Dice) -> DrawnFault {
+pub(crate) fn held(exchange: Exchange, state: Awaited, nth: Option<u64>, lasts: u64, dice: &mut Dice) -> DrawnFault {
     let Exchange { of, mut details, .. } = exchange;
     // At once, while nodes learn of the state, or when they have acted on it.
     let delay = match dice.below(5) {
@@ -52,7 +52,7 @@ pub(super) fn held(exchange: Exchange, state: Awaited, nth: Option<u64>, lasts: 
 }
 
 /// An administrator orders an election.
-pub(super) fn elect(topic: String, unclean: bool) -> DrawnFault {
+pub(crate) fn elect(topic: String, unclean: bool) -> DrawnFault {
     let mut fault = at_once(TopicAction { topic: placeless(topic), order: TopicOrder::ElectLeaders });
     fault.details.unclean = unclean;
     fault

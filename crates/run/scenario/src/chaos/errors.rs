@@ -14,7 +14,7 @@ use crate::fault::{Action, ForcedError};
 use crate::term::NodeTerm;
 
 /// The requests of an API, and the errors that they may get.
-pub(super) struct Refusals {
+pub(crate) struct Refusals {
     /// Their frequency relative to the others.
     weight: u64,
     pub api: ApiKey,
@@ -27,7 +27,7 @@ const fn refusals(weight: u64, api: ApiKey, codes: &'static [ErrorCode]) -> Refu
 
 const OF_CONTROLLER: &[ErrorCode] = &[NotController, RequestTimedOut, UnknownServerError];
 
-pub(super) const OF_ALL_LOADS: &[Refusals] = &[
+pub(crate) const OF_ALL_LOADS: &[Refusals] = &[
     refusals(4, ApiKey::AlterPartition, OF_CONTROLLER),
     refusals(2, ApiKey::BrokerHeartbeat, OF_CONTROLLER),
     refusals(
@@ -42,7 +42,7 @@ pub(super) const OF_ALL_LOADS: &[Refusals] = &[
     refusals(1, ApiKey::Fetch, &[FetchSessionIdNotFound, InvalidFetchSessionEpoch, FetchSessionTopicIdError]),
 ];
 
-pub(super) const OF_TRANSACTIONS: &[Refusals] = &[
+pub(crate) const OF_TRANSACTIONS: &[Refusals] = &[
     refusals(3, ApiKey::WriteTxnMarkers, &[NotLeaderOrFollower, UnknownTopicOrPartition, KafkaStorageError]),
     refusals(2, ApiKey::WriteTxnMarkers, &[NotEnoughReplicas, NotEnoughReplicasAfterAppend, RequestTimedOut]),
     refusals(
@@ -53,13 +53,13 @@ pub(super) const OF_TRANSACTIONS: &[Refusals] = &[
 ];
 
 /// One row of a table, by its weight.
-pub(super) fn pick(table: &'static [Refusals], dice: &mut Dice) -> &'static Refusals {
+pub(crate) fn pick(table: &'static [Refusals], dice: &mut Dice) -> &'static Refusals {
     let weights: Vec<u64> = table.iter().map(|row| row.weight).collect();
     &table[dice.weighted(&weights).expect("no weight is 0")]
 }
 
 /// Draws an error by itself. Every second one is of transactions, if a load has any.
-pub(super) fn draw(targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
+pub(crate) fn draw(targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
     let partition = targets.partition(dice)?;
     let table = if targets.transacts() && dice.one_in(2) { OF_TRANSACTIONS } else { OF_ALL_LOADS };
     let leader = NodeTerm::Leader(partition.topic, partition.index);

@@ -3,7 +3,7 @@
 use crate::chaos::dice::Dice;
 
 /// The files of work that no request waits for.
-pub(super) const BACKGROUND: &[&str] = &[
+pub(crate) const BACKGROUND: &[&str] = &[
     // The cleaner.
     "*.cleaned",
     "*.swap",
@@ -24,7 +24,7 @@ pub(super) const BACKGROUND: &[&str] = &[
 ];
 
 /// Files that are read when a process starts, or when a replica is cut or begins to lead.
-pub(super) const READ: &[&str] = &[
+pub(crate) const READ: &[&str] = &[
     "*.log",
     "*index",
     "*.snapshot",
@@ -36,7 +36,7 @@ pub(super) const READ: &[&str] = &[
 ];
 
 /// Files that a start reads, by their kind.
-pub(super) const DAMAGED: &[&str] = &[
+pub(crate) const DAMAGED: &[&str] = &[
     "*.log",
     "*.log",
     "*.index",
@@ -55,7 +55,7 @@ pub(super) const DAMAGED: &[&str] = &[
 ];
 
 /// Files that get few of all writes.
-pub(super) const WRITTEN: &[&str] = &[
+pub(crate) const WRITTEN: &[&str] = &[
     "*.cleaned",
     "*.swap",
     "*.deleted",
@@ -73,6 +73,6 @@ pub(super) const WRITTEN: &[&str] = &[
 ];
 
 /// Every second time one of these patterns.
-pub(super) fn sometimes(patterns: &[&'static str], dice: &mut Dice) -> Option<&'static str> {
+pub(crate) fn sometimes(patterns: &[&'static str], dice: &mut Dice) -> Option<&'static str> {
     dice.one_in(2).then(|| *dice.pick(patterns))
 }

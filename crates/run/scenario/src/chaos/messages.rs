@@ -8,7 +8,7 @@ use crate::fault::{Awaited, Content, Details, MessageTerm, WITH_PARTITIONS};
 use crate::term::{self, LinkTerm, NodeTerm};
 
 /// The requests of these APIs from some hosts to others, or their responses.
-pub(super) fn between(
+pub(crate) fn between(
     apis: &[ApiKey],
     answers: bool,
     requesters: Vec<NodeTerm>,
@@ -21,7 +21,7 @@ pub(super) fn between(
 
 /// Who asks whom.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Pair {
+pub(crate) enum Pair {
     /// A follower asks the leader.
     Follower,
     /// The leader of a partition asks the active controller.
@@ -122,7 +122,7 @@ const WITH_EPOCH: &[Requests] = &[
 ];
 
 /// Requests or responses between hosts that have something to decide.
-pub(super) struct Exchange {
+pub(crate) struct Exchange {
     pub pair: Pair,
     pub of: MessageTerm,
     /// By what the messages are chosen.

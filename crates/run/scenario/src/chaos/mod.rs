@@ -3,27 +3,25 @@
 //! `[chaos]` ([`Chaos`](super::Chaos)) says which faults may be drawn and when, `[swarm]`
 //! ([`SwarmLine`](super::SwarmLine)) which other values are drawn. [`Scenario::plan`](super::Scenario::plan) returns
 //! an ordinary scenario with explicit fault lines and plain numbers; run with the same seed, it gives the same run.
-//! [`rules`] has the rule of each fault word: its hosts, duration and severity.
+//! The generator of each fault, which chooses its hosts, duration and severity, is in `fault::catalog`.
 //!
 //! The fault budget is not applied here. A drawn line is marked [`within_budget`](super::FaultLine::within_budget),
 //! and the state of the cluster at its time decides whether it fires.
 
 mod chains;
-mod configs;
-mod dice;
-mod directories;
-mod drawn;
-mod errors;
+mod companions;
+pub(crate) mod configs;
+pub(crate) mod dice;
+pub(crate) mod directories;
+pub(crate) mod drawn;
+pub(crate) mod errors;
 mod events;
-mod files;
-mod messages;
+pub(crate) mod files;
+pub(crate) mod messages;
 mod plan;
-mod rules;
-mod security;
 mod service;
 pub(super) mod swarm;
-mod targets;
-mod voters;
+pub(crate) mod targets;
 
 pub use plan::Plan;
 

@@ -4,10 +4,10 @@ use crate::chaos::chains::{self, Step};
 use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, at_once};
 use crate::chaos::targets::Targets;
-use crate::chaos::{configs, events, security, service, swarm};
-use crate::fault::{Action, At, FaultLine, Heal, Trigger, TriggerEvent, Upgrade};
+use crate::chaos::{configs, events, service, swarm};
+use crate::fault::{Action, At, Detail, FaultKind, FaultLine, Heal, Trigger, TriggerEvent, Upgrade};
 use crate::model::Scenario;
-use crate::model::chaos::{Chaos, ChaosWord};
+use crate::model::chaos::Chaos;
 use crate::themes::THEMES;
 use crate::units::Distribution;
 
@@ -20,9 +20,9 @@ pub struct Plan {
     /// What `[swarm]` drew: the place and the value of each line.
     pub drawn: Vec<(String, String)>,
     /// The words of the menu that this seed uses, without those of security.
-    pub taken: Vec<ChaosWord>,
+    pub taken: Vec<FaultKind>,
     /// The words of the menu that this seed leaves out.
-    pub left_out: Vec<ChaosWord>,
+    pub left_out: Vec<FaultKind>,
     /// The mean interval of this seed, in thousandths of the one in the file.
     pub pace: u64,
 }
@@ -138,14 +138,14 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     // Half of the seeds let no single fault follow an event.
     let on_event = if chaos.swarm && dice("out/event").one_in(2) { 0 } else { chaos.on_event };
     let (share_of_chains, kinds) = chains::mixture(chaos, &targets, &mut of_chains);
-    if chaos.chains > 0 && chaos.menu.iter().any(|(word, _)| *word == ChaosWord::FailDisk) {
+    if chaos.chains > 0 && chaos.menu.iter().any(|(word, _)| *word == FaultKind::FailDisk) {
         // The first chain finds a sound cluster, and the second one the storm.
         let mut of_directories = dice("directories");
         for at in [0, length / 2 / MS * MS] {
             lines.add_steps(at, chains::of_directories(&targets, &mut of_directories));
         }
     }
-    if chaos.chains > 0 && chaos.menu.iter().any(|(word, _)| *word == ChaosWord::BadStart) {
+    if chaos.chains > 0 && chaos.menu.iter().any(|(word, _)| *word == FaultKind::BadStart) {
         lines.add_steps(0, chains::of_bad_start(&targets, &mut dice("bad-start")));
     }
     let mut at = 0u64;
@@ -179,13 +179,13 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         let Some(&word) = plan.taken.get(chosen) else {
             // Only the words of security follow, which are the last of the menu.
             let (word, _) = chaos.menu[chosen + plan.left_out.len()];
-            if let Some(hit) = security::draw(word, &plan.scenario, &targets, &mut of_security) {
+            if let Some(hit) = word.draw_secured(&plan.scenario, &targets, &mut of_security) {
                 lines.add(at, None, hit);
             }
             continue;
         };
         let Some(mut hit) = word.draw(&targets, &mut of_words[chosen]) else { continue };
-        assert_eq!(ChaosWord::of(&hit.action), Some(word), "the rule of a word draws that word");
+        assert_eq!(hit.action.kind(), word, "the rule of a word draws that word");
         hit.lasts = hit.lasts.map(|time| fitted(time, length));
         hit.restart_after = hit.restart_after.map(|time| fitted(time, length));
         let next = word.followed_by(&hit, &mut of_words[chosen]);
@@ -201,7 +201,7 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         }
     }
     let before = lines.drawn.len();
-    if plan.taken.contains(&ChaosWord::Upgrade) && targets.topic(&mut dice("voters")).is_some() {
+    if plan.taken.contains(&FaultKind::Upgrade) && targets.topic(&mut dice("voters")).is_some() {
         lines.name_voters(&mut dice("voters"));
     }
     // These chains may damage a disk, which named voters do not allow.
@@ -238,8 +238,8 @@ impl Lines<'_> {
     /// In some seeds the metadata log begins to name the voters. Then a voter is known by its directory, and would be
     /// lost for ever with it. So this needs a plan in which no disk is replaced.
     fn name_voters(&mut self, dice: &mut Dice) {
-        use ChaosWord::{BitRot, FsyncLie, MisdirectedWrite, Wipe};
-        let mut words = self.drawn.iter().filter_map(|line| ChaosWord::of(&line.action));
+        use FaultKind::{BitRot, FsyncLie, MisdirectedWrite, Wipe};
+        let mut words = self.drawn.iter().map(|line| line.action.kind());
         let keeps_disks = !words.any(|word| matches!(word, BitRot | FsyncLie | MisdirectedWrite | Wipe));
         if let Some(upgrade) = Upgrade::highest("kraft.version")
             && keeps_disks
@@ -254,7 +254,7 @@ impl Lines<'_> {
         for index in 0..self.drawn.len() {
             let line = &mut self.drawn[index];
             if let At::Phase(_, at) = line.at.value
-                && line.action.is_admin_operation()
+                && line.action.traits().details.contains(&Detail::RepeatAfter)
                 && dice.share(self.chaos.follow_ups)
             {
                 for step in chains::follow_up(line, targets, dice) {

@@ -12,7 +12,7 @@ use crate::term::{LinkTerm, NodeTerm};
 use crate::{node, timers};
 
 /// The hosts and topics that a seed's faults may hit.
-pub(super) struct Targets {
+pub(crate) struct Targets {
     hosts: Vec<String>,
     brokers: u32,
     topics: Vec<Topic>,
@@ -45,13 +45,13 @@ pub(super) struct Targets {
 
 /// A broker with several log directories.
 #[derive(Clone)]
-pub(super) struct BrokerDirectories {
+pub(crate) struct BrokerDirectories {
     pub host: String,
     pub directories: Vec<String>,
     pub for_metadata: String,
 }
 
-pub(super) struct DrawnPartition {
+pub(crate) struct DrawnPartition {
     pub topic: String,
     pub index: i32,
     pub has_followers: bool,
@@ -351,6 +351,6 @@ fn hosts_by(scenario: &Scenario, key: impl Fn(&Load) -> Option<String>) -> Vec<(
 }
 
 /// A value without a place in a file.
-pub(super) const fn placeless<T>(value: T) -> Spanned<T> {
+pub(crate) const fn placeless<T>(value: T) -> Spanned<T> {
     Spanned::new(value, 0..0)
 }

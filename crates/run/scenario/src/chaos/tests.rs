@@ -7,8 +7,7 @@ use super::*;
 use crate::diagnostic::{Severity, code};
 use crate::fault::{Action, At, FaultLine, TriggerEvent};
 use crate::model::Scenario;
-use crate::reader::chaos::NOT_RANDOM;
-use crate::{ChaosWord, fault_is_here, fault_words, good, read as read_scenario};
+use crate::{FaultKind, good, read as read_scenario};
 
 /// A valid scenario that leaves much to its seed, in which the tests make mistakes.
 const GOOD: &str = r#"schema = 1
@@ -66,9 +65,9 @@ safety = "all"
 "#;
 
 /// The words that a cluster with static voters, single log directories and no `[security]` can draw.
-fn plain_words() -> impl Iterator<Item = &'static ChaosWord> {
-    ChaosWord::ALL.iter().filter(|word| {
-        !word.is_of_security() && !word.is_of_voters() && !matches!(word, ChaosWord::FailDisk | ChaosWord::MoveReplicas)
+fn plain_words() -> impl Iterator<Item = FaultKind> {
+    FaultKind::random().filter(|word| {
+        !word.is_of_security() && !word.is_of_voters() && !matches!(word, FaultKind::FailDisk | FaultKind::MoveReplicas)
     })
 }
 
@@ -141,39 +140,30 @@ fn half_of_the_seeds_leave_out_a_word() {
     let plans: Vec<Plan> = (0..400).map(|seed| scenario.plan(seed)).collect();
     for word in plain_words() {
         let name = word.word();
-        let out = plans.iter().filter(|plan| plan.left_out.contains(word)).count();
+        let out = plans.iter().filter(|plan| plan.left_out.contains(&word)).count();
         assert!((160..240).contains(&out), "{name} is left out by {out} of 400");
         let strikes = |plan: &Plan| plan.scenario.faults.iter().any(|fault| fault.action.word() == name);
         assert!(plans.iter().any(strikes), "{name} never strikes");
         // Faults that follow another fault are left out here, since the first one would have no effect without them.
         let brings = match word {
-            ChaosWord::Kill => &[
-                ChaosWord::ReadError,
-                ChaosWord::DiskFull,
-                ChaosWord::LateMessage,
-                ChaosWord::LostMessage,
-                ChaosWord::ForceError,
+            FaultKind::Kill => &[
+                FaultKind::ReadError,
+                FaultKind::DiskFull,
+                FaultKind::LateMessage,
+                FaultKind::LostMessage,
+                FaultKind::ForceError,
             ][..],
-            ChaosWord::Stop => &[ChaosWord::DiskFull],
-            ChaosWord::Pause => &[ChaosWord::LateMessage, ChaosWord::LostMessage, ChaosWord::ForceError],
-            ChaosWord::PowerOff => &[ChaosWord::ZeroTail, ChaosWord::LostRename],
-            ChaosWord::SlowDisk => &[ChaosWord::LostRename],
+            FaultKind::Stop => &[FaultKind::DiskFull],
+            FaultKind::Pause => &[FaultKind::LateMessage, FaultKind::LostMessage, FaultKind::ForceError],
+            FaultKind::PowerOff => &[FaultKind::ZeroTail, FaultKind::LostRename],
+            FaultKind::SlowDisk => &[FaultKind::LostRename],
             _ => &[],
         };
         let brought = |plan: &Plan| plan.taken.iter().any(|taken| brings.contains(taken));
-        let wrong = plans.iter().any(|plan| plan.left_out.contains(word) && !brought(plan) && strikes(plan));
+        let wrong = plans.iter().any(|plan| plan.left_out.contains(&word) && !brought(plan) && strikes(plan));
         assert!(!wrong, "{name} strikes left out");
-        let alone = |plan: &&Plan| plan.left_out.contains(word) && brought(plan);
+        let alone = |plan: &&Plan| plan.left_out.contains(&word) && brought(plan);
         assert!(brings.is_empty() || plans.iter().filter(alone).any(strikes), "{name} is brought by {brings:?}");
-    }
-}
-
-#[test]
-fn every_fault_word_may_be_drawn_or_is_excused() {
-    for word in fault_words().filter(|word| fault_is_here(word)) {
-        let named = crate::reader::chaos::words().any(|known| known == word);
-        let excused = NOT_RANDOM.iter().any(|(known, _)| *known == word);
-        assert!(named != excused, "`{word}` needs a rule of chaos or a reason to have none");
     }
 }
 
@@ -187,7 +177,7 @@ fn a_new_word_changes_no_other_draw() {
         let few = few.plan(seed);
         all.drawn.retain(|(place, _)| place != "topics.orders.partitions");
         assert_eq!(all.drawn, few.drawn, "the topology of seed {seed}");
-        all.left_out.retain(|word| !matches!(word, ChaosWord::Cut | ChaosWord::Isolate));
+        all.left_out.retain(|word| !matches!(word, FaultKind::Cut | FaultKind::Isolate));
         assert_eq!(all.left_out, few.left_out, "the families of seed {seed}");
         assert_eq!(all.pace, few.pace);
     }

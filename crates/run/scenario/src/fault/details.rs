@@ -1,17 +1,29 @@
-//! The keys that narrow a fault to some messages or files, or change how it acts.
+//! The optional keys that several faults share, or that a released family has no field for.
 
 use protocol::ApiKey;
 
-use crate::diagnostic::{Problems, Source, Spanned, code};
-use crate::document::{Fields, duration};
+use crate::diagnostic::{Spanned, code};
 use crate::fault::content::{Content, WITH_PARTITIONS};
-use crate::fault::forced;
+use crate::fault::keys::{KeyWriter, Keys};
 use crate::fault::message::MessageTerm;
 use crate::fault::until::{self, Until};
-use crate::fault::{directory, disk, security, topic, upgrade, voters};
 use crate::term;
-use crate::toml_text::quoted;
-use crate::units::{ParseError, show_duration};
+use crate::units::{self, ParseError, show_duration};
+
+/// A key of [`Details`]. The specification of a fault lists those that it takes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Detail {
+    With,
+    Of,
+    Until,
+    Files,
+    Dir,
+    Unclean,
+    ForGood,
+    RepeatAfter,
+    Back,
+    To,
+}
 
 /// The keys that several faults take, and without which each is still the same fault. The default has none.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -61,100 +73,60 @@ impl Implementation {
 }
 
 impl Details {
-    /// The keys in the form of a scenario.
-    pub(crate) fn arguments(&self) -> Vec<String> {
-        let mut keys = Vec::new();
-        if let Some(content) = self.with {
-            keys.push(format!("with = {}", quoted(content.word())));
+    /// Reads the keys in `taken`. `messages` are those that the fault hits.
+    pub(super) fn parse(keys: &mut Keys<'_>, taken: &[Detail], messages: Option<&MessageTerm>) -> Self {
+        let mut details = Self::default();
+        for detail in taken {
+            match detail {
+                Detail::With => details.with = keys.choice("with", Content::WORDS),
+                Detail::Of => details.of = keys.spanned("of", partition),
+                Detail::Until => details.until = keys.spanned("until", until::read),
+                Detail::Files => details.files = keys.optional("files", glob),
+                Detail::Dir => details.dir = keys.text("dir"),
+                Detail::Unclean => details.unclean = keys.flag("unclean"),
+                Detail::ForGood => details.for_good = keys.flag("for_good"),
+                Detail::RepeatAfter => details.repeat_after = keys.optional("repeat_after", units::duration),
+                Detail::Back => details.back = keys.flag("back"),
+                Detail::To => details.to = keys.choice("to", Implementation::WORDS),
+            }
         }
-        if let Some(Spanned { value: (topic, partition), .. }) = &self.of {
-            keys.push(format!("of = {}", quoted(&format!("{topic}/{partition}"))));
+
+        if let (Some(messages), Some(with)) = (messages, details.with) {
+            check_apis(keys, "with", messages, with.apis(messages.answers));
         }
-        if let Some(until) = &self.until {
-            keys.push(format!("until = {}", quoted(&until.value.to_string())));
+        if let (Some(messages), Some(_)) = (messages, &details.of) {
+            check_apis(keys, "of", messages, WITH_PARTITIONS);
         }
-        if let Some(files) = &self.files {
-            keys.push(format!("files = {}", quoted(files)));
+        if details.back && keys.fields.has("replicas") {
+            let help = "the partitions get as many replicas as they had";
+            keys.reject::<()>("back", code::NOT_TOGETHER, "`back` and `replicas` in one fault", help);
         }
-        if let Some(to) = self.to {
-            keys.push(format!("to = {}", quoted(to.word())));
-        }
-        if let Some(dir) = &self.dir {
-            keys.push(format!("dir = {}", quoted(&dir.value)));
-        }
-        if self.unclean {
-            keys.push("unclean = true".to_owned());
-        }
-        if self.for_good {
-            keys.push("for_good = true".to_owned());
-        }
-        if self.back {
-            keys.push("back = true".to_owned());
-        }
-        if let Some(after) = self.repeat_after {
-            keys.push(format!("repeat_after = {}", quoted(&show_duration(after))));
-        }
-        keys
+        details
+    }
+
+    pub(super) fn write(&self, out: &mut KeyWriter) {
+        out.optional_text("with", self.with.map(Content::word));
+        out.optional_text(
+            "of",
+            self.of.as_ref().map(|Spanned { value: (topic, index), .. }| format!("{topic}/{index}")),
+        );
+        out.optional_text("until", self.until.as_ref().map(|until| &until.value));
+        out.optional_text("files", self.files.as_ref());
+        out.optional_text("to", self.to.map(Implementation::word));
+        out.optional_text("dir", self.dir.as_ref().map(|dir| &dir.value));
+        out.optional_plain("unclean", self.unclean.then_some(true));
+        out.optional_plain("for_good", self.for_good.then_some(true));
+        out.optional_plain("back", self.back.then_some(true));
+        out.optional_text("repeat_after", self.repeat_after.map(show_duration));
     }
 }
 
-/// Reads the keys that the fault with this word takes. `messages` are those that it strikes.
-pub(super) fn read(
-    word: &'static str,
-    messages: Option<&MessageTerm>,
-    fields: &mut Fields<'_>,
-    problems: &mut Problems,
-    source: &Source,
-) -> Details {
-    let mut details = Details::default();
-    if disk::WORDS.contains(&word) || [directory::FAIL, directory::MOVE, directory::BAD_START].contains(&word) {
-        details.dir = fields.text("dir", problems).map(|dir| Spanned::new(dir.value.to_owned(), dir.span));
+pub(super) fn glob(text: &str) -> Result<String, ParseError> {
+    if text.is_empty() || text.starts_with('/') {
+        return Err(ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` names no file"))
+            .label("a pattern like `*.log`, or `orders-*/*.log` with the directory"));
     }
-    if is_admin_operation(word) {
-        details.repeat_after = duration(fields, "repeat_after", problems, source).map(|after| after.value);
-    }
-    match word {
-        directory::FAIL | directory::MOVE => details.of = fields.read("of", problems, source, partition),
-        "late_message" | "lost_message" | forced::WORD => {
-            let with = fields.word("with", Content::WORDS, &[], problems);
-            details.of = fields.read("of", problems, source, partition);
-            if word == "late_message" {
-                details.until = fields.read("until", problems, source, until::read);
-            }
-            if let (Some(messages), Some(with)) = (messages, &with) {
-                check_apis(messages, with.value.apis(messages.answers), with, problems);
-            }
-            if let (Some(messages), Some(of)) = (messages, &details.of) {
-                check_apis(messages, WITH_PARTITIONS, of, problems);
-            }
-            details.with = with.map(|with| with.value);
-        }
-        "slow_disk" | "read_error" | "write_error" | "fsync_error" => {
-            details.files = fields.read("files", problems, source, disk::glob).map(|files| files.value);
-        }
-        "roll" => details.to = fields.word("to", Implementation::WORDS, &[], problems).map(|found| found.value),
-        "elect_leaders" => details.unclean = fields.boolean("unclean", problems).is_some_and(|found| found.value),
-        "reassign" => {
-            if let Some(back) = fields.boolean("back", problems).filter(|found| found.value) {
-                details.back = true;
-                if fields.has("replicas") {
-                    problems
-                        .error(code::NOT_TOGETHER, back.span, "`back` and `replicas` in one fault")
-                        .label("the partitions get as many replicas as they had");
-                }
-            }
-        }
-        "delete_topic" => details.for_good = fields.boolean("for_good", problems).is_some_and(|found| found.value),
-        _ => {}
-    }
-    details
-}
-
-/// Whether an administrator's client carries out the fault with this word.
-pub(super) fn is_admin_operation(word: &str) -> bool {
-    topic::WORDS.contains(&word)
-        || voters::WORDS.contains(&word)
-        || [directory::MOVE, upgrade::WORD, security::CHANGE_PASSWORD, security::REVOKE].contains(&word)
+    Ok(text.to_owned())
 }
 
 fn partition(text: &str) -> Result<(String, i32), ParseError> {
@@ -165,7 +137,7 @@ fn partition(text: &str) -> Result<(String, i32), ParseError> {
 }
 
 /// Reports a value by which none of the messages can be chosen. Those of `apis` can.
-fn check_apis<T>(messages: &MessageTerm, apis: &[ApiKey], value: &Spanned<T>, problems: &mut Problems) {
+fn check_apis(keys: &mut Keys<'_>, key: &str, messages: &MessageTerm, apis: &[ApiKey]) {
     if apis.iter().any(|api| messages.apis.is_empty() || messages.apis.contains(api)) {
         return;
     }
@@ -174,5 +146,5 @@ fn check_apis<T>(messages: &MessageTerm, apis: &[ApiKey], value: &Spanned<T>, pr
         names => format!("only those of {names} can"),
     };
     let title = format!("{} cannot be chosen by this", messages.which());
-    problems.error(code::NOT_TOGETHER, value.span.clone(), title).label(help);
+    keys.reject::<()>(key, code::NOT_TOGETHER, &title, &help);
 }

@@ -5,8 +5,7 @@ use std::ops::Range;
 
 use protocol::ApiKey;
 
-use crate::diagnostic::{Problems, Source, Spanned, closest, code};
-use crate::document::Fields;
+use crate::diagnostic::{Spanned, closest, code};
 use crate::term::{self, LinkTerm};
 use crate::units::ParseError;
 
@@ -54,19 +53,6 @@ impl fmt::Display for MessageTerm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.which(), self.link.value)
     }
-}
-
-/// Reads the message term of a key, and gives its link a place.
-pub(super) fn of_key(
-    name: &'static str,
-    fields: &mut Fields<'_>,
-    problems: &mut Problems,
-    source: &Source,
-    read: fn(&str) -> Result<MessageTerm, ParseError>,
-) -> Option<MessageTerm> {
-    let mut of = fields.read(name, problems, source, read)?;
-    of.value.link.span = of.span;
-    Some(of.value)
 }
 
 /// Reads a message term. The link has no place yet.

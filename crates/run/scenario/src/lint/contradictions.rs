@@ -11,12 +11,11 @@ use protocol::run_time::nanos;
 
 use crate::diagnostic::{Spanned, code};
 use crate::fault::{
-    Action, ClockAction, DiskAction, FaultLine, Heal, NetworkAction, ProcessAction, Slower, Target, TopicOrder,
+    Action, ClockAction, DiskAction, FaultLine, Heal, NeedsProcess, NetworkAction, Slower, Target, TopicOrder,
 };
 use crate::hardware::{disk_of, link};
 use crate::lint::context::Lint;
 use crate::model::{LinkSpec, Scenario};
-use crate::resolved::subject;
 use crate::term::{LinkTerm, NodeTerm};
 use crate::units::show_duration;
 
@@ -191,38 +190,13 @@ fn heals_nothing(heal: &Heal, acts: &[ActiveFault<'_>], index: usize) -> Option<
 
 /// A fault of a process has no effect if the process is not running.
 fn on_who_is_down(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<Reason> {
-    let (at_once, hosts): (bool, &[Spanned<NodeTerm>]) = match (&now.line.action, now.line.action.target()) {
-        (Action::Process(ProcessAction::Kill(list) | ProcessAction::Stop(list) | ProcessAction::Pause(list)), _)
-        | (Action::Network(NetworkAction::Hang(list) | NetworkAction::ResetHosts(list)), _) => (true, list),
-        (Action::Network(_), Target::Hosts(list)) => (false, list),
-        (
-            Action::Disk(
-                DiskAction::Slow { .. }
-                | DiskAction::Stall(_)
-                | DiskAction::ReadError(..)
-                | DiskAction::WriteError(..)
-                | DiskAction::SyncError(..)
-                | DiskAction::ShortWrite(..),
-            ),
-            Target::Hosts(list),
-        ) => (false, list),
-        (
-            Action::Network(_)
-            | Action::Process(_)
-            | Action::Disk(_)
-            | Action::Directory(_)
-            | Action::Clock(_)
-            | Action::Topic(_)
-            | Action::Client(_)
-            | Action::Heal(_)
-            | Action::Upgrade(_)
-            | Action::Voters(_)
-            | Action::ForceError(_)
-            | Action::BrokerConfig(_)
-            | Action::Security(_),
-            _,
-        ) => return None,
+    let Target::Hosts(hosts) = now.line.action.target() else { return None };
+    let at_once = match now.line.action.traits().needs_process {
+        NeedsProcess::No => return None,
+        NeedsProcess::AtStart => true,
+        NeedsProcess::AtSomeTime => false,
     };
+
     let named = hosts.iter().filter(|host| matches!(host.value, NodeTerm::Host(_)));
     named.into_iter().find_map(|host| {
         let down = before.iter().find(|act| {
@@ -333,8 +307,7 @@ fn ends(line: &FaultLine, from: u64) -> u64 {
 
 /// Whether its hosts are down from its beginning on.
 fn takes_down(action: &Action) -> bool {
-    use ProcessAction::{Kill, PowerOff, Stop, Wipe};
-    matches!(action, Action::Process(Kill(_) | Stop(_) | PowerOff { .. } | Wipe(_)))
+    !action.downs().is_empty() && !action.goes_on() && !matches!(action, Action::Voters(_))
 }
 
 /// Whether `heal` ends this fault.
@@ -348,7 +321,7 @@ fn is_meant(heal: &Heal, line: &FaultLine) -> bool {
 
 /// An action in the form of a scenario.
 fn words(action: &Action) -> String {
-    format!("{} {} {}", action.word(), subject(action), action.arguments().join(" "))
+    format!("{} {} {}", action.word(), action.target_to_toml(), action.arguments().join(" "))
 }
 
 fn words_of(hosts: &[Spanned<NodeTerm>]) -> String {

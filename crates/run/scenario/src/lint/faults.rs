@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::diagnostic::{Spanned, Suggest, code};
 use crate::document::within;
-use crate::fault::{Action, At, Awaited, FaultLine, Heal, ProcessAction, Senders, TriggerEvent};
+use crate::fault::{Action, At, Awaited, Clients, FaultLine, Heal, Senders, TriggerEvent};
 use crate::lint::context::{Lint, terms};
 use crate::reach::EventTerm;
 use crate::term::NodeTerm;
@@ -53,30 +53,16 @@ impl Lint<'_> {
             self.no_such_phase(phase, place, "fault");
         }
         for (term, span) in terms(&fault.action) {
-            if let Action::Client(_) = fault.action {
-                self.client(term, span);
-                continue;
-            }
-            let clients = match fault.action {
-                Action::Network(_) | Action::ForceError(_) | Action::Process(ProcessAction::Pause(_)) => {
-                    self.scenario.client_hosts()
+            let clients = match fault.action.traits().clients {
+                Clients::None => Vec::new(),
+                Clients::All => self.scenario.client_hosts(),
+                Clients::Killable => self.scenario.mortal_hosts(),
+                Clients::Rollable => self.scenario.rollable_hosts(),
+                Clients::Services => self.scenario.service_hosts(),
+                Clients::OnlyWorkloads => {
+                    self.client(term, span);
+                    continue;
                 }
-                Action::Process(ProcessAction::Kill(_) | ProcessAction::PowerOff { .. }) => {
-                    self.scenario.mortal_hosts()
-                }
-                Action::Process(ProcessAction::Roll { .. }) => self.scenario.rollable_hosts(),
-                Action::Process(ProcessAction::Stop(_)) => self.scenario.service_hosts(),
-                Action::Process(_)
-                | Action::Disk(_)
-                | Action::Directory(_)
-                | Action::Clock(_)
-                | Action::Topic(_)
-                | Action::Client(_)
-                | Action::Heal(_)
-                | Action::Upgrade(_)
-                | Action::Voters(_)
-                | Action::BrokerConfig(_)
-                | Action::Security(_) => Vec::new(),
             };
             self.term(term, span, clients);
         }

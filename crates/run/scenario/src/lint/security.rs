@@ -8,8 +8,7 @@ use security::quota::Key;
 
 use crate::diagnostic::Spanned;
 use crate::diagnostic::{Suggest, code};
-use crate::fault::security::{Precondition, precondition};
-use crate::fault::{Action, FaultLine, SecurityFault};
+use crate::fault::{Action, FaultLine, Precondition, SecurityFault};
 use crate::lint::context::Lint;
 use crate::model::Load;
 use crate::model::security::{Right, Security};
@@ -27,9 +26,9 @@ impl Lint<'_> {
             self.needs(|it| it.grants_needed, &load.name.span, "`acls = [\"needed\"]`");
         }
         let menu = scenario.chaos.iter().flat_map(|chaos| &chaos.menu);
-        for (word, _) in menu.filter(|(word, _)| word.is_of_security()) {
-            let word = word.word();
-            let Precondition { is_met, what } = precondition(word);
+        for (kind, _) in menu {
+            let Some(Precondition { is_met, what }) = kind.spec().traits.needs_security else { continue };
+            let word = kind.word();
             if !scenario.security.as_ref().is_some_and(is_met) {
                 let title = format!("`{word}` is drawn only with {what} in [security]");
                 self.problems.warning(code::IN_VAIN, self.find(word), title);
@@ -127,9 +126,10 @@ impl Lint<'_> {
 
     pub(super) fn security_fault(&mut self, line: &FaultLine) {
         let scenario = self.scenario;
-        let Action::Security(fault) = &line.action else { return };
-        let Precondition { is_met, what } = precondition(line.action.word());
+        let Some(Precondition { is_met, what }) = line.action.traits().needs_security else { return };
         self.needs(is_met, &line.span, what);
+
+        let Action::Security(fault) = &line.action else { return };
         match fault {
             SecurityFault::ExpireCertificate(hosts) => {
                 let clients = scenario.client_hosts();

@@ -5,16 +5,15 @@ use history::Keep;
 
 use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
 use crate::document::{self, Entry, Fields, TomlValue};
-use crate::model::chaos::{Chaos, ChaosWord};
+use crate::fault::FaultKind;
+use crate::fault::catalog::spec::Random;
+use crate::model::chaos::Chaos;
 use crate::reader::timeline::KEEP_WORDS;
 use crate::{fault, units};
 
-/// Words of `faults` that no seed may draw, and why.
-pub const NOT_RANDOM: &[(&str, &str)] = &[("heal", "`for`, `restart_after` and `heal_at_end` say when a fault ends")];
-
 /// The words that `menu` may have.
 pub fn words() -> impl Iterator<Item = &'static str> {
-    ChaosWord::ALL.iter().map(|word| word.word())
+    FaultKind::random().map(FaultKind::word)
 }
 
 /// Reads `[chaos]` and its `keep`, which belongs to the scenario.
@@ -61,7 +60,7 @@ pub(super) fn read(
 }
 
 /// Reads `{ kill = 4, cut = 5 }`: words with weights.
-pub fn menu(entry: &Entry, problems: &mut Problems) -> Vec<(ChaosWord, u32)> {
+pub fn menu(entry: &Entry, problems: &mut Problems) -> Vec<(FaultKind, u32)> {
     let form = "a table of words and weights: menu = { kill = 4, cut = 5 }: of nine faults, four are kills";
     let TomlValue::Table(entries) = &entry.node.value else {
         problems
@@ -79,13 +78,13 @@ pub fn menu(entry: &Entry, problems: &mut Problems) -> Vec<(ChaosWord, u32)> {
     entries.iter().filter_map(|entry| menu_line(entry, problems)).collect()
 }
 
-fn menu_line(entry: &Entry, problems: &mut Problems) -> Option<(ChaosWord, u32)> {
+fn menu_line(entry: &Entry, problems: &mut Problems) -> Option<(FaultKind, u32)> {
     let key = entry.key.as_str();
-    let Some(word) = ChaosWord::named(key) else {
+    let Some(word) = FaultKind::random().find(|kind| kind.word() == key) else {
         let span = entry.key_span.clone();
-        if let Some((_, why)) = NOT_RANDOM.iter().find(|(word, _)| *word == key) {
+        if let Some(Random::Never(why)) = FaultKind::named(key).map(|kind| &kind.spec().random) {
             problems.error(code::UNKNOWN_WORD, span, format!("`{key}` cannot be drawn at random")).label(*why);
-        } else if fault::words().any(|word| word == key && !fault::is_here(word)) {
+        } else if fault::words().any(|word| word == key) {
             document::comes_later(problems, span, &format!("the fault `{key}`"));
         } else {
             problems.error(code::UNKNOWN_WORD, span, format!("no fault is called `{key}`")).suggest(

@@ -3,7 +3,8 @@
 use collections::StableSort;
 
 use crate::diagnostic::Spanned;
-use crate::model::chaos::{self as current, words};
+use crate::fault::{FaultKind, fault_kinds};
+use crate::model::chaos as current;
 use crate::released::newer::with_newer;
 use crate::units::Distribution;
 
@@ -21,7 +22,7 @@ pub struct Chaos {
     pub heal_at_end: bool,
 }
 
-words! {
+fault_kinds! { ChaosWord:
     Cut = "cut";
     Isolate = "isolate";
     SlowLink = "slow_link";
@@ -71,7 +72,7 @@ words! {
 }
 
 impl ChaosWord {
-    pub(super) fn of(word: current::ChaosWord) -> Option<Self> {
+    pub(super) fn of(word: FaultKind) -> Option<Self> {
         Self::named(word.word())
     }
 }
@@ -88,7 +89,7 @@ impl Chaos {
         let Self { window, every, menu, swarm, on_event, chains, service, max_concurrent, heal_at_end } = self;
         let mut released = Vec::new();
         for (word, weight) in menu {
-            released.push((current::ChaosWord::named(word.word()).expect("no word is ever removed"), weight));
+            released.push((FaultKind::named(word.word()).expect("no word is ever removed"), weight));
         }
         let follow_ups = origin.map_or(0, |origin| origin.follow_ups);
         let all_words = origin.map_or(&[][..], |origin| &origin.menu);

@@ -5,8 +5,8 @@ use std::ops::Range;
 use crate::diagnostic::Spanned;
 use crate::fault::origin::FaultOrigin;
 use crate::fault::{
-    self as current, At, ClientAction, ClockAction, Details, DiskAction, Heal, NetworkAction, ProcessAction, Target,
-    TopicAction, Trigger, Upgrade,
+    self as current, At, ClientAction, ClockAction, Details, DiskAction, FaultKind, Heal, NetworkAction, ProcessAction,
+    StopsProcess, Target, TopicAction, Trigger, Upgrade, from_families,
 };
 use crate::term::NodeTerm;
 
@@ -56,39 +56,15 @@ pub enum Action {
     Upgrade(Upgrade),
 }
 
-impl From<NetworkAction> for Action {
-    fn from(action: NetworkAction) -> Self {
-        Self::Network(action)
-    }
+from_families! {
+    Network(NetworkAction), Process(ProcessAction), Disk(DiskAction), Clock(ClockAction), Topic(TopicAction),
+    Client(ClientAction)
 }
 
-impl From<ProcessAction> for Action {
-    fn from(action: ProcessAction) -> Self {
-        Self::Process(action)
-    }
-}
-
-impl From<DiskAction> for Action {
-    fn from(action: DiskAction) -> Self {
-        Self::Disk(action)
-    }
-}
-
-impl From<ClockAction> for Action {
-    fn from(action: ClockAction) -> Self {
-        Self::Clock(action)
-    }
-}
-
-impl From<TopicAction> for Action {
-    fn from(action: TopicAction) -> Self {
-        Self::Topic(action)
-    }
-}
-
-impl From<ClientAction> for Action {
-    fn from(action: ClientAction) -> Self {
-        Self::Client(action)
+impl DiskAction {
+    /// Whether a process may stop because of the fault.
+    pub const fn may_stop(&self) -> bool {
+        matches!(self.kind().spec().traits.stops_process, StopsProcess::Possibly)
     }
 }
 
@@ -122,15 +98,19 @@ impl Action {
     }
 
     pub const fn word(&self) -> &'static str {
+        self.kind().word()
+    }
+
+    const fn kind(&self) -> FaultKind {
         match self {
-            Self::Network(action) => action.word(),
-            Self::Process(action) => action.word(),
-            Self::Disk(action) => action.word(),
-            Self::Clock(action) => action.word(),
-            Self::Topic(action) => action.word(),
-            Self::Client(action) => action.word(),
-            Self::Heal(_) => "heal",
-            Self::Upgrade(_) => "upgrade",
+            Self::Network(action) => action.kind(),
+            Self::Process(action) => action.kind(),
+            Self::Disk(action) => action.kind(),
+            Self::Clock(action) => action.kind(),
+            Self::Topic(action) => action.kind(),
+            Self::Client(_) => FaultKind::Rest,
+            Self::Heal(_) => FaultKind::Heal,
+            Self::Upgrade(_) => FaultKind::Upgrade,
         }
     }
 
@@ -140,7 +120,7 @@ impl Action {
             Self::Process(action) => action.target(),
             Self::Disk(action) => action.target(),
             Self::Clock(action) => action.target(),
-            Self::Client(action) => action.target(),
+            Self::Client(ClientAction::Rest(clients)) => Target::Hosts(clients),
             Self::Heal(Heal::Link(link)) => Target::Link(link),
             Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) => Target::Nobody,
         }
@@ -162,15 +142,7 @@ impl Action {
     }
 
     pub const fn has_length(&self) -> bool {
-        match self {
-            Self::Network(action) => action.has_length(),
-            Self::Process(action) => action.has_length(),
-            Self::Disk(action) => action.has_length(),
-            Self::Clock(action) => action.has_length(),
-            Self::Topic(action) => action.has_length(),
-            Self::Client(action) => action.has_length(),
-            Self::Heal(_) | Self::Upgrade(_) => false,
-        }
+        self.kind().spec().traits.has_duration
     }
 
     pub fn arguments(&self) -> Vec<String> {

@@ -3,7 +3,7 @@
 use history::Keep;
 use history::hosts::{node_id, partition_of_file};
 use player::SkipReason;
-use scenario::{Action, FaultLine, ProcessAction};
+use scenario::{FaultKind, FaultLine};
 
 use crate::timeline::driver::Driver;
 use player::budget::{BudgetRefusal, Impact};
@@ -40,14 +40,13 @@ impl Driver<'_> {
 
     fn moves_damage(&self, line: &FaultLine, hosts: &[String]) -> bool {
         let is_sound = |node| self.with_watch(|watch| watch.budget.is_sound(node) && !watch.processes.has_damage(node));
-        matches!(&line.action, Action::Directory(fault) if fault.is_move())
-            && !hosts.iter().all(|host| is_sound(node_id(host)))
+        line.action.kind() == FaultKind::MoveReplicas && !hosts.iter().all(|host| is_sound(node_id(host)))
     }
 
     /// Refuses a power failure that takes a compacted segment while it is renamed. No broker can tell that gap from
     /// one that compaction has left, so the replica would stay in sync.
     fn loses_segment(&self, line: &FaultLine, hosts: &[String]) -> Option<BudgetRefusal> {
-        if !matches!(line.action, Action::Process(ProcessAction::PowerOff { .. })) {
+        if line.action.kind() != FaultKind::PowerOff {
             return None;
         }
         hosts.iter().find_map(|host| {

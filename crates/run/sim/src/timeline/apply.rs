@@ -30,30 +30,34 @@ impl Driver<'_> {
         links: Option<&Sides>,
         index: usize,
     ) -> (Applied, Vec<String>) {
-        let mut down = Vec::new();
+        let down = if line.action.downs().is_empty() || line.action.goes_on() { Vec::new() } else { hosts.to_vec() };
         let mut resting = Vec::new();
         let were_down = hosts.iter().filter(|host| !self.cluster.is_up(host)).cloned().collect();
         if let Some(after) = line.details.repeat_after {
             self.topics.repeat_after.insert(index, Duration::from_nanos(after));
         }
+
+        // Only a fault of a link has sides.
+        let no_sides = Sides::default();
+        let sides = links.unwrap_or(&no_sides);
         let faults = match &line.action {
-            Action::Network(action) => self.network(action, line, hosts, links),
-            Action::Process(action) => self.process(action, line, hosts, index, &mut down),
+            Action::Network(action) => self.network(action, line, hosts, sides),
+            Action::Process(action) => self.process(action, line, hosts, index),
             Action::Disk(action) => self.disk(action, line, hosts),
-            Action::Directory(fault) if fault.is_failure() => self.dead_disk(line, hosts),
+            Action::Directory(DirectoryFault::Fail(_)) => self.dead_disk(line, hosts),
             Action::Directory(DirectoryFault::BadStart(_, mistake)) => self.make_mistake(index, line, *mistake, hosts),
             Action::Directory(_) => {
                 self.move_replicas(index, line, hosts);
                 Vec::new()
             }
             Action::Clock(action) => self.clock(action, hosts),
-            Action::ForceError(forced) => self.force_error(forced, links),
+            Action::ForceError(forced) => self.force_error(forced, sides),
             // These begin once the timeline has them.
             Action::Security(_) => Vec::new(),
             Action::Voters(fault) => {
                 self.change_voters(index, line, fault.order, hosts);
                 match line.action.at_worst() {
-                    Action::Process(wipe) => self.process(&wipe, line, hosts, index, &mut down),
+                    Action::Process(wipe) => self.process(&wipe, line, hosts, index),
                     _ => Vec::new(),
                 }
             }
@@ -98,16 +102,10 @@ impl Driver<'_> {
         refinement
     }
 
-    fn network(
-        &self,
-        action: &NetworkAction,
-        line: &FaultLine,
-        hosts: &[String],
-        links: Option<&Sides>,
-    ) -> Vec<AnyFault> {
-        let faults = match (action, links) {
-            (NetworkAction::Cut(term), Some(sides)) => vec![NetworkFault::Cut(self.link(&term.value, sides))],
-            (NetworkAction::SlowLink { link: term, latency, jitter, mbit_s }, Some(sides)) => {
+    fn network(&self, action: &NetworkAction, line: &FaultLine, hosts: &[String], sides: &Sides) -> Vec<AnyFault> {
+        let faults = match action {
+            NetworkAction::Cut(term) => vec![NetworkFault::Cut(self.link(&term.value, sides))],
+            NetworkAction::SlowLink { link: term, latency, jitter, mbit_s } => {
                 vec![NetworkFault::SlowLink {
                     link: self.link(&term.value, sides),
                     latency: latency.map(Duration::from_nanos),
@@ -115,78 +113,55 @@ impl Driver<'_> {
                     mbit_s: *mbit_s,
                 }]
             }
-            (NetworkAction::Isolate(_), _) => self.ids(hosts).into_iter().map(NetworkFault::Isolate).collect(),
-            (NetworkAction::Loss { link: term, share }, Some(sides)) => {
+            NetworkAction::Isolate(_) => self.ids(hosts).into_iter().map(NetworkFault::Isolate).collect(),
+            NetworkAction::Loss { link: term, share } => {
                 vec![NetworkFault::Loss { link: self.link(&term.value, sides), share: *share }]
             }
-            (NetworkAction::Flap { link: term, every }, Some(sides)) => {
+            NetworkAction::Flap { link: term, every } => {
                 let link = self.link(&term.value, sides);
                 vec![NetworkFault::Flap { link, every: Duration::from_nanos(*every) }]
             }
-            (NetworkAction::DelayMessages { link: term, share, by }, Some(sides)) => {
+            NetworkAction::DelayMessages { link: term, share, by } => {
                 let link = self.link(&term.value, sides);
                 vec![NetworkFault::DelayMessages { link, share: *share, by: Duration::from_nanos(*by) }]
             }
-            (NetworkAction::ResetLink(term), Some(sides)) => {
+            NetworkAction::ResetLink(term) => {
                 vec![NetworkFault::ResetConnections(ResetOf::Link(self.link(&term.value, sides)))]
             }
-            (NetworkAction::ResetHosts(_), _) => {
+            NetworkAction::ResetHosts(_) => {
                 let of = self.ids(hosts).into_iter().map(ResetOf::Host);
                 of.map(NetworkFault::ResetConnections).collect()
             }
-            (NetworkAction::RefuseConnections(_), _) => {
+            NetworkAction::RefuseConnections(_) => {
                 self.ids(hosts).into_iter().map(NetworkFault::RefuseConnections).collect()
             }
-            (NetworkAction::Swizzle(_), _) => {
+            NetworkAction::Swizzle(_) => {
                 let lasts = Duration::from_nanos(line.lasts.unwrap_or_default());
                 vec![NetworkFault::Swizzle { hosts: self.ids(hosts), lasts }]
             }
-            (NetworkAction::LateMessage { of, nth, by }, Some(sides)) => {
+            NetworkAction::LateMessage { of, nth, by } => {
                 vec![NetworkFault::LateMessage { of: self.messages(of, *nth, sides), by: Duration::from_nanos(*by) }]
             }
-            (NetworkAction::LostMessage { of, nth }, Some(sides)) => {
+            NetworkAction::LostMessage { of, nth } => {
                 vec![NetworkFault::LostMessage(self.messages(of, *nth, sides))]
             }
-            (NetworkAction::Hang(_), _) => self.ids(hosts).into_iter().map(NetworkFault::Hang).collect(),
-            (
-                NetworkAction::Cut(_)
-                | NetworkAction::SlowLink { .. }
-                | NetworkAction::Loss { .. }
-                | NetworkAction::Flap { .. }
-                | NetworkAction::DelayMessages { .. }
-                | NetworkAction::ResetLink(_)
-                | NetworkAction::LateMessage { .. }
-                | NetworkAction::LostMessage { .. },
-                None,
-            ) => Vec::new(),
+            NetworkAction::Hang(_) => self.ids(hosts).into_iter().map(NetworkFault::Hang).collect(),
         };
         faults.into_iter().map(AnyFault::from).collect()
     }
 
-    fn force_error(&self, forced: &ForcedError, links: Option<&Sides>) -> Vec<AnyFault> {
-        let Some(sides) = links else { return Vec::new() };
+    fn force_error(&self, forced: &ForcedError, sides: &Sides) -> Vec<AnyFault> {
         let Messages { link, kinds, .. } = self.messages(&forced.requests, None, sides);
         let mut fault = ForceError::new(link, kinds, forced.code, forced::stand_in);
         fault.times = forced.times;
         vec![AnyFault::ForceError(fault)]
     }
 
-    fn process(
-        &mut self,
-        action: &ProcessAction,
-        line: &FaultLine,
-        hosts: &[String],
-        index: usize,
-        down: &mut Vec<String>,
-    ) -> Vec<AnyFault> {
+    fn process(&mut self, action: &ProcessAction, line: &FaultLine, hosts: &[String], index: usize) -> Vec<AnyFault> {
         let faults = match action {
             ProcessAction::Pause(_) => self.ids(hosts).into_iter().map(ProcessFault::Pause).collect(),
-            ProcessAction::Kill(_) => {
-                *down = hosts.to_vec();
-                self.ids(hosts).into_iter().map(ProcessFault::Kill).collect()
-            }
+            ProcessAction::Kill(_) => self.ids(hosts).into_iter().map(ProcessFault::Kill).collect(),
             ProcessAction::PowerOff { lose, torn_write, .. } => {
-                *down = hosts.to_vec();
                 vec![ProcessFault::PowerOff { hosts: self.ids(hosts), lose: *lose, torn_write: *torn_write }]
             }
             ProcessAction::Roll { pause, .. } => {
@@ -200,10 +175,7 @@ impl Driver<'_> {
                 let of = |host| ProcessFault::CrashAt { host, effect: *effect, side: *side, nth: *nth };
                 self.ids(hosts).into_iter().map(of).collect()
             }
-            ProcessAction::Wipe(_) => {
-                *down = hosts.to_vec();
-                self.ids(hosts).into_iter().map(ProcessFault::Wipe).collect()
-            }
+            ProcessAction::Wipe(_) => self.ids(hosts).into_iter().map(ProcessFault::Wipe).collect(),
             ProcessAction::Twin(_) => {
                 let mut faults = Vec::new();
                 for host in hosts {
@@ -214,7 +186,6 @@ impl Driver<'_> {
                 faults
             }
             ProcessAction::Stop(_) => {
-                *down = hosts.to_vec();
                 let what = format!("stop {}", hosts.join(", "));
                 self.world.observe(None, Observation::FaultBegan { label: line.label.clone(), what });
                 for host in hosts {

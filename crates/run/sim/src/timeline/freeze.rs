@@ -7,6 +7,7 @@ use history::hosts::node_id;
 use player::faults::{self, TICK};
 use rand::{Rng, RngExt};
 use runtime::{Observation, lock};
+use scenario::FaultKind;
 use world::{ClockSetting, Fault, NetworkFault, ProcessFault, Stop};
 
 use crate::timeline::driver::Driver;
@@ -54,7 +55,9 @@ impl Driver<'_> {
         // A twin would take the id of a frozen node, which would exit after everything is healed. The end of a bad
         // start would restart one.
         for index in 0..self.timeline.faults.len() {
-            if ["twin", "bad_start"].contains(&self.timeline.faults[index].span.kind.as_str()) {
+            if let Some(FaultKind::Twin | FaultKind::BadStart) =
+                FaultKind::named(&self.timeline.faults[index].span.kind)
+            {
                 faults::end(self, index);
             }
         }

@@ -10,7 +10,7 @@ use report::ResourceRow;
 use report::measure::Window;
 use report::meters::{LinkMeters, Meters};
 use runtime::{Observation, lock};
-use scenario::{Action, DirectoryFault, Phase};
+use scenario::{FaultKind, Phase};
 
 use crate::overload::Busy;
 use crate::timeline::driver::Driver;
@@ -54,9 +54,8 @@ impl<'a> Target<'a> for Driver<'a> {
 
     fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason> {
         let Fault { index, line, hosts, sides, involved, .. } = *fault;
-        let action = line.action.at_worst();
-        let impact = Impact::of_action(&action, hosts, sides, &self.scenario.cluster);
-        if matches!(action, Action::Directory(DirectoryFault::BadStart(..))) {
+        let impact = Impact::of_action(&line.action, hosts, sides, &self.scenario.cluster);
+        if line.action.kind() == FaultKind::BadStart {
             self.admit_bad_start(hosts)?;
         }
         if line.within_budget {
@@ -74,8 +73,7 @@ impl<'a> Target<'a> for Driver<'a> {
             load::start::client_ended(self.scenario, &self.recorder, host, Time(start));
         }
         // A fault without a duration ends at once.
-        let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
-        let instant = down.is_empty() && !line.action.has_length() && !goes_on;
+        let instant = down.is_empty() && !line.action.has_length() && !line.action.goes_on();
         // A fault that holds messages must leave room for those that bring its state about.
         applied.counted = line.within_budget && !instant && line.details.until.is_none();
         applied.is_instant = instant;
@@ -116,7 +114,7 @@ impl<'a> Target<'a> for Driver<'a> {
     fn after_end(&mut self, index: usize) {
         let fault = &self.timeline.faults[index].span;
         let lacked_room = |host: &String| self.with_watch(|watch| watch.processes.has_lacked_room(node_id(host)));
-        if fault.kind == "disk_full"
+        if fault.kind == FaultKind::DiskFull.word()
             && (self.scenario.cluster.conduct().is_kafka() || fault.hosts.iter().any(lacked_room))
         {
             faults::restart(self, index);

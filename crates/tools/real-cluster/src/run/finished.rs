@@ -244,16 +244,19 @@ fn cluster_changes(plan: &Scenario, played: &Played, view: &ClusterView) -> Clus
     let may_elect_uncleanly = moves_leaders || !scenario::setup::unclean_topics(plan).is_empty();
     for span in played.faults.iter().map(|fault| &fault.span) {
         changes.unsettled_ns.push(span.start_ns..=span.end_ns.saturating_add(settle_ns));
-        if may_elect_uncleanly || plan.expect.keep == Keep::Nothing || !KEEP_DATA.contains(&span.kind.as_str()) {
+        if may_elect_uncleanly || plan.expect.keep == Keep::Nothing || !keeps_data(&span.kind) {
             changes.lossy_from_ns.get_or_insert(span.start_ns);
         }
     }
     changes
 }
 
-/// The faults after which a broker has all that it has written.
-const KEEP_DATA: [&str; 10] =
-    ["kill", "stop", "roll", "pause", "isolate", "cut", "flap", "slow_link", "loss", "reset_connections"];
+/// Whether a broker still has all that it has written after the fault with this name.
+fn keeps_data(word: &str) -> bool {
+    use scenario::FaultKind::{self, Cut, Flap, Isolate, Kill, Loss, Pause, ResetConnections, Roll, SlowLink, Stop};
+    let Some(kind) = FaultKind::named(word) else { return false };
+    matches!(kind, Kill | Stop | Roll | Pause | Isolate | Cut | Flap | SlowLink | Loss | ResetConnections)
+}
 
 /// Loads and brokers have the names of the scenario. An address that no known broker has stands for itself.
 fn exchanges(target: &RealCluster<'_>) -> Exchanges {

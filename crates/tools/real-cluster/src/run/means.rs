@@ -2,7 +2,7 @@
 
 use history::hosts::node_id;
 use protocol::ApiKey;
-use scenario::{Action, Details, FaultLine, NetworkAction, NodeTerm, ProcessAction, Scenario, Target, TopicOrder};
+use scenario::{Action, Details, FaultLine, NodeTerm, ProcessAction, Scenario, Support, Target, TopicOrder};
 use transport::ApiRanges;
 
 /// What a target can do to its nodes.
@@ -86,7 +86,7 @@ pub enum UnsupportedPlan {
 
 /// The word under which the machines know a fault.
 pub fn word_of(action: &Action) -> &'static str {
-    if matches!(action, Action::Process(ProcessAction::Roll { .. })) { "stop" } else { action.word() }
+    if let Support::HookOf(other) = action.traits().on_real_cluster { other.word() } else { action.word() }
 }
 
 fn is_client(term: &NodeTerm) -> bool {
@@ -126,14 +126,16 @@ impl Abilities {
             return Err(UnsupportedFault::FollowsEvent);
         }
         let word = word_of(&fault.action);
+        let support = fault.action.traits().on_real_cluster;
         match &fault.action {
             Action::Heal(_) => return Ok(Means::Player),
             Action::Client(_) => return Ok(Means::Clients),
             Action::Upgrade(_) => return Err(UnsupportedFault::Upgrade),
             Action::Voters(_) => return Err(UnsupportedFault::Voters),
-            Action::ForceError(_) | Action::Security(_) => return Err(UnsupportedFault::OnlySimulated { word }),
-            Action::Directory(_) => return Err(UnsupportedFault::OnlySimulated { word }),
             Action::BrokerConfig(_) => return Err(UnsupportedFault::BrokerConfig),
+            _ if matches!(support, Support::SimulationOnly | Support::Unimplemented) => {
+                return Err(UnsupportedFault::OnlySimulated { word });
+            }
             Action::Topic(_) if fault.details.for_good => return Err(UnsupportedFault::ForGood),
             Action::Topic(_) if fault.details.back => return Err(UnsupportedFault::OnlySimulated { word: "back" }),
             Action::Topic(_) if fault.details.repeat_after.is_some() => {
@@ -156,14 +158,11 @@ impl Abilities {
             _ if fault.details.to.is_none() && fault.details != Details::default() => {
                 return Err(UnsupportedFault::ByContent);
             }
-            Action::Process(ProcessAction::CrashAt { .. } | ProcessAction::Twin(_)) => {
-                return Err(UnsupportedFault::OnlySimulated { word });
-            }
             Action::Process(ProcessAction::Kill(_) | ProcessAction::Pause(_)) if is_of_clients(&fault.action) => {
                 return Ok(Means::Clients);
             }
-            Action::Network(action)
-                if (is_of_clients(&fault.action) || self.has_proxied_nodes) && is_for_proxy(action) =>
+            Action::Network(_)
+                if (is_of_clients(&fault.action) || self.has_proxied_nodes) && support == Support::ProxyOrHook =>
             {
                 return Ok(Means::Proxy);
             }
@@ -195,11 +194,6 @@ const fn request_of(order: &TopicOrder, is_unclean: bool) -> (ApiKey, i16) {
         TopicOrder::Reassign | TopicOrder::ReassignWith { .. } => (ApiKey::AlterPartitionReassignments, 0),
         TopicOrder::AddPartitions(_) => (ApiKey::CreatePartitions, 0),
     }
-}
-
-/// The proxy sees messages, and no packets.
-const fn is_for_proxy(action: &NetworkAction) -> bool {
-    !matches!(action, NetworkAction::Loss { .. } | NetworkAction::Swizzle(_))
 }
 
 /// Checks all of a plan but its faults.

@@ -254,13 +254,12 @@ impl RealCluster<'_> {
         let situation =
             Situation { now, down: fault.hosts.iter().find(is_down).cloned(), is_changing: self.is_changing() };
         let ClusterView { budget: Some(budget), asked_at, .. } = &mut *lock(&self.view) else { return Ok(()) };
-        let impact = Impact::of_action(&action.at_worst(), fault.hosts, fault.sides, &self.plan.cluster);
+        let impact = Impact::of_action(action, fault.hosts, fault.sides, &self.plan.cluster);
         if fault.line.within_budget {
             budget.admit(fault, &impact, &situation, *asked_at)?;
         }
         budget.begin(now, fault, &impact);
-        let goes_on = matches!(action, Action::Process(action) if action.goes_on());
-        if action.downs().is_empty() && !action.has_length() && !goes_on {
+        if action.downs().is_empty() && !action.has_length() && !action.goes_on() {
             budget.end(now, fault.index);
         }
         Ok(())

@@ -10,8 +10,7 @@ use crate::chaos::drawn::{DrawnFault, MS, S, lasting, returning};
 use crate::chaos::events::delay;
 use crate::chaos::messages::between;
 use crate::chaos::targets::{DrawnPartition, Targets, placeless};
-use crate::fault::{Action, ClientAction, MessageTerm, NetworkAction, ProcessAction, Trigger, TriggerEvent};
-use crate::model::chaos::ChaosWord;
+use crate::fault::{Action, ClientAction, FaultKind, MessageTerm, NetworkAction, ProcessAction, Trigger, TriggerEvent};
 use crate::reach::{EventTerm, ReachKind};
 use crate::term::{self, NodeTerm};
 
@@ -168,7 +167,7 @@ impl<'a> Chain<'a> {
     }
 
     /// An administrator does this to the chain's topic.
-    pub fn administer(&mut self, word: ChaosWord) -> Option<()> {
+    pub fn administer(&mut self, word: FaultKind) -> Option<()> {
         let mut fault = word.draw(self.targets, self.dice)?;
         if let Action::Topic(action) = &mut fault.action {
             action.topic.value.clone_from(&self.topic);

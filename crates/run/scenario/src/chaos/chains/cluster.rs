@@ -6,8 +6,7 @@ use super::chain::{Chain, WAIT, messages};
 use crate::chaos::drawn::{DrawnFault, MS, S, lasting, returning};
 use crate::chaos::events::delay;
 use crate::chaos::targets::placeless;
-use crate::fault::{DiskAction, MessageTerm, NetworkAction, ProcessAction, Slower, Trigger};
-use crate::model::chaos::ChaosWord;
+use crate::fault::{DiskAction, FaultKind, MessageTerm, NetworkAction, ProcessAction, Slower, Trigger};
 use crate::reach::ReachKind;
 use crate::term::{LinkTerm, NodeTerm};
 
@@ -66,7 +65,7 @@ pub fn rejoin(chain: &mut Chain<'_>) -> Option<()> {
 
 /// An administrator changes a topic while a broker is away.
 pub fn absence(chain: &mut Chain<'_>) -> Option<()> {
-    use ChaosWord::{AddPartitions, AlterConfig, DeleteRecords, DeleteTopic, ElectLeaders, Reassign, RecreateTopic};
+    use FaultKind::{AddPartitions, AlterConfig, DeleteRecords, DeleteTopic, ElectLeaders, Reassign, RecreateTopic};
     let away = chain.pick(&[chain.leader(), chain.follower(), NodeTerm::Any]);
     chain.remove(away);
     if chain.dice.one_in(4) {

@@ -6,8 +6,7 @@ use super::chain::{Chain, WAIT};
 use crate::chaos::drawn::{DrawnFault, MS, S, at_once, lasting, returning};
 use crate::chaos::files;
 use crate::chaos::targets::placeless;
-use crate::fault::{DiskAction, NetworkAction, ProcessAction};
-use crate::model::chaos::ChaosWord;
+use crate::fault::{DiskAction, FaultKind, NetworkAction, ProcessAction};
 use crate::reach::ReachKind;
 use crate::term::NodeTerm;
 
@@ -55,11 +54,11 @@ pub fn failing_files(chain: &mut Chain<'_>) -> Option<()> {
             if chain.dice.one_in(2) {
                 // The log has to begin anew.
                 chain.pass(1_500 * MS, 2 * S);
-                chain.administer(ChaosWord::DeleteRecords)?;
+                chain.administer(FaultKind::DeleteRecords)?;
             }
         }
         5 => {
-            chain.administer(ChaosWord::DeleteRecords)?;
+            chain.administer(FaultKind::DeleteRecords)?;
             let files = chain.pick(&["*.deleted", "leader-epoch-checkpoint*", "log-start-offset-checkpoint*", &dir]);
             chain.fail(chain.follower(), files);
             chain.depose(&chain.leader(), None);

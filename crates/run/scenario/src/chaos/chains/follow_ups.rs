@@ -5,21 +5,21 @@ use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{MS, S, at_once, lasting};
 use crate::chaos::targets::{Targets, placeless};
 use crate::fault::{
-    Action, DirectoryFault, DiskAction, FaultLine, Slower, TopicAction, TopicOrder, Trigger, VoterFault, VoterOrder,
+    Action, DirectoryFault, DiskAction, FaultKind, FaultLine, Slower, TopicAction, TopicOrder, Trigger, VoterFault,
+    VoterOrder,
 };
-use crate::model::chaos::ChaosWord;
 
 /// The operations that may overlap with any other.
-const OVERLAPPING: &[ChaosWord] = &[
-    ChaosWord::Reassign,
-    ChaosWord::Reassign,
-    ChaosWord::MoveReplicas,
-    ChaosWord::RecreateTopic,
-    ChaosWord::AddPartitions,
-    ChaosWord::AlterConfig,
-    ChaosWord::DeleteRecords,
-    ChaosWord::ElectLeaders,
-    ChaosWord::Upgrade,
+const OVERLAPPING: &[FaultKind] = &[
+    FaultKind::Reassign,
+    FaultKind::Reassign,
+    FaultKind::MoveReplicas,
+    FaultKind::RecreateTopic,
+    FaultKind::AddPartitions,
+    FaultKind::AlterConfig,
+    FaultKind::DeleteRecords,
+    FaultKind::ElectLeaders,
+    FaultKind::Upgrade,
 ];
 
 /// Changes the keys of an admin operation, and returns further faults. Their times count from that of the operation.
@@ -75,7 +75,7 @@ fn prolong(line: &FaultLine, chain: &mut Chain<'_>) {
 /// Adds another operation, on the same topic if both have one.
 fn overlap(line: &FaultLine, chain: &mut Chain<'_>) {
     let word = match line.action {
-        Action::Voters(_) => chain.pick(&[ChaosWord::AddVoter, ChaosWord::RemoveVoter]),
+        Action::Voters(_) => chain.pick(&[FaultKind::AddVoter, FaultKind::RemoveVoter]),
         _ => chain.pick(OVERLAPPING),
     };
     chain.administer(word);

@@ -7,8 +7,8 @@ use super::chain::Chain;
 use crate::chaos::drawn::{MS, S, at_once, lasting, returning};
 use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
+use crate::fault::FaultKind::{AddPartitions, AlterConfig, DeleteRecords, Reassign, RecreateTopic};
 use crate::fault::{DiskAction, NetworkAction, ProcessAction, Slower, TopicAction, TopicOrder, Trigger};
-use crate::model::chaos::ChaosWord::{AddPartitions, AlterConfig, DeleteRecords, Reassign, RecreateTopic};
 use crate::reach::ReachKind;
 use crate::term::NodeTerm;
 

@@ -9,8 +9,8 @@ use crate::chaos::errors::{self, Refusals};
 use crate::chaos::events::delay;
 use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
+use crate::fault::FaultKind::{AddPartitions, ElectLeaders, Reassign};
 use crate::fault::ProcessAction;
-use crate::model::chaos::ChaosWord::{AddPartitions, ElectLeaders, Reassign};
 
 /// A node is made to send a request that then gets an error.
 pub fn refused(chain: &mut Chain<'_>) -> Option<()> {

@@ -9,8 +9,7 @@ use crate::chaos::drawn::{MS, S, at_once, elect, lasting, returning};
 use crate::chaos::events::delay;
 use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
-use crate::fault::{ClockAction, DiskAction, NetworkAction, ProcessAction, Slower, Trigger, TriggerEvent};
-use crate::model::chaos::ChaosWord;
+use crate::fault::{ClockAction, DiskAction, FaultKind, NetworkAction, ProcessAction, Slower, Trigger, TriggerEvent};
 use crate::reach::{EventTerm, ReachKind};
 use crate::term::NodeTerm;
 
@@ -130,7 +129,7 @@ pub fn coordinator_failover(chain: &mut Chain<'_>) -> Option<()> {
 
 /// The controller is replaced in the middle of a change that takes several steps, and its successor is in trouble too.
 pub fn controller_failover(chain: &mut Chain<'_>) -> Option<()> {
-    use ChaosWord::{AddPartitions, DeleteTopic, Reassign, RecreateTopic};
+    use FaultKind::{AddPartitions, DeleteTopic, Reassign, RecreateTopic};
     let on = match chain.dice.below(5) {
         0 => Some(chain.on(&["quorum_snapshot_written", "quorum_log_trimmed"].map(ReachKind::Probe))),
         1 | 2 => {

@@ -8,8 +8,7 @@ use crate::chaos::drawn::{MS, S, elect, lasting};
 use crate::chaos::files;
 use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
-use crate::fault::{Action, DiskAction, MessageTerm, NetworkAction, Slower};
-use crate::model::chaos::ChaosWord;
+use crate::fault::{Action, DiskAction, FaultKind, MessageTerm, NetworkAction, Slower};
 use crate::reach::ReachKind;
 use crate::term::{LinkTerm, NodeTerm};
 
@@ -53,7 +52,7 @@ pub fn partial_cut(chain: &mut Chain<'_>) -> Option<()> {
 
 /// The cleaner, flushes, deletions or snapshots of a node are slow, and meanwhile its logs change in other ways.
 pub fn slow_background(chain: &mut Chain<'_>) -> Option<()> {
-    use ChaosWord::{AlterConfig, DeleteRecords, Reassign, RecreateTopic};
+    use FaultKind::{AlterConfig, DeleteRecords, Reassign, RecreateTopic};
     let host = chain.targets.storing(chain.dice);
     let files = chain.pick(files::BACKGROUND);
     let time = Some(Slower::Takes(chain.dice.log(50 * MS, 2 * S)));

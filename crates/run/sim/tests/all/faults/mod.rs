@@ -12,7 +12,6 @@ mod forced;
 mod held;
 mod limits;
 mod loads;
-mod matrix;
 mod network;
 mod process;
 mod security;

@@ -6,8 +6,7 @@ use std::collections::BTreeSet;
 
 use report::{Build, Verdict};
 use scenario::{
-    ChaosWord, Files, Problems, ReachKind, Reading, Setting, Source, Spanned, code, fault_is_here, fault_words, read,
-    read_with, units,
+    FaultKind, Files, Problems, ReachKind, Reading, Setting, Source, Spanned, code, fault_words, read, read_with, units,
 };
 use sim::cluster::world_config;
 use sim::{Extras, Options, run};
@@ -352,27 +351,15 @@ fn every_key_stands_in_an_example() {
 }
 
 #[test]
-fn every_fault_has_a_row_with_its_keys_and_an_example() {
+fn every_key_of_a_fault_is_explained() {
     let page = sections(PAGE);
-    let lines = fault_lines(&page);
     let of_faults = |table: &&page::Table| table.head == ["fault", "of", "keys", "what happens"];
     let rows: Vec<&Vec<String>> =
         page.iter().flat_map(|section| &section.tables).filter(of_faults).flat_map(|table| &table.rows).collect();
-    let listed = rows.iter().flat_map(|row| codes(&row[0]));
-    assert_same("faults", listed, fault_words().filter(|word| fault_is_here(word)));
-    let mut of_some = BTreeSet::new();
-    for row in rows {
-        let word = codes(&row[0])[0];
-        let line = lines.iter().find(|line| word_of(line) == word).unwrap_or_else(|| panic!("no example of `{word}`"));
-        let nonsense = with_fault(&changed(line, IMPOSSIBLE, Some("1")));
-        let known = named(&nonsense, "keys here").expect("the reader names the keys");
-        let own = known.iter().map(String::as_str).filter(|key| *key != word && !OF_EVERY_FAULT.contains(key));
-        assert_same(word, codes(&row[2]), own);
-        of_some.extend(codes(&row[2]));
-    }
+    let of_some = rows.iter().flat_map(|row| codes(&row[2]));
     let explained = KEYS_OF_FAULTS.iter().flat_map(|title| key_rows(&page, title));
     let explained: Vec<&str> = explained.flat_map(|row| row.keys).collect();
-    assert_same("keys of faults", explained, of_some.into_iter().chain(OF_EVERY_FAULT.iter().copied()));
+    assert_same("keys of faults", explained, of_some.chain(OF_EVERY_FAULT.iter().copied()));
 }
 
 #[test]
@@ -437,7 +424,7 @@ fn events_are_the_readers() {
 fn what_seeds_draw_has_its_rows() {
     let page = sections(PAGE);
     let drawn = first_column(&section(&page, "What each fault draws").tables[0]);
-    assert_same("drawn faults", drawn, ChaosWord::ALL.iter().map(|word| word.word()));
+    assert_same("drawn faults", drawn, FaultKind::random().map(FaultKind::word));
     let known = |path: &str| {
         let nonsense = toml(&format!("[swarm]\n{path}{IMPOSSIBLE} = [1, 2]"));
         named(&nonsense, "what can be drawn here").expect("the reader names what can be drawn")

@@ -1,0 +1,24 @@
+//! What the clients of workloads do by themselves.
+
+use super::spec::*;
+
+pub(super) const FAMILY: Family = Family { title: "Clients", faults: FAULTS, write: |_, _| {} };
+
+const FAULTS: &[FaultSpec] = &[FaultSpec {
+    kind: FaultKind::Rest,
+    help: "The clients stop their work, and go on at the end. A member leaves its group meanwhile",
+    example: r#"rest = "readers-1", for = "5s""#,
+    traits: Traits {
+        target: TargetKind::Other("clients"),
+        clients: Clients::OnlyWorkloads,
+        on_real_cluster: Support::BuiltIn,
+        ..Traits::NODES
+    },
+    parse: |keys| Some(ClientAction::Rest(keys.hosts()?).into()),
+    impact: |_, _| &[],
+    no_effect: "it names no client of a load",
+    random: Generated(|targets, dice| {
+        let client = placeless(targets.client(dice)?);
+        Some(lasting(ClientAction::Rest(vec![client]), dice.log(200 * MS, 10 * S)))
+    }),
+}];

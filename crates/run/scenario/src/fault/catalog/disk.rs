@@ -1,0 +1,328 @@
+//! Faults of disks.
+
+use history::hosts::DEVICE;
+use world::Which;
+
+use super::spec::*;
+use crate::chaos::files;
+use crate::fault::details::glob;
+
+pub(super) const FAMILY: Family = Family { title: "Disks", faults: FAULTS, write };
+
+const DISK: Traits = Traits { target: TargetKind::Host, details: &[Detail::Dir], ..Traits::NODES };
+/// A fault that affects only the I/O of a running process.
+const IO: Traits = Traits { needs_process: NeedsProcess::AtSomeTime, ..DISK };
+const IO_ERROR: Traits = Traits { stops_process: StopsProcess::Possibly, details: &[Detail::Dir, Detail::Files], ..IO };
+
+const FAULTS: &[FaultSpec] = &[
+    FaultSpec {
+        kind: FaultKind::SlowDisk,
+        help: "These operations take so long, or so many times as long; at least one key is needed. `x` also divides \
+               the bandwidth of a drive",
+        example: r#"slow_disk = "b2", write = "20ms", fsync = "x40", for = "5s""#,
+        traits: Traits { details: &[Detail::Dir, Detail::Files], ..IO },
+        parse: |keys| {
+            const KEYS: [&str; 4] = ["read", "write", "fsync", "x"];
+            let [read, write, fsync, all] = KEYS.map(|key| keys.optional(key, slower));
+            let host = keys.spanned(keys.name, parse_disk)?;
+            if !keys.has_any(&KEYS) {
+                let help = r#"say `read`, `write`, `fsync` or `x`: "20ms" or "x40""#;
+                return keys.reject(keys.name, code::MISSING_KEY, "this disk gets no slower", help);
+            }
+
+            // At least one of the values must be valid.
+            read.or(write).or(fsync).or(all)?;
+            Some(DiskAction::Slow { host, read: read.or(all), write: write.or(all), fsync: fsync.or(all) }.into())
+        },
+        impact: |_, _| &[Disturbs],
+        no_effect: "it delayed no operation",
+        random: Generated(|targets, dice| {
+            let host = placeless(targets.one(dice));
+            let slower = |dice: &mut Dice| Some(Slower::Takes(dice.log(2 * MS, 500 * MS)));
+            let (read, write, fsync) = match dice.below(4) {
+                0 => (slower(dice), None, None),
+                1 => (None, slower(dice), None),
+                2 => (None, None, slower(dice)),
+                _ => (slower(dice), slower(dice), slower(dice)),
+            };
+            let fault = lasting(DiskAction::Slow { host, read, write, fsync }, dice.log(500 * MS, 15 * S));
+            Some(fault.of_files(files::sometimes(files::BACKGROUND, dice)))
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::StallDisk,
+        help: "No operation completes",
+        example: r#"stall_disk = "b1", for = "1s""#,
+        traits: IO,
+        parse: |keys| Some(DiskAction::Stall(keys.spanned(keys.name, parse_disk)?).into()),
+        // The process still answers the controllers, but requests that need the disk wait.
+        impact: |_, _| &[GreyFailure, Unreachable],
+        no_effect: "it delayed no operation",
+        random: Generated(|targets, dice| {
+            Some(lasting(DiskAction::Stall(placeless(targets.one(dice))), dice.log(50 * MS, 10 * S)))
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::ReadError,
+        help: "Reads fail with EIO",
+        example: r#"read_error = "b1", share = "20%", for = "2s", restart_after = "3s""#,
+        traits: IO_ERROR,
+        parse: |keys| parse_operations(keys, DiskAction::ReadError, None),
+        // The process stops if it cannot read the metadata log.
+        impact: |_, _| &[GreyFailure, Unreachable, MayEndLater],
+        no_effect: "no read failed",
+        random: Generated(|targets, dice| {
+            let action = DiskAction::ReadError(targets.storing(dice), Which::Share(random_share(dice, 500, 10_000)));
+            Some(stopping(action, dice, 15 * S).of_files(files::sometimes(files::READ, dice)))
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::WriteError,
+        help: "Writes fail with EIO",
+        example: r#"write_error = "b2", nth = 5, restart_after = "3s""#,
+        traits: IO_ERROR,
+        parse: |keys| parse_operations(keys, DiskAction::WriteError, None),
+        impact: |_, _| &[Unreachable, MayEndLater, Damages(Harm::DropsPages)],
+        no_effect: "no write failed",
+        random: Generated(|targets, dice| Some(fail_once(DiskAction::WriteError, 300, 5 * S, targets, dice))),
+    },
+    FaultSpec {
+        kind: FaultKind::FsyncError,
+        help: "Fsyncs fail with EIO, and the data that they covered never reach the disk",
+        example: r#"fsync_error = "b3", restart_after = "3s""#,
+        traits: IO_ERROR,
+        parse: |keys| parse_operations(keys, DiskAction::SyncError, Some(Which::Nth(1))),
+        impact: |_, _| &[Unreachable, MayEndLater, Damages(Harm::DropsPages)],
+        no_effect: "no fsync failed",
+        random: Generated(|targets, dice| Some(fail_once(DiskAction::SyncError, 50, 10 * S, targets, dice))),
+    },
+    FaultSpec {
+        kind: FaultKind::FsyncLie,
+        help: "Fsyncs succeed, and nothing becomes durable",
+        example: r#"fsync_lie = "b1", for = "5s""#,
+        traits: DISK,
+        parse: |keys| Some(DiskAction::SyncLie(keys.spanned(keys.name, parse_disk)?).into()),
+        impact: |_, _| &[Damages(Harm::Lies)],
+        no_effect: "no fsync lied",
+        random: Generated(|targets, dice| {
+            Some(lasting(DiskAction::SyncLie(placeless(targets.one(dice))), dice.log(500 * MS, 15 * S)))
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::DiskFull,
+        help: "There is room for so many bytes more, then writes fail with ENOSPC. A broker that cannot start, or \
+               ends as it does with `conduct = \"kafka\"`, is started again when the fault ends",
+        example: r#"disk_full = "b2", after = "64KiB", for = "5s""#,
+        traits: DISK,
+        parse: |keys| {
+            let after = keys.optional("after", units::size);
+            let host = keys.spanned(keys.name, parse_disk)?;
+            Some(DiskAction::Full(host, if keys.fields.has("after") { after? } else { 0 }).into())
+        },
+        // In Kafka compatibility mode, the process stops when the disk is full.
+        impact: |_, cluster| {
+            if cluster.conduct().is_kafka() {
+                &[GreyFailure, EndsProcess, MayEndLater]
+            } else {
+                &[GreyFailure, Unreachable]
+            }
+        },
+        no_effect: "no write failed",
+        random: Generated(|targets, dice| {
+            let after = dice.log_binary(64, 256 << 10);
+            let host = if dice.one_in(2) { targets.storing(dice) } else { placeless(targets.one(dice)) };
+            Some(lasting(DiskAction::Full(host, after), dice.log(500 * MS, 10 * S)))
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::ShortWrite,
+        help: "Only a part is written, and the caller is told how much",
+        example: r#"short_write = "b3", share = "50%", for = "5s""#,
+        traits: IO,
+        parse: |keys| parse_operations(keys, DiskAction::ShortWrite, None),
+        impact: |_, _| &[Disturbs],
+        no_effect: "it changed no write",
+        random: Generated(|targets, dice| {
+            let action =
+                DiskAction::ShortWrite(placeless(targets.one(dice)), Which::Share(random_share(dice, 100, 10_000)));
+            Some(lasting(action, dice.log(500 * MS, 15 * S)))
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::LostRename,
+        help: "If the power fails meanwhile, names that were not fsynced are gone",
+        example: r#"lost_rename = "b1", for = "5s""#,
+        traits: DISK,
+        parse: |keys| Some(DiskAction::LostRename(keys.spanned(keys.name, parse_disk)?).into()),
+        // The next power failure loses unsynced data, even one that would lose nothing by itself.
+        impact: |_, _| &[Damages(Harm::DropsPages)],
+        no_effect: "no rename was lost",
+        random: Generated(|targets, dice| {
+            Some(lasting(DiskAction::LostRename(targets.storing(dice)), dice.log(S, 20 * S)))
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::BitRot,
+        help: "One bit flips in this share of the stored sectors",
+        example: r#"bit_rot = "b1", files = "*.index", share = "10%", restart_after = "1s""#,
+        traits: Traits { has_duration: false, stops_process: StopsProcess::Possibly, ..DISK },
+        parse: |keys| {
+            let files = keys.required("files", glob);
+            let share = keys.required("share", units::share);
+            Some(DiskAction::BitRot { host: keys.spanned(keys.name, parse_disk)?, files: files?, share: share? }.into())
+        },
+        impact: |_, _| &[GreyFailure, Unreachable, Damages(Harm::Rot)],
+        no_effect: "it changed no file",
+        random: Generated(|targets, dice| {
+            let files = *dice.pick(&["*.log", "*.log", "*.index", "*-checkpoint", "*"]);
+            // Indexes and checkpoints have only a sector or two.
+            let share = if files == "*.log" { random_share(dice, 100, 2_000) } else { random_share(dice, 500, 5_000) };
+            // A vote that rots may become another vote, which no quorum can handle. Therefore the file with a
+            // voter's vote is spared; it is the only one without a dot in its name.
+            let safe = if targets.brokers_vote() { None } else { targets.one_without_a_vote(dice) };
+            let (host, files) = match safe {
+                Some(host) if files == "*" => (host, files),
+                _ if files == "*" => (targets.one(dice), "*.*"),
+                _ => (targets.one(dice), files),
+            };
+            let host = placeless(host);
+            let files = files.to_owned();
+            let restart_after = Some(dice.log(100 * MS, 10 * S));
+            Some(DrawnFault { restart_after, ..at_once(DiskAction::BitRot { host, files, share }) })
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::MisdirectedWrite,
+        help: "A sector of the write lands elsewhere",
+        example: r#"misdirected_write = "b1", nth = 3, for = "2s", restart_after = "3s""#,
+        traits: Traits { stops_process: StopsProcess::Possibly, ..DISK },
+        parse: |keys| parse_operations(keys, DiskAction::MisdirectedWrite, None),
+        impact: |_, _| &[GreyFailure, Unreachable, Damages(Harm::Rot)],
+        no_effect: "it changed no write",
+        random: Generated(|targets, dice| {
+            let action = DiskAction::MisdirectedWrite(
+                placeless(targets.one(dice)),
+                Which::Share(random_share(dice, 200, 3_000)),
+            );
+            Some(stopping(action, dice, 10 * S))
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::ZeroTail,
+        help: "If the power fails meanwhile, files keep their new length, with zeros at the end",
+        example: r#"zero_tail = "b1", for = "2s""#,
+        traits: DISK,
+        parse: |keys| Some(DiskAction::ZeroTail(keys.spanned(keys.name, parse_disk)?).into()),
+        // The next power failure loses unsynced data, even one that would lose nothing by itself.
+        impact: |_, _| &[Damages(Harm::DropsPages)],
+        no_effect: "it changed no file",
+        random: Generated(|targets, dice| {
+            Some(lasting(DiskAction::ZeroTail(targets.storing(dice)), dice.log(S, 20 * S)))
+        }),
+    },
+];
+
+fn write(action: &Action, out: &mut KeyWriter) {
+    match action {
+        Action::Disk(DiskAction::Slow { read, write, fsync, .. }) => {
+            out.optional_text("read", *read);
+            out.optional_text("write", *write);
+            out.optional_text("fsync", *fsync);
+        }
+        Action::Disk(
+            DiskAction::ReadError(_, which)
+            | DiskAction::WriteError(_, which)
+            | DiskAction::SyncError(_, which)
+            | DiskAction::ShortWrite(_, which)
+            | DiskAction::MisdirectedWrite(_, which),
+        ) => match which {
+            Which::Share(share) => out.text("share", show_share(*share)),
+            Which::Nth(nth) => out.plain("nth", nth),
+        },
+        Action::Disk(DiskAction::Full(_, after)) => out.text("after", show_size(*after)),
+        Action::Disk(DiskAction::BitRot { files, share, .. }) => {
+            out.text("files", files);
+            out.text("share", show_share(*share));
+        }
+        _ => {}
+    }
+}
+
+/// Makes a fault that hits some operations of a host's disk.
+type OfOperations = fn(Spanned<NodeTerm>, Which) -> DiskAction;
+
+/// Reads a fault that takes either `share` or `nth`.
+fn parse_operations(keys: &mut Keys<'_>, action: OfOperations, default: Option<Which>) -> Option<Action> {
+    let share = keys.optional("share", units::share).map(Which::Share);
+    let nth = keys.integer("nth", 1..=1_000_000_000).map(Which::Nth);
+    let which = if share.is_some() && nth.is_some() {
+        let help = "either a share of them all, or one by its number";
+        keys.reject("nth", code::NOT_TOGETHER, "`share` and `nth` in one fault", help)
+    } else if keys.has_any(&["share", "nth"]) {
+        share.or(nth)
+    } else if default.is_some() {
+        default
+    } else {
+        let span = keys.fields.get(keys.name)?.key_span.clone();
+        let help = r#"say `share = "1%"` for so many of them, or `nth = 3` for the third from now on"#;
+        keys.problems.error(code::MISSING_KEY, span, format!("`{}` of which operations?", keys.name)).label(help);
+        None
+    };
+
+    Some(action(keys.spanned(keys.name, parse_disk)?, which?).into())
+}
+
+/// Reads a host or its disk: `b2` or `b2:/data`. A node with one disk calls it `data`.
+fn parse_disk(text: &str) -> Result<NodeTerm, ParseError> {
+    let Some((host, device)) = text.rsplit_once(":/") else { return term::node(text) };
+    if device != DEVICE {
+        let at = text.len() - device.len() - 1..text.len();
+        return Err(ParseError::new(code::BAD_TERM, at, format!("no node has a disk `/{device}`"))
+            .label(format!("a single disk is `/{DEVICE}`; the key `dir` names one of several")));
+    }
+    term::node(host)
+}
+
+fn slower(text: &str) -> Result<Slower, ParseError> {
+    match text.trim().strip_prefix(['x', 'X', '×']) {
+        Some(times) => match units::percent(&format!("{}%", times.trim())) {
+            Some(hundredths) if hundredths > 0 => Ok(Slower::Times(hundredths * 10)),
+            _ => Err(ParseError::new(code::BAD_DURATION, 0..text.len(), format!("`{text}` is no factor"))
+                .label("like `x40`")),
+        },
+        None => units::duration(text).map(Slower::Takes).map_err(|mut error| {
+            error.label = Some("a duration like `20ms`, or a factor like `x40`".to_owned());
+            error
+        }),
+    }
+}
+
+/// Generates an error in one of the next `max_nth` operations.
+fn fail_once(action: OfOperations, max_nth: u64, max_duration: u64, targets: &Targets, dice: &mut Dice) -> DrawnFault {
+    let host = placeless(targets.one(dice));
+    let files = files::sometimes(files::WRITTEN, dice);
+    // Only a few operations touch such files.
+    let (max_nth, max_duration) = if files.is_some() { (6, 15 * S) } else { (max_nth, max_duration) };
+    stopping(action(host, Which::Nth(dice.log(1, max_nth))), dice, max_duration).of_files(files)
+}
+
+/// A fault of a disk that may stop a process, which is then started again.
+fn stopping(action: DiskAction, dice: &mut Dice, lasts_max: u64) -> DrawnFault {
+    let lasts = dice.log(500 * MS, lasts_max);
+    DrawnFault { restart_after: Some(lasts + dice.log(100 * MS, 5 * S)), ..lasting(action, lasts) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slower_is_a_factor_or_a_time() {
+        assert_eq!(slower("x40"), Ok(Slower::Times(40_000)));
+        assert_eq!(slower("× 40"), Ok(Slower::Times(40_000)));
+        assert_eq!(slower("x1.5"), Ok(Slower::Times(1_500)));
+        assert_eq!(slower("20ms"), Ok(Slower::Takes(20_000_000)));
+        assert!(slower("40").is_err());
+        assert!(slower("x").is_err());
+    }
+}

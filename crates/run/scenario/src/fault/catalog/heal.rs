@@ -1,0 +1,27 @@
+//! The line that ends other faults.
+
+use super::spec::*;
+
+pub(super) const FAMILY: Family = Family { title: "Healing", faults: FAULTS, write: |_, _| {} };
+
+const FAULTS: &[FaultSpec] = &[FaultSpec {
+    kind: FaultKind::Heal,
+    help: "These faults end now: all of them, the one with this label, or all of this link",
+    example: r#"heal = "all""#,
+    traits: Traits {
+        target: TargetKind::Other("`all`, a label or a link"),
+        has_duration: false,
+        on_real_cluster: Support::BuiltIn,
+        ..Traits::NODES
+    },
+    parse: |keys| {
+        if term::is_link(keys.fields.peek(keys.name)) {
+            return Some(Action::Heal(Heal::Link(keys.link()?)));
+        }
+        let label = keys.text(keys.name)?;
+        Some(Action::Heal(if label.value == "all" { Heal::All } else { Heal::Label(label) }))
+    },
+    impact: |_, _| &[],
+    no_effect: "it ended no fault",
+    random: Random::Never("`for`, `restart_after` and `heal_at_end` say when a fault ends"),
+}];

@@ -1,0 +1,67 @@
+//! Faults of certificates, passwords and permissions.
+
+use security::acl::Operation;
+
+use super::spec::*;
+use crate::model::security::Security;
+use crate::rights;
+
+pub(super) const FAMILY: Family =
+    Family { title: "Certificates, passwords and rights", faults: FAULTS, write: |_, _| {} };
+
+const SECURITY: Traits = Traits { has_duration: true, adds_up: false, ..Traits::ADMIN };
+
+const TLS: Precondition = Precondition { is_met: |it| it.protocol.has_tls(), what: "the protocol SSL or SASL_SSL" };
+const SCRAM: Precondition =
+    Precondition { is_met: Security::has_scram, what: "SASL and the mechanism SCRAM-SHA-256 or SCRAM-SHA-512" };
+const ACLS: Precondition = Precondition { is_met: Security::has_authorizer, what: "`acls`" };
+
+const FAULTS: &[FaultSpec] = &[
+    FaultSpec {
+        kind: FaultKind::ExpireCertificate,
+        help: "Peers refuse TLS connections to these hosts. With SSL they also refuse connections from them, and the \
+               hosts can be clients. At the end the hosts have a new certificate, without a restart",
+        example: r#"expire_certificate = "leader(orders/0)", for = "5s""#,
+        traits: Traits { details: &[], needs_security: Some(TLS), ..SECURITY },
+        parse: |keys| Some(Action::Security(SecurityFault::ExpireCertificate(keys.hosts()?))),
+        impact: |_, _| &[GreyFailure, Unreachable],
+        no_effect: "no certificate expired",
+        random: Random::Secured(|_, security, targets, dice| {
+            let hosts = if security.protocol.has_sasl() { targets.some(dice) } else { targets.some_or_member(dice) };
+            Some(SecurityFault::ExpireCertificate(hosts))
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::ChangePassword,
+        help: "An administrator gives a user of SCRAM a password that its clients lack. At the end the passwords \
+               match again",
+        example: r#"change_password = "writers", for = "5s""#,
+        traits: Traits { target: TargetKind::Other("user"), needs_security: Some(SCRAM), ..SECURITY },
+        parse: |keys| {
+            let user = keys.spanned(keys.name, |user| Ok(user.to_owned()))?;
+            Some(Action::Security(SecurityFault::ChangePassword(user)))
+        },
+        impact: |_, _| &[],
+        no_effect: NOT_CONFIRMED,
+        random: Random::Secured(|scenario, security, _, dice| {
+            let user = dice.some(Vec::from_iter(security.users(scenario)), 1).pop()?.to_owned();
+            Some(SecurityFault::ChangePassword(placeless(user)))
+        }),
+    },
+    FaultSpec {
+        kind: FaultKind::Revoke,
+        help: "An administrator creates an ACL that denies the right, and deletes the ACL at the end. A member that \
+               is denied its group begins anew, and may have to wait for the end of its former session",
+        example: r#"revoke = "writers write topic orders", for = "5s""#,
+        traits: Traits { target: TargetKind::Other("right"), needs_security: Some(ACLS), ..SECURITY },
+        parse: |keys| Some(Action::Security(SecurityFault::Revoke(keys.spanned(keys.name, rights::right)?))),
+        impact: |_, _| &[],
+        no_effect: NOT_CONFIRMED,
+        random: Random::Secured(|scenario, security, _, dice| {
+            let loads = scenario.loads.iter().filter(|load| load.unusual().is_none());
+            let mut right = dice.some(loads.flat_map(|load| security.needed_by(load)).collect(), 1).pop()?;
+            right.operation = *dice.pick(&[right.operation, Operation::All]);
+            Some(SecurityFault::Revoke(placeless(right)))
+        }),
+    },
+];
