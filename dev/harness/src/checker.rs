@@ -1,8 +1,12 @@
 //! Checkers that read the released [`RunEnd`].
 
-use audit::disk::RecoverySound;
-use audit::disk::epochs::EpochSound;
+use std::fmt;
+use std::sync::{Arc, Mutex};
+
 use audit::event::Stamped;
+use audit::{Auditor, Inspection};
+use check::Check;
+use runtime::lock;
 
 pub use audit::released::RunEnd;
 pub use audit::{Crashes, HostDisk};
@@ -14,7 +18,18 @@ pub use history::{
 pub use runtime::Damage;
 
 pub mod disk {
-    pub use audit::disk::*;
+    pub use audit::disk::producers;
+    pub use audit::released::sound_logs;
+
+    pub type RecoverySound = super::SingleCheck<true>;
+
+    pub mod epochs {
+        pub type EpochSound = crate::checker::SingleCheck<false>;
+
+        #[derive(Debug, Default)]
+        #[non_exhaustive]
+        pub struct Epochs;
+    }
 
     pub mod reader {
         pub use audit::disk::reader::*;
@@ -22,7 +37,7 @@ pub mod disk {
     }
 }
 
-/// [`audit::Checker`] describes the methods.
+/// One check, which is given every input of a run.
 pub trait Checker: Send {
     fn id(&self) -> &'static str;
 
@@ -47,68 +62,110 @@ pub trait Checker: Send {
     fn finish(&mut self, run: &RunEnd) -> Judgement;
 }
 
-/// Lets a type be a released checker by means of today's, which `$current` gives for `$this`.
-macro_rules! checker_by {
-    ($type:ty, $this:ident => $current:expr) => {
-        impl Checker for $type {
-            fn id(&self) -> &'static str {
-                let $this = self;
-                audit::Checker::id(&$current)
-            }
-
-            fn slug(&self) -> &'static str {
-                let $this = self;
-                audit::Checker::slug(&$current)
-            }
-
-            fn unit(&self) -> &'static str {
-                let $this = self;
-                audit::Checker::unit(&$current)
-            }
-
-            fn before_start(&mut self, disk: &HostDisk) {
-                let $this = self;
-                audit::Checker::before_start(&mut $current, disk);
-            }
-
-            fn before_trim(&mut self, disk: &HostDisk) {
-                let $this = self;
-                audit::Checker::before_trim(&mut $current, disk);
-            }
-
-            fn follows_records(&self) -> bool {
-                let $this = self;
-                audit::Checker::follows_records(&$current)
-            }
-
-            fn observe(&mut self, event: &Stamped) {
-                let $this = self;
-                audit::Checker::observe(&mut $current, event);
-            }
-
-            fn breach(&self) -> Option<Violation> {
-                let $this = self;
-                audit::Checker::breach(&$current)
-            }
-
-            fn finish(&mut self, run: &RunEnd) -> Judgement {
-                let $this = self;
-                audit::Checker::finish(&mut $current, &run.current())
-            }
-        }
-    };
+/// An auditor that several released checkers share. Each of them is given all inputs.
+struct Shared {
+    auditor: Auditor,
+    inputs: u64,
+    findings: Option<Vec<Finding>>,
 }
 
-checker_by!(Box<dyn audit::Checker>, boxed => **boxed);
-checker_by!(RecoverySound, checker => *checker);
-checker_by!(EpochSound, checker => *checker);
+/// One check of an auditor.
+/// `IS_RECOVERY` only tells the two released types apart.
+pub struct SingleCheck<const IS_RECOVERY: bool> {
+    check: &'static Check,
+    shared: Arc<Mutex<Shared>>,
+    /// How many inputs it was given.
+    inputs: u64,
+}
+
+impl disk::RecoverySound {
+    pub fn new(setup: &Setup) -> Self {
+        let shared = Arc::new(Mutex::new(Shared { auditor: Auditor::new(setup), inputs: 0, findings: None }));
+        Self { check: Check::of("C-DISK").expect("a known check"), shared, inputs: 0 }
+    }
+
+    pub fn epochs(&self) -> disk::epochs::EpochSound {
+        self.sibling("C-EPOCH")
+    }
+}
+
+impl Default for disk::RecoverySound {
+    fn default() -> Self {
+        Self::new(&Setup::default())
+    }
+}
+
+impl<const IS_RECOVERY: bool> SingleCheck<IS_RECOVERY> {
+    fn sibling(&self, id: &str) -> SingleCheck<false> {
+        SingleCheck {
+            check: Check::of(id).expect("a known check"),
+            shared: Arc::clone(&self.shared),
+            inputs: self.inputs,
+        }
+    }
+
+    /// Passes the next input on, unless a sibling has done so.
+    fn feed(&mut self, pass: impl FnOnce(&mut Auditor)) {
+        self.inputs += 1;
+        let mut shared = lock(&self.shared);
+        if shared.inputs < self.inputs {
+            shared.inputs = self.inputs;
+            pass(&mut shared.auditor);
+        }
+    }
+}
+
+impl<const IS_RECOVERY: bool> fmt::Debug for SingleCheck<IS_RECOVERY> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.check.id)
+    }
+}
+
+impl<const IS_RECOVERY: bool> Checker for SingleCheck<IS_RECOVERY> {
+    fn id(&self) -> &'static str {
+        self.check.id
+    }
+
+    fn slug(&self) -> &'static str {
+        self.check.slug
+    }
+
+    fn unit(&self) -> &'static str {
+        self.check.unit
+    }
+
+    fn before_start(&mut self, disk: &HostDisk) {
+        self.feed(|auditor| auditor.inspect(Inspection::BeforeStart(disk)));
+    }
+
+    fn before_trim(&mut self, disk: &HostDisk) {
+        self.feed(|auditor| auditor.inspect(Inspection::BeforeTrim(disk)));
+    }
+
+    fn follows_records(&self) -> bool {
+        true
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        self.feed(|auditor| auditor.observe(event.clone()));
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        let violations = lock(&self.shared).auditor.violations();
+        violations.into_iter().find(|(check, _)| check.id == self.check.id).map(|(_, violation)| violation)
+    }
+
+    fn finish(&mut self, run: &RunEnd) -> Judgement {
+        let Shared { auditor, findings, .. } = &mut *lock(&self.shared);
+        let findings = findings.get_or_insert_with(|| auditor.finish(&run.current()));
+        findings.iter().find(|finding| finding.id == self.check.id).expect("a finding of each check").judgement.clone()
+    }
+}
 
 pub fn all(setup: &Setup) -> Vec<Box<dyn Checker>> {
-    let mut checkers: Vec<Box<dyn Checker>> = Vec::new();
-    for checker in audit::all(setup) {
-        checkers.push(Box::new(checker));
-    }
-    checkers
+    let first = disk::RecoverySound::new(setup);
+    let findings = lock(&first.shared).auditor.findings_so_far();
+    findings.iter().map(|finding| Box::new(first.sibling(finding.id)) as Box<dyn Checker>).collect()
 }
 
 pub fn judge(checkers: &mut [Box<dyn Checker>], run: &RunEnd) -> Vec<Finding> {

@@ -35,12 +35,6 @@ impl<V> ByPartition<V> {
         entry.as_deref().map(|(_, value)| value)
     }
 
-    pub fn get_mut(&mut self, key: &TopicPartition) -> Option<&mut V> {
-        let topic = self.topic(key).ok()?;
-        let entry = self.topics[topic].1.get_mut(usize::try_from(key.partition).ok()?)?;
-        entry.as_deref_mut().map(|(_, value)| value)
-    }
-
     pub fn get_or_insert_with(&mut self, key: &TopicPartition, make: impl FnOnce() -> V) -> &mut V {
         let topic = self.topic(key).unwrap_or_else(|place| {
             self.topics.insert(place, (key.topic.clone(), Vec::new()));
@@ -66,14 +60,6 @@ impl<V> ByPartition<V> {
 
     pub fn iter(&self) -> impl Iterator<Item = (&TopicPartition, &V)> {
         self.topics.iter().flat_map(|(_, entries)| entries).flatten().map(|entry| (&entry.0, &entry.1))
-    }
-
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&TopicPartition, &mut V)> {
-        self.topics.iter_mut().flat_map(|(_, entries)| entries).flatten().map(|entry| (&entry.0, &mut entry.1))
-    }
-
-    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
-        self.iter_mut().map(|(_, value)| value)
     }
 }
 

@@ -1,18 +1,38 @@
-//! The trait of a check that follows a simulated run.
+//! The trait through which the auditor runs checks.
 
 use std::time::Duration;
 
-use check::{Check, Excused, Judgement, Violation};
+use check::{Judgement, Tally};
 use collections::SortedMap;
-use history::{LogFacts, Run};
+use history::LogFacts;
+use protocol::Str;
 use protocol::run_time::nanos;
-use protocol::{NodeId, Str};
 
-use crate::borders::Border;
 use crate::event::{Stamped, StampedFact};
+use crate::model::Model;
 use crate::run_end::{HostDisk, RunEnd};
-use crate::survey::Survey;
-use crate::takeovers::DiskChange;
+use crate::snapshot::StateSnapshot;
+
+/// A look at the simulated world, between two events.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub enum Inspection<'a> {
+    /// A process is about to start on this disk.
+    BeforeStart(&'a HostDisk),
+    /// A node is about to delete the beginning of its metadata log, or older snapshots. The disk has only that log.
+    BeforeTrim(&'a HostDisk),
+    /// The last event has moved the start of a log. The disk has that log's segments up to the new start.
+    BeforeDeletion(&'a HostDisk),
+    /// The periodic snapshot of all hosts.
+    Snapshot(&'a StateSnapshot),
+}
+
+/// What the checkers have collected for the black-box checks and for the report.
+#[derive(Default)]
+pub(crate) struct Collected {
+    pub logs: LogFacts,
+    pub users: SortedMap<Str, Hindered>,
+}
 
 /// How often a user was held up.
 #[derive(Clone, Default, Debug)]
@@ -33,123 +53,36 @@ impl Hindered {
     }
 }
 
-/// A checker judges one promise.
-pub trait Checker: Send {
-    /// Its id in the documentation (`docs/checks.md`): `C-ACK`. The defaults of slug and unit are in its row of the
-    /// table.
-    fn id(&self) -> &'static str;
+/// Receives the id of a check, such as `C-ACK`, and its tally.
+pub(crate) type Visit<'a> = &'a mut dyn FnMut(&'static str, &Tally);
 
-    /// Its name in scenarios and reports: `acked-durable`.
-    fn slug(&self) -> &'static str {
-        Check::of(self.id()).map_or(self.id(), |check| check.slug)
-    }
+/// Runs one check, or several checks that share their state. All inputs arrive in order of time.
+pub(crate) trait Checker: Send {
+    /// Visits its checks in the order of the report.
+    fn tallies(&self, model: &Model, visit: Visit<'_>);
 
-    /// What [`Judgement::Held`] counts: `acknowledged records`.
-    fn unit(&self) -> &'static str {
-        Check::of(self.id()).map_or("items", |check| check.unit)
-    }
-
-    /// A process is about to start on a host. `disk` is what its disk holds at this moment.
-    fn before_start(&mut self, disk: &HostDisk) {
-        let _ = disk;
-    }
-
-    /// The next [`DiskReplaced`](runtime::Observation::DiskReplaced) of a node is no wipe: some of its disks may stay,
-    /// and a former content may return.
-    fn before_disk_change(&mut self, node: NodeId, change: DiskChange) {
-        let _ = (node, change);
-    }
-
-    /// Whether it judges only metadata logs. It is then not told of a replaced disk that has none.
-    fn judges_only_quorum(&self) -> bool {
+    /// Whether it needs the inputs that every request causes, which are most of a run: the events `Appended`,
+    /// `HighWatermark`, `Acknowledged` and `Served`, all messages, and the facts `BatchWritten` and `Busy`.
+    fn follows_traffic(&self) -> bool {
         false
     }
 
-    /// A node is about to delete the beginning of its metadata log, or has a new snapshot, which lets it delete older
-    /// ones. `disk` is what its disk holds of that log at this moment.
-    fn before_trim(&mut self, disk: &HostDisk) {
-        let _ = disk;
-    }
+    /// Checks an event that the model has not applied yet.
+    fn before_event(&mut self, _model: &Model, _event: &Stamped) {}
 
-    /// The last event has moved the start of a log. `disk` has that log's segments up to the new start.
-    fn before_deletion(&mut self, disk: &HostDisk) {
-        let _ = disk;
-    }
+    /// Checks an event that the model has applied.
+    fn observe(&mut self, _model: &Model, _event: &Stamped) {}
 
-    /// Whether it takes events and facts at all. One of several checkers with a common model may feed that for all.
-    fn follows_events(&self) -> bool {
-        true
-    }
+    /// Checks an event of a process whose node id another process has taken.
+    fn observe_superseded(&mut self, _model: &Model, _event: &Stamped) {}
 
-    /// Whether [`Self::observe`] needs the events that each batch of records causes: `Appended`, `HighWatermark`,
-    /// `Acknowledged` and `Served`. They are most of a run's events.
-    fn follows_records(&self) -> bool {
-        false
-    }
+    fn observe_fact(&mut self, _model: &Model, _fact: &StampedFact) {}
 
-    /// Takes an event. This is called for the events of the run, in order of time.
-    fn observe(&mut self, event: &Stamped) {
-        let _ = event;
-    }
+    fn inspect(&mut self, _model: &Model, _inspection: Inspection<'_>) {}
 
-    /// Takes an event of a process that is not its node, because another one with the same id has registered.
-    fn observe_superseded(&mut self, event: &Stamped) {
-        let _ = event;
-    }
+    /// Hands over what it has collected. This is called once, before any checker finishes.
+    fn collect(&mut self, _model: &Model, _run: &RunEnd, _collected: &mut Collected) {}
 
-    /// Whether [`Self::observe_fact`] needs the requests and responses, which are most of a run's facts.
-    fn follows_messages(&self) -> bool {
-        false
-    }
-
-    /// Takes a fact, in order with the events.
-    fn observe_fact(&mut self, fact: &StampedFact) {
-        let _ = fact;
-    }
-
-    /// Takes a survey of the hosts, in order with the events.
-    fn observe_survey(&mut self, survey: &Survey) {
-        let _ = survey;
-    }
-
-    /// Adds to the history of the run what this checker has seen and black-box checks need.
-    fn add_to_history(&self, end: &RunEnd, run: &mut Run<'_>) {
-        let _ = (end, run);
-    }
-
-    /// The first breach that the events so far have shown. [`Self::finish`] reports it too, whatever follows. A checker
-    /// that needs the end of the run has none.
-    fn breach(&self) -> Option<Violation> {
-        None
-    }
-
-    /// Adds what the checker has seen of logs and clocks to the facts that all checks get. This is called once, before
-    /// any checker finishes.
-    fn add_facts(&mut self, run: &RunEnd, facts: &mut LogFacts) {
-        let _ = (run, facts);
-    }
-
-    /// Judges the whole run. This is called once.
-    fn finish(&mut self, run: &RunEnd) -> Judgement;
-
-    /// What logins, ACLs and quotas have done to each user.
-    fn users(&self) -> SortedMap<Str, Hindered> {
-        SortedMap::new()
-    }
-
-    /// The borders so far. One checker knows them.
-    fn borders(&self) -> Vec<Border> {
-        Vec::new()
-    }
-
-    /// Whether this transactional id has crossed a border, and none is open. The same checker knows that.
-    fn is_past_border(&self, transactional_id: &Str) -> bool {
-        let _ = transactional_id;
-        false
-    }
-
-    /// What was excused. It is complete after [`Self::finish`].
-    fn excused(&self) -> Excused {
-        Excused::new()
-    }
+    /// Checks the end of the run. Returns a result for each check, in the order of [`Self::tallies`].
+    fn finish(&mut self, model: &Model, run: &RunEnd) -> Vec<Judgement>;
 }

@@ -54,7 +54,7 @@ pub struct StampedFact {
     pub after: u64,
     pub at_ns: u64,
     pub host: Arc<str>,
-    /// The `node.id` of the host; [`NodeId::NONE`] for a client, and for a twin that is not the node.
+    /// The `node.id` of the host; [`NodeId::NONE`] for a client, and for a duplicate broker that is not the node.
     pub node: NodeId,
     pub what: Fact,
     /// Whether it is about a request to which the fault `force_error` responds, or about that response. No node's code
@@ -132,6 +132,16 @@ pub fn partition_of_mut(what: &mut Observation) -> Option<&mut TopicPartition> {
 /// The milestone for a replica that is offline because of a log directory.
 pub fn offline_note(partition: &TopicPartition) -> Observation {
     Observation::Note { what: format!("its replica of {partition} is offline with a log directory") }
+}
+
+/// The event that starts an `upgrade` fault. The released [`Observation`] has no field for the kind of a fault.
+pub fn upgrade_began(label: &str, feature: &str) -> Observation {
+    Observation::FaultBegan { label: label.to_owned(), what: format!("upgrade {feature}") }
+}
+
+/// Whether this event starts the upgrade to a dynamic quorum.
+pub fn is_kraft_upgrade(what: &Observation) -> bool {
+    matches!(what, Observation::FaultBegan { label, .. } if *what == upgrade_began(label, "kraft.version"))
 }
 
 /// Whether each batch of records causes such an event.

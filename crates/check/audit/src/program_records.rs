@@ -12,7 +12,7 @@ use runtime::{Fact, WireMessage};
 
 use crate::run_end::RunEnd;
 
-/// What a leader keeps of a batch even if it stamps or compresses it anew: the number of its partition, its producer,
+/// What a leader keeps of a batch even if it stamps or compresses it again: the number of its partition, its producer,
 /// its first sequence, its number of records, and the first value.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Mark {

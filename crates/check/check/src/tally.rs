@@ -16,7 +16,7 @@ pub fn in_report_order(excused: Excused) -> Vec<(Reason, u64)> {
     rows
 }
 
-#[derive(Default, Debug)]
+#[derive(Clone, Default, Debug)]
 #[non_exhaustive]
 pub struct Tally {
     /// The items that were judged. An excused item is not among them.

@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-use audit::Border;
+use audit::DataLoss;
 use history::topics::named;
 use history::{Seconds, counted};
 use serde::{Deserialize, Serialize};
 
-/// See [`Border`].
+/// See [`DataLoss`].
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BorderRow {
@@ -28,8 +28,8 @@ pub struct BorderRow {
     pub transactional_ids: Vec<String>,
 }
 
-impl From<&Border> for BorderRow {
-    fn from(border: &Border) -> Self {
+impl From<&DataLoss> for BorderRow {
+    fn from(border: &DataLoss) -> Self {
         Self {
             partition: named(&border.partition).to_string(),
             opened_ns: border.opened_at.0,

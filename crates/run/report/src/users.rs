@@ -2,8 +2,10 @@
 
 use std::fmt;
 
-use audit::{Checker, Hindered};
+use audit::Hindered;
+use collections::SortedMap;
 use history::counted;
+use protocol::Str;
 use serde::{Deserialize, Serialize};
 
 use crate::format::duration;
@@ -22,11 +24,9 @@ pub struct UserRow {
 }
 
 impl UserRow {
-    pub fn all(checkers: &[Box<dyn Checker>]) -> Vec<Self> {
+    pub fn all(users: SortedMap<Str, Hindered>) -> Vec<Self> {
         let mut rows = Vec::new();
-        for (user, Hindered { failed_logins, denied, throttled, throttled_ns, .. }) in
-            checkers.iter().flat_map(|it| it.users())
-        {
+        for (user, Hindered { failed_logins, denied, throttled, throttled_ns, .. }) in users {
             // A program chooses the name with which it tries to log in.
             let user = format!("{:.80}", user.escape_debug().to_string());
             rows.push(Self { user, failed_logins, denied, throttled, mean_wait_ns: throttled_ns / throttled.max(1) });

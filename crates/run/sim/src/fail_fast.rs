@@ -16,21 +16,17 @@ use crate::watch::Watch;
 
 #[derive(Clone)]
 pub(super) struct FailFast {
-    /// The indexes of the checkers whose breach fails the run. `None` if the scenario does not stop early.
-    checkers: Option<Vec<usize>>,
+    /// The names of the checks whose violation fails the run. `None` if the scenario does not stop early.
+    checks: Option<Vec<&'static str>>,
     failed: Arc<Notify>,
     is_interrupted: Option<fn() -> bool>,
 }
 
 impl FailFast {
-    pub fn new(scenario: &Scenario, watch: &Watch, is_interrupted: Option<fn() -> bool>) -> Self {
+    pub fn new(scenario: &Scenario, is_interrupted: Option<fn() -> bool>) -> Self {
         let counts = |slug: &str| is_wanted(&scenario.expect.safety, slug) && !scenario.allows(slug);
-        let checkers = watch.checkers().iter().enumerate().filter(|(_, checker)| counts(checker.slug()));
-        Self {
-            checkers: scenario.fail_fast.then(|| checkers.map(|(index, _)| index).collect()),
-            failed: Arc::default(),
-            is_interrupted,
-        }
+        let checks = check::NAMES.iter().map(|(_, slug)| *slug).filter(|slug| counts(slug));
+        Self { checks: scenario.fail_fast.then(|| checks.collect()), failed: Arc::default(), is_interrupted }
     }
 
     pub fn is_interrupted(&self) -> bool {
@@ -38,13 +34,13 @@ impl FailFast {
     }
 
     /// This is called after each event.
-    pub fn examine(&self, watch: &Watch) {
+    pub fn examine(&self, watch: &mut Watch) {
         if self.is_interrupted() {
             self.failed.notify_one();
         }
-        let Some(checkers) = &self.checkers else { return };
-        let is_broken = |index: &usize| watch.checkers().get(*index).is_some_and(|it| it.breach().is_some());
-        if !watch.processes.crashes.is_empty() || checkers.iter().any(is_broken) {
+        let Some(checks) = &self.checks else { return };
+        let violations = watch.auditor.as_mut().map(audit::Auditor::violations).unwrap_or_default();
+        if !watch.processes.crashes.is_empty() || violations.iter().any(|(check, _)| checks.contains(&check.slug)) {
             self.failed.notify_one();
         }
     }

@@ -1,11 +1,12 @@
 //! The logs that C-DISK has read, for the checks that come after it. So each disk is parsed once.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use collections::{SortedMap, SortedSet};
 use history::{Setup, hosts};
 use protocol::TopicPartition;
-use runtime::{Damage, SpinLock};
+use runtime::Damage;
 
 use crate::disk::reader::{self, ReplicaLog};
 use crate::run_end::HostDisk;
@@ -27,31 +28,31 @@ impl Logs {
 }
 
 /// By host: the logs of a disk that is being judged, before a start or at the end.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ParsedDisks(Arc<SpinLock<SortedMap<Arc<str>, Arc<Logs>>>>);
+#[derive(Default)]
+pub(crate) struct ParsedDisks(RefCell<SortedMap<Arc<str>, Arc<Logs>>>);
 
 impl ParsedDisks {
-    pub(super) fn put(&self, disk: &HostDisk, logs: Vec<ReplicaLog>) -> Arc<Logs> {
+    pub(crate) fn put(&self, disk: &HostDisk, logs: Vec<ReplicaLog>) -> Arc<Logs> {
         let logs = Arc::new(Logs::of(disk, logs));
-        self.0.lock().insert(Arc::clone(&disk.host), Arc::clone(&logs));
+        self.0.borrow_mut().insert(Arc::clone(&disk.host), Arc::clone(&logs));
         logs
     }
 
     /// Parses the disk unless another check has done so.
     pub fn get(&self, disk: &HostDisk, setup: &Setup) -> Arc<Logs> {
-        let known = self.0.lock().get(&disk.host).cloned();
+        let known = self.0.borrow().get(&disk.host).cloned();
         known.unwrap_or_else(|| self.put(disk, reader::logs(&disk.files, setup)))
     }
 
     /// The run goes on, so the disks will change.
     pub fn clear(&self) {
-        self.0.lock().clear();
+        self.0.borrow_mut().clear();
     }
 }
 
 /// The partitions with a damaged file. What a failed fsync dropped does not count: the broker knew of the error and
 /// must not have reported the data as durable.
-pub(super) fn damaged_partitions(disk: &HostDisk) -> SortedSet<TopicPartition> {
+pub(crate) fn damaged_partitions(disk: &HostDisk) -> SortedSet<TopicPartition> {
     unreported(disk).filter_map(|damage| hosts::partition_of_file(&damage.path)).collect()
 }
 

@@ -257,9 +257,9 @@ mod tests {
             let mut producers = Producers::default().after(Arc::new([(id, vec![(Offset(last), Offset(next))])].into()));
             let batch = Numbered { id: 7, epoch: 0, first: 0 };
             producers.take(batch, Offset(3), Offset(3));
-            let is_owed = producers.differ(&[], true).is_some();
+            let is_required = producers.differ(&[], true).is_some();
             producers.take(batch, Offset(6), Offset(6));
-            (producers.wrong.is_some(), is_owed, producers.excused)
+            (producers.wrong.is_some(), is_required, producers.excused)
         };
         assert_eq!(twice(7, 3, 5), (false, false, 1));
         assert_eq!([twice(8, 3, 5), twice(7, 1, 3), twice(7, 6, 9)], [(true, true, 0); 3]);

@@ -14,8 +14,8 @@ use history::SEND_HEADER;
 use protocol::batch::{Attributes, Codec, EXPANDED_MAX, HEADER_SIZE, decompress};
 use protocol::{Bytes, Chunks, Offset};
 
+use crate::disk::fields::Fields;
 use crate::disk::reader::ReplicaLog;
-use crate::fields::Fields;
 
 /// The number of the send that wrote each record, by offset.
 pub fn sends(log: &ReplicaLog, files: &BTreeMap<String, Chunks>) -> SortedMap<Offset, u64> {

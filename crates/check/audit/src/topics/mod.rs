@@ -6,6 +6,10 @@
 //! names), so checkers need not know ids. [`name_of`] gives the name that clients, controllers and directories use.
 //! The runner uses those names, too, and asks [`Topics::present`] which topic has the name at present.
 
+pub(crate) mod renamed;
+#[cfg(test)]
+mod tests;
+
 use std::sync::Arc;
 
 use collections::SortedMap;
@@ -15,9 +19,6 @@ use protocol::{Offset, Str, TopicPartition, Uuid};
 use runtime::{Observation, SpinGuard, SpinLock};
 
 use crate::event::{Stamped, StampedFact, partition_of, partition_of_mut};
-
-#[cfg(test)]
-mod tests;
 
 /// The topics of a run. Clones share one state.
 #[derive(Clone, Default, Debug)]

@@ -8,7 +8,7 @@ mod moved_damage;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use audit::survey::{HostSurvey, SurveyedDirectory, SurveyedFile};
+use audit::snapshot::{DirectorySnapshot, FileSnapshot, HostSnapshot};
 use collections::{SortedMap, SortedSet};
 use config::directories::Layout;
 use history::hosts::{DEVICE, partition_of};
@@ -148,11 +148,11 @@ impl NodeDisks {
     }
 
     /// Adds the files that a running process uses to its survey.
-    pub fn survey(&self, world: &World, host: HostId, survey: &mut HostSurvey) {
+    pub fn survey(&self, world: &World, host: HostId, survey: &mut HostSnapshot) {
         survey.damaged.extend(self.damage(world, host).into_iter().map(|damage| damage.path));
         let Some(broker) = lock(&self.0).get(&host).cloned() else {
             for file in world.list_files(host, DEVICE) {
-                survey.files.push(SurveyedFile::new(file.path, file.id, file.size));
+                survey.files.push(FileSnapshot::new(file.path, file.id, file.size));
             }
             survey.checkpoints = world.files_where(host, DEVICE, is_checkpoint);
             return;
@@ -162,16 +162,16 @@ impl NodeDisks {
         for (index, device) in (0_u64..).zip(broker.layout.all()).filter(|(_, it)| view.devices.contains(it)) {
             for file in world.list_files(host, device) {
                 if let Some(path) = view.shown_as(device, &file.path) {
-                    files.entry(path.clone()).or_insert(SurveyedFile::new(path, file.id | index << 48, file.size));
+                    files.entry(path.clone()).or_insert(FileSnapshot::new(path, file.id | index << 48, file.size));
                 }
             }
         }
         survey.files.extend(files.into_values());
         survey.checkpoints = view.merge(|device| world.files_where(host, device, is_checkpoint));
         for device in broker.layout.for_replicas {
-            let files = world.files_where(host, &device, SurveyedDirectory::needs);
+            let files = world.files_where(host, &device, DirectorySnapshot::needs);
             let is_damaged = !world.damage(host, &device).is_empty();
-            survey.directories.push(SurveyedDirectory::new(device, &files, is_damaged));
+            survey.directories.push(DirectorySnapshot::new(device, &files, is_damaged));
         }
     }
 }

@@ -45,17 +45,19 @@ impl Stage<'_> {
 
         let mut watch = lock(&self.watch);
         watch.topics().rename_end(&mut end);
-        let mut checkers = watch.take_checkers();
-        audit::gather_facts(&mut checkers, &mut end);
+        let mut auditor = watch.auditor.take().expect("a run ends once");
+        let users = auditor.gather_facts(&mut end);
         if let Some(records) = watch.programs.records.take() {
             records.add_to(&mut end);
         }
         end.set_overloaded(overloaded);
-        let mut findings = match &mut checkers {
-            // Without a cluster there is nothing to judge.
-            _ if self.setup.nodes.is_empty() => Vec::new(),
-            checkers if stopped => audit::judge_stopped(checkers),
-            checkers => audit::judge(checkers, &end),
+        let mut findings = if self.setup.nodes.is_empty() {
+            // Without a cluster there is nothing to check.
+            Vec::new()
+        } else if stopped {
+            auditor.findings_so_far()
+        } else {
+            auditor.finish(&end)
         };
         findings.retain(|finding| self.is_reported(finding));
         let mut of_programs = programs::judge::judge(scenario, &watch, &spans(&played.faults), &findings, is_cut_short);
@@ -66,8 +68,8 @@ impl Stage<'_> {
 
         let mut logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
         logs.work_stopped_ns = self.recorder.work_stopped_ns();
-        let history = keeps_history.then(|| audit::history_of(&end, &checkers).into_owned());
-        self.result.borders = Some(audit::borders(&checkers).iter().map(Into::into).collect());
+        let history = keeps_history.then(|| auditor.history(&end).into_owned());
+        self.result.borders = Some(auditor.data_losses().iter().map(Into::into).collect());
         // The disks are judged, and the report needs their memory.
         end.disks.clear();
         end.history.name();
@@ -81,8 +83,8 @@ impl Stage<'_> {
         result.programs = of_programs.verdict.programs;
         result.contention = of_programs.verdict.was_machine_busy.then_some(Contention::BusyMachine);
         result.exchanges = Some(exchanges(&self.recorder, &watch.programs));
-        result.users = UserRow::all(&checkers);
-        for audit::ExcusedItems { slug, items, reason, .. } in audit::excused(&checkers) {
+        result.users = UserRow::all(users);
+        for audit::ExcusedItems { slug, items, reason, .. } in auditor.excused() {
             if report::is_wanted(safety, slug) {
                 result.set_aside(slug, items, reason);
             }
@@ -121,14 +123,15 @@ impl Stage<'_> {
         assert!(loads_end.at <= ended.healed.at, "faults are healed after the loads have ended");
         self.result.core = core_row;
         let disks = if self.scenario.needs_cluster() { self.driver.cluster().disks() } else { Vec::new() };
-        let mut watch = lock(&self.watch);
+        let watch = lock(&self.watch);
         RunEnd {
             setup: self.setup.clone(),
             topics: watch.topics(),
             history: self.recorder.take(),
             read_back: ended.read_back,
             losses: watch.ends.losses.clone(),
-            crashes: take(&mut watch.fallen),
+            // The auditor adds them with its other facts.
+            crashes: audit::Crashes::default(),
             spoilt: watch.processes.given_up_by_disk.iter().copied().collect(),
             disks,
             healed_ns: ended.healed.at.0,
@@ -224,7 +227,7 @@ impl Stage<'_> {
         let mut watch = lock(&self.watch);
         Evidence {
             milestones: take(&mut watch.milestones),
-            traffic: watch.traffic.take(),
+            traffic: watch.traffic.take().unwrap_or_default().take(),
             messages: self.world.take_frames(),
             hosts: watch.hosts.clone(),
             ..Evidence::default()

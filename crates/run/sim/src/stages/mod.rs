@@ -63,7 +63,7 @@ pub(super) async fn carry_out(
     }
     lock(&stage.watch).programs.traffic = traffic;
     world.record_frames(Tape::new(most, until_ns));
-    lock(&stage.watch).traffic = Tape::new(most, until_ns);
+    lock(&stage.watch).traffic = (most > 0).then(|| Tape::new(most, until_ns));
     lock(&stage.watch).transcript = retain.transcript.cloned();
     let _log = retain.transcript.map(|recorder| evidence::transcribe(&world, recorder));
 

@@ -54,7 +54,7 @@ impl<'a> Stage<'a> {
             world.record(window.clone());
         }
         let setup = setup::setup(scenario);
-        let mut checkers = audit::all_with(
+        let mut auditor = audit::Auditor::with(
             &setup,
             setup::unclean_topics(scenario),
             brokers::limits(scenario, &setup),
@@ -62,10 +62,11 @@ impl<'a> Stage<'a> {
         );
         // Without unusual clients their check has nothing to judge. It is left out unless the scenario names it.
         let is_named = |slug: &str| scenario.expect.safety.iter().any(|wanted| wanted == slug);
-        checkers.retain(|it| it.id() != "C-API" || scenario.unusual().next().is_some() || is_named(it.slug()));
+        auditor.retain(|it| it.id != "C-API" || scenario.unusual().next().is_some() || is_named(it.slug));
         let mut budget = Budget::new(&Config::of(scenario, setup.clone()));
         budget.changing_voters = scenario.cluster.first_voters().map(|_| Default::default());
-        let watch = Arc::new(Mutex::new(Watch::new(checkers, budget, &scenario.expect.reach, options.trace.clone())));
+        let watch =
+            Arc::new(Mutex::new(Watch::new(Some(auditor), budget, &scenario.expect.reach, options.trace.clone())));
         let watched = || lock(&watch);
         watched().processes.registrations.set_timeouts(scenario);
         watched().surveyor = Surveyor::new(scenario);
@@ -74,7 +75,7 @@ impl<'a> Stage<'a> {
             let own = start::client_hosts(scenario).into_iter().filter(|host| scenario.program_on(host).is_none());
             watched().programs.records = Some(ProgramRecords::new(own.collect()));
         }
-        let fail_fast = FailFast::new(scenario, &watched(), is_interrupted);
+        let fail_fast = FailFast::new(scenario, is_interrupted);
         follow(world, &watch, &fail_fast);
         let partitions = if scenario.needs_cluster() {
             setup.partitions().collect()
@@ -84,7 +85,7 @@ impl<'a> Stage<'a> {
         let recorder = Recorder::new(load_infos(scenario), partitions, Some(Box::new(watched().topics())));
         recorder.follow_borders({
             let watch = Arc::clone(&watch);
-            move |id| lock(&watch).checkers().iter().any(|checker| checker.is_past_border(id))
+            move |id| lock(&watch).auditor.as_mut().is_some_and(|auditor| auditor.is_past_data_loss(id))
         });
         let program: Box<dyn Program> =
             if scenario.needs_cluster() { Box::new(Brokers::new(scenario)?) } else { Box::new(EchoServers) };
@@ -153,7 +154,7 @@ fn follow(world: &World, watch: &Arc<Mutex<Watch>>, fail_fast: &FailFast) {
                 watch.before_deletion(host.0, files);
             }
             watch.survey(&world, event);
-            fail_fast.examine(&watch);
+            fail_fast.examine(&mut watch);
         }
     }));
     world.on_fact(Box::new({

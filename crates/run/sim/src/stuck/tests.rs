@@ -57,7 +57,7 @@ impl Facts {
     fn new(scenario: Scenario, leader: i32, isr: &[i32]) -> Self {
         let setup = setup::setup(&scenario);
         let budget = Budget::new(&Config { setup: setup.clone(), settle_ns: 1 });
-        let mut watch = Watch::new(Vec::new(), budget, &[], None);
+        let mut watch = Watch::new(None, budget, &[], None);
         let ids = |nodes: &[i32]| nodes.iter().map(|id| NodeId(*id)).collect::<Vec<_>>();
         let state = PartitionState {
             leader: NodeId(leader),

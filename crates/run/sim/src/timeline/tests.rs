@@ -62,7 +62,7 @@ allow = [{{ what = "quorum-loss", why = "there is none" }}]
     World::run(seed, |world| async move {
         let setup = setup::setup(&scenario);
         let budget = Budget::new(&Config { setup, settle_ns: 1 });
-        let watch = Arc::new(Mutex::new(Watch::new(Vec::new(), budget, &[], None)));
+        let watch = Arc::new(Mutex::new(Watch::new(None, budget, &[], None)));
         let watched = || lock(&watch);
         let reports = WorldReports::default();
         let mut names = SortedMap::new();

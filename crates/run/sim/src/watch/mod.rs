@@ -15,9 +15,9 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use audit::event::{Stamped, StampedFact, is_milestone, is_of_records, offline_note, partition_of};
+use audit::event::{Stamped, StampedFact, is_milestone, offline_note, partition_of};
 use audit::topics::{PresentEvent, Topics};
-use audit::{Checker, Crashes, DiskChange, HostDisk};
+use audit::{Auditor, DiskChange, HostDisk, Inspection};
 use collections::SortedMap;
 use history::hosts::twin_of;
 use protocol::run_time::Time;
@@ -57,13 +57,8 @@ pub struct Watch {
     /// Names and node ids of hosts, by the world's number.
     pub hosts: BTreeMap<u32, (Arc<str>, NodeId)>,
     world_name: Arc<str>,
-    checkers: Vec<Box<dyn Checker>>,
-    /// The indexes of those that follow records.
-    following: Vec<usize>,
-    /// The indexes of those that follow messages.
-    following_messages: Vec<usize>,
-    /// Those that take any events and facts.
-    following_events: Vec<usize>,
+    /// `None` once the run has ended.
+    pub(crate) auditor: Option<Auditor>,
     /// Names of topics. Checkers get all events with these names; the runner uses the present topic of each name.
     topics: Topics,
     /// Which faults are still allowed.
@@ -75,8 +70,6 @@ pub struct Watch {
     pub(crate) changes: Changes,
     pub(crate) properties: Properties,
     twins: Twins,
-    /// Whether the next replacement of a disk leaves the metadata log of its node in place.
-    keeps_metadata_log: bool,
     pub(crate) surveyor: Surveyor,
     pub(crate) disks: NodeDisks,
     pub removals: Removals,
@@ -89,8 +82,8 @@ pub struct Watch {
     pub milestones: Vec<Stamped>,
     /// Each time that the quorum has fenced or unfenced a broker.
     pub(crate) fencings: Vec<Stamped>,
-    /// The last of the other events.
-    pub traffic: world::Tape<Stamped>,
+    /// The last of the other events, if the run keeps any.
+    pub traffic: Option<world::Tape<Stamped>>,
     /// Gets the facts of a run that is played again.
     pub transcript: Option<transcript::Recorder>,
     pub(crate) programs: Observed,
@@ -98,24 +91,19 @@ pub struct Watch {
     pub(crate) muted_until: SortedMap<ApiKey, Time>,
     /// By the world's number of a host: the responses that its unusual client has judged.
     pub(crate) judged_responses: SortedMap<u32, u64>,
-    /// Nodes that did not stop cleanly.
-    pub fallen: Crashes,
     /// The lines of the trace, if one is wanted.
     trace: Option<(TraceOf, Vec<String>)>,
 }
 
 impl Watch {
     /// A watch without hosts.
-    pub fn new(checkers: Vec<Box<dyn Checker>>, budget: Budget, reach: &[Reach], trace: Option<TraceOf>) -> Self {
+    pub fn new(auditor: Option<Auditor>, budget: Budget, reach: &[Reach], trace: Option<TraceOf>) -> Self {
         Self {
             muted_until: SortedMap::new(),
             judged_responses: SortedMap::new(),
             hosts: BTreeMap::new(),
             world_name: Arc::from("world"),
-            following: (0..checkers.len()).filter(|index| checkers[*index].follows_records()).collect(),
-            following_messages: (0..checkers.len()).filter(|index| checkers[*index].follows_messages()).collect(),
-            following_events: (0..checkers.len()).filter(|index| checkers[*index].follows_events()).collect(),
-            checkers,
+            auditor,
             topics: Topics::default(),
             budget,
             cluster: ClusterState::default(),
@@ -125,7 +113,6 @@ impl Watch {
             changes: Changes::default(),
             properties: Properties::default(),
             twins: Twins::default(),
-            keeps_metadata_log: false,
             surveyor: Surveyor::default(),
             disks: NodeDisks::default(),
             removals: Removals::default(),
@@ -134,10 +121,9 @@ impl Watch {
             log: None,
             milestones: Vec::new(),
             fencings: Vec::new(),
-            traffic: world::Tape::default(),
+            traffic: None,
             transcript: None,
             programs: Observed::default(),
-            fallen: Crashes::default(),
             trace: trace.map(|of| (of, Vec::new())),
         }
     }
@@ -161,37 +147,28 @@ impl Watch {
     }
 
     pub(crate) fn before_disk_change(&mut self, node: NodeId, change: DiskChange, keeps_metadata_log: bool) {
-        self.keeps_metadata_log = keeps_metadata_log;
         self.processes.keeps_damage = true;
-        for checker in &mut self.checkers {
-            checker.before_disk_change(node, change);
-        }
+        self.audit(|auditor| auditor.before_disk_change(node, change, keeps_metadata_log));
     }
 
     fn node_starts(&mut self, disk: &HostDisk) {
         let named = self.topics.rename_disk(disk);
         let disk = named.as_ref().unwrap_or(disk);
-        for checker in &mut self.checkers {
-            checker.before_start(disk);
-        }
+        self.audit(|auditor| auditor.inspect(Inspection::BeforeStart(disk)));
     }
 
     /// The host with this number is about to delete the beginning of its metadata log.
     pub fn before_trim(&mut self, number: u32, files: BTreeMap<String, Chunks>, damage: Vec<Damage>) {
         let Some((host, node)) = self.hosts.get(&number).cloned() else { return };
         let disk = HostDisk { host, node, files, damage };
-        for checker in &mut self.checkers {
-            checker.before_trim(&disk);
-        }
+        self.audit(|auditor| auditor.inspect(Inspection::BeforeTrim(&disk)));
     }
 
     /// The host with this number has moved the start of a log, of which `files` are the segments below.
     pub(crate) fn before_deletion(&mut self, number: u32, files: BTreeMap<String, Chunks>) {
         let Some((host, node)) = self.hosts.get(&number).cloned() else { return };
         let disk = HostDisk { host, node, files, damage: Vec::new() };
-        for checker in &mut self.checkers {
-            checker.before_deletion(&disk);
-        }
+        self.audit(|auditor| auditor.inspect(Inspection::BeforeDeletion(&disk)));
     }
 
     /// Shows the hosts to the checkers after an event, if that is due.
@@ -200,9 +177,7 @@ impl Watch {
             self.disks.note_damage(world, host);
         }
         if let Some(survey) = self.surveyor.survey(world, &self.disks, &self.hosts, event) {
-            for checker in &mut self.checkers {
-                checker.observe_survey(&survey);
-            }
+            self.audit(|auditor| auditor.inspect(Inspection::Snapshot(&survey)));
         }
     }
 
@@ -212,18 +187,6 @@ impl Watch {
         if let Some(log) = &mut self.log {
             log.begins(label);
         }
-    }
-
-    pub fn checkers(&self) -> &[Box<dyn Checker>] {
-        &self.checkers
-    }
-
-    /// Takes the checkers out, so that they can judge.
-    pub fn take_checkers(&mut self) -> Vec<Box<dyn Checker>> {
-        self.following.clear();
-        self.following_events.clear();
-        self.following_messages.clear();
-        std::mem::take(&mut self.checkers)
     }
 
     /// Takes the lines of the trace out.
@@ -249,24 +212,12 @@ impl Watch {
 
     fn observe(&mut self, event: &Stamped) {
         self.budget.observe(event);
-        self.judge(event);
+        self.audit(|auditor| auditor.observe(event.clone()));
     }
 
-    fn judge(&mut self, event: &Stamped) {
-        if is_of_records(&event.what) {
-            for index in &self.following {
-                self.checkers[*index].observe(event);
-            }
-            return;
-        }
-        self.fallen.observe(event);
-        let spares_quorum =
-            matches!(event.what, Observation::DiskReplaced) && std::mem::take(&mut self.keeps_metadata_log);
-        for index in &self.following_events {
-            let checker = &mut self.checkers[*index];
-            if !(spares_quorum && checker.judges_only_quorum()) {
-                checker.observe(event);
-            }
+    fn audit(&mut self, pass: impl FnOnce(&mut Auditor)) {
+        if let Some(auditor) = &mut self.auditor {
+            pass(auditor);
         }
     }
 
@@ -312,14 +263,10 @@ impl Watch {
             }
             self.removals.observe(&stamped);
             self.programs.event(&stamped);
-            self.judge(&stamped);
         } else {
             let node = self.twins.shared_id(&stamped.host).unwrap_or(node);
             self.follow_process(&Stamped { node, ..stamped.clone() });
             self.removals.observe_superseded(&stamped);
-            for checker in &mut self.checkers {
-                checker.observe_superseded(&stamped);
-            }
         }
         if let Some((of, lines)) = &mut self.trace
             && match of {
@@ -333,10 +280,11 @@ impl Watch {
             self.fencings.push(stamped.clone());
         }
         if is_milestone(&stamped.what) {
-            self.milestones.push(stamped);
-        } else {
-            self.traffic.push(stamped.at_ns, stamped);
+            self.milestones.push(stamped.clone());
+        } else if let Some(traffic) = &mut self.traffic {
+            traffic.push(stamped.at_ns, stamped.clone());
         }
+        self.audit(|auditor| if is_node { auditor.observe(stamped) } else { auditor.observe_superseded(stamped) });
     }
 
     /// Takes a fact of the world.
@@ -365,11 +313,7 @@ impl Watch {
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
         stamped.is_forced = fact.is_forced;
         self.processes.registrations.fact(&stamped);
-        if stamped.what.message().is_some() {
-            for index in &self.following_messages {
-                self.checkers[*index].observe_fact(&stamped);
-            }
-        } else {
+        if stamped.what.message().is_none() {
             self.disks.follow(fact.host, &stamped.what);
             self.properties.fact(&stamped.what);
             self.follow_directories(&stamped);
@@ -380,11 +324,9 @@ impl Watch {
             if let Some(changing) = &mut self.budget.changing_voters {
                 changing.observe_fact(&stamped);
             }
-            for index in &self.following_events {
-                self.checkers[*index].observe_fact(&stamped);
-            }
         }
         self.programs.fact(&stamped);
+        self.audit(|auditor| auditor.observe_fact(stamped));
     }
 
     fn follow_directories(&mut self, fact: &StampedFact) {
@@ -392,7 +334,6 @@ impl Watch {
         let stamp = |what| Stamped { id, at_ns, host: Arc::clone(&fact.host), node, cause: 0, what };
         match &fact.what {
             Fact::DirectoryOffline { directory, why } => {
-                self.fallen.observe_fact(fact);
                 // The budget must not rely on a process that lacks replicas, and that is about to be restarted.
                 self.budget.observe(&stamp(Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() }));
                 self.milestones.push(stamp(Observation::Note { what: format!("takes {directory} offline: {why}") }));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use audit::survey::{HostSurvey, Survey};
+use audit::snapshot::{HostSnapshot, StateSnapshot};
 use collections::SortedMap;
 use history::hosts::original_of;
 use protocol::NodeId;
@@ -62,11 +62,11 @@ impl Surveyor {
         disks: &NodeDisks,
         hosts: &BTreeMap<u32, (Arc<str>, NodeId)>,
         event: &world::Event,
-    ) -> Option<Survey> {
+    ) -> Option<StateSnapshot> {
         if event.at < self.next_at {
             return None;
         }
-        let mut survey = Survey::default();
+        let mut survey = StateSnapshot::default();
         survey.at = event.at;
         survey.after = event.id;
         survey.are_logs_held = self.are_logs_held;
@@ -77,7 +77,7 @@ impl Surveyor {
                 && world.is_running(id)
             {
                 ids.push(id);
-                let mut host = HostSurvey::new(Arc::clone(name), Arc::clone(properties), world.wall_clock(id));
+                let mut host = HostSnapshot::new(Arc::clone(name), Arc::clone(properties), world.wall_clock(id));
                 host.has_file_limit = self.has_file_limit;
                 host.listeners = world.listeners(id);
                 disks.survey(world, id, &mut host);

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use audit::conduct::{self, ClusterChanges};
+use audit::ClusterChanges;
 use audit::event::Stamped;
 use check::{CHECKS, Findings, Judgement};
 use collections::{SortedMap, StableSort};
@@ -186,7 +186,7 @@ impl Finished {
                     let JudgedResponses { counts, surprises, .. } = &self.responses;
                     let changes = cluster_changes(plan, &self.played, &self.view);
                     evidence.surprises =
-                        conduct::judge_from_outside(counts.iter().sum(), surprises, &changes, &mut findings);
+                        audit::judge_from_outside(counts.iter().sum(), surprises, &changes, &mut findings);
                 }
                 add_checks(result, plan, &findings, course.milestones, &mut inconclusive_reasons);
                 let mut logs = logs(&run, &self.view, &self.deleted_ns);

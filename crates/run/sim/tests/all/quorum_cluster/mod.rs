@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use audit as checker;
 use audit::event::Stamped;
 use audit::{HostDisk, RunEnd};
 use broker::Config;
@@ -340,19 +339,20 @@ impl Cluster {
         let run = RunEnd { setup: self.setup.clone(), disks: disks.collect(), ..RunEnd::default() };
         let mut found = self.seen.lock().unwrap().broken.clone();
         let events = self.events.lock().unwrap();
-        let checkers = checker::all(&self.setup).into_iter().filter(|checker| checker.id().starts_with("C-RAFT"));
-        for mut checker in checkers {
-            for event in events.iter() {
-                checker.observe(event);
-            }
-            match checker.finish(&run) {
+        let mut auditor = audit::Auditor::new(&self.setup);
+        auditor.retain(|check| check.id.starts_with("C-RAFT"));
+        for event in events.iter() {
+            auditor.observe(event.clone());
+        }
+        for finding in auditor.finish(&run) {
+            match finding.judgement {
                 Judgement::Held { .. } => {}
                 Judgement::Violated(violation) => {
-                    found.push(format!("{}: {} {:?}", checker.id(), violation.claim, violation.evidence));
+                    found.push(format!("{}: {} {:?}", finding.id, violation.claim, violation.evidence));
                 }
                 // These nodes write no snapshots, so every log is whole.
-                Judgement::NothingToJudge { .. } if checker.id() == "C-RAFT-CFG" => {}
-                Judgement::NothingToJudge { why } => found.push(format!("{}: {why}", checker.id())),
+                Judgement::NothingToJudge { .. } if finding.id == "C-RAFT-CFG" => {}
+                Judgement::NothingToJudge { why } => found.push(format!("{}: {why}", finding.id)),
             }
         }
         found

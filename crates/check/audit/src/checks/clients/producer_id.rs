@@ -1,0 +1,67 @@
+//! C-PID: each producer id is given to one client only. The blocks of ids that controllers hand out never overlap,
+//! whichever node leads the quorum and however often it restarts.
+
+use check::{Judgement, StoryLine, Tally, Violation};
+use collections::SortedMap;
+use history::Seconds;
+use runtime::Observation;
+
+use crate::checker::{Checker, Visit};
+use crate::event::Stamped;
+use crate::model::Model;
+use crate::run_end::RunEnd;
+
+check::rules! {
+    GIVEN_TWICE = "producer-id-unique/given-twice", "two clients were given one producer id";
+}
+
+#[derive(Default)]
+pub struct ProducerIdUnique {
+    given: SortedMap<i64, Stamped>,
+    tally: Tally,
+}
+
+impl Checker for ProducerIdUnique {
+    fn tallies(&self, _: &Model, visit: Visit<'_>) {
+        visit("C-PID", &self.tally);
+    }
+
+    fn observe(&mut self, _: &Model, event: &Stamped) {
+        let Observation::ProducerIdGiven { id } = event.what else { return };
+        self.tally.judged += 1;
+        let Some(first) = self.given.insert(id, event.clone()) else { return };
+        self.tally.breach(|| {
+            let mut violation = Violation::of(GIVEN_TWICE)
+                .with("id", id.to_string())
+                .with("first", format!("by {} at {}", first.host, Seconds(first.at_ns)))
+                .at(event);
+            violation.story.insert(0, StoryLine::of(&first));
+            violation
+        });
+    }
+
+    fn finish(&mut self, _: &Model, _run: &RunEnd) -> Vec<Judgement> {
+        vec![self.tally.verdict("no client asked for a producer id")]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use history::Keep;
+
+    use super::*;
+    use crate::tests::StreamFixture;
+
+    #[test]
+    fn a_producer_id_given_twice_is_found() {
+        let judge = |ids: [i64; 3]| {
+            let mut fixture = StreamFixture::new(Keep::Committed);
+            for (node, id) in (1..).zip(ids) {
+                fixture.emit(node, Observation::ProducerIdGiven { id });
+            }
+            fixture.violated_rule("C-PID")
+        };
+        assert_eq!(judge([0, 1_000, 2_000]), None);
+        assert_eq!(judge([0, 1_000, 0]).as_deref(), Some("producer-id-unique/given-twice"));
+    }
+}

@@ -1,0 +1,72 @@
+//! What C-LIVE reads in the events: every partition has a leader and a full ISR within the bound. Nodes that refuse to
+//! start because a fault has damaged their disks need not be in an ISR.
+
+use std::time::Duration;
+
+use check::{Judgement, Tally};
+use history::Seconds;
+use protocol::run_time::Time;
+use protocol::{NodeId, TopicPartition};
+
+use crate::checker::{Checker, Visit};
+use crate::event::nodes;
+use crate::model::Model;
+use crate::model::partition::committed::CommittedState;
+use crate::run_end::RunEnd;
+
+check::reasons! {
+    /// Used by C-LIVE. Covers one partition and its sends. Tested by `idle_follower_leaves_isr_after_damage`.
+    OUT_OF_SYNC_REPLICA_CORRUPT: Excuse = "out-of-sync-replica-corrupt", "a replica outside the ISR cannot start from its damaged disk";
+}
+
+impl CommittedState {
+    /// Whether the partition has a leader, and all replicas on undamaged nodes are in sync.
+    fn is_well(&self, unbootable: &[NodeId]) -> bool {
+        !self.leader.is_none() && self.replicas.iter().all(|id| self.isr.contains(id) || unbootable.contains(id))
+    }
+}
+
+/// Since when a partition has been well without a break. A change of leaders is no break: the balancer may choose
+/// another leader at any time (`leader.imbalance.check.interval.seconds`).
+fn well_since(states: &[CommittedState], unbootable: &[NodeId]) -> Option<Time> {
+    states.iter().rev().take_while(|state| state.is_well(unbootable)).last().map(|state| state.at)
+}
+
+#[derive(Default)]
+pub struct Progress {
+    tally: Tally,
+}
+
+impl Checker for Progress {
+    fn tallies(&self, _: &Model, visit: Visit<'_>) {
+        visit("C-LIVE", &self.tally);
+    }
+
+    fn finish(&mut self, model: &Model, run: &RunEnd) -> Vec<Judgement> {
+        let tally = &mut self.tally;
+        let judgement =
+            check::progress::judge_with(&run.black_box(), tally, |partition| problem(model, run, partition));
+        let states = run.setup.partitions().filter_map(|partition| model.committed_log(&partition)?.states.last());
+        let without = states.filter(|state| state.is_well(&run.spoilt) && !state.is_well(&[]));
+        for _ in without {
+            tally.excuse_judged(OUT_OF_SYNC_REPLICA_CORRUPT);
+        }
+        vec![judgement]
+    }
+}
+
+/// What the committed states of a partition say against its recovery.
+fn problem(model: &Model, run: &RunEnd, partition: &TopicPartition) -> Option<String> {
+    let states = model.committed_log(partition).map_or(&[][..], |log| &log.states);
+    let Some(state) = states.last() else { return Some("was never created".to_owned()) };
+    if state.leader.is_none() {
+        return Some(format!("has had no leader since {}", Seconds(state.at.0)));
+    }
+    match well_since(states, &run.spoilt) {
+        None => Some(format!("has ISR {} of replicas {}", nodes(&state.isr), nodes(&state.replicas))),
+        Some(at) if at > Time(run.healed_ns) + Duration::from_nanos(run.progress_bound_ns) => {
+            Some(format!("recovered only at {}", Seconds(at.0)))
+        }
+        Some(_) => None,
+    }
+}

@@ -1,0 +1,131 @@
+//! C-API, API conformance: protocol fuzzers get only responses that Kafka permits after what they were acknowledged.
+//!
+//! Each fuzzer has its own model. It reports an unexpected response as a [`Surprise`], with the kinds of events that
+//! would explain it, and this check exempts the response only if it has seen such an event. For example, a committed
+//! offset may be missing if it has expired. A response that lost records would explain is not checked after a
+//! data-loss event. `outside` runs the check on real brokers, whose events nobody sees.
+
+pub(crate) mod evidence;
+pub(crate) mod leaders;
+pub(crate) mod outside;
+#[cfg(test)]
+mod tests;
+pub(crate) mod violation;
+
+use check::{Judgement, Reason, Tally, Violation};
+use runtime::Fact;
+use runtime::surprise::{Excuse, Surprise};
+
+use crate::checker::{Checker, Visit};
+use crate::checks::conformance::evidence::Evidence;
+use crate::checks::conformance::violation::violation;
+use crate::disk::damage::DAMAGED;
+use crate::event::{Stamped, StampedFact};
+use crate::model::Model;
+use crate::model::clock::wall::LEADER_CLOCK_WRONG;
+use crate::run_end::RunEnd;
+
+check::reasons! {
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    CLIENT_STATE_EXPIRED: Excuse = "client-state-expired", "what the client relied on had expired";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    REQUESTS_REORDERED: Excuse = "requests-reordered", "a request arrived behind a later one";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    SLOW_REQUEST: Excuse = "slow-request", "a request was long on its way";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    REQUEST_FORWARDED_TWICE: Excuse = "request-forwarded-twice", "a controller got a forwarded request twice";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    STALE_LEADER_RESPONDED: Excuse = "stale-leader-responded", "a leader that had been replaced responded";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    NEW_LEADER_BEHIND: Excuse = "new-leader-behind", "the high watermark of a new leader was behind";
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event.
+    STATE_LOST_IN_FAILOVER: Excuse = "state-lost-in-failover", "a failover took what was only in memory";
+    /// Used by C-API. Covers one response by which a member has lost its place or its partitions. Since the member's
+    /// admission, the coordinator must have written GROUP_MAX_SIZE_REACHED in response to a JoinGroup with that
+    /// member's id, and no fault may have forced that error. Whether the group was full is not checked.
+    GROUP_FULL: Excuse = "group-full", "a full group had refused the JoinGroup of that member";
+}
+
+#[derive(Default)]
+pub(crate) struct ApiConformance {
+    evidence: Evidence,
+    tally: Tally,
+}
+
+impl ApiConformance {
+    fn judge(&mut self, model: &Model, fact: &StampedFact, surprise: &Surprise) {
+        let is_in_time =
+            |excuse: &Excuse| is_of_timer(*excuse) && self.evidence.has(model, *excuse, &fact.host, surprise);
+        if surprise.breach.excuses.iter().any(is_in_time) {
+            self.tally.judged += 1;
+            return;
+        }
+        let mut excuses = surprise.breach.excuses.iter();
+        if let Some(excuse) = excuses.find(|excuse| self.evidence.has(model, **excuse, &fact.host, surprise)) {
+            if matches!(excuse, Excuse::LeaveUndone { .. }) {
+                instrument::sometimes!("failover_undid_leave");
+            }
+            return self.tally.excuse(1, reason(*excuse));
+        }
+        if let Some(why) = self.evidence.data_loss(model, surprise) {
+            return self.tally.excuse(1, why);
+        }
+        self.tally.judged += 1;
+        let partition = self.evidence.partitions(&surprise.subject).pop();
+        self.tally.breach(|| Violation { partition, ..violation(&fact.host, fact.at_ns, surprise) });
+    }
+}
+
+/// Whether it asks what a leader's fault-adjusted clock showed. What is in time by that needs no excuse.
+const fn is_of_timer(excuse: Excuse) -> bool {
+    use Excuse::{FastTimer, SessionRenewed, SlowSession, SlowTimer};
+    matches!(excuse, FastTimer { .. } | SlowTimer { .. } | SlowSession { .. } | SessionRenewed { .. })
+}
+
+const fn reason(excuse: Excuse) -> Reason {
+    match excuse {
+        Excuse::Expiry => CLIENT_STATE_EXPIRED,
+        Excuse::LateRequest => REQUESTS_REORDERED,
+        Excuse::SlowRequest => SLOW_REQUEST,
+        Excuse::RepeatedForward => REQUEST_FORWARDED_TWICE,
+        Excuse::FormerLeader | Excuse::FormerLeaderEarlier => STALE_LEADER_RESPONDED,
+        Excuse::NewLeader | Excuse::NewLeaderEarlier { .. } => NEW_LEADER_BEHIND,
+        Excuse::TurnedAway { .. } => GROUP_FULL,
+        Excuse::DamagedSegment => DAMAGED,
+        Excuse::ClockMoved { .. } => LEADER_CLOCK_WRONG,
+        _ => STATE_LOST_IN_FAILOVER,
+    }
+}
+
+impl Checker for ApiConformance {
+    fn tallies(&self, _: &Model, visit: Visit<'_>) {
+        visit("C-API", &self.tally);
+    }
+
+    fn follows_traffic(&self) -> bool {
+        true
+    }
+
+    fn observe(&mut self, _: &Model, event: &Stamped) {
+        self.evidence.observe(event);
+    }
+
+    fn observe_fact(&mut self, model: &Model, fact: &StampedFact) {
+        match &fact.what {
+            Fact::ResponseJudged(None) => self.tally.judged += 1,
+            Fact::ResponseJudged(Some(surprise)) => self.judge(model, fact, surprise),
+            _ => self.evidence.observe_fact(fact),
+        }
+    }
+
+    fn finish(&mut self, _: &Model, _: &RunEnd) -> Vec<Judgement> {
+        vec![self.tally.verdict("no unusual client got a response")]
+    }
+}

@@ -1,0 +1,35 @@
+//! C-GRP-EXP and C-TXN-EXP: offsets, groups and transactional ids expire when they are due, and not before.
+//!
+//! The model of the coordinators decides whether each expiry was due. These checkers report its counts.
+
+use check::{Judgement, Tally};
+
+use crate::checker::{Checker, Visit};
+use crate::model::Model;
+use crate::run_end::RunEnd;
+
+pub enum Expiry {
+    Offsets,
+    TransactionalIds,
+}
+
+impl Expiry {
+    const fn id_and_tally<'a>(&self, model: &'a Model) -> (&'static str, &'a Tally) {
+        match self {
+            Self::Offsets => ("C-GRP-EXP", &model.coordinators.offsets_expire),
+            Self::TransactionalIds => ("C-TXN-EXP", &model.coordinators.ids_expire),
+        }
+    }
+}
+
+impl Checker for Expiry {
+    fn tallies(&self, model: &Model, visit: Visit<'_>) {
+        let (id, tally) = self.id_and_tally(model);
+        visit(id, tally);
+    }
+
+    fn finish(&mut self, model: &Model, _: &RunEnd) -> Vec<Judgement> {
+        let (_, tally) = self.id_and_tally(model);
+        vec![tally.clone().verdict("the run ended before a coordinator looked for what has expired")]
+    }
+}

@@ -1,0 +1,120 @@
+//! A Fetch response for `read_committed` lists the aborted transactions of its batches, and no other one (KIP-98).
+
+use std::fmt::Display;
+
+use collections::{SortedMap, SortedSet, StableSort};
+use protocol::Offset;
+use protocol::batch::{BatchError, BatchHeader, Batches};
+use protocol::messages::fetch_response::PartitionData;
+
+use crate::checks::requests::exchange::Exchange;
+use crate::checks::requests::judge::Promise;
+use crate::checks::requests::ruling::{Ruling, Skip, Unknown};
+use crate::model::partition::written::{Kind, Marker, TransactionEnd, Written};
+use crate::model::replica::Replica;
+use crate::reasons::REMOVED;
+
+check::rules! {
+    /// Applies to Fetch with `read_committed`. Checks the header of each batch, and each marker.
+    UNREADABLE_BATCH = "responses-match-state/unreadable-batch", "a Fetch response has a batch that cannot be read", tags: [DataLoss];
+    /// Applies to Fetch. Checks the aborted transactions, each by its marker in the replica's log.
+    COMMITTED_LISTED_ABORTED = "responses-match-state/committed-listed-aborted",
+        "a Fetch response lists a committed transaction as aborted", tags: [DataLoss, Transaction];
+    /// Applies to Fetch. Checks the aborted transactions: for each transaction of the response, by its marker in the
+    /// replica's log.
+    ABORTED_NOT_LISTED = "responses-match-state/aborted-not-listed", "a Fetch response does not list an aborted transaction", tags: [DataLoss, Transaction];
+}
+
+check::reasons! {
+    /// Used by C-STATE. Covers one transaction in the list of aborted transactions of a Fetch response.
+    CUT: Excuse = "truncated-during-fetch", "the replica cut its log at or below the marker during the Fetch";
+}
+
+/// Reads a response to a Fetch at this offset as a consumer does, and judges for each of its transactions that this
+/// drops the batches exactly if the marker in the replica's log aborts.
+pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &PartitionData) {
+    let Some(records) = &data.records else { return };
+    let mut listed: Vec<_> = data.aborted_transactions.iter().flatten().collect();
+    listed.stable_sort_by_key(|transaction| transaction.first_offset);
+    let mut listed = listed.into_iter().peekable();
+    // The producers whose batches the consumer drops, each until its next ABORT marker.
+    let mut dropped = SortedSet::new();
+    // By producer: the offset below which its batches are of a transaction that is counted.
+    let mut counted_below = SortedMap::new();
+    let mut next = offset;
+    for batch in Batches::new(records.clone()) {
+        let batch = match batch {
+            Ok(batch) => batch,
+            // A log that Kafka wrote may have the older formats.
+            Err(BatchError::Magic(0 | 1)) => return x.unjudged(Promise::State, Unknown::Message),
+            Err(error) => return judge_unreadable(x, replica, next, &error),
+        };
+        let header = &batch.header;
+        let producer = header.producer_id;
+        next = header.last_offset().plus(1);
+        while let Some(transaction) = listed.next_if(|it| it.first_offset <= header.last_offset().0) {
+            if dropped.insert(transaction.producer_id) {
+                counted_below.remove(&transaction.producer_id);
+            }
+        }
+        if !header.is_transactional() || header.count == 0 {
+            continue;
+        }
+        let Some(written) = Written::of(&batch) else {
+            return judge_unreadable(x, replica, header.base_offset, &"it lacks the producer or the marker");
+        };
+        if let Kind::Marker { commits, .. } = written.kind {
+            if !commits {
+                dropped.remove(&producer);
+            }
+            counted_below.remove(&producer);
+        } else if counted_below.get(&producer).is_none_or(|below| *below <= header.base_offset) {
+            let marker = x.count(judge_transaction(x, replica, header, dropped.contains(&producer)));
+            counted_below.insert(producer, marker.map_or(Offset(i64::MAX), |marker| marker.stamp.offset));
+        }
+    }
+}
+
+fn judge_unreadable(x: &Exchange<'_>, replica: &Replica, offset: Offset, error: &dyn Display) {
+    x.require_unless(
+        Promise::State,
+        false,
+        replica.damage.at(offset, x.read_at),
+        UNREADABLE_BATCH,
+        format_args!("at offset {offset}: {error}"),
+    );
+}
+
+/// Judges the transaction of a batch, and returns its marker.
+fn judge_transaction(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader, is_dropped: bool) -> Ruling<Marker> {
+    let producer = batch.producer_id;
+    let (log, view) = x.log_of(Promise::State, replica)?;
+    if view.epoch_at(batch.base_offset) != Some(batch.leader_epoch) {
+        return Err(Skip::Unjudged(Promise::State, Unknown::Log));
+    }
+    let marker = match log.end_of(view, producer, batch.last_offset(), *replica.end.now()) {
+        TransactionEnd::Marker(marker) => marker,
+        // The rules of the last stable offset judge that it was served.
+        TransactionEnd::Open => return Err(Skip::Unjudged(Promise::State, Unknown::Marker)),
+        TransactionEnd::Unknown => return Err(Skip::Unjudged(Promise::State, Unknown::Log)),
+    };
+    let marker_at = marker.stamp.offset;
+    let holds = is_dropped != marker.commits;
+    let excuse = if holds {
+        None
+    } else if log.may_have_missed(x.node.id, marker) {
+        Some(REMOVED)
+    } else if replica.cut_at >= x.read_at && replica.end.ever(x.read_at, |end| *end <= marker_at) {
+        Some(CUT)
+    } else {
+        // The entry of a transaction is in the index of the segment with its marker.
+        replica.damage.at(batch.base_offset, x.read_at).or(replica.damage.at(marker_at, x.read_at))
+    };
+    let detail = format_args!("offset {} of producer {producer}, whose marker is at {marker_at}", batch.base_offset);
+    if marker.commits {
+        x.require_unless(Promise::State, holds, excuse, COMMITTED_LISTED_ABORTED, detail);
+    } else {
+        x.require_unless(Promise::State, holds, excuse, ABORTED_NOT_LISTED, detail);
+    }
+    Ok(marker)
+}

@@ -1,0 +1,205 @@
+//! Produce: which batches a leader appends, which it refuses, and when it responds.
+
+use std::time::Duration;
+
+use history::Seconds;
+use protocol::batch::{BatchHeader, Batches, Codec, HEADER_SIZE};
+use protocol::messages::ProduceRequest;
+use protocol::messages::produce_request::PartitionProduceData;
+use protocol::run_time::nanos;
+use protocol::topics::OFFSETS_TOPIC;
+use protocol::{ErrorCode, Offset, TopicPartition};
+use runtime::observation::ProducerBatch;
+
+use crate::checks::partitions::roles::{Demand, Roles};
+use crate::checks::requests::exchange::{Exchange, Paired};
+use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown, stored};
+use crate::disk::damage::DISK_FAILED;
+use crate::model::node::limits::millis;
+use crate::model::partition::lineage::View;
+use crate::model::partition::written::{Kind, Written, WrittenLog};
+use crate::model::replica::Replica;
+
+check::rules! {
+    /// Applies to Produce. REQUEST_TIMED_OUT only after the timeout.
+    PRODUCE_TIMEOUT = "valid-accepted/produce-timeout", "a Produce request timed out before its timeout";
+    /// Time limit for Produce: when its batches are committed, or the leader is replaced.
+    WAITING_PRODUCE = "answered-in-time/waiting-produce", "a waiting Produce request was not answered when its outcome was decided";
+    /// Applies to Produce with `acks=1`. Must not run ahead of the completed append.
+    ACK_BEFORE_WRITE = "committed-first/ack-before-write", "a batch was acknowledged before the leader had written it", tags: [DataLoss];
+    /// Applies to Produce with `acks=all`, also of a repeated batch. Must not run ahead of the leader's high watermark.
+    ACK_BEFORE_COMMIT = "committed-first/ack-before-commit", "a batch with acks=all was acknowledged before it was committed", tags: [DataLoss];
+    /// Applies to Produce. INVALID_PRODUCER_EPOCH only for an old epoch.
+    PRODUCER_FENCED = "valid-accepted/producer-fenced", "a leader fenced a producer although it has no later epoch of it";
+    /// Applies to Produce. The next sequence number is accepted.
+    NEXT_BATCH = "valid-accepted/next-batch", "a leader refused the next batch of a producer as out of order";
+    /// Applies to Produce, TxnOffsetCommit, WriteTxnMarkers. Checks the producer's epoch.
+    PRODUCER_EPOCH = "stale-refused/producer-epoch", "a leader appended an old epoch of a producer";
+    /// Applies to WriteTxnMarkers. Checks the coordinator epoch.
+    COORDINATOR_EPOCH = "stale-refused/coordinator-epoch", "a leader appended a marker of a former coordinator", tags: [Transaction];
+    /// Applies to Produce. Checks the sequence number, also behind a marker of the same epoch.
+    SEQUENCE = "stale-refused/sequence", "a leader appended a batch out of sequence", tags: [DataLoss];
+}
+
+const ALL: i16 = -1;
+
+pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
+    let (request, response) = x.decode::<ProduceRequest>()?;
+    // When the last partition had its outcome, if that is known of all.
+    let mut due_at = Some(x.free_at);
+    let mut last = None;
+    for Paired { key, asked, result } in x.paired(request, response) {
+        if result.error_code == ErrorCode::UnknownServerError.code() && is_badly_compressed(asked) {
+            due_at = None;
+            continue;
+        }
+        let error = x.partition_error(result.error_code);
+        let (Some(replica), Some(batch)) = (roles.judge(x, &key, error, Demand::LEADER), header(asked)) else {
+            due_at = None;
+            continue;
+        };
+        let x = x.on(&replica.partition);
+        let end = Offset(result.base_offset + i64::from(batch.last_offset_delta) + 1);
+        let is_appended = result.base_offset >= 0;
+        match error {
+            ErrorCode::None => _ = x.count(judge_acknowledgement(&x, replica, request.acks, end)),
+            ErrorCode::InvalidProducerEpoch if !batch.is_transactional() => {
+                _ = x.count(judge_fencing(&x, replica, &batch))
+            }
+            ErrorCode::RequestTimedOut if is_appended => x.require(
+                Promise::Valid,
+                x.has_passed(x.read_at, millis(request.timeout_ms)),
+                PRODUCE_TIMEOUT,
+                format_args!("it allows {}", Seconds(nanos(millis(request.timeout_ms)))),
+            ),
+            _ => {}
+        }
+        let awaited = if request.acks == ALL { &replica.high_watermark } else { &replica.end };
+        let decided_at = match replica.role.holds_since(x.free_at, |role| !role.leads()) {
+            Some(deposed_at) => Some(deposed_at),
+            None => awaited.holds_since(x.free_at, |reached| *reached >= end),
+        };
+        // A repeated batch of a transaction may first have waited for its coordinator.
+        let is_known = is_appended && (!batch.is_transactional() || decided_at > Some(x.free_at));
+        due_at = match (due_at, decided_at) {
+            (Some(others), Some(own)) if is_known => Some(others.max(own)),
+            _ => None,
+        };
+        if is_appended && decided_at.is_some() {
+            last = Some(x);
+        }
+    }
+    last.or_no_item()?.within(
+        due_at.or_unjudged(Promise::Prompt, Unknown::Past)?,
+        Duration::ZERO,
+        WAITING_PRODUCE,
+        format_args!("acks {}", request.acks),
+    );
+    Ok(())
+}
+
+pub fn header(part: &PartitionProduceData) -> Option<BatchHeader> {
+    let mut bytes = [0; HEADER_SIZE];
+    let length = part.records.as_ref()?.copy_to(&mut bytes);
+    BatchHeader::parse(&bytes[..length]).ok()
+}
+
+/// Whether a batch is compressed, and does not expand to records with consecutive offsets. Kafka has no error for that.
+fn is_badly_compressed(part: &PartitionProduceData) -> bool {
+    if header(part).is_none_or(|header| matches!(header.codec(), Ok(Codec::None))) {
+        return false;
+    }
+    let Some(Ok(batch)) = Batches::new(part.records.clone().unwrap_or_default()).next() else { return true };
+    let Ok(records) = batch.records() else { return true };
+    let mut numbered = records.zip(batch.header.base_offset.0..);
+    numbered.any(|(record, offset)| !record.is_ok_and(|record| record.offset == Offset(offset)))
+}
+
+fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Offset) -> Ruling {
+    if acks != ALL {
+        x.require(
+            Promise::Early,
+            replica.end.ever(x.read_at, |written| *written >= end),
+            ACK_BEFORE_WRITE,
+            format_args!("it ends at {end}, and the log at {}", replica.end.now()),
+        );
+    } else {
+        let led = x.led(replica)?;
+        x.require(
+            Promise::Early,
+            led.view.epoch.committed >= end,
+            ACK_BEFORE_COMMIT,
+            format_args!("it ends at {end}, and the leader's high watermark is {}", led.view.epoch.committed),
+        );
+    }
+    Ok(())
+}
+
+fn judge_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) -> Ruling {
+    let led = x.led(replica)?;
+    let versions = led.log.producers.get(&batch.producer_id).or_unjudged(Promise::Valid, Unknown::Unwritten)?;
+    let states = led.states(Promise::Valid, versions)?;
+    x.require_unless(
+        Promise::Valid,
+        states.ever(|written| written.epoch > batch.producer_epoch),
+        (x.clock().failing_until() > x.read_at).then_some(DISK_FAILED),
+        PRODUCER_FENCED,
+        format_args!("producer {} epoch {}", batch.producer_id, batch.producer_epoch),
+    );
+    Ok(())
+}
+
+/// A leader has refused a batch for its sequence number. `next` is the end of its log.
+pub fn out_of_order(judge: &Judge<'_>, partition: &TopicPartition, batch: ProducerBatch, next: Offset) -> Ruling {
+    let replica = judge.model.replica(judge.node.id, partition).or_unjudged(Promise::Valid, Unknown::Log)?;
+    let (log, view) = judge.log_of(Promise::Valid, replica)?;
+    let (stamp, last) = stored(Promise::Valid, log.last_of(view, batch.id, next))?;
+    let expected = log.next_sequence(view, (batch.id, batch.epoch), next);
+    let (sequence, told_at) = expected.or_unjudged(Promise::Valid, Unknown::Log)?;
+    judge.on(partition).require_unless(
+        Promise::Valid,
+        batch.epoch < last.epoch || batch.base_sequence != sequence,
+        log.why_forgotten(batch.id, told_at),
+        NEXT_BATCH,
+        format_args!("the producer's last batch is {last} at offset {}", stamp.offset),
+    );
+    Ok(())
+}
+
+/// A leader begins to append a batch of a producer to this log.
+pub fn submitted(
+    judge: &Judge<'_>,
+    partition: &TopicPartition,
+    log: (&WrittenLog, View<'_>),
+    batch: &BatchHeader,
+    new: Written,
+) -> Ruling {
+    let (log, view) = log;
+    let producer = batch.producer_id;
+    let (stamp, last) = stored(Promise::Fence, log.last_of(view, producer, Offset(i64::MAX)))?;
+    let excuse = log.why_forgotten(producer, stamp);
+    let detail = format_args!(
+        "producer {producer}: {new}, from sequence {}, behind {last} at offset {}",
+        batch.base_sequence, stamp.offset
+    );
+    if new.epoch < last.epoch {
+        judge.require_unless(Promise::Fence, false, excuse, PRODUCER_EPOCH, detail);
+    } else if let Kind::Marker { coordinator_epoch, .. } = new.kind {
+        let mut held = log.producers[&producer].held(view).map_while(|version| version);
+        let newer = held.find_map(|(stamp, written)| match written.as_ref()?.kind {
+            Kind::Marker { coordinator_epoch: known, .. } => Some((known > coordinator_epoch).then_some(*stamp)),
+            Kind::Records { .. } => None,
+        });
+        let newer = newer.flatten();
+        let excuse = newer.and_then(|stamp| log.why_forgotten(producer, stamp));
+        judge.require_unless(Promise::Fence, newer.is_none(), excuse, COORDINATOR_EPOCH, detail);
+    } else if partition.topic != OFFSETS_TOPIC {
+        let expected = log.next_sequence(view, (producer, new.epoch), Offset(i64::MAX));
+        let (sequence, told_at) = expected.or_unjudged(Promise::Fence, Unknown::Log)?;
+        let follows = batch.base_sequence == sequence;
+        let excuse = log.why_forgotten(producer, told_at);
+        judge.require_unless(Promise::Fence, follows, excuse, SEQUENCE, detail);
+    }
+    Ok(())
+}

@@ -1,0 +1,112 @@
+//! C-ACK1: a record that was acknowledged with acks=1 is in its leader's log, and is lost only with that leader.
+//!
+//! Before the record is committed, it is lost if a leader is elected that does not have it. The probe
+//! `acks_one_lost` counts such records. C-DUP and C-ORD judge what is promised with acks=0.
+
+use check::fate::{RecordOutcome, RecordOutcomes};
+use check::{Reason, Violation};
+use history::hosts::HostOf;
+use history::{Run, Seconds, SendOutcome, SendRef};
+use protocol::run_time::Time;
+use protocol::{LeaderEpoch, Offset};
+
+use crate::checks::replication::checker::{Acked, Replication};
+use crate::event::Stamped;
+use crate::model::Model;
+use crate::model::partition::Partition;
+
+check::rules! {
+    NOT_IN_LOG = "acks-one/not-in-log", "a batch was acknowledged with acks=1 that its leader's log did not have", tags: [DataLoss];
+    GONE_WITHOUT_REASON = "acks-one/gone-without-reason", "a record acknowledged with acks=1 is gone without a reason", tags: [DataLoss];
+}
+
+check::reasons! {
+    /// Used by C-ACK1. Covers an uncommitted record. Tested by `wrong_offset_with_acks_one`.
+    ACKNOWLEDGEMENT_NOT_OBSERVED: Unjudged = "acknowledgement-not-observed", "no leader was seen to acknowledge it";
+    /// Used by C-ACK1. Covers an uncommitted record. Tested by `wrong_offset_with_acks_one`.
+    ELECTED_BEFORE_REPLICATION: ByDesign = "elected-before-replication", "a leader was elected before it had copied the record";
+}
+
+/// Whether a record with `acks=1` may be gone.
+enum Absence {
+    Excused(Reason),
+    /// Its acknowledgement, and why it should be there.
+    Wrong(Acked, &'static str),
+}
+
+impl Replication {
+    pub(super) fn check_acks_one(
+        &mut self,
+        event: &Stamped,
+        partition: &Partition,
+        base: Offset,
+        last: Offset,
+        epoch: LeaderEpoch,
+    ) {
+        self.acks_one.judged += 1;
+        let acked = Acked { last, epoch, node: event.node, at: event.at() };
+        self.partition(&partition.name).acks_one.entry(base).or_default().push(acked);
+        // The response may leave after the leader was deposed and its log was cut, but not before the batch was
+        // appended.
+        let seen = partition.committed.first_seen.get(&(base, epoch));
+        if seen.is_none_or(|seen| seen.last != last) {
+            self.acks_one.breach(|| {
+                Violation::of(NOT_IN_LOG)
+                    .with("batch", format!("{partition} offsets {} to {}, epoch {epoch}", base.0, last.0))
+                    .at(event)
+            });
+        }
+    }
+
+    /// Checks that lost records had a reason to be lost.
+    pub(super) fn judge_acks_one(&mut self, model: &Model, run: &Run<'_>) {
+        let fates = RecordOutcomes::new(run);
+        for send in run.history.sends.iter().filter(|send| send.acks == 1) {
+            let SendOutcome::Ok(offset) = send.outcome else { continue };
+            self.acks_one.judged += 1;
+            let lost = match fates.of(send, offset) {
+                RecordOutcome::There => continue,
+                RecordOutcome::Excused(why) => Absence::Excused(why),
+                RecordOutcome::DeletedEarly(_) | RecordOutcome::Gone(_) => self.absence(model, send, offset),
+            };
+            let (acked, why) = match lost {
+                Absence::Wrong(acked, why) => (acked, why),
+                Absence::Excused(excuse) => {
+                    self.acks_one.excuse_judged(excuse);
+                    continue;
+                }
+            };
+            self.acks_one.breach(|| {
+                let mut violation = Violation::of(GONE_WITHOUT_REASON)
+                    .with("record", format!("{} offset {}", send.partition, offset.0))
+                    .with(
+                        "acknowledged",
+                        format!("by {} in epoch {} at {}", HostOf(acked.node.0), acked.epoch, Seconds(acked.at.0)),
+                    )
+                    .with("but", why);
+                violation.partition = Some(send.partition.clone());
+                violation.at_ns = Some(acked.at.0);
+                violation
+            });
+        }
+    }
+
+    /// Judges an acknowledged record that is gone.
+    fn absence(&self, model: &Model, send: SendRef<'_>, offset: Offset) -> Absence {
+        let unseen = Absence::Excused(ACKNOWLEDGEMENT_NOT_OBSERVED);
+        let Some(known) = self.partitions.get(send.partition) else { return unseen };
+        let batches = known.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
+        let mut timely = batches.filter(|acked| (Time(send.sent_ns)..=Time(send.done_ns)).contains(&acked.at));
+        let Some(&acked) = timely.find(|acked| acked.last >= offset) else { return unseen };
+        let Some(log) = model.committed_log(send.partition) else { return unseen };
+        if log.led.get(&acked.epoch).is_some_and(|(_, high_watermark)| *high_watermark > offset) {
+            return Absence::Wrong(acked, "its leader's high watermark had passed it");
+        }
+        let mut later = log.began.iter().filter(|(epoch, _)| **epoch > acked.epoch);
+        if later.any(|(_, began)| *began <= (acked.epoch, offset)) {
+            instrument::sometimes!("acks_one_lost");
+            return Absence::Excused(ELECTED_BEFORE_REPLICATION);
+        }
+        Absence::Wrong(acked, "every leader since has had it")
+    }
+}

@@ -1,0 +1,88 @@
+//! A broker has the replicas that its metadata assign to it, in their roles, and no others.
+
+use std::time::Duration;
+
+use collections::SortedMap;
+use history::hosts::partition_of;
+use protocol::TopicPartition;
+use protocol::topics::METADATA_TOPIC;
+use runtime::observation::ReplicaRole;
+
+use crate::checks::background::node::{DAMAGED, FEW_FILES, Node};
+use crate::model::metadata::Registered;
+use crate::model::node::host::directory_of;
+
+check::rules! {
+    /// A broker must take each role and epoch of the metadata.
+    ROLE = "work-done/role", "a broker does not take the role that its metadata give it";
+    /// Period: `log.segment.delete.delay.ms`. Stray directories stay, as in Kafka.
+    REPLICA_DIRECTORY = "work-done/replica-directory", "the directory of a removed replica is not deleted";
+    /// A broker must remove logs that were deleted or moved.
+    UNASSIGNED_LOG = "work-done/unassigned-log", "a broker keeps a log that its metadata do not assign to it";
+}
+
+pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)]) {
+    let id = node.process.node.0;
+    let mut logs = SortedMap::new();
+    for log in node.logs.values() {
+        logs.insert((log.registered.topic_id, log.partition.partition), log);
+    }
+    for (partition, Registered { topic_id, state, changed }) in partitions {
+        if !state.replicas.contains(&id) || !node.has_read(*changed) {
+            continue;
+        }
+        // The rules of directories judge a replica that is offline.
+        if !node.host.directories.is_empty()
+            && node.process.disks.offline_replicas.contains(&(*topic_id, partition.partition))
+        {
+            continue;
+        }
+        if node.awaits_missing_log((*topic_id, partition.partition), state) {
+            continue;
+        }
+        let role = if state.leader == id { ReplicaRole::Leader } else { ReplicaRole::Follower };
+        let log = logs.get(&(*topic_id, partition.partition));
+        if log.is_some_and(|log| log.is_current() && log.role == role) {
+            continue;
+        }
+        let epoch = state.leader_epoch;
+        let topic = node.model.topics.get(topic_id).unwrap_or(&partition.topic);
+        let in_history = TopicPartition::new(topic.clone(), partition.partition);
+        let worker = node.worker.on(log.map_or(&in_history, |log| log.partition)).in_state(&[changed.0]);
+        match log {
+            Some(log) => {
+                let detail = format_args!("its replica is in epoch {}, its metadata in {epoch}", log.epoch);
+                worker.must_finish(Duration::ZERO, ROLE, detail);
+            }
+            None => worker
+                .unless(node.is_damaged(&directory_of(partition)), DAMAGED)
+                .unless(node.host.has_file_limit, FEW_FILES)
+                .must_finish(Duration::ZERO, ROLE, format_args!("it has not opened its log for epoch {epoch}")),
+        }
+    }
+}
+
+/// A log that is set aside as a stray stays, as in Kafka.
+pub fn remove_logs(node: &Node<'_>) {
+    let metadata = &node.model.metadata;
+    for (name, directory) in node.directories {
+        let worker = node.worker.named(name);
+        if name.ends_with("-delete") {
+            worker.tried_once_in(name).must_finish(
+                node.settings.delete_delay(),
+                REPLICA_DIRECTORY,
+                format_args!("{name} is still there"),
+            );
+        } else if let Some(partition) = partition_of(name).filter(|it| it.topic != METADATA_TOPIC) {
+            let changed = match metadata.named(&partition.topic, partition.partition) {
+                Some(it) if it.state.replicas.contains(&node.process.node.0) => continue,
+                Some(it) => it.changed,
+                None => metadata.last_deletion(&partition.topic),
+            };
+            if node.has_read(changed) {
+                let worker = worker.on(&partition).in_state(&[directory.files[0].id]);
+                worker.must_finish(Duration::ZERO, UNASSIGNED_LOG, format_args!("{name} is still there"));
+            }
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Replicas that reach each other come to the same end, high watermark and start.
+
+use std::time::Duration;
+
+use protocol::NodeId;
+use protocol::run_time::Time;
+use runtime::observation::ReplicaRole;
+
+use crate::checks::background::backlog::Worker;
+use crate::checks::background::node::{DAMAGED, FEW_FILES, Log, Node, Nodes};
+use crate::disk::damage::CUT_IN_GAP;
+
+check::rules! {
+    /// A follower must truncate and replicate. Period: link and a fetch. Not checked: the rate of a throttle.
+    COPY = "work-done/copy", "a follower does not copy its leader's log";
+    /// Period: link and a fetch. Not checked from a truncation until the leader's high watermark moves.
+    FOLLOWER_HIGH_WATERMARK = "work-done/follower-high-watermark", "the high watermark of a follower stays behind that of its leader";
+    /// Period: link and a fetch.
+    FOLLOWER_LOG_START = "work-done/follower-log-start", "the log start of a follower stays behind that of its leader";
+    /// Period: link, a fetch, and 1.5 times `replica.lag.time.max.ms` if a replica is out of sync.
+    COMMIT = "work-done/commit", "a leader does not commit what all replicas in sync have", tags: [Offsets];
+}
+
+check::reasons! {
+    /// Used by C-OWED. Covers overdue replication. The throttle's rate is not checked.
+    THROTTLED: Unjudged = "replication-throttled", "the replication of the topic is throttled";
+    /// Used by C-OWED. A follower takes no high watermark from a response with a diverging epoch, and a fetch session
+    /// does not send the value again.
+    TOLD_ONCE: ByDesign = "high-watermark-sent-with-divergence", "the leader's high watermark has not moved since it told of a divergence";
+}
+
+/// How long a partition may wait for the turn of each other one of its follower.
+pub const TURN: Duration = Duration::from_millis(10);
+
+/// The replica of another broker.
+struct Peer<'a> {
+    node: &'a Node<'a>,
+    log: &'a Log<'a>,
+    reached_from: Time,
+}
+
+/// The replica of a broker that the node reaches, if it has this role in the last epoch.
+fn peer<'a>(node: &Node<'a>, log: &Log<'_>, other: Option<&'a Node<'a>>, role: ReplicaRole) -> Option<Peer<'a>> {
+    let other = other?;
+    let theirs = other.logs.get(log.partition).filter(|it| it.is_current() && it.role == role)?;
+    let knows_replicas = node.has_read(log.registered.changed) && other.has_read(log.registered.changed);
+    let is_assigned = |node: &Node<'_>| log.registered.state.replicas.contains(&node.process.node.0);
+    if !knows_replicas || !is_assigned(node) || !is_assigned(other) {
+        return None;
+    }
+    Some(Peer { node: other, log: theirs, reached_from: node.reaches_from(other)? })
+}
+
+fn between<'a>(worker: Worker<'a>, node: &Node<'_>, log: &Log<'_>, peer: &Peer<'_>) -> Worker<'a> {
+    worker
+        .in_state(&[log.epoch.0.into(), peer.log.maintenance.cut_at.0.cast_signed()])
+        .not_before(peer.reached_from)
+        .unless(log.is_damaged || peer.log.is_damaged, DAMAGED)
+        .unless(log.settings.is_throttled, THROTTLED)
+        .unless(node.host.has_file_limit, FEW_FILES)
+}
+
+/// A Fetch may just have begun to wait, and one more may end with an error.
+fn fetch_period(follower: &Node<'_>) -> Duration {
+    let turns = TURN * u32::try_from(follower.logs.len()).unwrap_or(u32::MAX);
+    2 * follower.settings.fetch_wait() + follower.settings.time("replica.fetch.backoff.ms", 1_000) + turns
+}
+
+pub fn follow<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
+    if log.role != ReplicaRole::Follower || !log.is_current() {
+        return;
+    }
+    let leader = nodes.get(&NodeId(log.registered.state.leader));
+    let Some(leader) = peer(node, log, leader, ReplicaRole::Leader) else { return };
+    let theirs = leader.log;
+    let name = leader.node.name();
+    let peers = [name];
+    let worker = between(log.worker.with_peers(&peers), node, log, &leader);
+    if log.end != theirs.end {
+        let detail = format_args!("its log ends at {}, that of {name} at {}", log.end, theirs.end);
+        // Behind the leader's last batch there is nothing to copy, until it appends again.
+        let cleaned = log.batches.and_then(|batches| batches.cleaned);
+        let has_later_batch = leader.log.directory.segments.iter().any(|it| it.base >= log.end && it.size > 0);
+        let is_cut_in_gap = theirs.maintenance.cut_to == Some(theirs.end) && theirs.maintenance.cut_to <= cleaned;
+        let ends_in_gap = log.end < theirs.end && is_cut_in_gap && !has_later_batch;
+        let worker = worker.in_state(&[log.end.0, ends_in_gap.into()]).unless(ends_in_gap, CUT_IN_GAP);
+        worker.must_finish(fetch_period(node), COPY, detail);
+    } else if log.high_watermark < theirs.high_watermark {
+        let detail = format_args!("it has {}, and {name} has {}", log.high_watermark, theirs.high_watermark);
+        let was_told =
+            log.maintenance.cut_to.is_some() && theirs.maintenance.high_watermark_at <= log.maintenance.cut_at;
+        let worker = worker.in_state(&[log.high_watermark.0, was_told.into()]);
+        worker.unless(was_told, TOLD_ONCE).must_finish(fetch_period(node), FOLLOWER_HIGH_WATERMARK, detail);
+    }
+    if log.start < theirs.start && theirs.start <= log.high_watermark {
+        let detail = format_args!("it has {}, and {name} has {}", log.start, theirs.start);
+        worker.in_state(&[log.start.0]).must_finish(fetch_period(node), FOLLOWER_LOG_START, detail);
+    }
+}
+
+pub fn commit<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
+    let replicas = log.registered.state.replicas.len();
+    let may_commit = log.is_configured && log.maintenance.in_sync >= log.settings.min_isr.min(replicas);
+    if log.role != ReplicaRole::Leader || !log.is_current() || !may_commit || log.high_watermark >= log.end {
+        return;
+    }
+    let mut worker = log.by_settings().in_state(&[log.high_watermark.0, log.registered.changed.0]);
+    let mut peers = Vec::new();
+    let mut copied = log.end;
+    let mut period = Duration::ZERO;
+    for id in log.maintenance.maximal_isr.iter().filter(|id| **id != node.process.node) {
+        let Some(follower) = peer(node, log, nodes.get(id), ReplicaRole::Follower) else { return };
+        worker = between(worker, node, log, &follower);
+        peers.push(follower.node.name());
+        copied = copied.min(follower.log.end);
+        period = period.max(fetch_period(follower.node));
+    }
+    // A leader also waits for a replica outside the ISR that was caught up not long ago. Unless a batch arrives, it
+    // notices the end of that wait only at its next ISR check, up to half of the lag time later.
+    if log.maintenance.maximal_isr.len() < replicas {
+        period += node.settings.time("replica.lag.time.max.ms", 30_000) * 3 / 2;
+    }
+    if log.high_watermark < copied {
+        let detail = format_args!("the high watermark is {}, and all have the log below {copied}", log.high_watermark);
+        worker.with_peers(&peers).must_finish(period, COMMIT, detail);
+    }
+}

@@ -1,0 +1,32 @@
+//! The checks of replication: committed records stay on every replica that may be elected.
+//!
+//! `checker` gives each event of a replica to the rules, which compare it with the committed log in the model. For
+//! example, when a broker becomes the leader, `complete` requires that it holds every committed batch.
+//!
+//! | file | checks |
+//! |---|---|
+//! | `safe`, `complete`, `matching` | C-HWSAFE, C-LEADERCOMP, C-LOGMATCH |
+//! | `acks_one`, `readable`, `latest`, `duplicate` | C-ACK1, C-READ-HW, C-HWMONO, C-DUP |
+//! | `start`, `starts` | C-START |
+//! | `isr` | a leader expands and shrinks its ISR at the right time |
+//! | `assignments`, `catch_up` | replicas take their roles, and followers catch up |
+//! | `facts` | nothing: it collects facts about logs for the black-box checks |
+
+pub(crate) mod acks_one;
+pub(crate) mod assignments;
+pub(crate) mod catch_up;
+pub(crate) mod checker;
+pub(crate) mod complete;
+pub(crate) mod duplicate;
+#[cfg(test)]
+mod excuse_tests;
+pub(crate) mod facts;
+pub(crate) mod isr;
+pub(crate) mod latest;
+pub(crate) mod matching;
+pub(crate) mod readable;
+pub(crate) mod safe;
+pub(crate) mod start;
+pub(crate) mod starts;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,62 @@
+//! What C-READ-HW reads in the events: consumers get only records below the high watermark.
+//!
+//! The response to a fetch ends below the high watermark that the replica named, its process really had that high
+//! watermark, and some leader had one at least as high; the response contains the committed batches.
+
+use std::ops::Range;
+
+use check::Violation;
+use check::lost::reason;
+use protocol::Offset;
+
+use crate::checks::replication::checker::{Replication, committed, shown};
+use crate::disk::damage::DAMAGED;
+use crate::event::Stamped;
+use crate::model::partition::Partition;
+use crate::model::partition::committed::Contradiction;
+
+check::rules! {
+    SERVED_ABOVE = "reads-below-high-watermark/served-above", "a consumer was given records above the high watermark of who served it", tags: [DataLoss];
+    UNCOMMITTED = "reads-below-high-watermark/uncommitted", "a consumer got records that no leader has committed", tags: [DataLoss];
+    OTHER_RECORDS = "reads-below-high-watermark/other-records", "a consumer got other records than those that were committed", tags: [DataLoss];
+}
+
+impl Replication {
+    /// Judges a fetch: a consumer got the batches with these offsets while the high watermark was this one.
+    pub(super) fn check_fetch(
+        &mut self,
+        event: &Stamped,
+        partition: &Partition,
+        Range { start: from, end: to }: Range<Offset>,
+        high_watermark: Offset,
+    ) {
+        self.readable.judged += 1;
+        let Some(replica) = partition.replica(event.node) else { return };
+        let known = &partition.committed;
+        let readable_end = known.readable_end.0;
+        let fetch = || format!("{partition} offsets {} to {} from {}", from.0, to.0 - 1, event.host);
+        let own = high_watermark.min(replica.process_peak);
+        if to > own {
+            return self.readable.breach(|| {
+                Violation::of(SERVED_ABOVE).with("fetch", fetch()).with("high watermark", own.0.to_string()).at(event)
+            });
+        }
+        if to > readable_end {
+            return self.readable.breach_unless(replica.stored.is_damaged().then_some(DAMAGED), || {
+                Violation::of(UNCOMMITTED)
+                    .with("fetch", fetch())
+                    .with("committed", format!("below {}", readable_end.0))
+                    .at(event)
+            });
+        }
+        if let Some(Contradiction { base, mark, held }) = known.contradicts(replica, from..to) {
+            self.readable.breach_unless(known.replaced(replica.stored.last_epoch(), base).map(reason), || {
+                Violation::of(OTHER_RECORDS)
+                    .with("fetch", fetch())
+                    .with("committed", committed(base, mark))
+                    .with("given", shown(held))
+                    .at(event)
+            });
+        }
+    }
+}

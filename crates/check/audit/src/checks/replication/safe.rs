@@ -1,0 +1,148 @@
+//! C-HWSAFE: a batch that a leader calls committed is on every replica that may be elected.
+
+use check::Violation;
+use check::lost::reason;
+use history::hosts::HostOf;
+use protocol::{LeaderEpoch, NodeId, Offset};
+use runtime::observation::ReplicaRole;
+
+use crate::checks::replication::checker::{Advance, Replication};
+use crate::disk::damage::DAMAGED;
+use crate::event::Stamped;
+use crate::model::partition::Partition;
+use crate::model::partition::committed::CommittedState;
+use crate::words::hosts;
+
+check::rules! {
+    PASSED_MEMBER = "high-watermark-safe/passed-member", "the high watermark passed what a member of the maximal ISR does not have";
+    BELOW_MIN_ISR = "high-watermark-safe/below-min-isr", "the high watermark advanced with fewer in-sync replicas than min.insync.replicas";
+    COMMITTED_CUT = "high-watermark-safe/committed-cut", "a member of the ISR cut committed records", tags: [DataLoss];
+    INCOMPLETE_MEMBER = "high-watermark-safe/incomplete-member", "a replica came into the ISR without all that is committed";
+}
+
+check::reasons! {
+    /// Used by C-HWSAFE. Covers a member of the ISR that lacks committed offsets. Tested by
+    /// `diverging_fetch_counts_after_wipe`.
+    LOST: Excuse = "isr-member-lost-disk", "the member had the offsets until its disk lost them";
+    /// Used by C-HWSAFE. Covers a member of the ISR that lacks committed offsets. Tested by
+    /// `diverging_fetch_counts_after_wipe`.
+    ISR_MEMBER_REMOVED: Excuse = "isr-member-removed", "the member's replica was removed";
+    /// Used by C-HWSAFE. Covers a member whose duplicate broker lacks committed offsets. The former process must have
+    /// appended them in the leader's epoch after the takeover, and the controller's ISR must be without that node.
+    FORMER: Excuse = "copied-by-former-process", "the member's former process had copied the offsets";
+}
+
+impl Replication {
+    /// Checks that every member of the maximal ISR has what the high watermark passes, and that there are enough
+    /// members.
+    pub(super) fn check_advance(
+        &mut self,
+        event: &Stamped,
+        partition: &Partition,
+        Advance { epoch, to, claimed, min_isr }: Advance<'_>,
+    ) {
+        self.safe.judged += 1;
+        // A replica may be elected if it is in the leader's ISR or in the controller's ISR of the same epoch.
+        let known = &partition.committed;
+        let controller = known.states.last();
+        let present =
+            controller.filter(|state| state.leader_epoch == epoch && state.partition_epoch.0 >= known.heard_epoch);
+        if present.is_none()
+            && controller.is_some_and(|state| state.leader_epoch == epoch && state.isr.len() > claimed.len())
+        {
+            instrument::sometimes!("leader_ahead_of_reported_isr");
+        }
+        let others = present.iter().flat_map(|state| &state.isr).filter(|node| !claimed.contains(node));
+        let members = claimed.iter().chain(others);
+        let behind = members.clone().filter_map(|node| {
+            let replica = partition.replica(*node);
+            let end = replica.map_or(Offset::ZERO, |replica| replica.stored.end);
+            // A replica that was removed, or learns earlier that the topic is deleted, may have removed a log that
+            // the leader has counted.
+            let is_removed = || controller.is_some_and(|state| !state.isr.contains(node));
+            let has_left = || replica.is_none() && (is_removed() || self.deleted.contains(&partition.name.topic));
+            (end < to).then(|| {
+                // A former leader counts what a member had fetched before a lossy election made it cut its log.
+                let is_ahead = replica.is_some_and(|replica| replica.stored.leader_epoch > epoch);
+                let replaced = if is_ahead { known.replaced(epoch, end).map(reason) } else { None };
+                let lost = replica.is_some_and(|replica| replica.stored.has_lost(to)).then_some(LOST).or(replaced);
+                // A leader that has not heard of a duplicate broker counts the process that goes on fetching.
+                let copied =
+                    self.partitions.get(&partition.name).and_then(|known| known.superseded_ends.get(&(*node, epoch)));
+                let former = (copied.is_some_and(|copied| to <= *copied) && is_removed()).then_some(FORMER);
+                (lost.or(former).or(has_left().then_some(ISR_MEMBER_REMOVED)), *node, end)
+            })
+        });
+        if let Some((excuse, node, end)) = behind.min() {
+            self.safe.breach_unless(excuse, || {
+                Violation::of(PASSED_MEMBER)
+                    .with("advance", format!("{partition} to {} at {} in epoch {epoch}", to.0, event.host))
+                    .with("member", format!("{}, whose log ends at {}", HostOf(node.0), end.0))
+                    .at(event)
+            });
+        }
+        if members.clone().count() < min_isr as usize {
+            let members: Vec<NodeId> = members.copied().collect();
+            self.safe.breach(|| {
+                Violation::of(BELOW_MIN_ISR)
+                    .with("advance", format!("{partition} to {} in epoch {epoch}", to.0))
+                    .with("isr", format!("{}, min.insync.replicas {min_isr}", hosts(&members)))
+                    .at(event)
+            });
+        }
+    }
+
+    /// Checks that a member of the ISR cuts nothing that is committed, since it may be elected before it has copied
+    /// that again.
+    pub(super) fn check_truncation(&mut self, event: &Stamped, partition: &Partition, to: Offset) {
+        let Some(replica) = partition.replica(event.node) else { return };
+        let known = &partition.committed;
+        let is_member = |state: &CommittedState| {
+            state.leader_epoch == replica.stored.leader_epoch && state.isr.contains(&event.node)
+        };
+        if !known.states.last().is_some_and(is_member) {
+            return;
+        }
+        let committed = known.committed_end.0;
+        if to < committed.min(replica.stored.end) {
+            self.safe.judged += 1;
+            self.safe.breach_unless(replica.stored.is_damaged().then_some(DAMAGED), || {
+                Violation::of(COMMITTED_CUT)
+                    .with("member", format!("{partition}: {} in epoch {}", event.host, replica.stored.leader_epoch))
+                    .with("log", format!("cut to {}, offsets below {} are committed", to.0, committed.0))
+                    .at(event)
+            });
+        }
+    }
+
+    /// Checks that a replica that joins the ISR has everything that was ever committed, since it may be elected from
+    /// now on.
+    pub(super) fn check_new_isr_members(
+        &mut self,
+        event: &Stamped,
+        partition: &Partition,
+        epoch: LeaderEpoch,
+        isr: &[NodeId],
+        before: &[NodeId],
+    ) {
+        let known = &partition.committed;
+        let committed = known.committed_end.0;
+        for node in isr.iter().filter(|node| !before.contains(node)) {
+            let Some(replica) = partition.replica(*node) else { continue };
+            // A replica whose process has ended since is not the one that the controller added.
+            if replica.current_role() != ReplicaRole::Follower || replica.stored.leader_epoch != epoch {
+                continue;
+            }
+            self.safe.judged += 1;
+            let end = replica.stored.end;
+            if end < committed {
+                self.safe.breach_unless(replica.stored.has_lost(committed).then_some(LOST), || {
+                    Violation::of(INCOMPLETE_MEMBER)
+                        .with("member", format!("{partition}: {} in epoch {epoch}", HostOf(node.0)))
+                        .with("log", format!("ends at {}, offsets below {} are committed", end.0, committed.0))
+                        .at(event)
+                });
+            }
+        }
+    }
+}

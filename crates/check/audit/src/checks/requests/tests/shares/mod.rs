@@ -1,0 +1,6 @@
+//! Share groups.
+
+mod data_losses;
+mod drains;
+mod promises;
+mod steps;

@@ -1,0 +1,125 @@
+//! What a ShareFetch response delivers was acquired for its member, is in the response, and is committed.
+
+use protocol::batch::{BatchHeader, Batches};
+use protocol::messages::share_fetch_response::PartitionData;
+use protocol::run_time::Time;
+use protocol::{Offset, Str};
+
+use crate::checks::requests::judge::Promise;
+use crate::checks::requests::ruling::Unknown;
+use crate::checks::share_groups::source::Source;
+use crate::checks::share_groups::spans::{ALL, Shown, Spans, inclusive};
+use crate::checks::share_groups::state::{Leader, Term};
+use crate::checks::share_groups::subject::Subject;
+use crate::model::partition::written::TransactionEnd;
+use crate::model::replica::Replica;
+use crate::reasons::REMOVED;
+
+check::rules! {
+    /// Also with another delivery count.
+    NOT_ACQUIRED = "share-exclusive/not-acquired", "a ShareFetch response delivers records that were not acquired for its member", tags: [Member];
+    /// The high watermark is that of the partition's leader.
+    UNCOMMITTED = "share-true/uncommitted", "a share group got a record that is not below the high watermark", tags: [DataLoss, Group];
+    /// By first offset and checksum.
+    OTHER_BATCH = "share-true/other-batch", "a share group got another batch than the log has at its offset", tags: [DataLoss, Group, Offsets];
+    /// The member would report a gap (KAFKA-19808).
+    ABSENT = "share-true/absent", "a ShareFetch response lacks a record that it names as acquired", tags: [DataLoss];
+    /// Only acquired batches count.
+    UNSTABLE = "share-true/unstable", "a share group with read_committed got a record beyond the last stable offset", tags: [Group, Offsets];
+    /// Only acquired batches count.
+    ABORTED = "share-true/aborted", "a share group with read_committed got an aborted record", tags: [DataLoss, Group];
+}
+
+/// A later delivery may have taken the records before the response leaves.
+pub fn judge_acquired(subject: &Subject<'_>, leader: &Leader, term: &Term, member: &Str, data: &PartitionData) {
+    for range in &data.acquired_records {
+        let offsets = inclusive(range.first_offset, range.last_offset);
+        let count = range.delivery_count;
+        let is_known = leader.deliveries.gaps(offsets.clone()).into_iter().all(|gap| term.done.gaps(gap).is_empty());
+        let mut deliveries = leader.deliveries.within(offsets.clone());
+        subject.require_always(
+            Promise::ShareExclusive,
+            is_known && deliveries.all(|(_, it)| it.count > count || it.count == count && it.member == *member),
+            NOT_ACQUIRED,
+            format_args!("{} with delivery count {count} to {member}", Shown(&offsets)),
+        );
+    }
+}
+
+pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, read_at: Time) {
+    let Some(source) = subject.source(Promise::ShareTrue) else { return };
+    let Some(replica) = subject.replica() else { return subject.unjudged(Promise::ShareTrue, Unknown::Change) };
+    let mut missing = Spans::default();
+    for range in &data.acquired_records {
+        missing.set(inclusive(range.first_offset, range.last_offset), ());
+    }
+    let end = Offset(missing.end());
+    subject.require_always(
+        Promise::ShareTrue,
+        replica.high_watermark.ever(read_at, |committed| end <= *committed),
+        UNCOMMITTED,
+        format_args!("offset {}; the high watermark is {}", end.plus(-1), replica.high_watermark.now()),
+    );
+    // The records of a batch that cannot be read stay missing.
+    for batch in Batches::new(data.records.clone().unwrap_or_default()).map_while(Result::ok) {
+        let header = &batch.header;
+        let offsets = header.base_offset.0..header.next_offset().0;
+        if missing.within(offsets.clone()).next().is_none() {
+            continue;
+        }
+        missing.remove(offsets);
+        let base = header.base_offset;
+        let harm = source.log.is_removed(base).then_some(REMOVED).or(replica.damage.at(base, read_at));
+        let committed = source.batch_at(base.0);
+        subject.require_unless(
+            Promise::ShareTrue,
+            committed.is_some_and(|(first, batch)| first == base.0 && batch.crc == header.crc),
+            || harm.or_else(|| subject.why_replaced(base.0)),
+            OTHER_BATCH,
+            format_args!("at offset {base}"),
+        );
+        if !term.reads_aborted && !header.is_control() {
+            judge_isolation(subject, source, replica, header, read_at);
+        }
+    }
+    subject.require_none_unless(
+        Promise::ShareTrue,
+        missing.within(ALL).flat_map(|(offsets, ())| source.records(offsets, term)),
+        |absent| replica.damage.at(Offset(absent), read_at),
+        ABSENT,
+        format_args!("which is in none of its batches"),
+    );
+}
+
+fn judge_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica, batch: &BatchHeader, read_at: Time) {
+    let base = batch.base_offset;
+    let committed = Offset(replica.peaks.high_watermark);
+    let Some(view) = source.view() else { return subject.unjudged(Promise::ShareTrue, Unknown::Log) };
+    let Some(stable) = source.log.last_stable(view, committed) else {
+        return subject.unjudged(Promise::ShareTrue, Unknown::Log);
+    };
+    let misread = replica.damage.has_misread_batches().then_some(Unknown::Damage.into());
+    let harm = source.log.is_removed(stable).then_some(REMOVED).or(misread);
+    subject.require_unless(
+        Promise::ShareTrue,
+        base < stable,
+        || harm.or_else(|| subject.why_replaced(stable.0)),
+        UNSTABLE,
+        format_args!("offset {base}; the last stable one is {stable}"),
+    );
+    if !batch.is_transactional() || batch.count == 0 {
+        return;
+    }
+    let TransactionEnd::Marker(marker) = source.log.end_of(view, batch.producer_id, base, committed) else {
+        return subject.unjudged(Promise::ShareTrue, Unknown::Marker);
+    };
+    let is_missed = subject.step.judge.is_some_and(|judge| source.log.may_have_missed(judge.node.id, marker));
+    let harm = is_missed.then_some(REMOVED).or(replica.damage.between(base, marker.stamp.offset, read_at)).or(misread);
+    subject.require_unless(
+        Promise::ShareTrue,
+        marker.commits,
+        || harm.or_else(|| subject.why_replaced(base.0)),
+        ABORTED,
+        format_args!("offset {base} of producer {}, whose marker is at {}", batch.producer_id, marker.stamp.offset),
+    );
+}

@@ -1,0 +1,57 @@
+//! A checkpoint has no offset that its replica has not reached, and a replica no high watermark that no leader had.
+
+use std::collections::BTreeMap;
+
+use protocol::{Offset, TopicPartition};
+use runtime::observation::ReplicaRole;
+
+use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown};
+use crate::disk::damage::DAMAGED;
+use crate::model::node::misread::{LOG_STARTS, RECOVERY_POINTS};
+
+check::rules! {
+    /// Applies to the checkpoints of high watermarks, recovery points, log starts and the cleaner. Must not run ahead
+    /// of commits, fsyncs and deletions.
+    CHECKPOINT = "committed-first/checkpoint", "a checkpoint has an offset that its replica has never reached", tags: [Offsets];
+    /// Applies to the high watermark of a follower, or of a replica that begins. Must not run ahead of the high
+    /// watermark of a leader.
+    REPLICA_HIGH_WATERMARK = "committed-first/replica-high-watermark", "a replica has a high watermark that no leader has reached";
+}
+
+pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition, Offset>) {
+    for (partition, offset) in offsets {
+        // The entry of a log that is not open is what the former process wrote.
+        let replica = judge.replica(partition);
+        let Some(replica) = replica.filter(|replica| replica.role.now().kind != ReplicaRole::Offline) else { continue };
+        let (reached, what) = match file {
+            RECOVERY_POINTS => (replica.peaks.durable, "was durable below"),
+            LOG_STARTS => (replica.peaks.start, "began at"),
+            _ => (replica.peaks.high_watermark, "was committed below"),
+        };
+        let is_misread = Some(*offset) <= judge.node.checkpoints.most(file, partition);
+        judge.on(&replica.partition).require_unless(
+            Promise::Early,
+            offset.0 <= reached,
+            is_misread.then_some(DAMAGED),
+            CHECKPOINT,
+            format_args!("{offset}, although the log {what} {reached} at most"),
+        );
+    }
+}
+
+/// A replica has this high watermark from its checkpoint or from a leader.
+pub fn adopted(judge: &Judge<'_>, partition: &TopicPartition, high_watermark: Offset) -> Ruling {
+    let Judge { model, node, .. } = judge;
+    let log = model.written_log(partition).or_unjudged(Promise::Early, Unknown::Log)?;
+    let replica = model.replica(node.id, partition).or_unjudged(Promise::Early, Unknown::Log)?;
+    let known = log.committed.unwrap_or(Offset::ZERO).max(*replica.start.now());
+    judge.on(partition).require_unless(
+        Promise::Early,
+        high_watermark <= known,
+        (Some(high_watermark) <= log.misread_committed).then_some(DAMAGED),
+        REPLICA_HIGH_WATERMARK,
+        format_args!("{high_watermark}, although no more is committed than below {known}"),
+    );
+    Ok(())
+}

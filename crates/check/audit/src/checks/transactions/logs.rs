@@ -1,0 +1,237 @@
+//! C-TXN-MARK, C-CMP-TXN and C-TXN-LSO: the transactions in the logs of all replicas at the end.
+//!
+//! The next marker of its producer decides about a batch. It must say what the producer was told, or what consumers
+//! saw: C-CMP-TXN judges that in compacted topics, C-TXN-MARK in the others. C-TXN-MARK also judges the epochs of
+//! markers and the order of states in `__transaction_state`. C-TXN-LSO demands that no transaction is left open.
+
+use check::lost::ID_CROSSED;
+use check::obstacle::obstacle;
+use check::transactions::{Check, Facts, Tallies};
+use check::{Reason, Violation};
+use collections::SortedMap;
+use history::Value;
+use history::topics::named;
+use protocol::messages::TransactionLogValue;
+use protocol::run_time::Time;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{Bytes, Offset, TopicPartition};
+
+use crate::checks::transactions::stuck::why_no_marker;
+use crate::disk::coordinator_log::{LogRecord, batch_records};
+use crate::disk::damage::DAMAGED;
+use crate::disk::reader::{DiskBatch, ReplicaLog};
+use crate::model::Model;
+use crate::model::coordinators::table::value;
+use crate::run_end::{HostDisk, RunEnd};
+
+check::rules! {
+    EPOCH_BACK = "markers/epoch-back", "the epoch of a producer goes back in a log";
+    FORMER_COORDINATOR = "markers/former-coordinator", "a log took the marker of a former coordinator", tags: [Transaction];
+    NO_MARKER = "lso-advances/no-marker", "a transaction hangs: no marker follows its batch", tags: [Transaction], also_in: ["version-1-hole"];
+    WRONG_OUTCOME = "markers/wrong-outcome",
+        "the marker behind a batch has the wrong outcome", tags: [DataLoss, Transaction], also_in: ["compaction-keeps-view", "version-1-hole"];
+    IMPOSSIBLE_STEP = "markers/impossible-step", "a transaction took a step that does not exist", tags: [Transaction];
+    NEVER_COMPLETE = "lso-advances/never-complete", "a transaction hangs: it is decided and never complete", tags: [Transaction];
+}
+
+check::reasons! {
+    /// Used by C-TXN-MARK. Covers one batch whose epoch goes back. A replica must have forgotten that producer between
+    /// the two batches. Tested by `short_expiry_takes_any_marker`.
+    PRODUCER_EXPIRED_BETWEEN_BATCHES: ByDesign = "producer-expired-between-batches", "the producer had expired between the two batches";
+    /// Used by C-TXN-LSO. Covers one log, or an open transaction in it. Tested by `markers_wait_for_all_brokers`.
+    DOWN: Excuse = "node-cannot-start", "the replica's node cannot start, because its disk is damaged";
+}
+
+/// The last record of a transactional id.
+struct LastState {
+    offset: i64,
+    /// Its place in [`ORDER`].
+    number: usize,
+    state: TransactionLogValue,
+}
+
+pub fn judge(run: &RunEnd, model: &Model, facts: &Facts<'_>, tallies: &mut Tallies) {
+    let is_judged = |log: &&ReplicaLog| {
+        let it = &log.partition;
+        it.topic == TRANSACTIONS_TOPIC || it.topic == OFFSETS_TOPIC || run.read_back.committed.contains_key(it)
+    };
+    for disk in &run.disks {
+        let logs = model.parsed_disks.get(disk, &run.setup);
+        tallies.of(Check::Stable).excuse(logs.damaged.iter().filter(is_judged).count(), DAMAGED);
+        for log in logs.sound.iter().filter(is_judged) {
+            let replica = LogOnDisk { facts, model, disk, log, is_down: run.spoilt.contains(&disk.node) };
+            if log.partition.topic == TRANSACTIONS_TOPIC {
+                replica.states(tallies);
+            } else {
+                replica.markers(&run.disks, tallies);
+            }
+        }
+    }
+}
+
+/// What a log has of a producer so far.
+#[derive(Default)]
+struct Written {
+    epoch: i16,
+    coordinator_epoch: i32,
+    /// Its last batch, and its last marker.
+    last: [Option<DiskBatch>; 2],
+    /// The first offsets and the epochs of its batches with records since the last marker.
+    open: Vec<(Offset, i16)>,
+}
+
+struct LogOnDisk<'a> {
+    facts: &'a Facts<'a>,
+    model: &'a Model,
+    disk: &'a HostDisk,
+    log: &'a ReplicaLog,
+    is_down: bool,
+}
+
+impl LogOnDisk<'_> {
+    fn at(&self, violation: Violation, offset: Offset) -> Violation {
+        violation.with_place("batch", (&self.log.partition, offset)).with("disk", &*self.disk.host)
+    }
+
+    /// A leader forgets the epochs of a producer when that expires.
+    fn expired(&self, producer: i64, before: Option<DiskBatch>, batch: &DiskBatch) -> Option<Reason> {
+        let partition = &self.log.partition;
+        let appended_at = |batch: &DiskBatch| {
+            Some(self.model.committed_log(partition)?.first_seen.get(&(batch.base, batch.epoch))?.at)
+        };
+        let between = appended_at(&before?).unwrap_or(Time::ZERO)..=appended_at(batch).unwrap_or(Time::NEVER);
+        let mut expiries = self.model.coordinators.forgotten.get(&(partition.clone(), producer))?.iter();
+        expiries.any(|at| between.contains(at)).then_some(PRODUCER_EXPIRED_BETWEEN_BATCHES)
+    }
+
+    fn markers(&self, disks: &[HostDisk], tallies: &mut Tallies) {
+        let mut producers: SortedMap<i64, Written> = SortedMap::new();
+        for (batch, bytes) in self.log.contents(&self.disk.files) {
+            let header = bytes.slice(0, 61).to_vec();
+            let is_transactional = header[22] & 0x10 != 0;
+            let is_marker = header[22] & 0x20 != 0;
+            let is_empty = header[57..] == [0; 4];
+            if !is_transactional {
+                continue;
+            }
+            let id = i64::from_be_bytes(header[43..51].try_into().expect("eight bytes"));
+            let epoch = i16::from_be_bytes([header[51], header[52]]);
+            let written = producers.entry(id).or_default();
+            // A producer with an open transaction does not expire.
+            let may_expire = written.open.is_empty();
+            let before = written.last[0].replace(*batch);
+            if epoch < std::mem::replace(&mut written.epoch, epoch) {
+                let excuse = if may_expire { self.expired(id, before, batch) } else { None };
+                tallies.of(Check::Markers).count_breach(excuse, || self.at(Violation::of(EPOCH_BACK), batch.base));
+            }
+            if !is_marker {
+                written.open.extend((!is_empty).then_some((batch.base, epoch)));
+                continue;
+            }
+            let Some((commits, coordinator_epoch)) = records(bytes.to_vec()).first().and_then(marker) else { continue };
+            let before = written.last[1].replace(*batch);
+            if coordinator_epoch < std::mem::replace(&mut written.coordinator_epoch, coordinator_epoch) {
+                tallies.of(Check::Markers).count_breach(self.expired(id, before, batch), || {
+                    self.at(Violation::of(FORMER_COORDINATOR), batch.base)
+                });
+            } else {
+                tallies.of(Check::Markers).judged += 1;
+            }
+            for (base, epoch) in written.open.drain(..) {
+                self.outcome((id, epoch), base, (batch.base, commits), tallies);
+            }
+        }
+        tallies.of(Check::Stable).judged += 1;
+        for (id, written) in &producers {
+            let Some(&(base, epoch)) = written.open.first() else { continue };
+            let stuck = why_no_marker(self.model, disks, &self.log.partition, *id, base..self.log.end);
+            if let Some(why) = self.is_down.then_some(DOWN).or(stuck) {
+                tallies.of(Check::Stable).excuse(1, why);
+            } else if self.model.coordinators.crossings.has_producer_crossed(*id) {
+                tallies.of(Check::Stable).excuse(1, ID_CROSSED);
+            } else {
+                let violation = self.at(Violation::of(NO_MARKER), base);
+                self.facts.hangs(tallies, &self.log.partition, |it| it.producer == (*id, epoch), violation);
+            }
+        }
+    }
+
+    /// Judges the marker that follows the batch at `base`.
+    fn outcome(&self, producer: (i64, i16), base: Offset, (at, commits): (Offset, bool), tallies: &mut Tallies) {
+        let facts = self.facts;
+        let send = facts.acknowledged.get(&self.log.partition).and_then(|sends| sends.get(&base));
+        let writer = send.and_then(|send| facts.writer(Value::Of(send.id)));
+        // A replica that is not in sync may have another batch at this offset.
+        let Some((index, _)) = writer.filter(|(_, writer)| writer.producer == producer) else { return };
+        if facts.is_committed(index) == Some(!commits) {
+            let check = if self.log.compacted { Check::Compaction } else { Check::Markers };
+            let says = format!("{} at offset {at}", if commits { "COMMIT" } else { "ABORT" });
+            let violation = Violation::of(WRONG_OUTCOME);
+            facts.breach(tallies, check, index, self.at(violation, base).with("marker", says));
+        } else {
+            tallies.of(Check::Compaction).judged += u64::from(self.log.compacted);
+        }
+    }
+
+    fn states(&self, tallies: &mut Tallies) {
+        let mut last: SortedMap<Bytes, LastState> = SortedMap::new();
+        // Compaction has removed no record between these offsets.
+        let mut whole = 0..0;
+        for record in self.log.contents(&self.disk.files).flat_map(|(_, bytes)| records(bytes.to_vec())) {
+            whole = if record.offset == whole.end { whole.start } else { record.offset }..record.offset + 1;
+            let before = last.remove(&record.key);
+            let Some((next, state)) = record.value.as_ref().and_then(state) else { continue };
+            last.insert(record.key, LastState { offset: record.offset, number: next, state });
+            let Some(LastState { number: before, .. }) = before.filter(|it| whole.contains(&it.offset)) else {
+                continue;
+            };
+            tallies.of(Check::Markers).judged += 1;
+            if !ORDER[before].1.contains(&next) {
+                let step = format!("{} after {}", ORDER[next].0, ORDER[before].0);
+                let violation = Violation::of(IMPOSSIBLE_STEP);
+                tallies.of(Check::Markers).breach(|| self.at(violation, Offset(record.offset)).with("step", step));
+            }
+        }
+        for LastState { offset, number, state } in last.values().filter(|it| ORDER[it.number].0.starts_with("Prepare"))
+        {
+            let needs = |partition: &TopicPartition| {
+                let TopicPartition { topic, partition: index } = named(partition);
+                let mut topics = state.transaction_partitions.iter().flatten();
+                *partition == self.log.partition
+                    || topics.any(|it| it.topic == topic && it.partition_ids.contains(&index))
+            };
+            let excuse = self.is_down.then_some(DOWN).or_else(|| obstacle(self.facts.run, needs));
+            tallies.of(Check::Stable).count_breach(excuse, || {
+                let violation = Violation::of(NEVER_COMPLETE);
+                self.at(violation, Offset(*offset)).with("state", ORDER[*number].0)
+            });
+        }
+    }
+}
+
+fn records(batch: Vec<u8>) -> Vec<LogRecord> {
+    let mut records = Vec::new();
+    batch_records(&Bytes::from(batch), &mut records);
+    records
+}
+
+/// Whether a marker commits, and the epoch of its coordinator. Key and value begin with a version of two bytes.
+fn marker(record: &LogRecord) -> Option<(bool, i32)> {
+    let epoch = record.value.as_ref()?.get(2..)?.first_chunk()?;
+    Some((*record.key.get(3)? == 1, i32::from_be_bytes(*epoch)))
+}
+
+/// Each state by its number: its name, and the states that may follow it.
+const ORDER: [(&str, &[usize]); 6] = [
+    ("Empty", &[0, 1, 3]),
+    ("Ongoing", &[1, 2, 3]),
+    ("PrepareCommit", &[4]),
+    ("PrepareAbort", &[5]),
+    ("CompleteCommit", &[0, 1, 3]),
+    ("CompleteAbort", &[0, 1, 3]),
+];
+
+fn state(bytes: &Bytes) -> Option<(usize, TransactionLogValue)> {
+    let state: TransactionLogValue = value(bytes)?;
+    Some((usize::try_from(state.transaction_status).ok().filter(|number| *number < ORDER.len())?, state))
+}

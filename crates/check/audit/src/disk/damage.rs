@@ -1,0 +1,131 @@
+//! A file whose bytes a fault has changed: to what it belongs, and when a broker reads it.
+//!
+//! Damage explains nothing until those bytes are read. It ends when the file is written again or removed, which
+//! [`HostDisk::damage`] shows at each start of a process.
+
+use history::hosts::partition_of_file;
+use protocol::{Offset, TopicPartition};
+
+use crate::run_end::HostDisk;
+
+check::reasons! {
+    /// Each check has its own item and its own files:
+    ///
+    /// | check | item | the damaged file | tested by |
+    /// |---|---|---|---|
+    /// | C-HWSAFE, C-LOGMATCH, C-READ-HW, C-START | A cut, a high watermark or a log start of one replica | A segment or snapshot of that log. Another file of the log, or one beside the logs, if it was damaged when it was opened | `trunc_to_hw_after_damage` |
+    /// | C-DISK, C-EPOCH | One log. Its batches before the damage are still compared with each sound replica. The log counts as judged if a sound replica shares a batch with it | A file of that log, or the recovery points | `producers_lost_with_cut` |
+    /// | C-API | One lookup by time | A segment or an index of that log, on the node that responded | |
+    /// | C-RAFT-CFG | One start of a metadata log | A file of the metadata log | `snapshot_lacks_last_change_after_damage` |
+    /// | C-GRP-FOLD | One response | A file of the coordinator's log | `load_keeps_first_group_after_damage` |
+    /// | C-TXN-LSO | One log, or an open transaction in it | | `markers_wait_for_all_brokers` |
+    /// | the protocol rules | What follows from a read of damaged bytes | See below | |
+    ///
+    /// For the protocol rules, damage concerns one file. It lasts from the fault until the damaged bytes are cut off,
+    /// deleted or written anew. Each process, also a duplicate broker, begins with the damage that its own disk has.
+    /// Everything else about a damaged log is judged in full.
+    ///
+    /// | file | when it is read | what that allows |
+    /// |---|---|---|
+    /// | a segment | by a Fetch at its offsets, or below the end of a compaction that has passed the segment | No batch, a wrong batch or an unreadable batch. A wrong entry for a transaction that has a batch or its marker there |
+    /// | a segment | by an unusual client's lookup by time | A wrong offset |
+    /// | a segment | by the cleaner | The cleaner may give up the log |
+    /// | a segment | when the log is opened or cut, if the damaged batch stays in the log | Nothing. But what rests on batches from before this replica's next election is unjudged |
+    /// | an index | when the log is opened | What damage of the index's segment allows to a Fetch and to the cleaner, in that process |
+    /// | `leader-epoch-checkpoint` | when the log is opened | Nothing. But the ends of former epochs are unjudged at this replica, until its log begins behind them |
+    /// | a checkpoint of offsets | when the process starts | The offset that the file has for a partition may appear in that checkpoint, and as a high watermark |
+    /// | a snapshot of producers, or any other file | at any time | Nothing |
+    pub(crate) DAMAGED: Excuse = "corrupt-file-read", "a fault had damaged a file that was read";
+    /// | check | item | when the operation must have failed |
+    /// |---|---|---|
+    /// | C-VALID | One log that the cleaner gives up. One fenced producer. NOT_LEADER_OR_FOLLOWER in a version of the API that lacks KAFKA_STORAGE_ERROR | Meanwhile, or in the second before |
+    /// | C-OWED | One file or directory that is out of use, and stays until the next start. One segment that is not flushed after its roll | Since the second before the item was first seen, in that directory or beside the logs. A full disk counts too |
+    pub(crate) DISK_FAILED: Excuse = "disk-operation-failed", "an operation of the disk had failed";
+    /// Used by C-DISK, C-EPOCH, C-OWED. Covers one log, as `corrupt-file-read` does. A follower that has reached its
+    /// last segment need not reach its end before it appends again. Tested by `producers_lost_with_cut`.
+    pub(crate) CUT_IN_GAP: Excuse = "truncated-in-compaction-gap", "the log was cut where compaction had left a gap";
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum DamagedFile {
+    OfLog(TopicPartition, LogFile),
+    /// A checkpoint or a marker. It is read when a process starts.
+    BesideLogs,
+    /// Nobody reads it again, like the files of a log that was set aside.
+    Unused,
+}
+
+/// A file in the directory of a log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum LogFile {
+    /// The batches from this offset on.
+    Segment(Offset),
+    /// An index of that segment.
+    Index(Offset),
+    Producers,
+    Epochs,
+    Other,
+}
+
+impl DamagedFile {
+    /// A file that will be renamed counts as the one that it becomes.
+    pub(crate) fn at(path: &str) -> Self {
+        if path.ends_with(".deleted") {
+            return Self::Unused;
+        }
+        let Some((_, name)) = path.rsplit_once('/') else { return Self::BesideLogs };
+        let Some(partition) = partition_of_file(path) else { return Self::Unused };
+        let file = match (base_offset(path), name.split('.').nth(1)) {
+            (Some(base), Some("log")) => LogFile::Segment(base),
+            (Some(base), Some("index" | "timeindex" | "txnindex")) => LogFile::Index(base),
+            (Some(_), Some("snapshot")) => LogFile::Producers,
+            _ if name.starts_with("leader-epoch-checkpoint") => LogFile::Epochs,
+            _ => LogFile::Other,
+        };
+        Self::OfLog(partition, file)
+    }
+
+    /// Whether the replica of a partition may read it from now on. An open log has all else in memory.
+    pub(crate) fn is_read_by(&self, partition: &TopicPartition, is_open: bool) -> bool {
+        match self {
+            Self::OfLog(own, LogFile::Segment(_) | LogFile::Producers) => own == partition,
+            Self::OfLog(own, _) => own == partition && !is_open,
+            Self::BesideLogs => !is_open,
+            Self::Unused => false,
+        }
+    }
+}
+
+/// Whether a process that starts on this disk may read damaged bytes for its replica of a partition.
+pub(crate) fn has_damaged_log(disk: &HostDisk, partition: &TopicPartition) -> bool {
+    disk.damage.iter().any(|damage| DamagedFile::at(&damage.path).is_read_by(partition, false))
+}
+
+/// The offset in the name of a file.
+pub(crate) fn base_offset(path: &str) -> Option<Offset> {
+    path.rsplit('/').next()?.split('.').next()?.parse().ok().map(Offset)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_open_log_reads_only_its_segments_and_snapshots() {
+        let own = TopicPartition::new("orders", 0);
+        for (path, readers) in [
+            ("orders-0/07.log", [true, true]),
+            ("orders-0/07.log.swap", [true, true]),
+            ("orders-0/07.snapshot", [true, true]),
+            ("orders-0/07.txnindex", [true, false]),
+            ("orders-0/leader-epoch-checkpoint", [true, false]),
+            ("replication-offset-checkpoint", [true, false]),
+            ("orders-0/07.log.deleted", [false, false]),
+            ("reserve-00.deleted", [false, false]),
+            ("orders-0.1f-delete/07.log", [false, false]),
+            ("orders-1/07.log", [false, false]),
+        ] {
+            assert_eq!([false, true].map(|is_open| DamagedFile::at(path).is_read_by(&own, is_open)), readers, "{path}");
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! How wrong the wall clock of each host has been.
+
+use std::sync::Arc;
+
+use collections::{SortedMap, StableSort};
+use history::WrongClock;
+use history::hosts::{host_of, node_id};
+use protocol::NodeId;
+use protocol::run_time::{Time, nanos};
+use runtime::{Fact, Hindrance};
+
+use crate::event::StampedFact;
+use crate::known;
+
+check::reasons! {
+    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
+    /// event. The protocol rules exempt the abort of a transaction before its timeout. The timeout must be over by the
+    /// timestamps of the transaction's record, and either the timestamps are of two hosts or the clock stepped forward.
+    /// They also exempt an abort that is late by at most the timeout and one check.
+    pub LEADER_CLOCK_WRONG: Excuse = "leader-clock-wrong", "the wall clock of a leader was wrong";
+}
+
+/// From `at` on a clock is `ahead_ns` ahead, and gains `drift_ppm`.
+#[derive(Clone, Copy, Default)]
+struct Setting {
+    at: Time,
+    ahead_ns: i64,
+    drift_ppm: i64,
+}
+
+#[derive(Default)]
+pub struct WallClock {
+    /// In order of time.
+    settings: Vec<Setting>,
+    /// When it last stepped forward.
+    pub stepped_at: Option<Time>,
+    /// How many faults keep it wrong now.
+    faults: u32,
+    /// When the last of those faults ended; `Time::NEVER` after a fault that leaves the clock wrong.
+    was_wrong_until: Time,
+}
+
+impl WallClock {
+    /// Whether it has been wrong at some moment after this time.
+    pub fn was_wrong_after(&self, at: Time) -> bool {
+        self.faults > 0 || self.was_wrong_until > at
+    }
+}
+
+#[derive(Default)]
+pub struct WallClocks {
+    by_host: SortedMap<Arc<str>, WallClock>,
+    /// The errors between two settings of a clock.
+    past: Vec<WrongClock>,
+}
+
+impl WallClocks {
+    /// `None` if no fault has touched the host's clock.
+    pub fn get(&self, host: &str) -> Option<&WallClock> {
+        self.by_host.get(host)
+    }
+
+    pub fn observe_fact(&mut self, fact: &StampedFact) {
+        let at = fact.at();
+        match fact.what {
+            Fact::Hindered { by: Hindrance::WallClock, begins } => {
+                let clock = known::of(&mut self.by_host, &fact.host);
+                clock.faults = if begins { clock.faults + 1 } else { clock.faults.saturating_sub(1) };
+                clock.was_wrong_until = clock.was_wrong_until.max(at);
+            }
+            Fact::Hindered { by: Hindrance::Drift | Hindrance::ClockJump, .. } => {
+                known::of(&mut self.by_host, &fact.host).was_wrong_until = Time::NEVER;
+            }
+            Fact::ClockSet { before_ns, after_ns: ahead_ns, drift_ppm, .. } => {
+                self.set(&fact.host, before_ns, Setting { at, ahead_ns, drift_ppm });
+            }
+            _ => {}
+        }
+    }
+
+    /// Sets a clock that was `before_ns` ahead.
+    fn set(&mut self, host: &Arc<str>, before_ns: i64, setting: Setting) {
+        let clock = known::of(&mut self.by_host, host);
+        let last = clock.settings.last().copied().unwrap_or_default();
+        clock.settings.push(setting);
+        if before_ns < setting.ahead_ns {
+            clock.stepped_at = Some(setting.at);
+        }
+
+        // The error changes steadily between two settings, so it is largest at one of the two.
+        let errors = [last.ahead_ns.max(before_ns).max(0), last.ahead_ns.min(before_ns).min(0)];
+        let wrong = errors.into_iter().filter(|error| *error != 0);
+        self.past.extend(wrong.map(|error| WrongClock::new(node_id(host), last.at.0..=setting.at.0, error)));
+    }
+
+    /// All errors of all clocks. No clock drifts or stands still once a run has healed.
+    pub fn wrong(&self) -> Vec<WrongClock> {
+        let mut all = self.past.clone();
+        for (host, clock) in &self.by_host {
+            if let Some(last) = clock.settings.last().filter(|last| last.ahead_ns != 0) {
+                all.push(WrongClock::new(node_id(host), last.at.0..=u64::MAX, last.ahead_ns));
+            }
+        }
+        all
+    }
+
+    /// Whether a reading of one of these clocks was `by_ns` further ahead than an earlier reading of one of them, or
+    /// further behind if that is negative. Each node comes with the time in which its clock may have been read.
+    pub fn have_moved(&self, nodes: impl Iterator<Item = (NodeId, (Time, Time))>, by_ns: i64) -> bool {
+        let mut errors: Vec<_> = nodes.flat_map(|(node, during)| self.errors(node, during)).collect();
+        errors.stable_sort_by_key(|(at, _)| *at);
+        let mut least = i128::MAX;
+        errors.into_iter().map(|(_, error)| error * i128::from(by_ns.signum())).any(|error| {
+            least = least.min(error);
+            error - least >= i128::from(by_ns).abs().max(1)
+        })
+    }
+
+    /// The time and the clock's error at both ends of each setting, in order.
+    fn errors(&self, node: NodeId, (from, to): (Time, Time)) -> Vec<(Time, i128)> {
+        let settings = || self.get(&host_of(node)).into_iter().flat_map(|clock| &clock.settings).copied();
+        let ends = settings().map(|next| next.at).chain([Time::NEVER]);
+        let mut errors = Vec::new();
+        for (it, ends_at) in std::iter::once(Setting::default()).chain(settings()).zip(ends) {
+            let gained = |at: Time| i128::from(nanos(at - it.at)) * i128::from(it.drift_ppm) / 1_000_000;
+            let first = it.at.max(from);
+            let last = ends_at.min(to);
+            if first <= last {
+                errors.extend([first, last].map(|at| (at, i128::from(it.ahead_ns) + gained(at))));
+            }
+        }
+        errors
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clock_is_wrong_by_its_extremes_between_two_settings() {
+        let mut clocks = WallClocks::default();
+        let host = Arc::from("b2");
+        clocks.set(&host, 0, Setting { at: Time(10), ahead_ns: 5, drift_ppm: 0 });
+        clocks.set(&host, -3, Setting { at: Time(20), ahead_ns: 1, drift_ppm: 0 });
+        let wrong = |during, error| WrongClock::new(node_id("b2"), during, error);
+        assert_eq!(clocks.wrong(), [wrong(10..=20, 5), wrong(10..=20, -3), wrong(20..=u64::MAX, 1)]);
+    }
+}

@@ -1,0 +1,281 @@
+//! The group and transaction coordinators: who coordinates when, and which records each instance holds.
+//!
+//! A coordinator reports each step as a fact, and [`Coordinators`] replays the records that it reads and writes. The
+//! checks of groups and transactions take their exemptions from here. For example, a group may lose a committed offset
+//! if the coordinator wrote a tombstone when the offset was due to expire.
+//!
+//! That exemption and the expiry checks (C-GRP-EXP, C-TXN-EXP) need the same decision about each tombstone. This is
+//! therefore the only part of the model that counts checked items.
+//!
+//! | file | has |
+//! |---|---|
+//! | `succession` | the coordinators of one partition over time |
+//! | `coordinator`, `table`, `due` | one instance, its records, and when each record expires |
+//! | `revocations` | members that are removed because they do not revoke their partitions |
+//! | `requests`, `deletions` | requests that arrive late, and requests that delete |
+//! | `crossings` | the groups and transactional ids that a data-loss event has affected |
+
+pub(crate) mod coordinator;
+pub(crate) mod crossings;
+pub(crate) mod deletions;
+pub(crate) mod due;
+pub(crate) mod requests;
+pub(crate) mod revocations;
+pub(crate) mod succession;
+pub(crate) mod table;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use check::Tally;
+use collections::{SortedMap, SortedSet, StableSort};
+use history::{GroupFacts, LogFacts, Run, Setup};
+use protocol::batch::AnyBatch;
+use protocol::messages::GroupMetadataValue;
+use protocol::run_time::{Time, nanos};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{Now, Offset, Str, TopicPartition};
+use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
+
+use crate::event::{Stamped, StampedFact, partition_of};
+use crate::known;
+use crate::model::coordinators::coordinator::{Change, Coordinator, Step};
+use crate::model::coordinators::crossings::{Crossings, Written};
+use crate::model::coordinators::deletions::{Deletions, RequestId};
+use crate::model::coordinators::requests::{Begun, Requests};
+use crate::model::coordinators::succession::{CoordinatorInstance, Succession};
+use crate::model::partition::Partitions;
+use crate::model::partition::committed::BatchId;
+use crate::run_end::RunEnd;
+
+#[derive(Default)]
+pub struct Coordinators {
+    /// C-GRP-EXP.
+    pub offsets_expire: Tally,
+    /// C-TXN-EXP.
+    pub ids_expire: Tally,
+    pub crossings: Crossings,
+    /// When a replica of a partition forgot a producer.
+    pub forgotten: SortedMap<(TopicPartition, i64), Vec<Time>>,
+    /// When an offset of each group, and each transactional id, last expired.
+    pub expired: SortedMap<Str, Time>,
+    successions: SortedMap<TopicPartition, Succession>,
+    /// Each group with the partition of its records, and its expiries.
+    groups: SortedMap<Str, (TopicPartition, GroupFacts)>,
+    /// By group: when a member was removed that had not given up partitions in time, and its host.
+    missed_revocations: SortedMap<Str, Vec<(Time, Arc<str>)>>,
+    /// The groups and transactional ids of each partition.
+    homes: SortedSet<(TopicPartition, Str)>,
+    begun: Begun,
+    requests: Requests,
+    deletions: Deletions,
+}
+
+fn is_internal(partition: &TopicPartition) -> bool {
+    partition.topic == OFFSETS_TOPIC || partition.topic == TRANSACTIONS_TOPIC
+}
+
+impl Coordinators {
+    /// The record of a classic group, as the coordinator on this host has it.
+    pub fn classic_record(&self, host: &str, partition: &TopicPartition, group: &Str) -> Option<GroupMetadataValue> {
+        self.successions.get(partition)?.instances.get(host)?.coordinator.classic_record(group)
+    }
+
+    pub fn observe(&mut self, event: &Stamped) {
+        match partition_of(&event.what) {
+            Some(partition) if is_internal(partition) => {
+                let succession = known::of(&mut self.successions, partition);
+                succession.observe(event);
+                if let Observation::GroupState { group, state, .. } = &event.what
+                    && let Some(instance) = succession.instances.get_mut(&event.host)
+                {
+                    instance.coordinator.group_entered(group, state, event.at());
+                }
+            }
+            None if matches!(event.what, Observation::ProcessEnded { .. }) => {
+                self.deletions.process_ended(&event.host, &mut self.offsets_expire);
+                for succession in self.successions.values_mut() {
+                    succession.instances.remove(&event.host);
+                    succession.changed(event.at());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub fn observe_fact(&mut self, fact: &StampedFact, setup: &Setup) {
+        match &fact.what {
+            Fact::Coordinator { partition, now, step } if is_internal(partition) => {
+                self.step(setup, fact, partition, *now, step)
+            }
+            Fact::ProducerExpired { partition, id, .. } => {
+                self.forgotten.entry((partition.clone(), *id)).or_default().push(fact.at());
+            }
+            what if fact.is_forced || what.message().is_some_and(|message| !Requests::follows(message)) => {}
+            Fact::MessageRead(request) if !request.frame.is_answer => {
+                self.deletions.read(request);
+                self.requests.arrived(request, fact.at(), &self.begun);
+            }
+            Fact::MessageWritten(response) => {
+                if let Some(request) = &response.request {
+                    self.request_ended(&fact.host, request, Some(response));
+                }
+            }
+            Fact::RequestAbandoned(request) => self.request_ended(&fact.host, request, None),
+            _ => {}
+        }
+    }
+
+    pub fn run_ended(&mut self) {
+        self.deletions.run_ended(&mut self.offsets_expire);
+    }
+
+    fn request_ended(&mut self, host: &str, request: &WireMessage, response: Option<&WireMessage>) {
+        for (group, ending) in self.deletions.ended(request, response, &mut self.offsets_expire) {
+            if let Some((home, _)) = self.groups.get(&group)
+                && let Some(instance) = known::of(&mut self.successions, home).instances.get_mut(host)
+            {
+                instance.coordinator.deletion_ended(group, RequestId::of(request), ending);
+            }
+        }
+    }
+
+    fn step(
+        &mut self,
+        setup: &Setup,
+        fact: &StampedFact,
+        partition: &TopicPartition,
+        now: Now,
+        step: &CoordinatorStep,
+    ) {
+        let succession = known::of(&mut self.successions, partition);
+        if let CoordinatorStep::Began { epoch, lifetime, interval } = step {
+            let configured = setup.kept.get(&*partition.topic).and_then(|kept| kept.ms).unwrap_or(0);
+            let lifetime = Duration::from_millis(configured).max(*lifetime);
+            let coordinator = Coordinator::new(partition.clone(), lifetime, *interval, now.mono);
+            let instance =
+                CoordinatorInstance { coordinator, epoch: *epoch, began_at: fact.at(), clock: (fact.at(), now.mono) };
+            succession.begin(&fact.host, instance);
+        }
+        succession.read_clock(&fact.host, fact.at(), now.mono);
+        if let CoordinatorStep::Read(batches) = step {
+            succession.loaded(&fact.host, partition, batches);
+        }
+        let Some(instance) = succession.instances.get_mut(&fact.host) else { return };
+        let coordinator = &mut instance.coordinator;
+        let tally = if partition.topic == OFFSETS_TOPIC { &mut self.offsets_expire } else { &mut self.ids_expire };
+        let high_watermark = succession.high_watermarks.get(&fact.host).copied().unwrap_or(Offset::ZERO);
+        let circumstances = Step { fact, now, high_watermark, requests: &self.requests, deletions: &self.deletions };
+        let mut wrote = None;
+        match step {
+            CoordinatorStep::Read(batches) => {
+                for batch in batches {
+                    if let AnyBatch::Now(batch) = batch {
+                        coordinator.read(batch);
+                    }
+                }
+            }
+            CoordinatorStep::Serves => coordinator.serves = true,
+            CoordinatorStep::Wrote { base, epoch, batch } => {
+                wrote = Some(((*base, *epoch), coordinator.wrote((*base, batch), &circumstances, tally)));
+            }
+            CoordinatorStep::Refused(from) => coordinator.refused(*from),
+            CoordinatorStep::Woke => coordinator.woke_ms = now.wall.0,
+            CoordinatorStep::TopicsDeleted(topics) => coordinator.topics_deleted(topics),
+            _ => {}
+        }
+        // The states of groups reach no check once a duplicate broker has replaced the process.
+        if !fact.node.is_none() {
+            coordinator.look(&circumstances, tally);
+        }
+        if matches!(step, CoordinatorStep::Ended) {
+            succession.instances.remove(&fact.host);
+        }
+        succession.changed(fact.at());
+        if let Some((id, changes)) = wrote {
+            self.wrote(partition, id, changes, fact);
+        }
+    }
+
+    fn wrote(&mut self, partition: &TopicPartition, id: BatchId, changes: Vec<Change>, fact: &StampedFact) {
+        let at = fact.at();
+        let mut written = Written { at, ..Written::default() };
+        let mut deleted = SortedSet::new();
+        for change in changes {
+            match change {
+                Change::Transaction(id) => {
+                    self.homes.insert((partition.clone(), id.clone()));
+                    written.ids.insert(id);
+                }
+                Change::Group(group) => {
+                    self.homes.insert((partition.clone(), group.clone()));
+                    self.group(partition, &group);
+                    written.groups.insert(group);
+                }
+                Change::OffsetRemoved(group, of, offset) => {
+                    self.group(partition, &group).expired.entry(of).or_default().push((at.0, offset));
+                }
+                Change::GroupRemoved(group) => self.group(partition, &group).removed.push(at.0),
+                Change::DeletedOnRequest(group) => _ = deleted.insert(group),
+                Change::MissedRevocation(group, member) => {
+                    let host = self.requests.hosts.get(&(group.clone(), member)).cloned();
+                    self.missed_revocations.entry(group).or_default().extend(host.map(|host| (at, host)));
+                }
+                Change::Expired(name) => _ = self.expired.insert(name, at),
+                Change::Producer { id, producer, begins } => {
+                    self.crossings.owners.insert(producer.0, id);
+                    if begins {
+                        self.begun.add(producer, at);
+                    }
+                }
+            }
+        }
+        for group in &deleted {
+            self.deletions.written(&fact.host, group);
+        }
+        self.crossings.written.insert((partition.clone(), id), written);
+    }
+
+    fn group(&mut self, partition: &TopicPartition, group: &Str) -> &mut GroupFacts {
+        &mut self.groups.entry(group.clone()).or_insert_with(|| (partition.clone(), GroupFacts::default())).1
+    }
+
+    pub fn add_to_history(&self, partitions: &Partitions, end: &RunEnd, run: &mut Run<'_>) {
+        let history = &end.history;
+        let members: SortedSet<_> = history.groups.iter().map(history::GroupStep::client_id).collect();
+        let member = |host: &str| members.iter().copied().find(|member| history.host(*member) == host);
+        let of_members = |events: Option<&Vec<(Time, Arc<str>)>>| {
+            events.into_iter().flatten().filter_map(|(at, host)| Some((at.0, member(host)?))).collect()
+        };
+        for (name, (partition, own)) in &self.groups {
+            let has_load = history.loads.iter().any(|load| load.group.as_ref().is_some_and(|it| *name == *it.name));
+            let mut facts = GroupFacts::default();
+            if has_load {
+                facts = self.successions[partition].facts_of(name);
+                facts.removed.clone_from(&own.removed);
+                facts.rebalance_timeout =
+                    self.requests.rebalance_timeouts.get(name).map(|(timeout, since)| (nanos(*timeout), since.0));
+                facts.late_heartbeats = of_members(self.requests.late_heartbeats.get(name));
+                facts.missed_revocations = of_members(self.missed_revocations.get(name));
+            }
+            facts.expired.clone_from(&own.expired);
+            run.group_facts.insert(name.to_string(), facts);
+        }
+        self.crossings.add_rollbacks(partitions, run);
+        run.homes = self.homes.iter().map(|(partition, name)| (name.to_string(), partition.clone())).collect();
+        for (name, succession) in &self.successions {
+            let is_halted = partitions.get(name).is_some_and(|partition| succession.is_halted(partition, end));
+            if is_halted || succession.is_unreadable(name, end) {
+                run.halted.extend([name.clone()]);
+            }
+        }
+    }
+
+    /// Late requests upset a transaction, and so does a data-loss event.
+    pub fn add_facts(&self, partitions: &Partitions, end: &RunEnd, facts: &mut LogFacts) {
+        facts.upsets.clone_from(&self.requests.upsets);
+        self.crossings.add_facts(partitions, &self.begun, &end.history.transactions, facts);
+        facts.upsets.stable_sort();
+        facts.upsets.dedup();
+    }
+}

@@ -1,0 +1,265 @@
+//! Applies events, disks and state snapshots to the model.
+
+use std::sync::Arc;
+
+use history::hosts::{self, partition_of_file};
+use protocol::run_time::Time;
+use protocol::{NodeId, Offset};
+use runtime::Observation;
+use runtime::observation::{ProcessEnd, ReplicaRole};
+
+use crate::disk::damage::DamagedFile;
+use crate::event::{Stamped, partition_of};
+use crate::known;
+use crate::model::node::process::Stage;
+use crate::model::node::takeovers::DiskChange;
+use crate::model::node::voter::Voter;
+use crate::model::node::waiting::Waiting;
+use crate::model::node::{Node, client_topic};
+use crate::model::partition::committed::CommittedState;
+use crate::model::partition::lineage::Gaps;
+use crate::model::partition::{Partition, PartitionId};
+use crate::model::replica::Replica;
+use crate::model::replica::stored::Harm;
+use crate::model::{Change, Model, link};
+use crate::run_end::HostDisk;
+use crate::snapshot::StateSnapshot;
+
+impl Model {
+    /// Applies an event. `before` sees the model as it was, except that [`Self::event_partition`] is set.
+    pub fn observe(&mut self, event: &Stamped, before: impl FnOnce(&Self)) {
+        self.event_partition = partition_of(&event.what).map(|name| self.partitions.ensure_id(name));
+        self.change = Change::None;
+        before(self);
+
+        self.clocks.observe(event);
+        self.crashes.observe(event);
+        self.coordinators.observe(event);
+        match self.event_partition {
+            Some(id) => self.observe_partition(id, event),
+            None if event.node.is_none() => {}
+            None => self.observe_node(event),
+        }
+    }
+
+    /// Applies an event of a process whose node id another process has taken.
+    pub fn observe_superseded(&mut self, event: &Stamped) {
+        known::of(&mut self.hosts, &event.host).observe(event, None);
+        if let Some(name) = partition_of(&event.what) {
+            self.partitions.ensure(name).observe_superseded(event);
+        }
+
+        match event.what {
+            // The process may become the node while it still waits to retry the operation.
+            Observation::DiskFault { .. } => self.clocks.observe(event),
+            Observation::DiskReplaced => self.replace_disk(event),
+            _ => {}
+        }
+    }
+
+    fn observe_partition(&mut self, id: PartitionId, event: &Stamped) {
+        match event.what {
+            Observation::PartitionCommitted { .. } => self.record_partition_state(id, event),
+            Observation::ReplicaAssigned { ref partition, topic_id } => {
+                self.topics.insert(topic_id, partition.topic.clone());
+                known::of(&mut self.hosts, &event.host).observe(event, None);
+            }
+            Observation::Acknowledged { .. } | Observation::Served { .. } => {}
+            _ => self.observe_replica(id, event),
+        }
+
+        self.partitions[id].observe(event);
+        if let Observation::ReplicaRole { role, leader_epoch, log_end_offset, high_watermark, .. } = event.what
+            && role == ReplicaRole::Leader
+        {
+            self.change = Change::Elected(self.elect(event, id, leader_epoch, log_end_offset, high_watermark));
+        }
+        self.partitions[id].update_data_losses(event);
+    }
+
+    fn record_partition_state(&mut self, id: PartitionId, event: &Stamped) {
+        let Observation::PartitionCommitted {
+            topic_id,
+            offset,
+            leader,
+            leader_epoch,
+            partition_epoch,
+            ref isr,
+            ref elr,
+            ref replicas,
+            ..
+        } = event.what
+        else {
+            return;
+        };
+        let Partition { name, committed, written, .. } = &mut self.partitions[id];
+
+        self.topics.insert(topic_id, name.topic.clone());
+        if !self.deleted.contains_key(&topic_id) {
+            self.recreated_at.entry(client_topic(&name.topic)).and_modify(|at| *at = offset.min(*at));
+        }
+
+        written.leader_epochs.entry(leader_epoch).or_insert(offset);
+        let at = event.at();
+        let state =
+            CommittedState { at, leader, leader_epoch, partition_epoch, isr: isr.clone(), replicas: replicas.clone() };
+        if committed.register(state, elr) {
+            self.change = Change::NewState;
+        }
+    }
+
+    fn observe_replica(&mut self, id: PartitionId, event: &Stamped) {
+        let node = self.nodes.entry(event.node).or_insert_with(|| Node::new(event, &self.limits));
+        node.assign(id, &mut self.partitions);
+
+        let Partition { name, replicas, written, .. } = &mut self.partitions[id];
+        if let Observation::LogOpened { start, end, .. } = event.what {
+            node.has_opened = true;
+            written.misread_committed = written.misread_committed.max(node.misread_high_watermark(name, start, end));
+        }
+
+        let replica = replicas.entry(event.node).or_insert_with(|| Replica::new(name.clone()));
+        let host = known::of(&mut self.hosts, &event.host);
+        host.observe(event, Some(replica));
+        replica.observe(event, written, host.process.as_ref().map_or(Offset::NONE, |process| process.applied));
+    }
+
+    /// Applies an event that is not about one partition.
+    fn observe_node(&mut self, event: &Stamped) {
+        known::of(&mut self.hosts, &event.host).observe(event, None);
+        self.metadata_logs.observe(event);
+
+        let at = event.at();
+        let node = self.nodes.entry(event.node).or_insert_with(|| Node::new(event, &self.limits));
+        match &event.what {
+            Observation::ProcessStarted => {
+                node.started_at = at;
+                let former_host = std::mem::replace(&mut node.host, Arc::clone(&event.host));
+                if former_host != event.host {
+                    self.supersede(event.node, &former_host);
+                }
+                self.switch_disk(event);
+            }
+            Observation::ProcessEnded { how, .. } => {
+                node.started_at = Time::NEVER;
+                node.has_opened = false;
+                node.image.set(at, Offset::ZERO);
+                node.voter = Voter::default();
+                node.waiting = Waiting::default();
+
+                for replica in self.partitions.replicas_on(event.node) {
+                    replica.go_offline(at);
+                    if *how == ProcessEnd::PowerLost {
+                        replica.stored.add_harm(Harm::Crash);
+                    }
+                }
+                self.update_data_losses(event);
+            }
+            Observation::DiskReplaced => self.replace_disk(event),
+            Observation::DiskFault { path, error: false, .. } => self.note_damaged_file(event.node, path),
+            Observation::DiskFault { fault, path, .. } if fault == "fsync_error" => {
+                // A file or directory that belongs to no log concerns all logs.
+                let owner = partition_of_file(path).or_else(|| hosts::partition_of(path));
+                for replica in self.partitions.replicas_on(event.node) {
+                    if owner.as_ref().is_none_or(|owner| *owner == replica.partition) {
+                        replica.stored.add_harm(Harm::Damage);
+                    }
+                }
+            }
+            Observation::ImageApplied { offset, .. } => node.image.set(at, *offset),
+            Observation::BrokerCommitted { broker, epoch, fenced, offset } => {
+                self.record_broker_state(*broker, epoch.0, *fenced, *offset);
+            }
+            // A new quorum leader may report the past again.
+            Observation::TopicDeleted { topic, topic_id, .. } if !self.deleted.contains_key(topic_id) => {
+                self.deleted.insert(*topic_id, at);
+                self.recreated_at.insert(client_topic(topic), Offset(i64::MAX));
+            }
+            _ => node.voter.observe(event),
+        }
+    }
+
+    /// A process on another host has taken over the node.
+    fn supersede(&mut self, node: NodeId, former_host: &Arc<str>) {
+        if let Some(process) = &mut known::of(&mut self.hosts, former_host).process {
+            process.stage = Stage::Superseded;
+        }
+
+        // Nobody saw where the new process got its logs.
+        for partition in self.partitions.iter_mut() {
+            partition.written.lineage.add_gaps(node, Offset::ZERO..Offset(i64::MAX), Gaps::Copied(None));
+        }
+    }
+
+    /// Switches the node's replicas to their other disk, if the starting process has that one.
+    fn switch_disk(&mut self, start: &Stamped) {
+        let is_other_process = self.takeovers.is_other_process(start);
+        if self.takeovers.record_start(start) {
+            let replaced_batches = self.partitions.replicas_on(start.node).map(|it| it.stored.switch_disk()).sum();
+            self.change = Change::OtherDisk { replaced_batches, is_other_process };
+        }
+    }
+
+    /// Announces that the node's next `DiskReplaced` event is not a wipe.
+    pub fn before_disk_change(&mut self, node: NodeId, change: DiskChange, keeps_metadata_log: bool) {
+        self.takeovers.note_disk_change(node);
+        self.next_disk_change = Some((change, keeps_metadata_log));
+    }
+
+    fn replace_disk(&mut self, event: &Stamped) {
+        let (change, keeps_metadata_log) = self.next_disk_change.take().unzip();
+        self.replaced_disks.insert(event.node);
+        // Any other change may leave damaged disks in place, or bring them back.
+        if change.is_none() {
+            known::of(&mut self.hosts, &event.host).damaged.clear();
+        }
+        if keeps_metadata_log != Some(true) {
+            self.metadata_logs.remove(event.node);
+            self.change = Change::MetadataLogLost;
+        }
+
+        let harm = if change == Some(DiskChange::OtherId) { Harm::OtherDirectory } else { Harm::Crash };
+        for replica in self.partitions.replicas_on(event.node) {
+            replica.stored.add_harm(harm);
+            // A duplicate broker has a copy of the files. The next start tells which are there.
+            replica.lose_epochs();
+        }
+        self.update_data_losses(event);
+    }
+
+    fn note_damaged_file(&mut self, node: NodeId, path: &str) {
+        let file = DamagedFile::at(path);
+        for replica in self.partitions.replicas_on(node) {
+            replica.note_damaged_file(&file);
+        }
+    }
+
+    fn update_data_losses(&mut self, event: &Stamped) {
+        for partition in self.partitions.iter_mut() {
+            partition.update_data_losses(event);
+        }
+    }
+
+    /// The process that finds this disk is the node from now on.
+    pub fn before_start(&mut self, disk: &HostDisk) {
+        for damage in &disk.damage {
+            self.note_damaged_file(disk.node, &damage.path);
+        }
+
+        let Some(node) = self.nodes.get_mut(&disk.node) else { return };
+        node.before_start(disk, &mut self.partitions);
+        for path in std::mem::take(&mut known::of(&mut self.hosts, &disk.host).unclaimed_damage) {
+            node.checkpoints.damaged(&path);
+            node.note_damaged_file(&path, None, &mut self.partitions);
+        }
+    }
+
+    pub fn observe_snapshot(&mut self, snapshot: &StateSnapshot) {
+        for [one, other] in &snapshot.disturbed {
+            self.disturbed_at.insert(link(one, other), snapshot.at);
+        }
+        for host in &snapshot.hosts {
+            known::of(&mut self.hosts, &host.host).observe_snapshot(host, &self.partitions);
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Applies facts to the model: messages, written batches, and what the simulated world has done to a host.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use protocol::batch::Batch;
+use protocol::run_time::Time;
+use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
+use runtime::{CoordinatorStep, Fact, Hindrance, WireMessage};
+
+use crate::event::{MessageTimes, StampedFact};
+use crate::known;
+use crate::model::node::client_name;
+use crate::model::node::host::Host;
+use crate::model::partition::written::Written;
+use crate::model::replica::Replica;
+use crate::model::{Model, RequestKey, link};
+
+/// A link on which a message takes longer counts as disturbed, whatever the cause.
+pub const SLOW_MESSAGE: Duration = Duration::from_millis(100);
+
+impl Model {
+    /// Applies a fact, and calls `check`. Producer states and coordinators change only after that call, because the
+    /// checks compare a batch or a coordinator's step with the state before it.
+    pub fn observe_fact(&mut self, fact: &StampedFact, check: impl FnOnce(&Self)) {
+        match &fact.what {
+            Fact::MessageRead(message) | Fact::MessageWritten(message) => self.observe_message(fact, message),
+            Fact::BatchWritten { partition, base, leader_epoch, batch } => {
+                self.record_batch(fact, partition, (*base, *leader_epoch), batch);
+            }
+            Fact::Busy { .. } => self.clocks.observe_fact(fact),
+            _ => self.observe_rare_fact(fact),
+        }
+
+        check(self);
+
+        if let Fact::BatchWritten { partition, batch, .. } = &fact.what
+            && let Some((stamp, Some(written))) = self.writing.take()
+        {
+            let log = &mut self.partitions.ensure(partition).written;
+            if log.lineage.view(stamp.epoch).is_some() {
+                log.add(stamp, batch.header.producer_id, written);
+            }
+        }
+        self.coordinators.observe_fact(fact, &self.setup);
+    }
+
+    fn observe_message(&mut self, fact: &StampedFact, message: &Arc<WireMessage>) {
+        let is_read = matches!(fact.what, Fact::MessageRead(_));
+        if is_read && fact.at() > message.written_at() + SLOW_MESSAGE {
+            self.note_disturbed_link(message, fact.at());
+        }
+        if Host::follows(message.frame.api)
+            && let Some(host) = self.hosts.get_mut(&fact.host)
+        {
+            host.observe_message(message, is_read);
+        }
+
+        if message.frame.api == ApiKey::ElectLeaders && !is_read {
+            if !message.frame.is_answer
+                && let Some(request) = message.decode()
+            {
+                self.asked_for_elections(request);
+            } else if let Some(request) = message.request.as_ref().and_then(|request| request.decode())
+                && let Some(response) = message.decode()
+            {
+                self.elections_answered(request, response);
+            }
+        }
+
+        // A node never sees a request whose response a fault forces.
+        let is_at_server = is_read != message.frame.is_answer && !fact.is_forced;
+        if is_at_server && let Some(node) = self.nodes.get_mut(&fact.node) {
+            if is_read {
+                node.waiting.read(message);
+            } else if let Some(request) = &message.request {
+                node.waiting.answered(request);
+            }
+        }
+    }
+
+    fn note_disturbed_link(&mut self, message: &WireMessage, at: Time) {
+        let route = &message.route;
+        let has_process = |host: &str| self.hosts.get(host).is_some_and(|host| host.process.is_some());
+        if has_process(&route.from) && has_process(&route.to) {
+            self.disturbed_at.insert(link(&route.from, &route.to), at);
+        }
+    }
+
+    fn record_batch(
+        &mut self,
+        fact: &StampedFact,
+        name: &TopicPartition,
+        (base, epoch): (Offset, LeaderEpoch),
+        batch: &Batch,
+    ) {
+        let partition = self.partitions.ensure(name);
+        let next = base.plus(i64::from(batch.header.last_offset_delta) + 1);
+        self.writing = Some((partition.written.lineage.submit(epoch, base, next, fact.at()), Written::of(batch)));
+        partition.written.sizes.written(base, batch.bytes.len());
+        partition.bounds.get_or_insert_default().written(epoch, base, &batch.header);
+
+        // A transactional batch may have waited long for its coordinator since its size was validated.
+        if !batch.header.is_transactional()
+            && !name.topic.starts_with("__")
+            && let Some(leader) = partition.replicas.get_mut(&fact.node)
+        {
+            let largest = &mut leader.maintenance.acts.get_mut().largest_batch;
+            *largest = (*largest).max(batch.bytes.len() as i64);
+        }
+    }
+
+    fn replica_mut(&mut self, node: NodeId, partition: &TopicPartition) -> Option<&mut Replica> {
+        let id = self.nodes.get(&node)?.partitions.get(&client_name(partition))?;
+        self.partitions[*id].replicas.get_mut(&node)
+    }
+
+    fn observe_rare_fact(&mut self, fact: &StampedFact) {
+        self.clocks.observe_fact(fact);
+        self.wall_clocks.observe_fact(fact);
+        self.voters.observe_fact(fact);
+        self.crashes.observe_fact(fact);
+        if let Some(host) = self.hosts.get_mut(&fact.host) {
+            host.observe_fact(fact, &self.clocks);
+        }
+
+        match &fact.what {
+            Fact::MetadataApplied { last, records } => self.metadata.applied(*last, records),
+            Fact::RequestAbandoned(request) => self.note_disturbed_link(request, fact.at()),
+            Fact::Hindered { by: Hindrance::FullDisk, .. } => {
+                let until = self.clocks.of(&fact.host).failing_until();
+                known::of(&mut self.hosts, &fact.host).failing_until.insert(String::new(), until);
+            }
+            Fact::FileDamaged { path, next } => {
+                if let Some(node) = self.nodes.get_mut(&fact.node) {
+                    node.note_damaged_file(path, next.as_deref(), &mut self.partitions);
+                } else {
+                    known::of(&mut self.hosts, &fact.host).unclaimed_damage.insert(path.clone());
+                }
+            }
+            Fact::CleanerGaveUp { partition, .. } => {
+                if let Some(replica) = self.replica_mut(fact.node, partition) {
+                    replica.maintenance.has_cleaner_given_up = true;
+                }
+            }
+            Fact::RequestGotMemory { client_id, correlation_id } => {
+                let client_id = client_id.as_ref().map(Str::detached).unwrap_or_default();
+                let key = RequestKey { node: fact.node, client_id, correlation_id: *correlation_id };
+                self.got_memory_at.insert(key, fact.at());
+            }
+            Fact::FetchLostSession { client_id, correlation_id, image } => {
+                if let Some(node) = self.nodes.get_mut(&fact.node).filter(|node| node.host == fact.host) {
+                    node.image.set(fact.at(), *image);
+                }
+                let key =
+                    RequestKey { node: fact.node, client_id: client_id.detached(), correlation_id: *correlation_id };
+                self.lost_session_at.insert(key, fact.at());
+            }
+            Fact::ProducerExpired { partition, id, next, .. } => {
+                let partition = self.partitions.ensure(partition);
+                partition.written.expired.insert(*id, fact.at());
+                if !fact.node.is_none() {
+                    let replica = partition.ensure_replica(fact.node);
+                    replica.stored.expire_producer(*id, *next);
+                    replica.maintenance.expire_producer(*id, *next, replica.stored.end);
+                }
+            }
+            Fact::Coordinator {
+                partition, step: step @ (CoordinatorStep::Serves | CoordinatorStep::Ended), ..
+            } => {
+                if let Some(replica) = self.replica_mut(fact.node, partition) {
+                    replica.loaded_at = matches!(step, CoordinatorStep::Serves).then_some(fact.at());
+                }
+            }
+            Fact::Coordinator { step: CoordinatorStep::TooLarge, .. } => {
+                if let Some(node) = self.nodes.get_mut(&fact.node) {
+                    node.too_large_at = Some(fact.at());
+                }
+            }
+            Fact::FollowerThrottled { partition, follower } => {
+                if let Some(leader) =
+                    self.replica_mut(fact.node, partition).filter(|it| !it.isr.now().contains(follower))
+                {
+                    leader.throttled_at.insert(*follower, fact.at());
+                }
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! The content that every node's metadata log must have, derived from what the nodes report.
+
+use collections::SortedMap;
+use protocol::{LeaderEpoch, NodeId, Offset};
+use runtime::Observation;
+
+use crate::event::Stamped;
+use crate::known::Offset0;
+
+/// A batch of the metadata log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct QuorumBatch {
+    pub base: Offset,
+    pub last: Offset,
+    pub epoch: LeaderEpoch,
+    pub crc: u32,
+}
+
+impl std::fmt::Display for QuorumBatch {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "offsets {}..{} of epoch {} (crc {:08x})", self.base, self.last, self.epoch, self.crc)
+    }
+}
+
+/// One node's log.
+#[derive(Clone, Debug)]
+pub struct NodeLog {
+    /// The batches whose append was reported and that were not cut since, by base offset. Invariant: they do not
+    /// overlap.
+    batches: SortedMap<Offset, QuorumBatch>,
+    pub end: Offset,
+    /// Everything below is durable.
+    pub flushed: Offset,
+    /// [`Offset::NONE`] while it is unknown.
+    pub high_watermark: Offset,
+}
+
+impl Default for NodeLog {
+    fn default() -> Self {
+        Self { batches: SortedMap::new(), end: Offset::ZERO, flushed: Offset::ZERO, high_watermark: Offset::NONE }
+    }
+}
+
+impl NodeLog {
+    /// The batch that holds `offset`, if its append was reported.
+    pub fn at(&self, offset: Offset) -> Option<QuorumBatch> {
+        let (_, batch) = self.batches.range(..=offset).next_back()?;
+        (batch.last >= offset).then_some(*batch)
+    }
+
+    /// The batches that begin in `from..to`.
+    pub fn between(&self, from: Offset, to: Offset) -> impl Iterator<Item = QuorumBatch> + '_ {
+        self.batches.range(from..to.max(from)).map(|(_, batch)| *batch)
+    }
+
+    /// What a snapshot covers counts as present and durable.
+    fn reset(&mut self, start: Offset) {
+        self.batches.clear();
+        self.end = start;
+        self.flushed = start;
+    }
+
+    fn cut(&mut self, end: Offset) {
+        // The search begins at the end: every append comes here, and a log may be long.
+        while self.batches.last_key_value().is_some_and(|(_, batch)| batch.last >= end) {
+            self.batches.pop_last();
+        }
+        self.end = end;
+        self.flushed = self.flushed.min(end);
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct MetadataLogs {
+    nodes: SortedMap<NodeId, NodeLog>,
+    /// The highest high watermark of any node.
+    pub committed: Offset0,
+}
+
+impl MetadataLogs {
+    /// The node has lost the disk with its metadata log.
+    pub fn remove(&mut self, node: NodeId) {
+        self.nodes.remove(&node);
+    }
+
+    pub fn observe(&mut self, event: &Stamped) {
+        let log = self.nodes.entry(event.node).or_default();
+        match &event.what {
+            Observation::QuorumOpened { start, end } => {
+                // The process before may have ended while it replaced the log by a snapshot.
+                if start == end {
+                    log.reset(*start);
+                }
+                log.cut(*end);
+                log.high_watermark = Offset::NONE;
+            }
+            Observation::QuorumAppended { base, last, epoch, crc } => {
+                log.cut(*base);
+                log.batches.insert(*base, QuorumBatch { base: *base, last: *last, epoch: *epoch, crc: *crc });
+                log.end = last.plus(1);
+            }
+            Observation::QuorumTruncated { end } => log.cut(*end),
+            Observation::QuorumReset { start } => log.reset(*start),
+            Observation::QuorumFlushed { end } => log.flushed = log.flushed.max(*end),
+            Observation::QuorumHighWatermark { offset } => {
+                log.high_watermark = *offset;
+                self.committed = self.committed.max(Offset0(*offset));
+            }
+            _ => {}
+        }
+    }
+
+    pub fn node(&self, node: NodeId) -> Option<&NodeLog> {
+        self.nodes.get(&node)
+    }
+}

@@ -1,0 +1,173 @@
+//! The committed metadata as they are now, with the offset of the last change of each part.
+//!
+//! The first node that applies a batch reports its records, and `replay` applies them here. A node that has applied the
+//! log up to the offset of a part has the same part, so no older state is needed. For example, a new `retention.ms` at
+//! offset 40 binds a broker once it has applied offset 40; `settings` resolves such properties.
+//!
+//! `logs` has the batches in each node's copy of the metadata log, and `voter_sets` has the voters.
+
+pub(crate) mod logs;
+pub(crate) mod replay;
+pub(crate) mod settings;
+pub(crate) mod voter_sets;
+
+use std::collections::BTreeMap;
+
+use collections::SortedMap;
+use protocol::{Bytes, MetadataRecord as Record, Offset, Str, TopicPartition, Uuid};
+
+use crate::model::metadata::replay::{MetadataPartition, MetadataState};
+
+const OF_TOPIC: i8 = 2;
+const OF_BROKER: i8 = 4;
+
+/// The dynamic configuration of a topic, of a broker, or of all brokers.
+#[derive(Default)]
+pub struct Configs {
+    pub values: BTreeMap<Str, Str>,
+    /// The largest number that each key has had.
+    pub largest: SortedMap<Str, i64>,
+    pub changed: i64,
+}
+
+#[derive(Default)]
+pub struct Metadata {
+    pub state: MetadataState,
+    /// The last offset of each batch, with a checksum of its records.
+    batches: Vec<(Offset, u32)>,
+    /// Whether nodes have applied different logs, or one that contradicts itself.
+    pub is_unknown: bool,
+    pub ids: SortedMap<Str, Uuid>,
+    /// When each partition of an existing topic was last changed.
+    changed: SortedMap<(Uuid, i32), Offset>,
+    /// When the topic of each name was created.
+    pub created: SortedMap<Str, Offset>,
+    /// When each topic was deleted, by name and id.
+    pub deleted: SortedMap<Str, SortedMap<Uuid, Offset>>,
+    pub brokers_changed: i64,
+    /// By partition and broker: when a reassignment last took the replica away.
+    pub taken_away: SortedMap<(Uuid, i32), SortedMap<i32, Offset>>,
+    pub of_topics: SortedMap<Str, Configs>,
+    /// By the broker's id as text; the empty one is for all brokers.
+    pub of_brokers: SortedMap<Str, Configs>,
+}
+
+/// A partition that exists.
+#[derive(Clone, Copy)]
+pub struct Registered<'a> {
+    pub topic_id: Uuid,
+    pub state: &'a MetadataPartition,
+    pub changed: Offset,
+}
+
+impl Metadata {
+    /// A node has applied a batch, or a snapshot, which has no records.
+    pub fn applied(&mut self, last: Offset, records: &[Bytes]) {
+        if records.is_empty() || self.is_unknown {
+            return;
+        }
+        let checksum = records.iter().fold(0, |sum, record| crc32c::crc32c_append(sum, record));
+        if self.batches.last().is_some_and(|(newest, _)| last <= *newest) {
+            self.is_unknown = self.batches.binary_search(&(last, checksum)).is_err();
+            return;
+        }
+        self.batches.push((last, checksum));
+        self.state.begin();
+        for value in records {
+            match Record::decode_framed(value.clone()) {
+                Ok((record, _)) => self.take(last, &record),
+                Err(_) => self.is_unknown = true,
+            }
+        }
+        if self.state.brokers_changed {
+            self.brokers_changed = last.0;
+        }
+        for (id, number) in &self.state.touched {
+            if let Some(topic) = self.state.topics.get(id) {
+                self.changed.insert((*id, *number), last);
+                self.ids.insert(Str::from(topic.name.as_str()), *id);
+            }
+        }
+    }
+
+    fn take(&mut self, last: Offset, record: &Record) {
+        match record {
+            Record::Topic(it) => drop(self.created.insert(it.name.clone(), last)),
+            Record::PartitionChange(it) => {
+                if let (Some(replicas), Some(before)) = (&it.replicas, self.partition(it.topic_id, it.partition_id)) {
+                    let left: Vec<i32> =
+                        before.state.replicas.iter().copied().filter(|id| !replicas.contains(id)).collect();
+                    for broker in left {
+                        self.taken_away.entry((it.topic_id, it.partition_id)).or_default().insert(broker, last);
+                    }
+                }
+            }
+            Record::RemoveTopic(it) => {
+                if let Some(topic) = self.state.topics.get(&it.topic_id) {
+                    let name = Str::from(topic.name.as_str());
+                    for number in topic.partitions.keys() {
+                        self.changed.remove(&(it.topic_id, *number));
+                    }
+                    if let Some(configs) = self.of_topics.get_mut(&name) {
+                        configs.values.clear();
+                        configs.changed = last.0;
+                    }
+                    self.ids.remove(&name);
+                    self.deleted.entry(name).or_default().insert(it.topic_id, last);
+                }
+            }
+            Record::Config(it) if matches!(it.resource_type, OF_TOPIC | OF_BROKER) => {
+                let all = if it.resource_type == OF_TOPIC { &mut self.of_topics } else { &mut self.of_brokers };
+                let configs = all.entry(it.resource_name.clone()).or_default();
+                configs.changed = last.0;
+                match &it.value {
+                    None => drop(configs.values.remove(&it.name)),
+                    Some(value) => {
+                        configs.values.insert(it.name.clone(), value.clone());
+                        if let Ok(number) = value.trim().parse::<i64>() {
+                            let largest = configs.largest.entry(it.name.clone()).or_insert(number);
+                            *largest = number.max(*largest);
+                        }
+                    }
+                }
+            }
+            _ => {}
+        }
+        self.is_unknown |= self.state.apply(record).is_err();
+    }
+
+    pub fn partition_count(&self) -> usize {
+        self.changed.len()
+    }
+
+    /// The partition that has this name now.
+    pub fn named(&self, topic: &str, number: i32) -> Option<Registered<'_>> {
+        self.partition(*self.ids.get(topic)?, number)
+    }
+
+    pub fn partition(&self, topic_id: Uuid, number: i32) -> Option<Registered<'_>> {
+        let state = self.state.topics.get(&topic_id)?.partitions.get(&number)?;
+        Some(Registered { topic_id, state, changed: *self.changed.get(&(topic_id, number))? })
+    }
+
+    /// All partitions, with the names that clients use.
+    pub fn partitions(&self) -> Vec<(TopicPartition, Registered<'_>)> {
+        let mut all = Vec::with_capacity(self.changed.len());
+        for (name, id) in &self.ids {
+            for ((_, number), _) in self.changed.range((*id, 0)..=(*id, i32::MAX)) {
+                all.extend(self.partition(*id, *number).map(|it| (TopicPartition::new(name.clone(), *number), it)));
+            }
+        }
+        all
+    }
+
+    /// When a topic of this name was last deleted.
+    pub fn last_deletion(&self, topic: &str) -> Offset {
+        self.deleted.get(topic).and_then(|ids| ids.values().max().copied()).unwrap_or(Offset::NONE)
+    }
+
+    /// Whether a broker may lead: it is neither fenced nor shutting down.
+    pub fn is_active(&self, broker: i32) -> bool {
+        self.state.brokers.get(&broker).is_some_and(|broker| !broker.fenced && !broker.leaving)
+    }
+}

@@ -1,0 +1,155 @@
+//! The configuration of a node and of its logs, with Kafka's order of sources and Kafka's defaults.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use protocol::NodeId;
+
+use crate::model::metadata::{Configs, Metadata};
+
+/// A longer time never ends in a run. With this limit sums do not overflow.
+const LONGEST_MS: i64 = 365 * 24 * 3_600_000;
+
+const WEEK_MS: i64 = 7 * 24 * 3_600_000;
+
+pub fn millis(ms: i64) -> Duration {
+    Duration::from_millis(ms.clamp(0, LONGEST_MS).unsigned_abs())
+}
+
+#[derive(Clone, Copy)]
+pub struct Settings<'a> {
+    metadata: &'a Metadata,
+    topic: Option<&'a Configs>,
+    /// Those of this broker, then those of all.
+    brokers: [Option<&'a Configs>; 2],
+    file: &'a BTreeMap<String, String>,
+}
+
+impl<'a> Settings<'a> {
+    pub fn new(metadata: &'a Metadata, node: NodeId, file: &'a BTreeMap<String, String>) -> Self {
+        let brokers = [metadata.of_brokers.get(node.0.to_string().as_str()), metadata.of_brokers.get("")];
+        Self { metadata, topic: None, brokers, file }
+    }
+
+    pub fn of_topic(self, name: &str) -> Self {
+        Self { topic: self.metadata.of_topics.get(name), ..self }
+    }
+
+    /// The offset of the last metadata that may have changed a value.
+    pub fn changed(&self) -> i64 {
+        self.brokers.iter().chain([&self.topic]).flatten().map(|configs| configs.changed).max().unwrap_or(0)
+    }
+
+    /// A property of the node.
+    pub fn text(&self, name: &str) -> Option<&'a str> {
+        let dynamic = self.brokers.iter().flatten().find_map(|configs| configs.values.get(name));
+        dynamic.map(|value| &**value).or_else(|| self.file.get(name).map(String::as_str)).map(str::trim)
+    }
+
+    /// A property of the topic, which inherits that of the node.
+    pub fn inherited_text(&self, key: &str, name: &str) -> Option<&'a str> {
+        let own = self.topic.and_then(|configs| configs.values.get(key));
+        own.map(|value| value.trim()).or_else(|| self.text(name))
+    }
+
+    pub fn number(&self, name: &str, default: i64) -> i64 {
+        self.text(name).and_then(|text| text.parse().ok()).unwrap_or(default)
+    }
+
+    pub fn time(&self, name: &str, default_ms: i64) -> Duration {
+        millis(self.number(name, default_ms))
+    }
+
+    /// The period of a recurring task. With a negative value the task does not recur.
+    pub fn period(&self, name: &str, default_ms: i64) -> Duration {
+        let ms = self.number(name, default_ms);
+        millis(if ms < 0 { LONGEST_MS } else { ms })
+    }
+
+    pub fn is_on(&self, name: &str, default: bool) -> bool {
+        self.text(name).map_or(default, |text| text.eq_ignore_ascii_case("true"))
+    }
+
+    pub fn inherited(&self, key: &str, name: &str, default: i64) -> i64 {
+        self.inherited_text(key, name).and_then(|text| text.parse().ok()).unwrap_or(default)
+    }
+
+    /// The longest time for which files may have been set aside. A deletion keeps the delay with which it began.
+    pub fn delete_delay(&self) -> Duration {
+        const NAME: &str = "log.segment.delete.delay.ms";
+        let of_file = self.file.get(NAME).and_then(|text| text.trim().parse().ok()).unwrap_or(60_000);
+        let of_topic = self.topic.and_then(|configs| configs.largest.get("file.delete.delay.ms"));
+        let of_brokers = self.brokers.iter().flatten().filter_map(|configs| configs.largest.get(NAME));
+        millis(of_brokers.chain(of_topic).fold(of_file, |longest, ms| longest.max(*ms)))
+    }
+
+    /// After this time a node gives up a request to another broker.
+    pub fn request_timeout(&self) -> Duration {
+        self.time("request.timeout.ms", 30_000).max(2 * self.fetch_wait())
+    }
+
+    pub fn fetch_wait(&self) -> Duration {
+        self.time("replica.fetch.wait.max.ms", 500)
+    }
+
+    /// The value of a property that the node may have in larger units.
+    fn in_units(&self, units: &[(&str, i64)]) -> i64 {
+        let given = |(name, ms): &(&str, i64)| Some(self.text(name)?.parse::<i64>().ok()?.saturating_mul(*ms));
+        units.iter().find_map(given).unwrap_or(WEEK_MS)
+    }
+
+    pub fn log(&self) -> LogSettings {
+        let policy = self.inherited_text("cleanup.policy", "log.cleanup.policy").unwrap_or("delete");
+        let is_compacted = policy.contains("compact");
+        let retention_ms = self.in_units(&[("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)]);
+        let segment_ms = self.inherited("segment.ms", "log.roll.ms", self.in_units(&[("log.roll.hours", 3_600_000)]));
+        let segment_bytes = self.inherited("segment.bytes", "log.segment.bytes", 1 << 30);
+        let max_lag_ms = self.inherited("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms", i64::MAX);
+        let ratio = self.inherited_text("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio");
+        let scheduler_ms = self.number("log.flush.scheduler.interval.ms", 0);
+        let flush_ms = self.number("log.flush.scheduler.interval.ms", i64::MAX);
+        let is_listed = |key| self.inherited_text(key, key).is_some_and(|replicas| !replicas.is_empty());
+        LogSettings {
+            changed: self.changed(),
+            deletes: policy.contains("delete"),
+            is_compacted,
+            retention_ms: self.inherited("retention.ms", "log.retention.ms", retention_ms),
+            retention_bytes: self.inherited("retention.bytes", "log.retention.bytes", -1),
+            segment_bytes: self.inherited("internal.segment.bytes", "internal.segment.bytes", segment_bytes),
+            segment_ms: if is_compacted { segment_ms.min(max_lag_ms) } else { segment_ms },
+            max_message_bytes: self.inherited("max.message.bytes", "message.max.bytes", 1_048_588),
+            flush: millis(self.inherited("flush.ms", "log.flush.interval.ms", flush_ms).saturating_add(scheduler_ms)),
+            flush_messages: self.inherited("flush.messages", "log.flush.interval.messages", i64::MAX),
+            dirty_ratio: ratio.and_then(|text| text.parse().ok()).unwrap_or(0.5),
+            min_lag_ms: self.inherited("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms", 0),
+            max_lag_ms,
+            delete_delay: self.delete_delay(),
+            min_isr: usize::try_from(self.inherited("min.insync.replicas", "min.insync.replicas", 1)).unwrap_or(1),
+            is_throttled: is_listed("leader.replication.throttled.replicas")
+                || is_listed("follower.replication.throttled.replicas"),
+        }
+    }
+}
+
+/// The configuration of a topic's logs on one node.
+#[derive(Clone, Copy)]
+pub struct LogSettings {
+    /// See [`Settings::changed`].
+    pub changed: i64,
+    pub deletes: bool,
+    pub is_compacted: bool,
+    pub retention_ms: i64,
+    pub retention_bytes: i64,
+    pub segment_bytes: i64,
+    pub segment_ms: i64,
+    pub max_message_bytes: i64,
+    /// `flush.ms`, and an interval of the scheduler.
+    pub flush: Duration,
+    pub flush_messages: i64,
+    pub dirty_ratio: f64,
+    pub min_lag_ms: i64,
+    pub max_lag_ms: i64,
+    pub delete_delay: Duration,
+    pub min_isr: usize,
+    pub is_throttled: bool,
+}

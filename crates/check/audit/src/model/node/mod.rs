@@ -1,0 +1,139 @@
+//! Nodes, hosts and processes.
+//!
+//! A *node* is a `node.id`, a *host* is a machine with its disks, and a *process* is one start of a broker on a host.
+//! They differ when a duplicate broker starts: `b1` and `b1-twin` then run two processes with the same id. The one that
+//! has registered last is the node. The other is *superseded*, and its events change its host but no replica's state.
+
+pub(crate) mod coordinator;
+pub(crate) mod disks;
+pub(crate) mod host;
+pub(crate) mod limits;
+pub(crate) mod misread;
+pub(crate) mod process;
+pub(crate) mod takeovers;
+pub(crate) mod voter;
+pub(crate) mod waiting;
+
+use std::sync::Arc;
+
+use collections::{SortedMap, SortedSet};
+use history::hosts::partition_of_file;
+use history::topics::name_of;
+use protocol::run_time::Time;
+use protocol::{NodeId, Offset, Str, TopicPartition};
+
+use crate::by_partition::ByPartition;
+use crate::disk::damage::{DamagedFile, base_offset};
+use crate::disk::parsed::unreported;
+use crate::event::Stamped;
+use crate::model::node::limits::Limits;
+use crate::model::node::misread::{HIGH_WATERMARKS, LOG_STARTS, MisreadCheckpoints};
+use crate::model::node::voter::Voter;
+use crate::model::node::waiting::Waiting;
+use crate::model::partition::{PartitionId, Partitions};
+use crate::model::replica::damage::LogDamage;
+use crate::model::track::Track;
+use crate::run_end::HostDisk;
+
+/// The name that clients use for a topic.
+pub fn client_topic(topic: &Str) -> Str {
+    let name = name_of(topic);
+    if name.len() < topic.len() { name.into() } else { topic.clone() }
+}
+
+/// The name that clients use for a partition.
+pub fn client_name(partition: &TopicPartition) -> TopicPartition {
+    TopicPartition::new(client_topic(&partition.topic), partition.partition)
+}
+
+pub struct Node {
+    pub id: NodeId,
+    /// The host of the process that is the node.
+    pub host: Arc<str>,
+    /// When that process became the node; `Time::NEVER` after its end.
+    pub started_at: Time,
+    pub limits: Option<Limits>,
+    /// Keyed by the names that clients use: the partition whose replica has that name on this node.
+    pub partitions: ByPartition<PartitionId>,
+    pub voter: Voter,
+    /// The offset of its metadata image.
+    pub image: Track<Offset>,
+    pub waiting: Waiting,
+    pub checkpoints: MisreadCheckpoints,
+    /// Whether its process has opened a log, and so has read the checkpoints.
+    pub has_opened: bool,
+    /// When one of its coordinators last refused a change for the size of its records.
+    pub too_large_at: Option<Time>,
+}
+
+impl Node {
+    /// The node of its first event.
+    pub fn new(event: &Stamped, limits: &SortedMap<NodeId, Limits>) -> Self {
+        Self {
+            id: event.node,
+            host: Arc::clone(&event.host),
+            started_at: Time::ZERO,
+            limits: limits.get(&event.node).copied(),
+            partitions: ByPartition::default(),
+            voter: Voter::default(),
+            image: Track::new(Offset::ZERO),
+            waiting: Waiting::default(),
+            checkpoints: MisreadCheckpoints::default(),
+            has_opened: false,
+            too_large_at: None,
+        }
+    }
+
+    /// Takes the damage that a process finds on its disk, in place of what was known of the files.
+    pub fn before_start(&mut self, disk: &HostDisk, partitions: &mut Partitions) {
+        self.checkpoints.before_start(disk);
+        let stored: SortedSet<_> = disk.files.keys().filter_map(|path| partition_of_file(path)).collect();
+        for replica in partitions.replicas_on(self.id) {
+            if stored.contains(&replica.partition) {
+                replica.damage.forget_files();
+            } else {
+                replica.damage = LogDamage::default();
+            }
+        }
+        for damage in unreported(disk) {
+            if let DamagedFile::OfLog(partition, file) = DamagedFile::at(&damage.path) {
+                let id = partitions.ensure_id(&partition);
+                self.assign(id, partitions);
+                partitions[id].ensure_replica(self.id).damage.found(file, damage, disk);
+            }
+        }
+    }
+
+    /// Gives the node a replica of this partition. It replaces the replica of another topic with the same name.
+    pub fn assign(&mut self, id: PartitionId, partitions: &mut Partitions) {
+        let assigned = self.partitions.get_or_insert_with(&client_name(&partitions[id].name), || id);
+        if *assigned != id {
+            partitions.replace_replica(self.id, std::mem::replace(assigned, id), id);
+        }
+    }
+
+    /// A fault has changed bytes of a file. `next` is the file of its kind behind it.
+    pub fn note_damaged_file(&mut self, path: &str, next: Option<&str>, partitions: &mut Partitions) {
+        let file = DamagedFile::at(path);
+        match &file {
+            DamagedFile::OfLog(partition, of_log) => {
+                if let Some(id) = self.partitions.get(partition)
+                    && let Some(replica) = partitions[*id].replicas.get_mut(&self.id)
+                    && file.is_read_by(partition, replica.is_open)
+                {
+                    replica.damage.add(*of_log, next.and_then(base_offset));
+                }
+            }
+            DamagedFile::BesideLogs if !self.has_opened && self.started_at != Time::NEVER => {
+                self.checkpoints.damaged(path);
+            }
+            DamagedFile::BesideLogs | DamagedFile::Unused => {}
+        }
+    }
+
+    /// The high watermark with which a log that was just opened may begin because of a damaged checkpoint.
+    pub fn misread_high_watermark(&self, partition: &TopicPartition, start: Offset, end: Offset) -> Option<Offset> {
+        let most = |file| self.checkpoints.most(file, &client_name(partition));
+        most(HIGH_WATERMARKS).map(|read| read.min(end)).max(most(LOG_STARTS).map(|read| read.min(start)))
+    }
+}

@@ -1,0 +1,221 @@
+//! One partition: its replicas, what its leaders have written, and what is committed.
+//!
+//! Three views of the log answer different questions:
+//!
+//! | view | has | question |
+//! |---|---|---|
+//! | [`CommittedLog`] | the one log that clients were guaranteed | Was offset 7 committed, and may it be lost? |
+//! | [`WrittenLog`] | the tree of all leaders' logs | What did the leader of epoch 3 hold at offset 7? |
+//! | [`BatchBounds`] | bounds that hold for every replica | How new can a record below offset 7 be? |
+//!
+//! A batch enters the last two when a leader writes it, and the first when a high watermark passes it. `elections`
+//! decides which elections may take it out again, and `data_loss` follows such a loss until all replicas agree.
+
+pub(crate) mod batch_sizes;
+pub(crate) mod bounds;
+pub(crate) mod committed;
+pub(crate) mod data_loss;
+pub(crate) mod elections;
+pub(crate) mod lineage;
+pub(crate) mod origins;
+#[cfg(test)]
+pub(crate) mod tests;
+pub(crate) mod versions;
+pub(crate) mod written;
+
+use std::fmt;
+use std::ops::{Index, IndexMut, Range};
+
+use collections::SortedMap;
+use history::hosts::{node_id, original_of};
+use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
+use runtime::Observation;
+use runtime::observation::ReplicaRole;
+
+use crate::by_partition::ByPartition;
+use crate::event::Stamped;
+use crate::known::Offset0;
+use crate::model::partition::bounds::BatchBounds;
+use crate::model::partition::committed::{CommittedLog, FirstAppend};
+use crate::model::partition::written::WrittenLog;
+use crate::model::replica::Replica;
+use crate::model::replica::stored::HeldBatch;
+
+pub struct Partition {
+    /// A recreated topic has a suffix, such as `orders~2`.
+    pub name: TopicPartition,
+    pub replicas: SortedMap<NodeId, Replica>,
+    pub committed: CommittedLog,
+    pub written: WrittenLog,
+    /// `None` until a batch is written or compacted.
+    pub bounds: Option<BatchBounds>,
+}
+
+impl fmt::Display for Partition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.name.fmt(f)
+    }
+}
+
+impl Partition {
+    /// The replica on a node, if it has a log.
+    pub fn replica(&self, node: NodeId) -> Option<&Replica> {
+        self.replicas.get(&node).filter(|replica| replica.stored.exists)
+    }
+
+    pub fn ensure_replica(&mut self, node: NodeId) -> &mut Replica {
+        self.replicas.entry(node).or_insert_with(|| Replica::new(self.name.clone()))
+    }
+
+    /// Applies an event that the replica has applied already.
+    pub fn observe(&mut self, event: &Stamped) {
+        let log = &mut self.committed;
+        match event.what {
+            Observation::Appended { base, last, leader_epoch, crc, producer, .. } => {
+                log.append((base, leader_epoch), FirstAppend { node: event.node, last, crc, at: event.at(), producer });
+            }
+            Observation::HighWatermark { role: ReplicaRole::Leader, leader_epoch, from, to, .. } => {
+                self.commit(event, leader_epoch, from..to);
+            }
+            Observation::Acknowledged { base, last, acks: -1, leader_epoch, .. } => {
+                let end = log.surviving(None, leader_epoch, base..last.plus(1), event.at());
+                log.acknowledged_end = log.acknowledged_end.max(Offset0(end));
+            }
+            Observation::Isr { partition_epoch, .. } => log.heard_epoch = log.heard_epoch.max(partition_epoch.0),
+            Observation::LogCleaned { end, .. } => {
+                log.compact(event.node, end);
+                self.note_compaction(end);
+            }
+            // A leader has no epochs below its start, so it cannot tell a follower that it differs there.
+            Observation::LogStart { to, .. } => log.clean(to),
+            _ => {}
+        }
+    }
+
+    /// Applies an event of a process whose node id another process has taken. What it commits as a leader still reaches
+    /// followers and consumers, and is lost in the same elections as its earlier records.
+    pub fn observe_superseded(&mut self, event: &Stamped) {
+        let log = &mut self.committed;
+        match event.what {
+            Observation::HighWatermark { role: ReplicaRole::Leader, leader_epoch, from, to, .. } => {
+                log.surviving(None, leader_epoch, from..to, event.at());
+                log.readable_end = log.readable_end.max(Offset0(to));
+                self.written.commit(leader_epoch, to);
+            }
+            Observation::Appended { base, last, leader_epoch: epoch, crc, producer, .. } => {
+                let seen = FirstAppend { node: event.node, last, crc, at: event.at(), producer };
+                log.superseded.entry((base, epoch)).or_insert(seen);
+
+                let node = node_id(original_of(&event.host).unwrap_or(&event.host));
+                let batch = HeldBatch { last, epoch, crc, producer: producer.map(|batch| batch.id) };
+                self.ensure_replica(node).stored.append_on_other_disk(base, batch);
+            }
+            Observation::LogCleaned { end, .. } => self.note_compaction(end),
+            _ => {}
+        }
+    }
+
+    /// Closes or reopens the data-loss events, after an event that may have changed a replica.
+    pub fn update_data_losses(&mut self, event: &Stamped) {
+        for election in &mut self.committed.elections {
+            election.follow(event, &self.replicas);
+        }
+    }
+
+    fn note_compaction(&mut self, end: Offset) {
+        let bounds = self.bounds.get_or_insert_default();
+        bounds.cleaned = bounds.cleaned.max(Some(end));
+    }
+
+    /// Adds the leader's batches below its new high watermark to the committed log.
+    fn commit(&mut self, event: &Stamped, epoch: LeaderEpoch, offsets: Range<Offset>) {
+        let Some(leader) = self.replicas.get(&event.node) else { return };
+        let log = &mut self.committed;
+        let to = offsets.end;
+        let end = log.surviving(Some(leader), epoch, offsets, event.at());
+
+        for (base, batch) in leader.stored.batches(log.committed_end.0, end) {
+            log.origins.add(base, batch);
+            if base >= log.cleaned.0 {
+                log.batches.insert(base, batch);
+            }
+        }
+
+        log.committed_end = log.committed_end.max(Offset0(end));
+        log.acknowledged_end = log.acknowledged_end.max(Offset0(end));
+        log.readable_end = log.readable_end.max(Offset0(to));
+        let (_, highest) = log.led.entry(epoch).or_insert((event.node, to));
+        *highest = to.max(*highest);
+    }
+}
+
+/// Finds a partition without a search for its topic name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct PartitionId(usize);
+
+/// All partitions of a run, including those of deleted topics.
+#[derive(Default)]
+pub struct Partitions {
+    ids: ByPartition<PartitionId>,
+    all: Vec<Partition>,
+}
+
+impl Partitions {
+    pub fn get(&self, name: &TopicPartition) -> Option<&Partition> {
+        Some(&self[*self.ids.get(name)?])
+    }
+
+    /// Adds the partition if it is new.
+    pub fn ensure_id(&mut self, name: &TopicPartition) -> PartitionId {
+        *self.ids.get_or_insert_with(name, || {
+            self.all.push(Partition {
+                name: name.clone(),
+                replicas: SortedMap::new(),
+                committed: CommittedLog::default(),
+                written: WrittenLog::default(),
+                bounds: None,
+            });
+            PartitionId(self.all.len() - 1)
+        })
+    }
+
+    /// Adds the partition if it is new.
+    pub fn ensure(&mut self, name: &TopicPartition) -> &mut Partition {
+        let id = self.ensure_id(name);
+        &mut self[id]
+    }
+
+    /// In the order of their names.
+    pub fn iter(&self) -> impl Iterator<Item = &Partition> {
+        self.ids.iter().map(|(_, id)| &self[*id])
+    }
+
+    /// In the order in which they were added.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Partition> {
+        self.all.iter_mut()
+    }
+
+    pub fn replicas_on(&mut self, node: NodeId) -> impl Iterator<Item = &mut Replica> {
+        self.iter_mut().filter_map(move |partition| partition.replicas.get_mut(&node))
+    }
+
+    /// A node now uses the name of the partition `former` for the partition `id`.
+    pub fn replace_replica(&mut self, node: NodeId, former: PartitionId, id: PartitionId) {
+        let [former, new] = self.all.get_disjoint_mut([former.0, id.0]).expect("two different partitions");
+        new.ensure_replica(node).succeed(former.ensure_replica(node));
+    }
+}
+
+impl Index<PartitionId> for Partitions {
+    type Output = Partition;
+
+    fn index(&self, id: PartitionId) -> &Partition {
+        &self.all[id.0]
+    }
+}
+
+impl IndexMut<PartitionId> for Partitions {
+    fn index_mut(&mut self, id: PartitionId) -> &mut Partition {
+        &mut self.all[id.0]
+    }
+}

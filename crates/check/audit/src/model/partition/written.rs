@@ -1,0 +1,226 @@
+//! What the leaders of a partition have written: its epochs, the batches of each producer, and open transactions.
+
+use std::fmt;
+
+use check::Reason;
+use collections::SortedMap;
+use protocol::batch::Batch;
+use protocol::run_time::Time;
+use protocol::{Bytes, LeaderEpoch, NodeId, Offset};
+
+use crate::disk::coordinator_log::{LogRecord, batch_records};
+use crate::model::partition::batch_sizes::BatchSizes;
+use crate::model::partition::lineage::{Lineage, Stamp, View};
+use crate::model::partition::versions::{State, Versions};
+use crate::reasons::{EXPIRED, REMOVED};
+
+/// A batch of a producer with an id.
+#[derive(Clone, Copy, Debug)]
+pub struct Written {
+    pub epoch: i16,
+    pub kind: Kind,
+}
+
+impl fmt::Display for Written {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let epoch = self.epoch;
+        match self.kind {
+            Kind::Records { next_sequence, is_transactional } => {
+                let kind = if is_transactional { "transactional records" } else { "records" };
+                write!(f, "{kind} of epoch {epoch} before sequence {next_sequence}")
+            }
+            Kind::Marker { commits, coordinator_epoch } => {
+                let kind = if commits { "a commit marker" } else { "an abort marker" };
+                write!(f, "{kind} of epoch {epoch} from coordinator epoch {coordinator_epoch}")
+            }
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Kind {
+    /// With the sequence number of the producer's next batch.
+    Records {
+        next_sequence: i32,
+        is_transactional: bool,
+    },
+    Marker {
+        commits: bool,
+        coordinator_epoch: i32,
+    },
+}
+
+impl Written {
+    pub fn of(batch: &Batch) -> Option<Self> {
+        let header = &batch.header;
+        if !header.has_producer() {
+            return None;
+        }
+        let kind = if header.is_control() {
+            let record = records(batch)?.pop()?;
+            let coordinator_epoch = i32::from_be_bytes(*record.value?.get(2..)?.first_chunk()?);
+            Kind::Marker { commits: record.key.ends_with(&[0, 1]), coordinator_epoch }
+        } else {
+            let next_sequence = header.last_sequence().checked_add(1).unwrap_or(0);
+            Kind::Records { next_sequence, is_transactional: header.is_transactional() }
+        };
+        Some(Self { epoch: header.producer_epoch, kind })
+    }
+
+    /// Whether the producer's transaction is open behind this batch.
+    pub const fn is_open(self) -> bool {
+        matches!(self.kind, Kind::Records { is_transactional: true, .. })
+    }
+}
+
+/// The records of a batch that a broker has made, with their places in the batch as offsets.
+pub fn records(batch: &Batch) -> Option<Vec<LogRecord>> {
+    let mut records = Vec::new();
+    batch_records(&Bytes::from(batch.bytes.to_vec()), &mut records)?;
+    for record in records.iter_mut() {
+        record.offset -= batch.header.base_offset.0;
+    }
+    Some(records)
+}
+
+/// The batch that ends a transaction.
+#[derive(Clone, Copy)]
+pub struct Marker {
+    pub stamp: Stamp,
+    pub commits: bool,
+}
+
+/// What a log says about the end of a transaction.
+pub enum TransactionEnd {
+    Marker(Marker),
+    Open,
+    /// The epochs of the log are not known that far back.
+    Unknown,
+}
+
+#[derive(Default)]
+pub struct WrittenLog {
+    pub lineage: Lineage,
+    pub sizes: BatchSizes,
+    pub producers: SortedMap<i64, Versions<Written>>,
+    /// Every marker that a leader has written, by producer and offset. One offset may have several in different logs.
+    markers: SortedMap<(i64, Offset), Vec<Marker>>,
+    /// The open transactions, each with its producer and first offset, the oldest first. A tombstone: not known.
+    open: Versions<Vec<(i64, Offset)>>,
+    /// The highest offset to which a leader has moved its high watermark.
+    pub committed: Option<Offset>,
+    /// The highest high watermark that a replica may have taken from a damaged checkpoint.
+    pub misread_committed: Option<Offset>,
+    /// The offset in the metadata log at which each leader epoch begins.
+    pub leader_epochs: SortedMap<LeaderEpoch, Offset>,
+    /// Below this offset some replica has compacted or deleted batches.
+    pub removed_below: Option<Offset>,
+    /// When a replica last forgot each producer for its age.
+    pub expired: SortedMap<i64, Time>,
+}
+
+impl WrittenLog {
+    /// The leader of an epoch has moved its high watermark.
+    pub fn commit(&mut self, epoch: LeaderEpoch, to: Offset) {
+        self.lineage.commit(epoch, to);
+        self.committed = self.committed.max(Some(to));
+    }
+
+    pub fn add(&mut self, stamp: Stamp, producer: i64, written: Written) {
+        self.producers.entry(producer).or_default().push(stamp, Some(written));
+        if let Kind::Marker { commits, .. } = written.kind {
+            self.markers.entry((producer, stamp.offset)).or_default().push(Marker { stamp, commits });
+        }
+        if matches!(written.kind, Kind::Records { is_transactional: false, .. }) {
+            return;
+        }
+        let before = self.lineage.view(stamp.epoch).and_then(|view| self.open_below(view, stamp.offset));
+        if before.is_some_and(|open| open.iter().any(|(id, _)| *id == producer) == written.is_open()) {
+            return;
+        }
+        let after = before.map(|open| {
+            let others = open.iter().copied().filter(|(id, _)| *id != producer);
+            others.chain(written.is_open().then_some((producer, stamp.offset))).collect()
+        });
+        self.open.push(stamp, after);
+    }
+
+    fn open_below(&self, view: View<'_>, end: Offset) -> Option<&[(i64, Offset)]> {
+        match self.open.held(view).find(|version| version.is_none_or(|(stamp, _)| stamp.offset < end)) {
+            Some(version) => version?.1.as_deref(),
+            None => Some(&[]),
+        }
+    }
+
+    /// The last stable offset of the part of a log below `end`.
+    pub fn last_stable(&self, view: View<'_>, end: Offset) -> Option<Offset> {
+        Some(self.open_below(view, end)?.first().map_or(end, |(_, first)| *first))
+    }
+
+    /// The last batch of a producer below `end`; `None` if that is not known.
+    pub fn last_of(&self, view: View<'_>, producer: i64, end: Offset) -> Option<State<'_, Written>> {
+        match self.producers.get(&producer) {
+            Some(versions) => versions.below(view, end),
+            None => view.was_seen().then_some(None),
+        }
+    }
+
+    /// The sequence number that a producer's next batch below `end` must have in an epoch, and the batch that tells so.
+    /// `None` if that is not known.
+    pub fn next_sequence(&self, view: View<'_>, (producer, epoch): (i64, i16), end: Offset) -> Option<(i32, Stamp)> {
+        let mut oldest = None;
+        for version in self.producers.get(&producer)?.held(view) {
+            let (stamp, written) = version?;
+            if stamp.offset >= end {
+                continue;
+            }
+            let written = written.as_ref()?;
+            match written.kind {
+                _ if written.epoch != epoch => return Some((0, oldest.unwrap_or(*stamp))),
+                Kind::Records { next_sequence, .. } => return Some((next_sequence, *stamp)),
+                // In version 1 the numbers go on behind a marker.
+                Kind::Marker { .. } => oldest = Some(*stamp),
+            }
+        }
+        Some((0, oldest?))
+    }
+
+    /// How the transaction of a record ends in the part of a log below `end`, however long ago that was.
+    pub fn end_of(&self, view: View<'_>, producer: i64, record: Offset, end: Offset) -> TransactionEnd {
+        for (_, markers) in self.markers.range((producer, record)..(producer, end.max(record))) {
+            for marker in markers {
+                match view.holds(marker.stamp) {
+                    Some(true) => return TransactionEnd::Marker(*marker),
+                    Some(false) => {}
+                    None => return TransactionEnd::Unknown,
+                }
+            }
+        }
+        TransactionEnd::Open
+    }
+
+    /// Whether a node may have batches of a transaction without its marker. Its own cleaner removes the marker last, so
+    /// that needs a copy from a replica which had compacted the marker.
+    pub fn may_have_missed(&self, node: NodeId, marker: Marker) -> bool {
+        self.lineage.has_copied_gap(node, marker.stamp)
+    }
+
+    /// Whether the leader's copy of a record stems from a replica that compacted it while it had a marker of its
+    /// producer behind it, which this log lacks.
+    pub fn was_compacted_for_lost_marker(&self, view: View<'_>, producer: i64, record: Offset) -> bool {
+        let mut behind = self.markers.range((producer, record)..(producer, Offset(i64::MAX))).flat_map(|(_, all)| all);
+        behind.any(|marker| view.holds(marker.stamp) == Some(false) && view.may_lack(record, marker.stamp))
+    }
+
+    /// Why a leader may not know this batch of a producer any more.
+    pub fn why_forgotten(&self, producer: i64, stamp: Stamp) -> Option<Reason> {
+        if self.expired.get(&producer).is_some_and(|at| *at >= stamp.at) {
+            return Some(EXPIRED);
+        }
+        self.is_removed(stamp.offset).then_some(REMOVED)
+    }
+
+    pub fn is_removed(&self, offset: Offset) -> bool {
+        Some(offset) < self.removed_below
+    }
+}

@@ -1,6 +1,0 @@
-//! Share groups.
-
-mod borders;
-mod drains;
-mod promises;
-mod steps;
