@@ -125,10 +125,6 @@ impl Written {
         format!("writes {} offset {}: {record}{fate}", self.partition, self.offset)
     }
 
-    pub fn is_committed_by(&self, moment: Moment) -> bool {
-        self.committed.is_some_and(|committed| committed <= moment)
-    }
-
     /// Whether it was written before a moment, and not lost by then.
     pub fn exists_at(&self, moment: Moment) -> bool {
         self.at < moment && self.lost.is_none_or(|lost| lost > moment)

@@ -35,6 +35,9 @@ fn a_failed_run_has_a_story_a_page_and_a_token() {
     workdir.run(&format!("replay {token} --plant trunc_to_hw"), 2, "the options differ");
     workdir.write("own.toml", &scenario.replace("5/s", "6/s"));
     workdir.run(&format!("replay {token}"), 2, "the scenario differs");
+
+    workdir.write("latest/failure.json", "{");
+    workdir.run("explain latest", 2, "failure.json is damaged");
 }
 
 #[test]
