@@ -89,8 +89,7 @@ impl Driver<'_> {
 
     /// Lets the administrator raise the level of a feature.
     pub(super) fn upgrade(&mut self, index: usize, line: &FaultLine, Upgrade { feature, level }: Upgrade) {
-        let what = format!("{} {feature}", line.action.word());
-        self.world.observe(None, Observation::FaultBegan { label: line.label.clone(), what });
+        self.world.observe(None, audit::event::upgrade_began(&line.label, feature));
         if feature == ELR_FEATURE {
             self.with_watch(|watch| watch.budget.enable_elr());
         }
