@@ -50,6 +50,11 @@ fn the_page_of_metrics_is_current() {
 }
 
 #[test]
+fn the_page_of_scenario_keys_is_current() {
+    assert_current("keys.md", &scenario::key_reference());
+}
+
+#[test]
 fn the_page_of_errors_is_current() {
     assert_current("errors.md", &errors::page());
 }

@@ -19,6 +19,7 @@ use gateway::control::port::{Port, VARIABLE};
 use gateway::{FixedPorts, Gateway, Launch, Log, Secure};
 use protocol::run_time::SECOND;
 use report::{Contention, Cost, Style, Verdict, closing, duration, shell_word};
+use scenario::reader::program::HAS_OWN_FOLDER;
 use scenario::{Program, Scenario};
 use search::line::Line;
 use search::sweep::export::junit;
@@ -81,7 +82,8 @@ impl Test<'_> {
         }
         let meter = Meter::start();
         let mut errors = Vec::new();
-        let has_own_folder = self.scenario.programs.iter().any(|program| program.has_own_folder);
+        let has_own_folder =
+            self.scenario.programs.iter().any(|it| self.scenario.extras.get(&HAS_OWN_FOLDER, &it.name.value));
         let working = has_own_folder.then(std::env::current_dir).transpose()?;
         let files = RunFiles::new(working.as_deref())?;
         let mut gateway = self.gateway(unfinished.as_deref(), &files, port, link, terminal)?;
@@ -182,7 +184,7 @@ impl Test<'_> {
             terminal.error(&format!("the settings of clients are in {}", secure.folder().display()));
         }
         let mut launches = SortedMap::new();
-        for program @ Program { name, env, says, has_own_folder, life, .. } in &self.scenario.programs {
+        for program @ Program { name, env, says, life, .. } in &self.scenario.programs {
             let Some(command) = self.commands.get(&name.value) else { continue };
             let mut env = env.clone();
             let empty = files.empty.display().to_string();
@@ -191,7 +193,8 @@ impl Test<'_> {
             }
             env.insert(files::VARIABLE.to_owned(), empty);
             // The steps before and after a program look at its files.
-            let working = if *has_own_folder || !life.meets_faults() { files.working.clone() } else { None };
+            let has_own_folder = self.scenario.extras.get(&HAS_OWN_FOLDER, &name.value);
+            let working = if has_own_folder || !life.meets_faults() { files.working.clone() } else { None };
             env.insert(VARIABLE.to_owned(), port.url());
             for secure in secure.iter() {
                 secure.extend(&name.value, &mut env);

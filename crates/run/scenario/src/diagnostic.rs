@@ -112,7 +112,7 @@ pub mod code {
 }
 
 /// A value with its place in the source.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Spanned<T> {
     pub value: T,
     /// Bytes in the source.

@@ -42,6 +42,13 @@ pub struct Entry {
     pub node: TomlNode,
 }
 
+impl Entry {
+    /// The key with its place.
+    pub fn name(&self) -> Spanned<String> {
+        Spanned::new(self.key.clone(), self.key_span.clone())
+    }
+}
+
 impl TomlValue {
     /// The kind of the value in words, with an article.
     pub fn kind(&self) -> &'static str {
@@ -137,6 +144,7 @@ fn guessed_in(node: &TomlNode, decoded: &Decoded) -> Option<Range<usize>> {
 }
 
 /// Reads one table strictly.
+#[derive(Default)]
 pub struct Fields<'a> {
     /// The name of the table in messages: `[topics.orders]`.
     pub title: String,
@@ -144,13 +152,44 @@ pub struct Fields<'a> {
     pub span: Range<usize>,
     entries: &'a [Entry],
     taken: Vec<&'static str>,
+    valid: Vec<&'static str>,
     later: Vec<&'static str>,
     hints: Vec<(&'static str, &'static str)>,
 }
 
 impl<'a> Fields<'a> {
     pub fn new(title: impl Into<String>, span: Range<usize>, entries: &'a [Entry]) -> Self {
-        Self { title: title.into(), span, entries, taken: Vec::new(), later: Vec::new(), hints: Vec::new() }
+        Self { title: title.into(), span, entries, ..Self::default() }
+    }
+
+    /// The table that is the value of this entry.
+    pub fn of(entry: &'a Entry, title: String, problems: &mut Problems) -> Option<Self> {
+        Some(Self::new(title, entry.key_span.clone(), table(&entry.node, &entry.key, problems)?))
+    }
+
+    /// The table that is the value of a key.
+    pub fn open(&mut self, key: &'static str, title: &str, problems: &mut Problems) -> Option<Self> {
+        Self::of(self.expecting(key, Expected::Table)?, title.to_owned(), problems)
+    }
+
+    /// The entries in the table of a key, if there are any.
+    pub fn entries(&mut self, key: &'static str, problems: &mut Problems) -> &'a [Entry] {
+        self.table(key, problems).map_or(&[], |(_, entries)| entries)
+    }
+
+    /// Records that the value of a declared key is valid.
+    pub fn accept(&mut self, key: &'static str) {
+        self.valid.push(key);
+    }
+
+    /// The place of a declared key's value, if the table has the key and the value is valid.
+    pub fn valid(&self, key: &str) -> Option<Range<usize>> {
+        if self.valid.contains(&key) { self.place_of(key) } else { None }
+    }
+
+    /// The value of a key, without asking for it.
+    pub fn value(&self, key: &str) -> Option<&'a TomlValue> {
+        self.entries.iter().find(|entry| entry.key == key).map(|entry| &entry.node.value)
     }
 
     /// Names keys of the format that this version does not support.
@@ -177,16 +216,15 @@ impl<'a> Fields<'a> {
 
     fn expecting(&mut self, key: &'static str, expected: Expected) -> Option<&'a Entry> {
         self.tell(|asked| asked.add(key, expected));
-        self.taken.push(key);
+        if self.taken.last() != Some(&key) {
+            self.taken.push(key);
+        }
         self.entries.iter().find(|entry| entry.key == key)
     }
 
     /// The text of a key, without asking for it. It is empty if there is none.
     pub fn peek(&self, key: &str) -> &'a str {
-        match self.entries.iter().find(|entry| entry.key == key).map(|entry| &entry.node.value) {
-            Some(TomlValue::Text(text)) => text,
-            _ => "",
-        }
+        if let Some(TomlValue::Text(text)) = self.value(key) { text } else { "" }
     }
 
     /// Whether the key is there.
@@ -341,12 +379,12 @@ impl<'a> Fields<'a> {
     }
 
     /// Reports every key that has not been asked for.
-    pub fn finish(self, problems: &mut Problems) {
+    pub fn finish(&self, problems: &mut Problems) {
         self.finish_except(problems, |_| false);
     }
 
     /// Reports every key that has not been asked for and that `known` does not accept.
-    pub fn finish_except(self, problems: &mut Problems, known: impl Fn(&str) -> bool) {
+    pub fn finish_except(&self, problems: &mut Problems, known: impl Fn(&str) -> bool) {
         for entry in self.entries {
             let key = entry.key.as_str();
             if self.taken.contains(&key) || known(key) {

@@ -8,7 +8,6 @@ use crate::diagnostic::{Problems, code};
 use crate::document::{Entry, TomlValue};
 use crate::model::Scenario;
 use crate::model::shape::RateSource;
-use crate::model::swarm::Key;
 use crate::node::FAST;
 use crate::set::Change;
 use crate::{term, toml_text, tree};
@@ -76,7 +75,7 @@ pub(super) fn in_scenario(scenario: &mut Scenario, changes: &[Change], problems:
             }
         }
     }
-    let Some(line) = scenario.swarm.iter().find(|line| line.key == Key::Brokers) else { return };
+    let Some(line) = scenario.swarm.iter().find(|line| line.path == ["cluster", "brokers"]) else { return };
     let least = line.show(&line.least());
     for topic in &scenario.topics {
         if let Some(change) = change(["topics", &topic.name.value, "replicas"])

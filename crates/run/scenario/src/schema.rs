@@ -9,8 +9,9 @@ use crate::asked::{Asked, Expected, Listener};
 use crate::client_properties::PROPERTIES;
 use crate::diagnostic::{Problems, Source};
 use crate::document::{self, Entry, TomlNode, TomlValue};
-use crate::model::swarm::{Key, PLACES};
+use crate::model::swarm::Kind;
 use crate::property::{self, PropertyOf};
+use crate::reader::variation::VARIABLES;
 use crate::set::TABLES;
 use crate::tree::entry;
 use crate::{fault, reader};
@@ -145,7 +146,7 @@ fn of_names(path: &[&str]) -> Option<Value> {
         }
         ["load", ANY, "config"] => closed(PROPERTIES.iter().map(|property| (property.name, json!({})))),
         ["chaos", "menu"] => closed(reader::chaos::words().map(|word| (word, json!({ "type": "integer" })))),
-        ["swarm"] => of_draws(PLACES),
+        ["swarm"] => of_draws(&Vec::from_iter(VARIABLES.iter().map(|variable| (&variable.path[..], variable.kind)))),
         ["themes"] => {
             let tables = TABLES.into_iter().filter(|table| *table != "themes");
             let tables = tables.map(|table| (table, json!({ "$ref": format!("#/properties/{table}") })));
@@ -156,15 +157,14 @@ fn of_names(path: &[&str]) -> Option<Value> {
 }
 
 /// The part of `[swarm]` that has these places, whose paths begin within it.
-fn of_draws(places: &[(&[&str], Key)]) -> Value {
+fn of_draws(places: &[(&[&str], &Kind)]) -> Value {
     let below = |key: &str| {
         let own = places.iter().filter(|(path, _)| path[0] == key);
         of_draws(&own.map(|(path, what)| (&path[1..], *what)).collect::<Vec<_>>())
     };
     match places[0] {
         ([], _) => json!({ "type": ["array", "string"] }),
-        ([ANY], Key::NodeProperty) => properties(PropertyOf::Node),
-        ([ANY], Key::TopicProperty) => properties(PropertyOf::Topic),
+        ([ANY], Kind::Property(of)) => properties(*of),
         ([ANY, ..], _) => named(below(ANY)),
         _ => closed(places.iter().map(|(path, _)| (path[0], below(path[0])))),
     }
@@ -192,16 +192,12 @@ fn any_of(mut forms: Vec<Value>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::load_options::LoadOption;
 
     #[test]
     fn a_load_has_the_keys_of_every_kind_and_no_others() {
         let schema = json_schema();
         let load = &schema["properties"]["load"]["additionalProperties"];
-        // A load without a kind is asked for each kind.
-        let kinds = listen(&[], &|load| document_of(with(&[], "load", with(&[], "a", load)))).keys;
-        assert!(kinds.iter().any(|(key, _)| *key == "produce"));
-        for key in kinds.iter().map(|(key, _)| *key).chain(LoadOption::all().map(|(key, _)| key)) {
+        for key in reader::load::TABLES.iter().flat_map(|table| table.specs()).map(|spec| spec.name) {
             assert!(load["properties"][key].is_object(), "no sample of `LOADS` is asked for `{key}`");
         }
         assert_eq!(load["additionalProperties"], false, "keys that are taken by their form need a pattern");

@@ -8,10 +8,11 @@ use std::ops::Range;
 use config::inheritance;
 use config::names::{self, Standing};
 
-use crate::client_properties::{ClientProperty, PROPERTIES};
+use crate::client_properties::PROPERTIES;
 use crate::diagnostic::{Problems, Source, Spanned, closest, code};
 use crate::document::{self, Entry, TomlNode, TomlValue};
-use crate::model::swarm::PLACES;
+use crate::key::kafka::ClientProperty;
+use crate::reader::variation::VARIABLES;
 use crate::{toml_text, tree};
 
 pub(super) const TABLES: [&str; 12] = [
@@ -217,7 +218,7 @@ fn meant(root: &[Entry], name: &str) -> Option<String> {
     if let Some(inherited) = inheritance::sources(name).first().filter(|inherited| **inherited != name) {
         return Some(format!("`topics.{topic}.config.{name}`, or for all topics `{inherited}`"));
     }
-    let (path, _) = PLACES.iter().find(|(path, _)| path.last() == Some(&name))?;
+    let path = VARIABLES.iter().map(|variable| &variable.path).find(|path| path.last() == Some(&name))?;
     let owner = if path[0] == "topics" { topic } else { load(true) };
     Some(format!("`{}`", path.join(".").replace('*', &owner)))
 }

@@ -116,6 +116,12 @@ fn the_properties_of_a_host_are_checked_together() {
     assert!(said.contains("`replica.socket.timeout.ms` is 600 on b1") && said.contains("test.toml:9:"), "{said}");
 }
 
+/// Cuts each list of keys after its third key, so that a new key changes no snapshot.
+pub(crate) fn shorten_key_lists(text: &str) -> String {
+    let list = regex_lite::Regex::new(r"((?:keys|drawn) here: \w+, \w+, \w+).*").unwrap();
+    list.replace_all(text, "$1").into_owned()
+}
+
 #[test]
 fn ten_mistakes_are_reported_together() {
     let text = GOOD
@@ -138,7 +144,7 @@ fn ten_mistakes_are_reported_together() {
     // A new fault should not change the snapshot.
     let faults = Vec::from_iter(crate::fault_words().filter(|word| crate::fault_is_here(word)));
     let said = said.replace(&faults.join(", "), "[all faults]");
-    insta::assert_snapshot!(said);
+    insta::assert_snapshot!(shorten_key_lists(&said));
 }
 
 #[test]

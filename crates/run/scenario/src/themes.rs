@@ -9,7 +9,7 @@ use crate::diagnostic::{Problem, Problems, Severity, Source, Suggest, code};
 use crate::document::{self, Entry, Fields, TomlValue};
 use crate::interpret::interpret;
 use crate::model::Scenario;
-use crate::model::swarm::{Choice, Drawn, Key, SwarmLine};
+use crate::model::swarm::{Choice, Drawn, Kind, SwarmLine};
 use crate::set::{Change, TABLES};
 use crate::{lint, precedence, toml_text, tree, units};
 
@@ -63,7 +63,8 @@ fn read(entry: &Entry, all: &[Entry], changes: &[Change], source: &Source, probl
     }
     let line = SwarmLine {
         path: vec![THEMES.to_owned(), entry.key.clone()],
-        key: Key::Theme,
+        kind: &Kind::Boolean,
+        lints_extremes: false,
         choice: Choice::Theme(share, lines(&values, "")),
         span: entry.key_span.clone(),
     };
@@ -107,7 +108,7 @@ impl Scenario {
     /// if it makes no valid scenario with those before it.
     pub(crate) fn with_themes_of(&self, seed: u64) -> (Self, Vec<(String, String)>) {
         let mut plain = self.clone();
-        plain.swarm.retain(|line| line.key != Key::Theme);
+        plain.swarm.retain(|line| !line.is_theme());
         let mut text = String::new();
         let mut drawn = Vec::new();
         for line in &self.swarm {

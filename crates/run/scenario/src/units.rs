@@ -180,6 +180,12 @@ pub enum Distribution {
     Uniform(u64, u64),
 }
 
+impl Default for Distribution {
+    fn default() -> Self {
+        Self::Fixed(0)
+    }
+}
+
 impl fmt::Display for Distribution {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -3,12 +3,9 @@
 //! Every line draws from its own random stream, so that a new line changes no other.
 
 use crate::chaos::dice::Dice;
-use crate::model::load_options::LoadOption;
-use crate::model::shape::RateSource;
-use crate::model::swarm::{Choice, Drawn, Key, SwarmLine};
-use crate::model::{
-    Arrivals, GROUP_PROTOCOLS, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Load, Pace, Scenario, Timers, Work,
-};
+use crate::model::swarm::{Choice, Drawn, SwarmLine};
+use crate::model::{GroupAssignor, IDEMPOTENT_IN_FLIGHT, Scenario, Work};
+use crate::reader::variation::put;
 
 impl SwarmLine {
     /// The value that this seed draws.
@@ -87,19 +84,16 @@ pub fn least(scenario: &Scenario) -> Scenario {
 pub fn corners(scenario: &Scenario) -> impl Iterator<Item = Scenario> {
     let mut base = Scenario { swarm: Vec::new(), chaos: None, ..scenario.clone() };
     for line in &scenario.swarm {
-        let least = if line.key == Key::Clients { Drawn::Number(1) } else { line.least() };
+        let least = if line.path == ["load", line.owner(), "clients"] { Drawn::Number(1) } else { line.least() };
         put(&mut base, line, &least);
     }
-    let decides = |line: &&SwarmLine| {
-        use Key::{Assignor, NodeProperty, Protocol, Timers, TopicProperty};
-        matches!(line.key, NodeProperty | TopicProperty | Timers | Protocol | Assignor)
-            || line.key == Key::LoadOption(LoadOption::TransactionTimeout)
-    };
-    let ends =
-        scenario.swarm.iter().filter(decides).flat_map(|line| line.other_ends().map(move |end| Some((line, end))));
+    let decisive = scenario.swarm.iter().filter(|line| line.lints_extremes);
+    let ends = decisive.flat_map(|line| line.other_ends().map(move |end| Some((line, end))));
     [None].into_iter().chain(ends).map(move |end| {
         let mut corner = base.clone();
-        end.and_then(|(line, end)| put(&mut corner, line, &end));
+        if let Some((line, end)) = end {
+            put(&mut corner, line, &end);
+        }
         if !scenario.swarm.is_empty() {
             fit(&mut corner);
         }
@@ -142,92 +136,5 @@ fn fit(scenario: &mut Scenario) {
             }
             Work::Consume { .. } | Work::Echo { .. } | Work::Unusual { .. } => {}
         }
-    }
-}
-
-/// Puts one value into the scenario. `None` if the place does not exist.
-pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<()> {
-    let (number, word) = match drawn {
-        Drawn::Number(number) => (*number, ""),
-        Drawn::Word(word) => (0, word.as_str()),
-    };
-    let small = u32::try_from(number).unwrap_or(u32::MAX);
-    let property = || match drawn {
-        Drawn::Number(number) => number.to_string(),
-        Drawn::Word(word) => word.clone(),
-    };
-    let last = line.path.last().cloned().unwrap_or_default();
-    let cluster = &mut scenario.cluster;
-    let hardware = &mut scenario.hardware;
-    let topic = scenario.topics.iter_mut().find(|topic| topic.name.value == line.owner());
-    let load = scenario.loads.iter_mut().find(|load| load.name.value == line.owner());
-    match line.key {
-        Key::Theme => {}
-        Key::Brokers => cluster.brokers = small,
-        Key::Controllers => cluster.controllers = small,
-        Key::Timers => cluster.timers = if word == "kafka" { Timers::Kafka } else { Timers::Fast },
-        Key::NodeProperty => {
-            cluster.config.insert(last, property());
-        }
-        Key::SecurityProtocol => scenario.security.as_mut()?.protocol = config::secure::Protocol::named(word)?,
-        Key::Mechanism => scenario.security.as_mut()?.mechanism = security::sasl::Mechanism::named(word)?,
-        Key::LinkLatency => hardware.link.latency = Some(number),
-        Key::LinkJitter => hardware.link.jitter = Some(number),
-        Key::LinkMbit => hardware.link.mbit_s = Some(number),
-        Key::DiskRead => hardware.disk.read = Some(number),
-        Key::DiskWrite => hardware.disk.write = Some(number),
-        Key::DiskFsync => hardware.disk.fsync = Some(number),
-        Key::Partitions => topic?.partitions = small,
-        Key::Replicas => topic?.replicas.value = small,
-        Key::TopicProperty => {
-            topic?.config.insert(last, property());
-        }
-        Key::LoadOption(option) => load.filter(|load| option.obstacle(load).is_none())?.options.set(option, drawn)?,
-        Key::Clients => load?.clients = small,
-        Key::Rate => pace(load?, line.key)?.rate = number,
-        Key::Record => pace(load?, line.key)?.record = number,
-        Key::Arrivals => {
-            pace(load?, line.key)?.arrivals = if word == "poisson" { Arrivals::Poisson } else { Arrivals::Uniform };
-        }
-        Key::Timeout => match &mut load?.work {
-            Work::Produce(produce) => produce.timeout = number,
-            Work::Echo { timeout, .. } => *timeout = number,
-            Work::Consume { .. } | Work::Unusual { .. } => return None,
-        },
-        Key::Commit | Key::Protocol | Key::Assignor | Key::Static => {
-            let Work::Consume { group: Some(group), .. } = &mut load?.work else { return None };
-            match line.key {
-                Key::Commit => group.commit = number.max(1),
-                Key::Protocol => group.protocol = GROUP_PROTOCOLS.iter().find(|(known, _)| *known == word)?.1,
-                Key::Assignor => group.assignor = GroupAssignor::WORDS.iter().find(|(known, _)| *known == word)?.1,
-                _ => group.is_static = word == "true",
-            }
-        }
-        Key::Acks | Key::Batch | Key::Linger | Key::Idempotent | Key::InFlight => {
-            let Work::Produce(produce) = &mut load?.work else { return None };
-            match line.key {
-                Key::Acks => produce.acks = word.parse().unwrap_or(-1),
-                Key::Batch => produce.batch = number,
-                Key::Linger => produce.linger = number,
-                Key::Idempotent => produce.idempotent = word == "true",
-                _ => produce.in_flight = small,
-            }
-        }
-    }
-    Some(())
-}
-
-/// The pace of a load, in which the value of this key does not vary any more.
-fn pace(load: &mut Load, key: Key) -> Option<&mut Pace> {
-    let shape = &mut load.options.shape;
-    match key {
-        Key::Rate => shape.rate = RateSource::Fixed,
-        Key::Record => shape.sizes = None,
-        _ => shape.bursts = None,
-    }
-    match &mut load.work {
-        Work::Produce(produce) => Some(&mut produce.pace),
-        Work::Echo { pace, .. } => Some(pace),
-        Work::Consume { .. } | Work::Unusual { .. } => None,
     }
 }

@@ -316,7 +316,7 @@ fn mistakes_in_menu_and_swarm_are_explained() {
         .replacen("load.writers.record", "load.writers.recrod", 1);
     let rejection = read_scenario("storm.toml", text.as_bytes(), &[]).unwrap_err();
     assert!(rejection.problems.list.iter().all(|problem| problem.severity == Severity::Error));
-    insta::assert_snapshot!(rejection.problems.render(&rejection.source, false));
+    insta::assert_snapshot!(crate::tests::shorten_key_lists(&rejection.problems.render(&rejection.source, false)));
 }
 
 proptest::proptest! {

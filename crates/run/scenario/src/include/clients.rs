@@ -1,9 +1,10 @@
 //! Turns the properties of Kafka's clients into the keys of a load. Those without a key stay in its `config`.
 
 use super::files::Setting;
-use crate::client_properties::{self, ClientProperty, Of, PROPERTIES};
+use crate::client_properties::{self, PROPERTIES};
 use crate::diagnostic::{Problems, Spanned, closest, code};
 use crate::document::{Entry, TomlNode, TomlValue};
+use crate::key::kafka::{ClientProperty, Of};
 use crate::tree::{self, entry};
 
 /// What kind of load it is, by its keys and else by these properties.

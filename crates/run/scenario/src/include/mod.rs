@@ -14,9 +14,10 @@ use std::ops::Range;
 
 pub use files::{Files, Setting};
 
-use crate::client_properties::Of;
 use crate::diagnostic::{Problems, Source, closest, code};
-use crate::document::{self, Entry, TomlNode, TomlValue};
+use crate::document::{self, Entry, Fields, TomlNode, TomlValue};
+use crate::key::context::Context;
+use crate::key::kafka::Of;
 use crate::model::costs::IDEAL;
 use crate::set::Change;
 use crate::tree::{self, entry};
@@ -149,7 +150,7 @@ impl Includer<'_> {
             if entries.is_empty() {
                 problems.whole(code::UNREADABLE, "this profile is empty").label("`simctl calibrate` writes one");
             } else if !problems.has_errors() {
-                reader::hardware::read(0..0, &entries, problems, source);
+                reader::hardware::read(Fields::new("[hardware]", 0..0, &entries), &mut Context::new(problems, source));
             }
             entries
         })?;

@@ -1,9 +1,9 @@
 //! Mistakes in `[chaos]` and `[swarm]`.
 
-use crate::chaos::swarm::put;
 use crate::diagnostic::{Problems, Suggest, code};
 use crate::model::Scenario;
-use crate::model::swarm::Key;
+use crate::reader::load::why_not_variable;
+use crate::reader::variation::put;
 
 pub(super) fn check_chaos(scenario: &Scenario, problems: &mut Problems) {
     let Some(chaos) = &scenario.chaos else { return };
@@ -41,7 +41,7 @@ pub(super) fn check_chaos(scenario: &Scenario, problems: &mut Problems) {
 pub(super) fn check_swarm(scenario: &Scenario, problems: &mut Problems) {
     let mut copy = scenario.clone();
     for line in &scenario.swarm {
-        if put(&mut copy, line, &line.least()).is_some() {
+        if put(&mut copy, line, &line.least()) {
             continue;
         }
         let what = line.path[0].as_str();
@@ -63,11 +63,7 @@ pub(super) fn check_swarm(scenario: &Scenario, problems: &mut Problems) {
                 .suggest(owner, "loads", loads);
         } else {
             let load = scenario.loads.iter().find(|load| load.name.value == owner);
-            let why = match line.key {
-                Key::LoadOption(option) => load.and_then(|load| option.obstacle(load)).unwrap_or_default(),
-                _ if line.is_of_groups() => "its clients are in no group",
-                _ => "it does not produce",
-            };
+            let why = load.map_or("", |load| why_not_variable(load, key));
             problems
                 .error(code::UNKNOWN_KEY, line.span.clone(), format!("the load `{owner}` has no `{key}` to draw"))
                 .label(why);

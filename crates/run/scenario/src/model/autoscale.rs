@@ -1,7 +1,7 @@
 //! `autoscale` of a load: the settings of a KEDA ScaledObject with the Kafka trigger. Times are in ns.
 
 /// Invariant: `min <= max`, and `initial <= max`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Autoscale {
     /// `lag`, KEDA's `lagThreshold`: the lag for each member.
@@ -24,23 +24,4 @@ pub struct Autoscale {
     pub activation: u64,
     /// `idle_members`, KEDA's `allowIdleConsumers`.
     pub allows_idle: bool,
-}
-
-impl Autoscale {
-    /// With the defaults of KEDA and Kubernetes, and one member at least.
-    pub const fn new(lag: u64, max: u32) -> Self {
-        const SECOND: u64 = 1_000_000_000;
-        Self {
-            lag,
-            min: 1,
-            max,
-            initial: 1,
-            every: 15 * SECOND,
-            stabilize: 300 * SECOND,
-            poll: 30 * SECOND,
-            cooldown: 300 * SECOND,
-            activation: 0,
-            allows_idle: false,
-        }
-    }
 }

@@ -5,7 +5,7 @@ use crate::fault::FaultKind;
 use crate::units::Distribution;
 
 /// `[chaos]`.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Chaos {
     /// `window`: the phase in which faults are drawn.
     pub window: Spanned<String>,

@@ -102,10 +102,6 @@ pub enum ThreadOrder {
 impl ThreadOrder {
     pub(crate) const WORDS: [(&'static str, Self); 3] =
         [("none", Self::None), ("key", Self::Key), ("partition", Self::Partition)];
-
-    pub(crate) const fn word(self) -> &'static str {
-        Self::WORDS[self as usize].0
-    }
 }
 
 /// `poison`: records at which every attempt fails, after the time for a record.
@@ -147,8 +143,4 @@ pub enum OffsetReset {
 impl OffsetReset {
     pub(crate) const WORDS: [(&'static str, Self); 3] =
         [("earliest", Self::Earliest), ("latest", Self::Latest), ("none", Self::None)];
-
-    pub(crate) const fn word(self) -> &'static str {
-        Self::WORDS[self as usize].0
-    }
 }

@@ -20,6 +20,49 @@ pub struct Load {
 }
 
 impl Load {
+    pub(crate) const fn is_producer(&self) -> bool {
+        matches!(self.work, Work::Produce(_))
+    }
+
+    pub(crate) const fn is_consumer(&self) -> bool {
+        self.reads() && !self.writes()
+    }
+
+    pub(crate) const fn is_pipeline(&self) -> bool {
+        self.reads() && self.writes()
+    }
+
+    pub(crate) const fn is_echo(&self) -> bool {
+        matches!(self.work, Work::Echo { .. })
+    }
+
+    /// Whether it is a consumer or a pipeline.
+    pub(crate) const fn reads(&self) -> bool {
+        self.consumed().is_some()
+    }
+
+    /// Whether it is a producer or a pipeline.
+    pub(crate) const fn writes(&self) -> bool {
+        self.written().is_some()
+    }
+
+    pub(crate) const fn pace(&self) -> Option<Pace> {
+        if let Work::Produce(Produce { pace, .. }) | Work::Echo { pace, .. } = self.work { Some(pace) } else { None }
+    }
+
+    pub(crate) const fn pace_mut(&mut self) -> Option<&mut Pace> {
+        let (Work::Produce(Produce { pace, .. }) | Work::Echo { pace, .. }) = &mut self.work else { return None };
+        Some(pace)
+    }
+
+    pub(crate) const fn produce_mut(&mut self) -> Option<&mut Produce> {
+        if let Work::Produce(produce) = &mut self.work { Some(produce) } else { None }
+    }
+
+    pub(crate) const fn group_mut(&mut self) -> Option<&mut Group> {
+        if let Work::Consume { group, .. } = &mut self.work { group.as_mut() } else { None }
+    }
+
     /// The topic that it writes to.
     pub const fn written(&self) -> Option<&Spanned<String>> {
         match &self.work {
@@ -114,7 +157,7 @@ pub enum Work {
 }
 
 /// How often a load sends, and how much.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Pace {
     /// The rate of the whole load.
     pub rate: u64,
@@ -124,7 +167,7 @@ pub struct Pace {
 }
 
 /// `produce = "topic"`.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Produce {
     pub topic: Spanned<String>,
     pub pace: Pace,
@@ -228,18 +271,20 @@ pub const GROUP_PROTOCOLS: &[(&str, GroupProtocol)] =
     &[("classic", GroupProtocol::Classic), ("consumer", GroupProtocol::Consumer)];
 
 /// When a load sends.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Arrivals {
     /// At equal intervals.
+    #[default]
     Uniform,
     /// At exponentially distributed intervals.
     Poisson,
 }
 
 /// How keys are chosen.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Keys {
     /// Records have no keys and go to the partitions in turn.
+    #[default]
     None,
     /// Each record has its own key.
     Seq,

@@ -7,7 +7,7 @@ use protocol::batch::Codec;
 use crate::diagnostic::Spanned;
 use crate::model::shape::Shape;
 
-/// The values of a load that [`LoadOption`] names. The default is a steady load without transactions.
+/// The optional values of a load. The default is a steady load without transactions.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoadOptions {
     /// `partitions`: only so many partitions get records; 0 means all.
@@ -79,52 +79,4 @@ impl LoadOptions {
     pub const fn transacts(&self) -> bool {
         self.transaction > 0 || self.copies_to.is_some()
     }
-
-    /// The number of a key. `None` if its values are words.
-    pub(crate) const fn number(&mut self, option: LoadOption) -> Option<&mut u64> {
-        Some(match option {
-            LoadOption::Partitions => &mut self.partitions,
-            LoadOption::Burst => &mut self.burst,
-            LoadOption::TimeSpread => &mut self.time_spread,
-            LoadOption::Silence => &mut self.silence,
-            LoadOption::Lifetime => &mut self.lifetime,
-            LoadOption::Fetch => &mut self.fetch,
-            LoadOption::FetchWait => &mut self.fetch_wait,
-            LoadOption::Transaction => &mut self.transaction,
-            LoadOption::Aborts => &mut self.aborts,
-            LoadOption::Abandons => &mut self.abandons,
-            LoadOption::Twins => &mut self.twins,
-            LoadOption::Offsets => &mut self.offsets,
-            LoadOption::Version => &mut self.version,
-            LoadOption::TransactionTimeout => &mut self.transaction_timeout,
-            LoadOption::RequestTimeout => &mut self.shape.request_timeout,
-            LoadOption::Compression | LoadOption::Isolation | LoadOption::Rack | LoadOption::Partitioner => {
-                return None;
-            }
-        })
-    }
-}
-
-/// A key of [`LoadOptions`], which a file may set and a seed may draw.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum LoadOption {
-    Partitions,
-    Burst,
-    Compression,
-    TimeSpread,
-    Silence,
-    Lifetime,
-    Isolation,
-    Rack,
-    Fetch,
-    FetchWait,
-    Transaction,
-    Aborts,
-    Abandons,
-    Twins,
-    Offsets,
-    Version,
-    TransactionTimeout,
-    RequestTimeout,
-    Partitioner,
 }

@@ -9,6 +9,7 @@ pub mod case;
 pub mod chaos;
 pub mod content;
 pub mod costs;
+pub mod extras;
 pub mod handling;
 mod load;
 pub mod load_options;
@@ -43,7 +44,7 @@ use shape::Unusual;
 use swarm::SwarmLine;
 
 /// A valid scenario file.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Scenario {
     /// `schema`: the version of the format. Since 2, timeouts are Kafka's and hardware has costs by default.
     pub schema: u32,
@@ -86,6 +87,8 @@ pub struct Scenario {
     pub swarm: Vec<SwarmLine>,
     /// `[expect]`.
     pub expect: Expect,
+    /// The values of keys that have no field, from all tables.
+    pub extras: extras::Extras,
 }
 
 /// A set of timeouts.
@@ -240,7 +243,7 @@ impl Topic {
 }
 
 /// `[expect]`.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Expect {
     /// The slugs of the wanted checks; empty means all that can be judged.
     pub safety: Vec<String>,
@@ -267,7 +270,7 @@ pub struct Reach {
 }
 
 /// One line of `allow`.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Allow {
     /// `quorum-loss`, `slo`, a check's slug, `work(NAME)` or `effect(LABEL)`.
     pub what: String,

@@ -4,7 +4,7 @@ use crate::diagnostic::Spanned;
 use crate::fault::{At, FaultLine};
 use crate::model::shape;
 
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Phase {
     pub name: Spanned<String>,
     /// The length; with `until` the longest one.

@@ -10,7 +10,7 @@ use crate::diagnostic::Spanned;
 use crate::model::avro::Avro;
 
 /// `[program.NAME]`. Times are in ns.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Program {
     /// The name, with the place of the table's title.
@@ -24,8 +24,6 @@ pub struct Program {
     pub env: BTreeMap<String, String>,
     /// `group`: its consumer group, so that drawn faults can aim at the coordinator.
     pub group: Option<String>,
-    /// `folder = "own"`: files that it creates in its working folder belong to the run.
-    pub has_own_folder: bool,
     /// `offsets = "elsewhere"`: committed offsets do not say what it has done.
     pub keeps_offsets_elsewhere: bool,
     pub copies: Option<Copies>,
@@ -48,10 +46,11 @@ impl Program {
 }
 
 /// When a program runs.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub enum Life {
     /// Until the end of the run. An instance that ends is started again.
+    #[default]
     Service,
     /// `once = true`: a test suite. The run ends with it, and its exit code counts.
     Once,
@@ -69,7 +68,7 @@ impl Life {
 }
 
 /// `copies`: the program writes a record to one topic for each record of another.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Copies {
     pub from: Spanned<String>,
@@ -83,9 +82,10 @@ pub struct Copies {
 }
 
 /// What an output has in common with its input.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 #[non_exhaustive]
 pub enum Identity {
+    #[default]
     Key,
     Value,
     /// `header:NAME`.

@@ -3,9 +3,9 @@
 use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::{self, Entry, Fields, TomlValue};
 use crate::fault::{self, TriggerEvent};
+use crate::key::context::Context;
 use crate::lint;
 use crate::model::Scenario;
-use crate::reader::context::Context;
 use crate::reader::program;
 use crate::toml_text::{self, quoted};
 use crate::tree;
@@ -78,11 +78,13 @@ impl Scenario {
     pub fn add_program(&mut self, name: &str, keys: &str) -> Result<(), BadAddition> {
         let before = self.programs.len();
         let added = read(format!("{} = {{ {keys} }}", toml_text::key(name)), |entry, cx| {
-            self.programs.push(program::read(&entry, cx)?);
+            cx.store.extras = self.extras.clone();
+            self.programs.push(cx.within(name, |cx| program::read(&entry, cx))?);
             lint::programs(self, cx.problems, cx.source);
-            Some(())
+            Some(cx.store.extras.clone())
         });
-        added.inspect_err(|_| self.programs.truncate(before))
+        self.extras = added.inspect_err(|_| self.programs.truncate(before))?;
+        Ok(())
     }
 }
 
@@ -97,7 +99,7 @@ fn read<T>(text: String, read: impl FnOnce(Entry, &mut Context<'_>) -> Option<T>
     }
     if let Some(entry) = first
         && !problems.has_errors()
-        && let Some(value) = read(entry, &mut Context { problems: &mut problems, source: &source })
+        && let Some(value) = read(entry, &mut Context::new(&mut problems, &source))
         && !problems.has_errors()
     {
         return Ok(value);

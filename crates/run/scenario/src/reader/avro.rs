@@ -1,37 +1,46 @@
-//! Reads `avro`, and checks that the values of a load fit its schema.
+//! The keys of `avro`, and the check that a load's values fit its schema.
 
 use std::ops::Range;
 
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use crate::diagnostic::{Spanned, code};
+use crate::diagnostic::code;
 use crate::document::Fields;
+use crate::key::context::{Context, Store};
+use crate::key::declaration::field;
+use crate::key::format::{Format, custom, integer, string};
+use crate::key::table::keys;
 use crate::model::avro::Avro;
 use crate::model::content::{TemplateFields, Values};
-use crate::reader::context::Context;
 
 /// So many values of a template are tried, with numbers as large as those of a run.
 const SAMPLES: usize = 256;
 const LARGEST: TemplateFields = TemplateFields { id: 2_000_000_000, seq: 1 << 24, key: 1 << 56, time_ms: 1 << 41 };
 
-/// A file has become the text of `schema` before.
-pub(super) fn read(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Spanned<Avro>> {
-    let (entry, entries) = fields.table("avro", cx.problems)?;
-    let mut fields = Fields::new("`avro`", entry.key_span.clone(), entries);
-    let schema = fields.text("schema", cx.problems);
-    let schema = fields.require("schema", schema, cx.problems);
-    let id = fields.integer("id", 0..=i32::MAX.into(), cx.problems).and_then(|found| u32::try_from(found.value).ok());
-    fields.finish(cx.problems);
-    let Spanned { value: text, span } = schema?;
-    match Avro::new(text, id.unwrap_or(1)) {
-        Ok(avro) => Some(Spanned::new(avro, span)),
-        Err(error) => {
-            let problem = cx.problems.error(code::OUT_OF_RANGE, span, "this is no schema of Avro");
-            problem.label(error.to_string()).note("write its JSON here, or name its file: `\"file:order.avsc\"`");
-            None
-        }
+keys! {
+    static AVRO: (String, u32) = "Avro";
+
+    /// The schema as JSON, or `"file:order.avsc"`.
+    "schema": string() => field!(0), required;
+    /// The schema's id in your registry.
+    "id": integer(0..=i32::MAX.into()) => field!(1), default(1), always;
+}
+
+pub(super) fn schema() -> Format<Option<Avro>> {
+    custom("[table](#avro)", read, |avro| AVRO.write_inline(&mut (avro.text, avro.id), &Store::default())).optional()
+}
+
+/// A schema file has been replaced by its text by now.
+fn read(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -> Option<Avro> {
+    let mut fields = fields.open(key, "`avro`", cx.problems)?;
+    let (text, id) = AVRO.read_all(Default::default(), &mut fields, cx)?;
+    let avro = Avro::new(&text, id);
+    if let Err(error) = &avro {
+        let problem = cx.problems.error(code::OUT_OF_RANGE, fields.valid("schema")?, "this is no schema of Avro");
+        problem.label(error.to_string()).note("write its JSON here, or name its file: `\"file:order.avsc\"`");
     }
+    avro.ok()
 }
 
 pub(super) fn check(avro: &Avro, values: &Values, span: Range<usize>, cx: &mut Context<'_>) {

@@ -1,66 +1,76 @@
-//! Reads `[chaos]`.
+//! The keys of `[chaos]`.
 
 use collections::StableSort;
 use history::Keep;
 
-use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
+use crate::diagnostic::{Problems, Suggest, code};
 use crate::document::{self, Entry, Fields, TomlValue};
 use crate::fault::FaultKind;
 use crate::fault::catalog::spec::Random;
+use crate::key::context::Context;
+use crate::key::declaration::field;
+use crate::key::format::{self, boolean, custom, integer, parsed, share, string};
+use crate::key::table::keys;
 use crate::model::chaos::Chaos;
-use crate::reader::timeline::KEEP_WORDS;
-use crate::{fault, units};
+use crate::reader::common::KEEP_WORDS;
+use crate::{fault, toml_text, units};
 
 /// The words that `menu` may have.
-pub fn words() -> impl Iterator<Item = &'static str> {
+pub(crate) fn words() -> impl Iterator<Item = &'static str> {
     FaultKind::random().map(FaultKind::word)
 }
 
+keys! {
+    static CHAOS: Chaos = "Chaos";
+
+    /// The phase in which faults are injected. It must not have an `until`.
+    "window": string().spanned() => field!(window), required, hint("phase");
+    /// The time between two faults: fixed (`"2s"`), random with a mean (`"exp(2s)"`), or random within limits
+    /// (`"uniform(1s..3s)"`).
+    "every": parsed("time", units::distribution, |every| every.to_string()) => field!(every), required, hint("mean");
+    /// Each seed omits each fault of the menu with probability one half. It also scales `every` up or down by a factor
+    /// of up to three, and each weight by up to four.
+    "swarm": boolean() => field!(swarm), default(false), always;
+    /// The share of faults that wait for a random [event](docs/faults.md#faults-that-follow-an-event). With `swarm`,
+    /// half of the seeds have no such faults.
+    "on_event": share() => field!(on_event), default("0%"), always;
+    /// The share of generated faults that are [chains](docs/chaos.md#chains).
+    "chains": share() => field!(chains), default("0%"), always;
+    /// The share of generated admin operations that may be
+    /// [repeated, reversed or overlapped](docs/chaos.md#follow-ups-of-admin-operations). Real targets ignore it.
+    "follow_ups": share() => field!(follow_ups), default("0%");
+    /// The share of seeds in which the cluster [must serve during the faults](docs/chaos.md#availability-seeds).
+    "service": share() => field!(service), default("0%"), always;
+    /// How many generated faults can be active at a time.
+    "max_concurrent": integer(1..=99) => field!(max_concurrent), default(2), always;
+    /// The fault budget, as in [`[expect]`](#expect). Set it in only one of the two tables.
+    "keep": format::words(KEEP_WORDS), default("committed");
+    /// Whether all faults are healed when the window ends, before the next phase.
+    "heal_at_end": boolean() => field!(heal_at_end), default(true), always;
+    /// Faults with their weights. With `{ kill = 4, cut = 5 }`, four of nine faults are kills. Every
+    /// [fault](docs/faults.md#faults) except `heal` is allowed.
+    "menu": custom("table", |fields, key, cx| Some(menu(fields.get(key)?, cx.problems)), show_menu) => field!(menu),
+        required, hint("faults");
+}
+
 /// Reads `[chaos]` and its `keep`, which belongs to the scenario.
-pub(super) fn read(
-    entry: &Entry,
-    entries: &[Entry],
-    problems: &mut Problems,
-    source: &Source,
-) -> (Option<Chaos>, Option<Spanned<Keep>>) {
-    let mut fields = Fields::new("[chaos]", entry.key_span.clone(), entries);
-    fields.hint("faults", "menu");
-    fields.hint("mean", "every");
-    fields.hint("phase", "window");
-    let window = fields.text("window", problems);
-    let window = fields.require("window", window, problems);
-    let every = fields.read("every", problems, source, units::distribution);
-    let every = fields.require("every", every, problems);
-    let menu = fields.get("menu").map(|entry| menu(entry, problems));
-    let mut menu = fields.require("menu", menu, problems).unwrap_or_default();
-    menu.stable_sort_by_key(|(word, _)| word.is_of_security());
-    let swarm = fields.boolean("swarm", problems);
-    let [on_event, chains, follow_ups, service] = ["on_event", "chains", "follow_ups", "service"]
-        .map(|key| fields.read(key, problems, source, units::share_or_none).map_or(0, |share| share.value));
-    let max_concurrent = fields.integer("max_concurrent", 1..=99, problems);
-    let keep = fields.word("keep", KEEP_WORDS, &[], problems);
-    let heal_at_end = fields.boolean("heal_at_end", problems);
-    fields.finish(problems);
-    let chaos = match (window, every) {
-        (Some(window), Some(every)) => Some(Chaos {
-            window: Spanned::new(window.value.to_owned(), window.span),
-            every: every.value,
-            menu,
-            swarm: swarm.is_some_and(|swarm| swarm.value),
-            on_event,
-            chains,
-            follow_ups,
-            service,
-            max_concurrent: max_concurrent.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(2),
-            heal_at_end: heal_at_end.is_none_or(|heal| heal.value),
-        }),
-        _ => None,
-    };
-    (chaos, keep)
+pub(super) fn read(mut fields: Fields<'_>, cx: &mut Context<'_>) -> (Option<Chaos>, Option<Keep>) {
+    let mut chaos = Chaos::default();
+    CHAOS.read(&mut chaos, &mut fields, cx);
+    fields.finish(cx.problems);
+    chaos.menu.stable_sort_by_key(|(word, _)| word.is_of_security());
+
+    // The window can be linted even without a menu.
+    let is_usable = fields.valid("window").is_some() && fields.valid("every").is_some();
+    (is_usable.then_some(chaos), KEEP_WORDS.iter().find(|it| it.0 == fields.peek("keep")).map(|it| it.1))
+}
+
+fn show_menu(menu: Vec<(FaultKind, u32)>) -> String {
+    toml_text::table(&Vec::from_iter(menu.iter().map(|(word, weight)| format!("{} = {weight}", word.word()))))
 }
 
 /// Reads `{ kill = 4, cut = 5 }`: words with weights.
-pub fn menu(entry: &Entry, problems: &mut Problems) -> Vec<(FaultKind, u32)> {
+pub(crate) fn menu(entry: &Entry, problems: &mut Problems) -> Vec<(FaultKind, u32)> {
     let form = "a table of words and weights: menu = { kill = 4, cut = 5 }: of nine faults, four are kills";
     let TomlValue::Table(entries) = &entry.node.value else {
         problems

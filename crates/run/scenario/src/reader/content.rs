@@ -1,69 +1,111 @@
-//! Reads what the records of a load contain: `compressible`, `template`, `value`, `lines` and `headers`.
+//! The keys that decide what the records of a producer or a pipeline contain.
 
-use crate::diagnostic::{Spanned, code};
-use crate::document::{self, Fields};
-use crate::formula;
+use crate::diagnostic::code;
+use crate::document::{self, Fields, TomlValue, read_at};
+use crate::key::context::Context;
+use crate::key::declaration::{Place, field};
+use crate::key::format::{Format, boolean, custom, parsed, words};
+use crate::key::table::keys;
 use crate::model::content::{Piece, Template, Values};
 use crate::model::shape::RateSource;
 use crate::model::{Load, Work};
 use crate::reader::avro;
-use crate::reader::context::Context;
+use crate::reader::common::size_distribution;
+use crate::toml_text::{self, list, quoted};
+use crate::tree;
 use crate::units::{self, ParseError};
 
-pub(super) const KEYS: [&str; 9] =
-    ["compressible", "template", "value", "lines", "headers", "record", "avro", "ids", "send_header"];
+keys! {
+    static CONTENT: Load = "Record contents", only(Load::writes);
+
+    /// Pipelines: the size of the written values.
+    "record": size_distribution().optional() => field!(options.shape.sizes), only(Load::is_pipeline), unset("64 B");
+    /// Values have the size `record`, and a full batch compresses by this ratio. Every codec achieves the same ratio,
+    /// so compare codecs with `template` or `lines`.
+    "compressible": compressible() => VALUES, derived("random bytes");
+    /// Each value is this text, with its [fields](docs/loads.md#what-records-contain) filled in.
+    "template": templated(template) => VALUES;
+    /// A template in which `{id}` needs no `$`. `"file:orders.jsonl"` means `lines`.
+    "value": templated(value) => VALUES, written_if(|_| false);
+    /// The values cycle through these lines. A file with a JSON array gives one record per element.
+    "lines": custom("list or `\"file:PATH\"`", read_lines, show_lines) => VALUES;
+    /// A template for each header name.
+    "headers": custom("table", read_headers, show_headers) => field!(options.shape.headers), unset("none");
+    /// Encodes the JSON of `template`, `value` or `lines` in the wire format of a schema registry.
+    "avro": avro::schema() => field!(options.shape.avro);
+    /// Producers: where `${id}` and the keys of `"seq"` begin. With `"per-run"`, the date of a run with programs picks
+    /// one of 20,000 ranges of 100,000 ids below 2^31.
+    "ids": words(&[("from-zero", false), ("per-run", true)]) => field!(options.shape.has_ids_per_run),
+        only(Load::is_producer), default("from-zero");
+    /// Producers: whether records for a program have the header `wavetank-send`. Without it, the checks identify
+    /// records by key, which needs `keys = "seq"` and a topic that deletes nothing.
+    "send_header": boolean().map(|sends, _| !sends, |omits| Some(!omits)) => field!(options.shape.omits_send_header),
+        only(Load::is_producer), default(true);
+}
 
 /// The size of the longest value, as for `record`.
 const TEXT_MAX: usize = 1 << 20;
 
 const FIELDS: [&str; 8] = ["id", "seq", "key", "time", "uuid", "int", "pick", "letters"];
 
-pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) {
-    let shape = &mut load.options.shape;
-    if load.options.copies_to.is_some() {
-        let sizes = |text: &str| formula::distribution(text, formula::record_size);
-        shape.sizes = fields.read("record", cx.problems, cx.source, sizes).map(|found| found.value);
-    } else {
-        let ids = fields.word("ids", &[("from-zero", false), ("per-run", true)], &[], cx.problems);
-        shape.has_ids_per_run = ids.is_some_and(|found| found.value);
-        shape.omits_send_header = fields.boolean("send_header", cx.problems).is_some_and(|found| !found.value);
-    }
-    let given = [
-        fields.read("compressible", cx.problems, cx.source, |text| ratio(text).map(Values::Compressible)),
-        fields.read("template", cx.problems, cx.source, |text| template(text).map(Values::Template)),
-        fields.read("value", cx.problems, cx.source, |text| value(text).map(Values::Template)),
-        lines(fields, cx),
-    ];
-    let mut given = given.into_iter().flatten();
-    if let Some(Spanned { value: content, span }) = given.next() {
-        if let Some(second) = given.next() {
-            cx.problems
-                .error(code::NOT_TOGETHER, second.span, "this load has two kinds of values")
-                .label("it takes one of `compressible`, `template`, `value` and `lines`");
+/// Four keys share this place. The first one that is set wins, and [`complete`] reports the second.
+const VALUES: Place<Load, Values> = Place::Computed(
+    |load| Some(load.options.shape.content.clone()),
+    |load, values| {
+        if load.options.shape.content == Values::Random {
+            load.options.shape.content = values;
         }
-        if let Some(size) = content.size() {
-            let is_sized =
-                matches!(&shape.rate, RateSource::Steps(steps) if steps.iter().any(|it| it.record.is_some()));
-            if fields.has("record") || is_sized {
-                cx.problems
-                    .error(code::NOT_TOGETHER, span, "the size of these values is that of their text")
-                    .label("take out `record`, and any sizes of `rate`");
-            }
-            if let Work::Produce(produce) = &mut load.work {
-                produce.pace.record = size.max(16);
-            }
+    },
+);
+
+/// Checks the rules between keys, and derives the record size from the values.
+pub(super) fn complete(load: &mut Load, fields: &Fields<'_>, cx: &mut Context<'_>) {
+    let shape = &load.options.shape;
+    let given = Vec::from_iter(["compressible", "template", "value", "lines"].iter().filter_map(|it| fields.valid(it)));
+    if let Some(second) = given.get(1) {
+        let advice = "it takes one of `compressible`, `template`, `value` and `lines`";
+        cx.conflict(second.clone(), "this load has two kinds of values", advice);
+    }
+
+    if let Some(size) = shape.content.size() {
+        let is_sized = matches!(&shape.rate, RateSource::Steps(steps) if steps.iter().any(|it| it.record.is_some()));
+        if fields.has("record") || is_sized {
+            let advice = "take out `record`, and any sizes of `rate`";
+            cx.conflict(given[0].clone(), "the size of these values is that of their text", advice);
         }
-        shape.content = content;
+        if let Work::Produce(produce) = &mut load.work {
+            produce.pace.record = size.max(16);
+        }
     }
-    if let Some(Spanned { value: schema, span }) = avro::read(fields, cx) {
-        avro::check(&schema, &shape.content, span, cx);
-        shape.avro = Some(schema);
+
+    if let (Some(avro), Some(TomlValue::Table(keys))) = (&shape.avro, fields.value("avro"))
+        && let Some(schema) = tree::find(keys, &["schema"])
+    {
+        avro::check(avro, &shape.content, schema.node.span.clone(), cx);
     }
-    for header in fields.table("headers", cx.problems).map_or(&[][..], |(_, entries)| entries) {
-        let value = document::text(&header.node, &header.key, cx.problems)
-            .and_then(|text| document::read_at(text.value, text.span, cx.problems, cx.source, template));
-        shape.headers.extend(value.map(|found| (header.key.clone(), found.value)));
-    }
+}
+
+fn compressible() -> Format<Values> {
+    parsed("`\"1x\"` to `\"20x\"`", ratio, |ratio| format!("{}x", ratio as f64 / 100.0))
+        .map(|it, _| Values::Compressible(it), |it| if let Values::Compressible(it) = it { Some(it) } else { None })
+}
+
+fn templated(parse: fn(&str) -> Result<Template, ParseError>) -> Format<Values> {
+    parsed("text", parse, |template| template.text)
+        .map(|it, _| Values::Template(it), |values| if let Values::Template(it) = values { Some(it) } else { None })
+}
+
+fn read_headers(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -> Option<Vec<(String, Template)>> {
+    let headers = fields.entries(key, cx.problems).iter().filter_map(|header| {
+        let text = document::text(&header.node, &header.key, cx.problems)?;
+        Some((header.key.clone(), read_at(text.value, text.span, cx.problems, cx.source, template)?.value))
+    });
+    Some(headers.collect())
+}
+
+fn show_headers(headers: Vec<(String, Template)>) -> String {
+    let headers = headers.iter().map(|(name, value)| format!("{} = {}", toml_text::key(name), quoted(&value.text)));
+    toml_text::table(&Vec::from_iter(headers))
 }
 
 /// `4x`, or the share that compression saves: `75%`. In hundredths.
@@ -79,16 +121,21 @@ fn ratio(text: &str) -> Result<u64, ParseError> {
 }
 
 /// A list of texts. A file has become one before.
-fn lines(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Spanned<Values>> {
-    let span = fields.get("lines")?.node.span.clone();
-    let lines: Vec<String> = fields.texts("lines", cx.problems).into_iter().map(|line| line.value).collect();
+fn read_lines(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -> Option<Values> {
+    let span = fields.get(key)?.node.span.clone();
+    let lines: Vec<String> = fields.texts(key, cx.problems).into_iter().map(|line| line.value).collect();
     if lines.is_empty() || lines.iter().any(|line| line.len() > TEXT_MAX) {
         cx.problems
             .error(code::OUT_OF_RANGE, span, "`lines` needs one line or more, each of at most 1MiB")
             .label("like `\"file:access.log\"`");
         return None;
     }
-    Some(Spanned::new(Values::Lines(lines.into()), span))
+    Some(Values::Lines(lines.into()))
+}
+
+fn show_lines(values: Values) -> String {
+    let Values::Lines(lines) = values else { return String::new() };
+    list(lines.iter().map(|line| format!("\n  {}", quoted(line))))
 }
 
 /// A template in which `{id}` needs no `$`. A `value` that names a file has become `lines` before.

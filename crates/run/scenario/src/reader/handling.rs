@@ -1,179 +1,218 @@
-//! Reads what the clients of a load do with their records, and how many of them there are.
+//! The keys that describe an application: how it processes records, and how it is deployed.
 
 use std::ops::Range;
 
-use crate::diagnostic::{Spanned, code};
-use crate::document::{Fields, duration};
-use crate::formula::{self, short_time};
+use crate::diagnostic::code;
+use crate::document::{Fields, TomlValue};
+use crate::formula;
+use crate::key::context::Context;
+use crate::key::declaration::{Place, field};
+use crate::key::format::{
+    Format, boolean, duration, integer, interval, parsed, short_time, string, time_distribution, words,
+};
+use crate::key::kafka::{self, Of};
+use crate::key::table::{keys, nested};
 use crate::model::Load;
 use crate::model::autoscale::Autoscale;
-use crate::model::handling::{GiveUp, Handling, OffsetReset, Poison, SlowRecord, ThreadOrder, Threads};
-use crate::reader::context::Context;
-use crate::units;
+use crate::model::handling::{GiveUp, OffsetReset, Poison, SlowRecord, ThreadOrder, Threads};
+use crate::reader::racks::client_racks;
+use crate::units::show_duration;
 
-pub(super) const KEYS: [&str; 9] =
-    ["process", "slow_record", "members", "autoscale", "threads", "order", "poison", "startup", "reset"];
+keys! {
+    static HANDLING: Load = "Processing and deployment";
+
+    /// Consumers and pipelines: the processing time per record. With 2 ms, a client processes 500 records per second.
+    /// For lag and `e2e`, a record counts as read when it has been processed.
+    "process": time_distribution().optional() => field!(options.shape.handling.time), only(Load::reads), unset("none");
+    /// Consumers and pipelines: records that take a different time whenever they are read.
+    "slow_record": nested(&SLOW_RECORD, read_slow).optional() => field!(options.shape.handling.slow), only(Load::reads);
+    /// Groups: the number of members over time, like `"steps(0s: 1, 20s: 2)"`. It replaces `clients`. The last members
+    /// leave first.
+    "members": parsed("steps", formula::members, show_members) => field!(options.shape.handling.members),
+        only(Load::reads), unset("all `clients`");
+    /// Groups: an [autoscaler](docs/applications.md#an-autoscaler) decides the number of members.
+    "autoscale": nested(&AUTOSCALE, read_autoscale).optional() => field!(options.shape.handling.autoscale),
+        only(Load::reads);
+    /// Groups: how many records of a poll a member processes at a time.
+    "threads": integer(1..=10_000) => THREADS, only(Load::reads), default(1), hint("concurrency");
+    /// With `threads`: which records wait for each other.
+    "order": words(&ThreadOrder::WORDS) => field!(options.shape.handling.threads.as_mut()?.order), only(Load::reads),
+        default("none"), always, written_if(|load| load.queue().is_none());
+    /// Groups, except pipelines: records that fail at every attempt, in every member.
+    "poison": nested(&POISON, read_poison).optional() => field!(options.shape.handling.poison), only(Load::reads);
+    /// Groups: how long a process takes to join after an autoscaler, a roll or a crash has started it.
+    "startup": short_time().optional() => field!(options.shape.handling.startup), only(Load::reads), unset("5 s");
+    /// Groups, except pipelines: [where the group begins](docs/applications.md#where-a-group-begins).
+    "reset": words(&OffsetReset::WORDS) => field!(options.shape.handling.reset), only(Load::reads), default("earliest"),
+        kafka("auto.offset.reset", Of::Committers, kafka::RESETS);
+    /// Producers, consumers and pipelines: the clients are spread over these [racks](docs/zones.md) in turn.
+    "racks": client_racks() => field!(options.shape.racks), only(|load| load.reads() || load.writes()), unset("none"),
+        hint("zone"), hint("zones");
+}
+
+keys! {
+    static SLOW_RECORD: (SlowRecord, u64) = "Slow record";
+
+    /// The processing time of a slow record.
+    "takes": short_time() => field!(1), required;
+    /// The first record from this time on is slow. Set either `at` or `every`.
+    "at": first_record_at() => field!(0);
+    /// One in this many records of each partition is slow.
+    "every": every_nth_record() => field!(0);
+}
+
+keys! {
+    static POISON: Poison = "Poison";
+
+    /// The first record from this time on fails. Set either `at` or `every`.
+    "at": first_record_at() => field!(which);
+    /// One in this many records of each partition fails.
+    "every": every_nth_record() => field!(which);
+    /// Further attempts. They are part of the poll, so they count against `max.poll.interval.ms`.
+    "retries": integer(0..=1_000_000) => field!(retries), default(0), always;
+    /// The pause before each retry.
+    "backoff": short_time() => field!(backoff), default("1s"), always;
+    /// After the last attempt, the member writes a record of the same size to this topic and waits for the
+    /// acknowledgement. Reports list the producer as `LOAD-dead-letters`.
+    "dead_letter": dead_letter() => field!(then), hint("dlq");
+    /// Without a dead letter topic: the process exits without leaving its group, or skips the record.
+    "then": crash_or_skip() => field!(then), derived("`\"crash\"`");
+    /// The pause before a crashed process restarts. The default is the back-off of Kubernetes.
+    "restart_after": interval().optional() => field!(restart_after), unset("10 s, doubling up to 5 min");
+}
+
+keys! {
+    static AUTOSCALE: Autoscale = "Autoscale";
+
+    /// The target lag per member. In KEDA: `lagThreshold`.
+    "lag": integer(1..=1_000_000_000_000) => field!(lag), required, hint("lagThreshold");
+    /// The minimum number of members. In KEDA: `minReplicaCount`.
+    "min": integer(0..=1_000) => field!(min), default(1), always, hint("minReplicaCount");
+    /// The maximum number of members. In KEDA: `maxReplicaCount`.
+    "max": integer(1..=1_000) => field!(max), required, hint("maxReplicaCount");
+    /// The number of members at the start.
+    "initial": integer(0..=1_000) => field!(initial), derived("`clients`, or `min`");
+    /// The time between two decisions: the sync period of the HorizontalPodAutoscaler.
+    "every": interval() => field!(every), default("15s"), always;
+    /// The scale-down window. Members are removed only if no decision in this time has asked for them.
+    "stabilize": duration() => field!(stabilize), default("5min"), always, hint("stabilizationWindowSeconds");
+    /// With `min = 0`: how often the lag is compared with `activation`. In KEDA: `pollingInterval`.
+    "poll": interval() => field!(poll), default("30s"), always, hint("pollingInterval");
+    /// With `min = 0`: the last member stops after this time without a lag above `activation`. In KEDA:
+    /// `cooldownPeriod`.
+    "cooldown": duration() => field!(cooldown), default("5min"), always, hint("cooldownPeriod");
+    /// With `min = 0`: the first member starts above this lag. In KEDA: `activationLagThreshold`.
+    "activation": integer(0..=1_000_000_000_000) => field!(activation), default(0), always,
+        hint("activationLagThreshold");
+    /// Whether there can be more members than partitions. In KEDA: `allowIdleConsumers`.
+    "idle_members": boolean() => field!(allows_idle), default(false), always, hint("allowIdleConsumers");
+}
 
 /// The keys that need a group, and those of them that a pipeline cannot have.
 const OF_GROUPS: [&str; 7] = ["members", "autoscale", "threads", "order", "poison", "startup", "reset"];
 const NOT_OF_PIPELINES: [&str; 2] = ["poison", "reset"];
 
-/// `clients` is that key, if the load has it.
-pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, clients: Option<Spanned<i64>>, cx: &mut Context<'_>) {
-    let time = fields.read("process", cx.problems, cx.source, |text| formula::distribution(text, short_time));
-    let mut handling = Handling {
-        time: time.map(|found| found.value),
-        slow: slow_record(fields, cx),
-        autoscale: autoscale(fields, clients.as_ref().map(|found| found.value as u32), cx),
-        threads: threads(fields, cx),
-        poison: poison(fields, cx),
-        startup: fields.read("startup", cx.problems, cx.source, short_time).map(|found| found.value),
-        reset: fields.word("reset", &OffsetReset::WORDS, &[], cx.problems).map(|found| found.value).unwrap_or_default(),
-        ..load.options.shape.handling.clone()
-    };
-    if let Some(autoscale) = handling.autoscale {
-        load.clients = autoscale.max;
+/// Checks the rules between keys, and derives the number of clients.
+pub(super) fn complete(load: &mut Load, fields: &Fields<'_>, cx: &mut Context<'_>) {
+    if !load.reads() {
+        return;
     }
-    if let Some(members) = fields.read("members", cx.problems, cx.source, formula::members) {
-        load.clients = members.value.iter().map(|(_, count)| *count).max().unwrap_or(1);
-        if handling.autoscale.is_some() {
-            let title = "`members` and `autoscale` both decide the number of members";
-            cx.problems.error(code::NOT_TOGETHER, members.span, title).label("take one of them out");
-        } else if let Some(clients) =
-            clients.filter(|it| load.group_name().is_some() && it.value != i64::from(load.clients))
-        {
-            let title = format!("`members` decides the number of clients: {}", load.clients);
-            cx.problems.error(code::NOT_TOGETHER, clients.span, title).label("take `clients` or `members` out");
+
+    let handling = &load.options.shape.handling;
+    let max_members = handling.members.iter().map(|(_, count)| *count).max();
+    let clients = max_members.or(handling.autoscale.map(|autoscale| autoscale.max)).unwrap_or(load.clients);
+    match (fields.valid("members"), fields.valid("clients")) {
+        (Some(span), _) if handling.autoscale.is_some() => {
+            cx.conflict(span, "`members` and `autoscale` both decide the number of members", "take one of them out");
         }
-        handling.members = members.value;
+        (Some(_), Some(span)) if load.group_name().is_some() && clients != load.clients => {
+            let title = format!("`members` decides the number of clients: {clients}");
+            cx.conflict(span, title, "take `clients` or `members` out");
+        }
+        _ => {}
     }
-    load.options.shape.handling = handling;
+    load.clients = clients;
+
     for key in OF_GROUPS {
         let Some(span) = fields.place_of(key) else { continue };
         if load.group_name().is_none() {
-            cx.problems.error(code::NOT_TOGETHER, span, format!("`{key}` is about a group")).label("name the `group`");
-        } else if load.options.copies_to.is_some() && NOT_OF_PIPELINES.contains(&key) {
-            let title = format!("a pipeline cannot have `{key}`");
-            cx.problems.error(code::NOT_TOGETHER, span, title).label("it must copy every record exactly once");
+            cx.conflict(span, format!("`{key}` is about a group"), "name the `group`");
+        } else if load.is_pipeline() && NOT_OF_PIPELINES.contains(&key) {
+            cx.conflict(span, format!("a pipeline cannot have `{key}`"), "it must copy every record exactly once");
         }
     }
 }
 
-/// `{ takes = "6min", at = "20s" }`, or with `every = 10000`.
-fn slow_record(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<(SlowRecord, u64)> {
-    const FORMS: &str = "like `{ takes = \"6min\", at = \"20s\" }` or `{ takes = \"2s\", every = 10000 }`";
-    let (entry, entries) = fields.table("slow_record", cx.problems)?;
-    let mut fields = Fields::new("`slow_record`", entry.key_span.clone(), entries);
-    let takes = fields.read("takes", cx.problems, cx.source, short_time);
-    let takes = fields.require("takes", takes, cx.problems);
-    let which = which_records(&mut fields, "slow_record", entry.node.span.clone(), FORMS, cx);
-    fields.finish(cx.problems);
-    which.zip(takes.map(|found| found.value))
+const THREADS: Place<Load, u32> = Place::Computed(
+    |load| Some(load.options.shape.handling.thread_count()),
+    |it, count| it.options.shape.handling.threads = (count > 1).then_some(Threads { count, order: ThreadOrder::None }),
+);
+
+fn show_members(steps: Vec<(u64, u32)>) -> String {
+    let steps = steps.iter().map(|(from, count)| format!("{}: {count}", show_duration(*from)));
+    format!("steps({})", Vec::from_iter(steps).join(", "))
 }
 
-/// Reads `at` or `every` of the table `key`.
-fn which_records(
-    fields: &mut Fields<'_>,
-    key: &str,
-    span: Range<usize>,
-    forms: &str,
-    cx: &mut Context<'_>,
-) -> Option<SlowRecord> {
-    let at = fields.read("at", cx.problems, cx.source, units::duration);
-    let every = fields.integer("every", 1..=1_000_000_000, cx.problems);
+fn first_record_at() -> Format<SlowRecord> {
+    duration().map(|at, _| SlowRecord::At(at), |it| if let SlowRecord::At(at) = it { Some(at) } else { None })
+}
+
+fn every_nth_record() -> Format<SlowRecord> {
+    let unwrap = |records| if let SlowRecord::Every(count) = records { Some(count) } else { None };
+    integer(1..=1_000_000_000).map(|count, _| SlowRecord::Every(count), unwrap)
+}
+
+/// Checks that the table at `span` has either `at` or `every`. Returns whether one of them is valid.
+fn selects_records(fields: &Fields<'_>, span: Range<usize>, examples: &str, cx: &mut Context<'_>) -> bool {
     if fields.has("at") == fields.has("every") {
-        cx.problems.error(code::NOT_TOGETHER, span, format!("`{key}` needs either `at` or `every`")).label(forms);
+        cx.conflict(span, format!("{} needs either `at` or `every`", fields.title), examples);
     }
-    let every = every.map(|found| SlowRecord::Every(found.value.cast_unsigned()));
-    at.map(|found| SlowRecord::At(found.value)).or(every)
+    fields.valid("at").or(fields.valid("every")).is_some()
 }
 
-fn threads(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Threads> {
-    fields.hint("concurrency", "threads");
-    let order = fields.word("order", &ThreadOrder::WORDS, &[], cx.problems);
-    let count = fields.integer("threads", 1..=10_000, cx.problems).filter(|found| found.value > 1)?;
-    Some(Threads { count: count.value as u32, order: order.map_or(ThreadOrder::None, |found| found.value) })
+fn read_slow(fields: &mut Fields<'_>, load: &Fields<'_>, cx: &mut Context<'_>) -> Option<(SlowRecord, u64)> {
+    let slow = SLOW_RECORD.read_all((SlowRecord::At(0), 0), fields, cx);
+    let examples = "like `{ takes = \"6min\", at = \"20s\" }` or `{ takes = \"2s\", every = 10000 }`";
+    if selects_records(fields, load.place_of("slow_record")?, examples, cx) { slow } else { None }
 }
 
-/// `{ at = "20s", retries = 3, dead_letter = "failed" }`.
-fn poison(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Poison> {
-    const FORMS: &str = "like `{ at = \"20s\" }` or `{ every = 10000, retries = 3, dead_letter = \"failed\" }`";
-    let (entry, entries) = fields.table("poison", cx.problems)?;
-    let mut fields = Fields::new("`poison`", entry.key_span.clone(), entries);
-    fields.hint("dlq", "dead_letter");
-    let which = which_records(&mut fields, "poison", entry.node.span.clone(), FORMS, cx);
-    let retries = fields.integer("retries", 0..=1_000_000, cx.problems);
-    let backoff = fields.read("backoff", cx.problems, cx.source, short_time);
-    let skips = fields.word("then", &[("crash", false), ("skip", true)], &[], cx.problems);
-    let dead_letter = fields.text("dead_letter", cx.problems);
-    let restart_after = fields.read("restart_after", cx.problems, cx.source, formula::interval);
-    fields.finish(cx.problems);
-    let then = match (skips, dead_letter) {
-        (Some(skips), dead_letter) => {
-            if let Some(topic) = dead_letter {
-                cx.problems.warning(code::IN_VAIN, topic.span, "no record goes there").label("`then` wins");
-            }
-            if skips.value { GiveUp::Skip } else { GiveUp::Crash }
-        }
-        (None, Some(topic)) => GiveUp::DeadLetter(Spanned::new(topic.value.to_owned(), topic.span)),
-        (None, None) => GiveUp::Crash,
-    };
-    Some(Poison {
-        which: which?,
-        retries: retries.map_or(0, |found| found.value as u32),
-        backoff: backoff.map_or(1_000_000_000, |found| found.value),
-        then,
-        restart_after: restart_after.map(|found| found.value),
-    })
+fn dead_letter() -> Format<GiveUp> {
+    let unwrap = |then| if let GiveUp::DeadLetter(topic) = then { Some(topic) } else { None };
+    string().spanned().map(|topic, _| GiveUp::DeadLetter(topic), unwrap)
 }
 
-/// `{ lag = 1000, max = 12 }`. `clients` is that key of the load, which stands for `initial`.
-fn autoscale(fields: &mut Fields<'_>, clients: Option<u32>, cx: &mut Context<'_>) -> Option<Autoscale> {
-    let (entry, entries) = fields.table("autoscale", cx.problems)?;
-    let mut fields = Fields::new("`autoscale`", entry.key_span.clone(), entries);
-    for (of_keda, key) in [
-        ("lagThreshold", "lag"),
-        ("minReplicaCount", "min"),
-        ("maxReplicaCount", "max"),
-        ("pollingInterval", "poll"),
-        ("cooldownPeriod", "cooldown"),
-        ("activationLagThreshold", "activation"),
-        ("allowIdleConsumers", "idle_members"),
-        ("stabilizationWindowSeconds", "stabilize"),
-    ] {
-        fields.hint(of_keda, key);
-    }
-    let lag = fields.integer("lag", 1..=1_000_000_000_000, cx.problems);
-    let lag = fields.require("lag", lag, cx.problems);
-    let max = fields.integer("max", 1..=1_000, cx.problems);
-    let max = fields.require("max", max, cx.problems);
-    let min = fields.integer("min", 0..=1_000, cx.problems);
-    let initial = fields.integer("initial", 0..=1_000, cx.problems);
-    let every = fields.read("every", cx.problems, cx.source, formula::interval);
-    let poll = fields.read("poll", cx.problems, cx.source, formula::interval);
-    let stabilize = duration(&mut fields, "stabilize", cx.problems, cx.source);
-    let cooldown = duration(&mut fields, "cooldown", cx.problems, cx.source);
-    let activation = fields.integer("activation", 0..=1_000_000_000_000, cx.problems);
-    let allows_idle = fields.boolean("idle_members", cx.problems);
-    fields.finish(cx.problems);
+/// `"crash"` is never written, so that `dead_letter` can be added to a resolved scenario.
+fn crash_or_skip() -> Format<GiveUp> {
+    words(&[("crash", false), ("skip", true)])
+        .map(|skips, _| if skips { GiveUp::Skip } else { GiveUp::Crash }, |then| (then == GiveUp::Skip).then_some(true))
+}
 
-    let usual = Autoscale::new(lag?.value.cast_unsigned(), max?.value as u32);
-    for (key, found) in [("min", &min), ("initial", &initial)] {
-        if let Some(found) = found.as_ref().filter(|found| found.value > i64::from(usual.max)) {
-            let title = format!("`{key}` is more than `max`");
-            cx.problems.error(code::OUT_OF_RANGE, found.span.clone(), title).label(format!("at most {}", usual.max));
-        }
+fn read_poison(fields: &mut Fields<'_>, load: &Fields<'_>, cx: &mut Context<'_>) -> Option<Poison> {
+    let blank = Poison { which: SlowRecord::At(0), retries: 0, backoff: 0, then: GiveUp::Crash, restart_after: None };
+    let poison = POISON.read_all(blank, fields, cx);
+    if let Some(span) = fields.valid("then").and(fields.valid("dead_letter")) {
+        cx.problems.warning(code::IN_VAIN, span, "no record goes there").label("`then` wins");
     }
-    let min = min.map_or(usual.min, |found| found.value as u32).min(usual.max);
-    Some(Autoscale {
-        min,
-        initial: initial.map(|found| found.value as u32).or(clients).unwrap_or(min).clamp(min, usual.max),
-        every: every.map_or(usual.every, |found| found.value),
-        stabilize: stabilize.map_or(usual.stabilize, |found| found.value),
-        poll: poll.map_or(usual.poll, |found| found.value),
-        cooldown: cooldown.map_or(usual.cooldown, |found| found.value),
-        activation: activation.map_or(usual.activation, |found| found.value.cast_unsigned()),
-        allows_idle: allows_idle.is_some_and(|found| found.value),
-        ..usual
-    })
+    let examples = "like `{ at = \"20s\" }` or `{ every = 10000, retries = 3, dead_letter = \"failed\" }`";
+    if selects_records(fields, load.place_of("poison")?, examples, cx) { poison } else { None }
+}
+
+impl Autoscale {
+    /// An autoscaler with the declared defaults.
+    pub fn new(lag: u64, max: u32) -> Self {
+        AUTOSCALE.with_defaults(Self { lag, max, initial: 1, ..Self::default() })
+    }
+}
+
+fn read_autoscale(fields: &mut Fields<'_>, load: &Fields<'_>, cx: &mut Context<'_>) -> Option<Autoscale> {
+    let initial = if let Some(TomlValue::Integer(clients)) = load.value("clients") { *clients as u32 } else { 0 };
+    let autoscale = AUTOSCALE.read_all(Autoscale { initial, ..Autoscale::default() }, fields, cx)?;
+
+    let Autoscale { min, max, initial, .. } = autoscale;
+    for (key, _) in [("min", min), ("initial", initial)].into_iter().filter(|(_, count)| *count > max) {
+        let Some(span) = fields.valid(key) else { continue };
+        let title = format!("`{key}` is more than `max`");
+        cx.problems.error(code::OUT_OF_RANGE, span, title).label(format!("at most {max}"));
+    }
+    Some(Autoscale { min: min.min(max), initial: initial.max(min).min(max), ..autoscale })
 }

@@ -1,153 +1,333 @@
-//! Reads `[hardware]`, or the file of a profile, which has the same keys.
+//! The keys of `[hardware]`. A profile file has the same keys.
 
-use std::ops::Range;
-
-use runtime::Work;
-
-use crate::diagnostic::{Problems, Source};
-use crate::document::{Entry, Fields, duration, table};
-use crate::model::costs::{Figure, Figures, IDEAL, NamedFigure};
+use crate::document::Fields;
+use crate::formula::{self, show_distribution, show_factor, show_price};
+use crate::key::context::{Context, Store};
+use crate::key::declaration::{Place, field};
+use crate::key::format::{
+    Format, KeyValue, custom, duration, integer, interval, parsed, short_time, size, string, time_distribution, words,
+};
+use crate::key::table::{StaticTable, keys, nested};
+use crate::model::costs::{Costs, Figure, Figures, IDEAL, NamedFigure};
+use crate::model::swarm::Kind;
 use crate::model::{DiskSpec, Hardware, LinkSpec};
 use crate::presets::PRESETS;
-use crate::reader::context::{Context, host_lists};
-use crate::reader::racks;
-use crate::units::{self, ParseError};
-use crate::{formula, term};
+use crate::reader::common::host_lists;
+use crate::reader::racks::rack_links;
+use crate::term;
+use crate::toml_text::{self, quoted};
+use crate::units::{self, ParseError, show_duration, show_size};
 
-/// The values of the profile are among the entries by now.
-pub(crate) fn read(span: Range<usize>, entries: &[Entry], problems: &mut Problems, source: &Source) -> Hardware {
-    let mut fields = Fields::new("[hardware]", span, entries);
-    let cx = &mut Context { problems, source };
-    fields.later(&["links"]);
-    let presets = PRESETS.iter().map(|(word, _)| (*word, Some(*word)));
-    let profiles: Vec<_> = presets.chain([(IDEAL, None), ("file:PATH", None)]).collect();
-    let mut hardware = Hardware::default();
-    let costs = &mut hardware.costs;
-    costs.preset = fields.word("profile", &profiles, &[], cx.problems).and_then(|found| found.value);
-    [costs.name, costs.compared] =
-        ["name", "compared"].map(|key| Some(fields.text(key, cx.problems)?.value.to_owned()));
-    let brokers = [("wavetank", false), ("kafka", true)];
-    costs.are_kafkas = fields.word("prices_of", &brokers, &[], cx.problems).is_some_and(|found| found.value);
-    if let Some((entry, entries)) = fields.table("errors", cx.problems) {
-        let mut errors = Fields::new("the errors of predictions", entry.node.span.clone(), entries);
-        for key in ["capacity", "p50", "p99"] {
-            costs.errors.extend(errors.read(key, cx.problems, source, formula::errors).map(|found| (key, found.value)));
-        }
-        errors.finish(cx.problems);
-    }
-    costs.shared = host_lists(&mut fields, "hosts", cx.problems);
-    costs.kernel.sendfile = fields.read("sendfile", cx.problems, source, units::size).map(|found| found.value);
-    let open_files = fields.integer("open_files", 64..=1 << 20, cx.problems);
-    costs.kernel.open_files = open_files.and_then(|found| found.value.try_into().ok());
-    costs.between_racks = racks::links(&mut fields, cx);
-    let of_all = parts(&mut fields, cx);
-    hardware.link = of_all.link;
-    hardware.disk = of_all.disk;
-    costs.all = of_all.figures;
-    for extra in fields.rest(term::is_host) {
-        if let Some(inner) = table(&extra.node, &extra.key, cx.problems) {
-            let mut inner = Fields::new(format!("[hardware.{}]", extra.key), extra.key_span.clone(), inner);
-            let Machine { link, disk, figures } = parts(&mut inner, cx);
-            inner.finish(cx.problems);
-            hardware.hosts.insert(extra.key.clone(), (link, disk));
-            costs.hosts.insert(extra.key.clone(), figures);
-        }
-    }
-    fields.finish_except(cx.problems, term::is_host);
-    hardware
+keys! {
+    static HARDWARE: Costs = "Hardware";
+
+    /// Supplies every value that is not set here. A profile file has the keys of this table.
+    "profile": profile() => field!(preset), derived("`\"nvme-plp\"` since schema 2");
+    /// The name of the hardware in reports.
+    "name": string().optional() => field!(name), unset("the profile's");
+    /// How the predictions compared with real brokers. Reports print this text.
+    "compared": string().optional() => field!(compared);
+    /// The broker on which the CPU costs were measured. Reports print it.
+    "prices_of": words(&[("wavetank", false), ("kafka", true)]) => field!(are_kafkas), default("wavetank");
+    /// How far real values were from the predictions. Reports then show [what to expect](docs/hardware.md#ranges).
+    "errors": nested(&ERRORS, read_errors) => field!(errors), unset("none");
+    /// From this size on, brokers send records [directly from files](docs/world.md#files-and-limits). Real brokers do
+    /// so from 64 KiB on.
+    "sendfile": size().optional() => field!(kernel.sendfile), unset("never");
+    /// The [open file limit](docs/operation.md#open-files) of each process. A controller that is also a broker has an
+    /// eighth of it for its connections, and each broker needs up to five.
+    "open_files": integer(64..=1 << 20).optional() => field!(kernel.open_files), unset("no limit");
+    /// Hosts, loads or `all` that share the cores, disk and NIC of the first host in their list. Links between them
+    /// take 1 µs.
+    "hosts": host_lists(toml_text::table) => field!(shared), unset("none");
+    /// [Latency and price between racks](docs/zones.md#another-region).
+    "between_racks": rack_links() => field!(between_racks), written_if(|costs| !costs.between_racks.is_empty());
 }
 
-/// The table of one part of a machine.
-struct Part<'a, 'c> {
-    name: &'static str,
-    fields: Fields<'a>,
-    cx: &'a mut Context<'c>,
-    figures: &'a mut Figures,
+keys! {
+    static ERRORS: Errors = "Prediction errors";
+
+    /// The error of the predicted capacity.
+    "capacity": error_range() => ERROR;
+    /// The error of the predicted median latency.
+    "p50": error_range() => ERROR;
+    /// The error of the predicted 99th percentile.
+    "p99": error_range() => ERROR;
 }
 
-impl Part<'_, '_> {
-    fn time(&mut self, key: &'static str) -> Option<u64> {
-        Some(duration(&mut self.fields, key, self.cx.problems, self.cx.source)?.value)
-    }
+keys! {
+    static LINK: Machine = "Link";
 
-    fn number(&mut self, key: &'static str, most: i64) -> Option<u64> {
-        Some(self.fields.integer(key, 1..=most, self.cx.problems)?.value.cast_unsigned())
-    }
-
-    fn count(&mut self, key: &'static str, most: i64) {
-        if let Some(count) = self.number(key, most) {
-            self.figures.push(NamedFigure { table: self.name, key, figure: Figure::Count(count) });
-        }
-    }
-
-    fn figure(&mut self, key: &'static str, read: fn(&str) -> Result<Figure, ParseError>) {
-        if let Some(found) = self.fields.read(key, self.cx.problems, self.cx.source, read) {
-            self.figures.push(NamedFigure { table: self.name, key, figure: found.value });
-        }
-    }
+    /// The one-way latency between two hosts.
+    "latency": duration().optional() => field!(link.latency), unset("100 µs"), swarm;
+    /// The maximum random delay that is added to the latency.
+    "jitter": duration().optional() => field!(link.jitter), unset("none"), swarm;
+    /// The bandwidth between two hosts in Mbit/s.
+    "mbit_s": integer(1..=1_000_000).optional() => field!(link.mbit_s), unset("no limit"), swarm;
 }
 
-fn times(text: &str) -> Result<Figure, ParseError> {
-    formula::distribution(text, formula::short_time).map(Figure::Times)
+keys! {
+    static DISK: Machine = "Disk";
+
+    /// A read from the page cache.
+    "read": duration().optional() => field!(disk.read), unset("5 µs"), swarm;
+    /// A write into the page cache.
+    "write": duration().optional() => field!(disk.write), unset("5 µs"), swarm;
+    /// An fsync whose pages are already written. With Kafka's defaults, only the metadata log waits for fsyncs. Topics
+    /// wait with `flush.messages` or `flush.ms`.
+    "fsync": parsed("time or distribution", parse_fsync, show_figure) => FSYNC, derived("100 µs"),
+        swarm_as(Kind::Duration);
+    /// The read bandwidth in MiB/s.
+    "read_mib_s": count(1_000_000) => OF_DISK, derived("no limit");
+    /// The write bandwidth in MiB/s.
+    "write_mib_s": count(1_000_000) => OF_DISK, derived("no limit");
+    /// The maximum number of transfers per second.
+    "iops": count(1_000_000_000) => OF_DISK, derived("no limit");
+    /// The number of concurrent fsyncs.
+    "queue": count(1_024) => OF_DISK, derived("32");
+    /// With more dirty bytes in the page cache, writes wait for the drive. Write-back begins at half of this size.
+    "dirty": figure(size(), Figure::Size) => OF_DISK, derived("1 GiB");
+    /// The age at which dirty pages are always written.
+    "write_back": figure(short_time(), Figure::Time) => OF_DISK, derived("30 s");
+    /// Data must be read from the drive once this many bytes were written after it.
+    "cache": figure(size(), Figure::Size) => OF_DISK, derived("no limit");
+    /// The length of the drive's occasional stalls.
+    "stall": figure(time_distribution(), Figure::Times) => OF_DISK, derived("none");
+    /// The mean time that the drive spends on fsyncs between two stalls.
+    "stall_every": figure(interval(), Figure::Time) => OF_DISK, derived("1 s");
 }
 
-/// What a table says of all hosts, or of one.
-struct Machine {
+keys! {
+    static NIC: Machine = "NIC";
+
+    /// The bandwidth of each host in Mbit/s, in each direction.
+    "mbit_s": count(1_000_000) => OF_NIC, derived("no limit");
+}
+
+keys! {
+    static CPU: Machine = "CPU";
+
+    /// A task uses one core at a time. `wavetank.shards` is the number of tasks that own partitions.
+    "cores": count(1_024) => OF_CPU, derived("1");
+    /// How many cores one client uses at a time. In a real run, a client has one thread.
+    "client_threads": count(1_024) => OF_CPU, derived("no limit");
+    /// Multiplies all [CPU costs](docs/cost-model.md#cpu-costs).
+    "scale": figure(parsed("percentage", formula::factor, show_factor), Figure::Percent) => OF_CPU, derived("100 %");
+    /// Timers fire at multiples of this time, and up to one tick later if the process sleeps.
+    "timer": figure(short_time(), Figure::Time) => OF_CPU, derived("exact");
+    /// How long an idle core takes to start working.
+    "wake_up": figure(time_distribution(), Figure::Times) => OF_CPU, derived("none");
+    /// The length of a node's occasional pauses, such as garbage collections. Clients do not pause.
+    "pause": figure(time_distribution(), Figure::Times) => OF_CPU, derived("none");
+    /// The mean CPU time between two pauses.
+    "pause_every": figure(interval(), Figure::Time) => OF_CPU, derived("1 s");
+    /// A node decodes a request.
+    "request": cost() => OF_CPU;
+    /// A node encodes a response.
+    "response": cost() => OF_CPU;
+    /// A broker validates a produced batch.
+    "check": cost() => OF_CPU;
+    /// A broker decompresses a batch to validate it.
+    "decompress": cost() => OF_CPU;
+    /// A leader appends a batch.
+    "append": cost() => OF_CPU;
+    /// A follower appends fetched batches.
+    "copy": cost() => OF_CPU;
+    /// A broker reads a partition.
+    "read": cost() => OF_CPU;
+    /// A partition's timer fires.
+    "tick": cost() => OF_CPU;
+    /// A producer creates a record.
+    "produce": cost() => OF_CPU;
+    /// A producer sends a batch.
+    "batch": cost() => OF_CPU;
+    /// A producer compresses a batch.
+    "compress": cost() => OF_CPU;
+    /// A consumer receives the records of a partition.
+    "consume": cost() => OF_CPU;
+    /// A thread gets a core.
+    "switch": cost() => OF_CPU;
+    /// The core that a thread gets was idle.
+    "wake": cost() => OF_CPU;
+    /// A process resumes after sleeping for 0.5 ms.
+    "cold": cost() => OF_CPU;
+    /// A task is polled.
+    "poll": cost() => OF_CPU;
+    /// A system call writes to a socket.
+    "send": cost() => OF_CPU;
+    /// A system call reads from a socket.
+    "receive": cost() => OF_CPU;
+    /// A system call on a file. The cost per record is paid once for the first 4 KiB of new pages, and again for each
+    /// doubling.
+    "file": cost() => OF_CPU;
+    /// The system call of an fsync.
+    "sync": cost() => OF_CPU;
+    /// One side performs a TLS handshake.
+    "handshake": cost() => OF_CPU;
+    /// TLS encrypts or decrypts bytes.
+    "encrypt": cost() => OF_CPU;
+}
+
+/// A table that describes one part of a machine, for all hosts or for one.
+pub(super) struct Device {
+    pub key: &'static str,
+    pub table: &'static StaticTable<Machine>,
+    /// Its name in diagnostics.
+    title: &'static str,
+    unsupported_keys: &'static [&'static str],
+    is_inline: bool,
+}
+
+pub(super) static DEVICES: [Device; 4] = [
+    Device { key: "link", table: &LINK, title: "a link", unsupported_keys: &["buffer"], is_inline: true },
+    Device { key: "disk", table: &DISK, title: "a disk", unsupported_keys: &[], is_inline: true },
+    Device { key: "nic", table: &NIC, title: "a network card", unsupported_keys: &[], is_inline: false },
+    Device { key: "cpu", table: &CPU, title: "a CPU", unsupported_keys: &[], is_inline: false },
+];
+
+/// The values of all devices.
+#[derive(Default)]
+pub(crate) struct Machine {
     link: LinkSpec,
     disk: DiskSpec,
     figures: Figures,
 }
 
-fn parts(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Machine {
-    let mut link = LinkSpec::default();
-    let mut disk = DiskSpec::default();
-    let mut figures = Figures::new();
-    let mut read = |name: &'static str, title: &str, keys: &mut dyn FnMut(&mut Part<'_, '_>)| {
-        if let Some((entry, entries)) = fields.table(name, cx.problems) {
-            let mut part =
-                Part { name, fields: Fields::new(title, entry.node.span.clone(), entries), cx, figures: &mut figures };
-            keys(&mut part);
-            part.fields.finish(part.cx.problems);
+impl Machine {
+    fn of_all_hosts(hardware: &Hardware) -> Self {
+        Self { link: hardware.link, disk: hardware.disk, figures: hardware.costs.all.clone() }
+    }
+
+    fn get(&self, table: &str, key: &str) -> Option<Figure> {
+        Some(self.figures.iter().find(|it| it.table == table && it.key == key)?.figure.clone())
+    }
+
+    fn set(&mut self, table: &'static str, key: &'static str, figure: Figure) {
+        self.figures.retain(|it| it.table != table || it.key != key);
+        self.figures.push(NamedFigure { table, key, figure });
+    }
+
+    fn read(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Self {
+        let mut machine = Self::default();
+        for device in &DEVICES {
+            let Some(mut fields) = fields.open(device.key, device.title, cx.problems) else { continue };
+            fields.later(device.unsupported_keys);
+            device.table.read(&mut machine, &mut fields, cx);
+            fields.finish(cx.problems);
         }
-    };
-    read("link", "a link", &mut |part| {
-        part.fields.later(&["buffer"]);
-        link = LinkSpec {
-            latency: part.time("latency"),
-            jitter: part.time("jitter"),
-            mbit_s: part.number("mbit_s", 1_000_000),
-        };
-    });
-    read("disk", "a disk", &mut |part| {
-        disk.read = part.time("read");
-        disk.write = part.time("write");
-        if part.fields.peek("fsync").contains('(') {
-            part.figure("fsync", times);
-        } else {
-            disk.fsync = part.time("fsync");
+        machine
+    }
+
+    fn write(mut self, lines: &mut Vec<String>, store: &Store) {
+        for Device { key, table, is_inline, .. } in &DEVICES {
+            if *is_inline {
+                lines.push(format!("{key} = {}", table.write_inline(&mut self, store)));
+            } else {
+                lines.extend(table.write(&mut self, store).iter().map(|line| format!("{key}.{line}")));
+            }
         }
-        part.count("read_mib_s", 1_000_000);
-        part.count("write_mib_s", 1_000_000);
-        part.count("iops", 1_000_000_000);
-        part.count("queue", 1_024);
-        part.figure("dirty", |text| units::size(text).map(Figure::Size));
-        part.figure("write_back", |text| formula::short_time(text).map(Figure::Time));
-        part.figure("cache", |text| units::size(text).map(Figure::Size));
-        part.figure("stall", times);
-        part.figure("stall_every", |text| formula::interval(text).map(Figure::Time));
-    });
-    read("nic", "a network card", &mut |part| part.count("mbit_s", 1_000_000));
-    read("cpu", "a CPU", &mut |part| {
-        part.count("cores", 1_024);
-        part.count("client_threads", 1_024);
-        part.figure("scale", |text| formula::factor(text).map(Figure::Percent));
-        part.figure("timer", |text| formula::short_time(text).map(Figure::Time));
-        part.figure("wake_up", times);
-        part.figure("pause", times);
-        part.figure("pause_every", |text| formula::interval(text).map(Figure::Time));
-        for (word, _) in Work::WORDS {
-            part.figure(word, |text| formula::price(text).map(Figure::Price));
-        }
-    });
-    Machine { link, disk, figures }
+    }
+}
+
+const OF_DISK: Place<Machine, Figure> =
+    Place::Named(|it, key| it.get("disk", key), |it, key, new| it.set("disk", key, new));
+const OF_NIC: Place<Machine, Figure> =
+    Place::Named(|it, key| it.get("nic", key), |it, key, new| it.set("nic", key, new));
+const OF_CPU: Place<Machine, Figure> =
+    Place::Named(|it, key| it.get("cpu", key), |it, key, new| it.set("cpu", key, new));
+
+/// A fixed time, which `[swarm]` may have generated, overrides a distribution.
+const FSYNC: Place<Machine, Figure> = Place::Computed(
+    |machine| machine.disk.fsync.map(Figure::Time).or_else(|| machine.get("disk", "fsync")),
+    |machine, fsync| match fsync {
+        Figure::Time(time) => machine.disk.fsync = Some(time),
+        times => machine.set("disk", "fsync", times),
+    },
+);
+
+fn parse_fsync(text: &str) -> Result<Figure, ParseError> {
+    if text.contains('(') {
+        return formula::distribution(text, formula::short_time).map(Figure::Times);
+    }
+    units::duration(text).map(Figure::Time)
+}
+
+fn show_figure(figure: Figure) -> String {
+    match figure {
+        Figure::Count(count) => count.to_string(),
+        Figure::Time(nanos) => show_duration(nanos),
+        Figure::Size(bytes) => show_size(bytes),
+        Figure::Percent(hundredths) => show_factor(hundredths),
+        Figure::Times(times) => show_distribution(&times, show_duration),
+        Figure::Price(price) => show_price(price),
+    }
+}
+
+fn figure<V: KeyValue>(format: Format<V>, wrap: fn(V) -> Figure) -> Format<Figure> {
+    let Format { values, read, .. } = format;
+    custom(&values, move |fields, key, cx| read(fields, key, cx).map(wrap), |figure| quoted(&show_figure(figure)))
+}
+
+fn count(max: i64) -> Format<Figure> {
+    Format { show: Box::new(|count, _| show_figure(count)), ..figure(integer(1..=max), Figure::Count) }
+}
+
+fn cost() -> Format<Figure> {
+    figure(parsed("cost", formula::price, show_price), Figure::Price)
+}
+
+fn profile() -> Format<Option<&'static str>> {
+    let presets = PRESETS.iter().map(|(word, _)| (*word, Some(*word)));
+    words(&Vec::from_iter(presets.chain([(IDEAL, None), ("file:PATH", None)])))
+}
+
+type Errors = Vec<(&'static str, [i32; 2])>;
+
+const ERROR: Place<Errors, [i32; 2]> =
+    Place::Named(|all, key| Some(all.iter().find(|it| it.0 == key)?.1), |all, key, range| all.push((key, range)));
+
+fn error_range() -> Format<[i32; 2]> {
+    parsed("like `\"-5% .. +20%\"`", formula::errors, |[low, high]| format!("{low:+}% .. {high:+}%"))
+}
+
+fn read_errors(fields: &mut Fields<'_>, _: &Fields<'_>, cx: &mut Context<'_>) -> Option<Errors> {
+    fields.title = "the errors of predictions".to_owned();
+    ERRORS.read_all(Errors::new(), fields, cx)
+}
+
+/// The profile's values have been merged into `fields` by now.
+pub(crate) fn read(mut fields: Fields<'_>, cx: &mut Context<'_>) -> Hardware {
+    fields.later(&["links"]);
+    let mut hardware = Hardware::default();
+    HARDWARE.read(&mut hardware.costs, &mut fields, cx);
+    Machine { link: hardware.link, disk: hardware.disk, figures: hardware.costs.all } = Machine::read(&mut fields, cx);
+
+    for host in fields.rest(term::is_host) {
+        let Some(mut fields) = Fields::of(host, format!("[hardware.{}]", host.key), cx.problems) else { continue };
+        let Machine { link, disk, figures } = cx.within(&host.key, |cx| Machine::read(&mut fields, cx));
+        fields.finish(cx.problems);
+        hardware.hosts.insert(host.key.clone(), (link, disk));
+        hardware.costs.hosts.insert(host.key.clone(), figures);
+    }
+    fields.finish_except(cx.problems, term::is_host);
+    hardware
+}
+
+pub(super) fn write(hardware: &mut Hardware, store: &Store) -> Vec<String> {
+    let mut lines = HARDWARE.write(&mut hardware.costs, store);
+    Machine::of_all_hosts(hardware).write(&mut lines, store);
+    for (host, &(link, disk)) in &hardware.hosts {
+        lines.push(format!("\n[hardware.{host}]"));
+        let figures = hardware.costs.hosts.get(host).cloned().unwrap_or_default();
+        Machine { link, disk, figures }.write(&mut lines, &store.of(host));
+    }
+    lines
+}
+
+/// Sets a generated value for all hosts. Returns whether the device has the key.
+pub(super) fn put(hardware: &mut Hardware, device: &str, key: &str, text: &str, store: &mut Store) -> bool {
+    let mut machine = Machine::of_all_hosts(hardware);
+    let has_key = DEVICES.iter().any(|it| it.key == device && it.table.put(&mut machine, key, text, store));
+    Machine { link: hardware.link, disk: hardware.disk, figures: hardware.costs.all } = machine;
+    has_key
 }

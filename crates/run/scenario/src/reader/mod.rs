@@ -1,42 +1,60 @@
-//! Turns a document into a [`Scenario`], table by table.
+//! The tables of a scenario file. Each file declares the keys of a table and checks the rules between those keys.
+//!
+//! This file has the top-level keys. It reads a document into a [`Scenario`], and writes the resolved scenario. The
+//! module `key` explains a declaration. `variation` applies the declarations to `[swarm]`, and `reference` turns them
+//! into `docs/keys.md`.
 
 pub(crate) mod added;
 mod avro;
-pub(super) mod chaos;
-mod content;
-mod context;
-mod handling;
-pub(super) mod hardware;
+pub mod chaos;
+pub mod cluster;
+mod common;
+pub mod consumer;
+pub mod content;
+pub mod expect;
+pub mod handling;
+pub mod hardware;
 mod limits;
-mod load;
+pub mod load;
 mod old_shrunk;
-mod program;
-mod queue;
-mod racks;
-mod scale;
-mod security;
+pub mod options;
+pub mod producer;
+pub mod program;
+pub mod queue;
+pub mod racks;
+pub(crate) mod reference;
+pub mod security;
 mod swarm;
-mod timeline;
+pub mod timeline;
+pub(crate) mod variation;
 
-use std::collections::BTreeMap;
-
-use config::Conduct;
-
-use crate::configs::{properties, read_properties};
-use crate::diagnostic::{Problems, Source, Spanned, code};
-use crate::document::{Entry, Fields, table};
-use crate::model::scale::Scale;
+use crate::diagnostic::{Problems, Source};
+use crate::document::{self, Entry, Fields, TomlNode};
+use crate::key::context::{Context, Store};
+use crate::key::declaration::field;
+use crate::key::format::{integer, list_of, string};
+use crate::key::table::keys;
 use crate::model::shape::RateSource;
-use crate::model::{Cluster, Hardware, Load, Scenario, Timers, Topic};
-use crate::property::{PropertyOf, range_in_worlds};
-use crate::reader::context::host_lists;
-use crate::{term, tree};
-use context::{Context, file_name};
-use load::load;
-use timeline::{Timeline, expect, timeline};
+use crate::model::{Cluster, Scenario};
+use crate::reader::common::folder_name;
+use crate::toml_text::{self, quoted};
 
-/// The newest version of the format.
-const SCHEMA: i64 = 2;
+keys! {
+    static TOP_LEVEL: Scenario = "Top level";
+
+    /// The format version. Write 2. Version 1 has two other defaults: `timers = "fast"` and `profile = "ideal"`.
+    "schema": integer(1..=2) => field!(schema), required;
+    /// Names the report folder.
+    "name": folder_name() => field!(name), required;
+    /// One sentence about the scenario.
+    "about": string() => field!(about), required;
+    /// For `simctl list --tag TAG`.
+    "tags": list_of(read_tag, |tag| quoted(&tag)) => field!(tags);
+}
+
+fn read_tag(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<String> {
+    Some(document::text(node, key, cx.problems)?.value.to_owned())
+}
 
 /// Reads the whole document. Returns `None` only if something essential is missing, which is then reported.
 pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> Option<Scenario> {
@@ -44,193 +62,107 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         return None;
     }
 
-    let mut cx = Context { problems, source };
-    let start = source.text.len().min(1);
-    let mut top = Fields::new("a scenario", 0..start, root);
+    let cx = &mut Context::new(problems, source);
+    let mut top = Fields::new("a scenario", 0..source.text.len().min(1), root);
     top.later(&["extends"]);
-    let schema = top.integer("schema", 1..=SCHEMA, cx.problems);
-    let schema = top.require("schema", schema, cx.problems).and_then(|found| u32::try_from(found.value).ok());
-    let timers = Timers::of_schema(schema.unwrap_or(1));
-    let name = top.read("name", cx.problems, source, file_name);
-    let name = top.require("name", name, cx.problems);
-    let about = top.text("about", cx.problems);
-    let about = top.require("about", about, cx.problems);
-    let tags = top.texts("tags", cx.problems);
+    let mut scenario = Scenario::default();
+    let is_complete = TOP_LEVEL.read(&mut scenario, &mut top, cx);
 
-    let cluster = top.table("cluster", cx.problems).map(|(entry, entries)| cluster(entry, entries, timers, &mut cx));
+    let cluster = top.open("cluster", "[cluster]", cx.problems).map(|it| cluster::read(it, scenario.schema, cx));
     let mut cluster = top.require("cluster", cluster, cx.problems);
-    let hardware = match top.table("hardware", cx.problems) {
-        Some((entry, entries)) => hardware::read(entry.key_span.clone(), entries, cx.problems, source),
-        None => Hardware::default(),
-    };
-    let security =
-        top.table("security", cx.problems).and_then(|(entry, entries)| security::read(entry, entries, &mut cx));
-    let topics = match top.table("topics", cx.problems) {
-        Some((_, entries)) => entries.iter().filter_map(|entry| topic(entry, root, &mut cx)).collect(),
-        None => Vec::new(),
-    };
-    let conduct = cluster.as_ref().map(Cluster::conduct).unwrap_or_default();
-    let mut loads: Vec<Load> = match top.table("load", cx.problems) {
-        Some((_, entries)) => entries.iter().filter_map(|entry| load(entry, entries, conduct, &mut cx)).collect(),
-        None => Vec::new(),
-    };
-    let mut programs: Vec<_> = match top.table("program", cx.problems) {
-        Some((_, entries)) => entries.iter().filter_map(|entry| program::read(entry, &mut cx)).collect(),
-        None => Vec::new(),
-    };
-    if let Some(cluster) = &mut cluster {
-        racks::place_clients(cluster, &mut loads, &mut programs, &mut cx);
+    if let Some(fields) = top.open("hardware", "[hardware]", cx.problems) {
+        scenario.hardware = hardware::read(fields, cx);
     }
-    let scale = match top.table("scale", cx.problems) {
-        Some((entry, entries)) => scale::read(entry, entries, !programs.is_empty(), &mut cx),
-        None => Scale::default(),
-    };
-    let timeline = top.table("timeline", cx.problems).map(|(entry, entries)| timeline(entry, entries, &mut cx));
-    let timeline = top.require("timeline", timeline, cx.problems);
-    let (chaos, chaos_keep) = match top.table("chaos", cx.problems) {
-        Some((entry, entries)) => chaos::read(entry, entries, cx.problems, source),
-        None => (None, None),
-    };
-    let swarm = match top.table("swarm", cx.problems) {
-        Some((_, entries)) => swarm::read(entries, cx.problems, source),
-        None => Vec::new(),
-    };
-    let expect =
-        top.table("expect", cx.problems).map(|(entry, entries)| expect(entry, entries, chaos_keep.as_ref(), &mut cx));
+    scenario.security = top.open("security", "[security]", cx.problems).and_then(|it| security::read(it, cx));
+    for entry in top.entries("topics", cx.problems) {
+        scenario.topics.extend(cx.within(&entry.key, |cx| cluster::read_topic(entry, root, cx)));
+    }
+
+    let conduct = cluster.as_ref().map(Cluster::conduct).unwrap_or_default();
+    let loads = top.entries("load", cx.problems);
+    for entry in loads {
+        scenario.loads.extend(cx.within(&entry.key, |cx| load::read(entry, loads, conduct, cx)));
+    }
+    for entry in top.entries("program", cx.problems) {
+        scenario.programs.extend(cx.within(&entry.key, |cx| program::read(entry, cx)));
+    }
+    if let Some(cluster) = &mut cluster {
+        racks::place_clients(cluster, &mut scenario.loads, &mut scenario.programs, cx);
+    }
+    if let Some(fields) = top.open("scale", "[scale]", cx.problems) {
+        scenario.scale = cluster::read_scale(fields, !scenario.programs.is_empty(), cx);
+    }
+
+    let timeline = top.open("timeline", "[timeline]", cx.problems);
+    if let Some(fields) = top.require("timeline", timeline, cx.problems) {
+        timeline::read(fields, &mut scenario, cx);
+        old_shrunk::mark_generated(&mut scenario.faults, &scenario.name, &source.text);
+    }
+    let mut chaos_keep = None;
+    if let Some(fields) = top.open("chaos", "[chaos]", cx.problems) {
+        (scenario.chaos, chaos_keep) = chaos::read(fields, cx);
+    }
+    scenario.swarm = swarm::read(top.entries("swarm", cx.problems), cx.problems, source);
+    let expect = top.open("expect", "[expect]", cx.problems).map(|fields| expect::read(fields, chaos_keep, cx));
     let expect = top.require("expect", expect, cx.problems);
-    // They were taken out before.
+
+    // Themes have been removed from the document by now, but the key must appear in suggestions.
     top.get("themes");
     top.finish(cx.problems);
 
-    let Timeline { phases, mut faults, max_concurrent, core_first, early_end, fail_fast } =
-        timeline.unwrap_or_default();
-    // A file of rates may be far longer than the scenario, whose text is in every report.
-    let length = phases.iter().fold(0_u64, |sum, phase| sum.saturating_add(phase.length));
-    for load in &mut loads {
+    // A rate file can be far longer than the scenario, whose text is in every report.
+    let length = scenario.phases.iter().fold(0_u64, |sum, phase| sum.saturating_add(phase.length));
+    for load in &mut scenario.loads {
         if let RateSource::Steps(steps) = &mut load.options.shape.rate {
             steps.retain(|step| step.from <= length);
         }
     }
-    old_shrunk::mark_generated(&mut faults, &name.as_ref()?.value, &source.text);
-    Some(Scenario {
-        schema: schema?,
-        name: name?.value,
-        about: about?.value.to_owned(),
-        tags: tags.into_iter().map(|tag| tag.value).collect(),
-        cluster: cluster?,
-        hardware,
-        scale,
-        security,
-        topics,
-        loads,
-        programs,
-        phases,
-        faults,
-        max_concurrent,
-        core_first,
-        early_end,
-        fail_fast,
-        chaos,
-        swarm,
-        expect: expect?,
-    })
+
+    scenario.extras = std::mem::take(&mut cx.store.extras);
+    is_complete.then_some(Scenario { cluster: cluster?, expect: expect?, ..scenario })
 }
 
-/// `default`: the timeouts of a file that does not name any.
-fn cluster(entry: &Entry, entries: &[Entry], default: Timers, cx: &mut Context<'_>) -> Cluster {
-    let mut fields = Fields::new("[cluster]", entry.key_span.clone(), entries);
+impl Scenario {
+    /// The scenario as TOML that reads back to the same scenario. Stored results have digests of this text.
+    pub fn resolved(&self) -> String {
+        let mut scenario = self.clone();
+        let store = &Store { extras: self.extras.clone(), owner: String::new() };
+        let mut lines = TOP_LEVEL.write(&mut scenario, store);
+        let mut add = |header: &str, table: Vec<String>| {
+            lines.push(format!("\n[{header}]"));
+            lines.extend(table);
+        };
 
-    let brokers = fields.integer("brokers", 1..=99, cx.problems);
-    let brokers = fields.require("brokers", brokers, cx.problems);
-    let controllers = fields.integer("controllers", 0..=9, cx.problems);
-    let timers = fields.word("timers", Timers::WORDS, &[], cx.problems);
-    let conduct = fields.word("conduct", Conduct::WORDS, &[], cx.problems);
-    let mut config = properties(&mut fields, PropertyOf::Node, cx.problems);
-    if let Some(conduct) = conduct
-        && let Some(other) = config.insert(Conduct::PROPERTY.to_owned(), conduct.value.word().to_owned())
-        && Conduct::named(&other) != Some(conduct.value)
-    {
-        cx.problems
-            .error(code::NOT_TOGETHER, conduct.span, format!("the property `{}` is `{other}`", Conduct::PROPERTY))
-            .label("this key sets the same: keep one of them");
-    }
-    // What the file has is in `config` by now.
-    fields.text("properties", cx.problems);
-    fields.boolean("takes_security", cx.problems);
-    let mut host_config = BTreeMap::new();
-    let is_host_config = |key: &str| key.strip_prefix("config_").is_some_and(term::is_host);
-    for extra in fields.rest(is_host_config) {
-        let host = extra.key.trim_start_matches("config_").to_owned();
-        if let Some(inner) = table(&extra.node, &extra.key, cx.problems) {
-            for entry in inner.iter().filter(|entry| range_in_worlds(&entry.key).is_some()) {
-                let title = format!("`{}` holds for a whole world", entry.key);
-                cx.problems.error(code::NOT_TOGETHER, entry.key_span.clone(), title).label("set it in `config`");
-            }
-            host_config.insert(host, read_properties(inner, PropertyOf::Node, cx.problems));
+        add("cluster", cluster::write(&mut scenario.cluster, store));
+        add("hardware", hardware::write(&mut scenario.hardware, store));
+        if !self.scale.is_full() {
+            add("scale", cluster::SCALE.write(&mut scenario.scale, store));
         }
-    }
-    for (rack, hosts) in host_lists(&mut fields, "racks", cx.problems) {
-        for host in hosts {
-            host_config.entry(host.value).or_default().insert("broker.rack".to_owned(), rack.clone());
+        if let Some(security) = &mut scenario.security {
+            add("security", security::SECURITY.write(security, store));
         }
-    }
-    fields.hint("config_", "config_b3");
-    fields.finish_except(cx.problems, is_host_config);
-    let small = |found: Option<Spanned<i64>>, default: u32| {
-        found.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(default)
-    };
-    Cluster {
-        brokers: small(brokers, 3),
-        controllers: small(controllers, 0),
-        timers: timers.map_or(default, |timers| timers.value),
-        config,
-        host_config,
-    }
-}
 
-fn topic(entry: &Entry, root: &[Entry], cx: &mut Context<'_>) -> Option<Topic> {
-    let entries = table(&entry.node, &entry.key, cx.problems)?;
-    let mut fields = Fields::new(format!("[topics.{}]", entry.key), entry.key_span.clone(), entries);
-    fields.later(&["count"]);
-    fields.hint("min_insync", "config = { \"min.insync.replicas\" = 2 }");
-    fields.hint("min_insync_replicas", "config = { \"min.insync.replicas\" = 2 }");
-    fields.hint("replication", "replicas");
-    fields.hint("replication_factor", "replicas");
-    let good = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    if entry.key.is_empty()
-        || entry.key.len() > 249
-        || !entry.key.chars().all(good)
-        || matches!(entry.key.as_str(), "." | "..")
-    {
-        cx.problems
-            .error(code::OUT_OF_RANGE, entry.key_span.clone(), format!("`{}` is no name of a topic", entry.key))
-            .label("letters, digits, `.`, `_` and `-`, at most 249");
-    }
-    let mut count = |key, property, most| {
-        fields.integer(key, 1..=most, cx.problems).or_else(|| inherited(root, property, most, cx.problems))
-    };
-    let partitions = count("partitions", "num.partitions", 10_000);
-    let replicas = count("replicas", "default.replication.factor", 99);
-    let config = properties(&mut fields, PropertyOf::Topic, cx.problems);
-    fields.finish(cx.problems);
-    let number = |found: i64| u32::try_from(found).unwrap_or(1);
-    Some(Topic {
-        name: Spanned::new(entry.key.clone(), entry.key_span.clone()),
-        partitions: partitions.map_or(1, |found| number(found.value)),
-        replicas: replicas
-            .map_or(Spanned::new(1, entry.key_span.clone()), |found| Spanned::new(number(found.value), found.span)),
-        config,
-    })
-}
+        for topic in &mut scenario.topics {
+            let store = &store.of(&topic.name.value);
+            add(&format!("topics.{}", toml_text::key(&store.owner)), cluster::TOPIC.write(topic, store));
+        }
+        for load in &mut scenario.loads {
+            let store = &store.of(&load.name.value);
+            add(&format!("load.{}", toml_text::key(&store.owner)), load::write(load, store));
+        }
+        for program in &mut scenario.programs {
+            let store = &store.of(&program.name.value);
+            add(&format!("program.{}", toml_text::key(&store.owner)), program::PROGRAM.write(program, store));
+        }
 
-/// The value of a property of all nodes, for a topic that does not name its own count.
-fn inherited(root: &[Entry], property: &str, most: i64, problems: &mut Problems) -> Option<Spanned<i64>> {
-    let node = &tree::find(root, &["cluster", "config", property])?.node;
-    let count = node.value.as_property()?.trim().parse().ok()?;
-    if !(1..=most).contains(&count) {
-        let title = format!("`{property}` = {count} is out of range for a topic of a scenario");
-        problems.error(code::OUT_OF_RANGE, node.span.clone(), title).label(format!("from 1 to {most}"));
-        return None;
+        add("timeline", timeline::TIMELINE.write(&mut scenario, store));
+        if let Some(chaos) = &mut scenario.chaos {
+            add("chaos", chaos::CHAOS.write(chaos, store));
+        }
+        if !self.swarm.is_empty() {
+            add("swarm", self.swarm.iter().map(ToString::to_string).collect());
+        }
+        add("expect", expect::EXPECT.write(&mut scenario.expect, store));
+        lines.join("\n") + "\n"
     }
-    Some(Spanned::new(count, node.span.clone()))
 }

@@ -1,93 +1,131 @@
-//! Reads `[program.NAME]`.
+//! The keys of `[program.NAME]`.
 
 use std::collections::BTreeMap;
 
 use regex_lite::Regex;
 
 use crate::diagnostic::{Spanned, Suggest, code};
-use crate::document::{Entry, Fields, duration, read_at, table};
+use crate::document::{self, Entry, Fields, TomlNode, TomlValue, read_at};
+use crate::key::context::Context;
+use crate::key::declaration::{Place, field};
+use crate::key::format::{Format, boolean, custom, duration, integer, list_of, parsed, string, words};
+use crate::key::table::{keys, nested};
 use crate::model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
-use crate::reader::context::{Context, file_name};
-use crate::reader::{avro, racks};
+use crate::reader::avro;
+use crate::reader::common::file_name;
+use crate::reader::racks::client_racks;
+use crate::toml_text::{self, quoted};
+use crate::tree;
 use crate::units::ParseError;
 
-const STARTUP: u64 = 30_000_000_000;
-const PATIENCE: u64 = 60_000_000_000;
+keys! {
+    static PROGRAM: Program = "Programs";
 
-pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
-    let entries = table(&entry.node, &entry.key, cx.problems)?;
-    let mut fields = Fields::new(format!("[program.{}]", entry.key), entry.key_span.clone(), entries);
-    let name = read_at(&entry.key, entry.key_span.clone(), cx.problems, cx.source, file_name);
-    if let Some(command) = entries.iter().find(|entry| entry.key == "command") {
-        cx.problems
-            .error(code::NOT_TOGETHER, command.key_span.clone(), "a scenario never holds a command")
-            .label("give it on the command line: simctl test FILE -- COMMAND");
-    }
-    fields.hint("clients", "instances");
-    fields.hint("replicas", "instances");
-    let instances = fields.integer("instances", 1..=64, cx.problems);
-    let racks = racks::of_clients(&mut fields, cx);
-    let life = life(&mut fields, cx);
-    let env = env(&mut fields, cx);
-    let group = fields.text("group", cx.problems);
-    let folder = fields.word("folder", &[("shared", false), ("own", true)], &[], cx.problems);
-    let offsets = fields.word("offsets", &[("kafka", false), ("elsewhere", true)], &[], cx.problems);
-    let copies = copies(&mut fields, cx);
-    let promises = promises(&mut fields, cx);
-    let filters = fields.boolean("filters", cx.problems);
-    let says = says(&mut fields, cx);
-    let startup = duration(&mut fields, "startup", cx.problems, cx.source);
-    let patience = duration(&mut fields, "patience", cx.problems, cx.source);
-    let mut of_copies =
-        promises.iter().map(|it| &it.span).chain(filters.iter().filter(|it| it.value).map(|it| &it.span));
-    if let Some(span) = of_copies.next()
-        && !fields.has("copies")
-    {
-        cx.problems
-            .error(code::NOT_TOGETHER, span.clone(), "this is about copies, and the program has none")
-            .label("add `copies = { from = \"orders\", to = \"invoices\", match = \"key\" }`");
-    }
-    let mut promises: Vec<Promise> = promises.into_iter().map(|found| found.value).collect();
-    if copies.is_some() && !fields.has("promise") {
-        promises.push(Promise::AtLeastOnce);
-    }
-    fields.finish_except(cx.problems, |key| key == "command");
-    Some(Program {
-        name: name?,
-        instances: instances.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(1),
-        racks,
-        life,
-        env,
-        group: group.map(|found| found.value.to_owned()),
-        has_own_folder: folder.is_some_and(|found| found.value),
-        keeps_offsets_elsewhere: offsets.is_some_and(|found| found.value),
-        copies,
-        promises,
-        filters: filters.is_some_and(|found| found.value),
-        says,
-        startup: startup.map_or(if life == Life::Service { STARTUP } else { 0 }, |found| found.value),
-        patience: patience.map_or(PATIENCE, |found| found.value),
-    })
+    /// The number of processes. They run as the hosts `app-1`, `app-2`, …
+    "instances": integer(1..=64) => field!(instances), default(1), always, hint("clients"), hint("replicas");
+    /// The instances are spread over these [racks](docs/zones.md) in turn.
+    "racks": client_racks() => field!(racks), unset("none"), hint("zone"), hint("zones");
+    /// A test suite: the run ends with it, and its exit code counts. Other programs restart 1 s after they exit.
+    "once": boolean() => LIFE, default(false);
+    /// A step that runs before the other programs start. If it fails, the run has no verdict.
+    "at_start": boolean() => LIFE, default(false);
+    /// A check that runs after the other programs have ended. Its exit code counts.
+    "at_end": boolean() => LIFE, default(false);
+    /// Additional environment variables. `{bootstrap}`, `{instance}` and `{dir}` stand for the brokers, the instance
+    /// number and the run's empty folder. Export secrets in the shell instead.
+    "env": custom("table", |fields, _, cx| Some(env(fields, cx)), show_env) => field!(env);
+    /// The program's consumer group, so that random faults can target its coordinator.
+    "group": string().optional() => field!(group);
+    /// The program's [working folder](docs/testing.md#files-and-databases).
+    "folder" as HAS_OWN_FOLDER<bool>: words(&[("shared", false), ("own", true)]), default("shared");
+    /// Whether committed offsets show what the program has processed, or it
+    /// [stores its own](docs/program-checks.md#offsets-that-are-kept-elsewhere).
+    "offsets": words(&[("kafka", false), ("elsewhere", true)]) => field!(keeps_offsets_elsewhere), default("kafka");
+    /// The program writes one record for each record that it reads.
+    "copies": nested(&COPIES, read_copies).optional() => field!(copies);
+    /// The guarantees for the copies: `"at-least-once"`, `"exactly-once"` and `"order"`.
+    "promise": list_of(read_promise, |promise| quoted(promise.word())) => field!(promises),
+        derived("`[\"at-least-once\"]`"), written_if(|program| program.copies.is_some());
+    /// Whether an input may have no output.
+    "filters": boolean() => field!(filters), default(false), always, written_if(|program| program.copies.is_some());
+    /// Recognizes output lines about records. The program must flush these lines.
+    "says": nested(&SAYS, |fields, _, cx| SAYS.read_all(Says::default(), fields, cx)) => field!(says);
+    /// How long the phases wait for each instance's first request. With `once`, they do not wait by default.
+    "startup": duration() => field!(startup), default("30s"), always;
+    /// How long the program may take to catch up after the faults. With `once`, `at_start` or `at_end`, how long it
+    /// may take to exit.
+    "patience": duration() => field!(patience), default("60s"), always;
 }
 
-fn life(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Life {
-    let mut given = Vec::new();
-    for (key, life) in [("once", Life::Once), ("at_start", Life::AtStart), ("at_end", Life::AtEnd)] {
-        if let Some(Spanned { value: true, span }) = fields.boolean(key, cx.problems) {
-            given.push((Spanned::new(key, span), life));
-        }
+keys! {
+    static COPIES: Copies = "Copies";
+
+    /// The input topic.
+    "from": string().spanned() => field!(from), required;
+    /// The output topic.
+    "to": string().spanned() => field!(to), required;
+    /// What input and output have in common: `"key"`, `"value"`, `"header:NAME"`, `"json:/id"`, or `"number:2"` for the
+    /// second run of digits in the value. `json:` also reads Avro.
+    "match": parsed("text", identity, |it| it.to_string()) => field!(by), required;
+    /// The schema of the outputs.
+    "avro": avro::schema() => field!(avro);
+    /// Where the output has the common part.
+    "as": parsed("text", identity, |it| it.to_string()) => field!(output_by), derived("as in `match`"),
+        written_if(|copies| copies.output_by != copies.by);
+}
+
+keys! {
+    static SAYS: Says = "Says";
+
+    /// Matches the lines that report a record as stored.
+    "accepted": line_pattern() => field!(accepted);
+    /// Matches the lines that report a record as processed.
+    "done": line_pattern() => field!(done);
+}
+
+const LIVES: [(&str, Life); 3] = [("once", Life::Once), ("at_start", Life::AtStart), ("at_end", Life::AtEnd)];
+
+const LIFE: Place<Program, bool> = Place::Named(
+    |program, key| Some(LIVES.contains(&(key, program.life))),
+    |program, key, is_set| program.life = LIVES.iter().find(|it| is_set && it.0 == key).map_or(program.life, |it| it.1),
+);
+
+pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
+    let mut fields = Fields::of(entry, format!("[program.{}]", entry.key), cx.problems)?;
+    let name = read_at(&entry.key, entry.key_span.clone(), cx.problems, cx.source, file_name);
+    let mut program = Program::default();
+    PROGRAM.read(&mut program, &mut fields, cx);
+    fields.finish_except(cx.problems, |key| key == "command");
+
+    if let Some(command) = tree::find(std::slice::from_ref(entry), &[&entry.key, "command"]) {
+        let advice = "give it on the command line: simctl test FILE -- COMMAND";
+        cx.conflict(command.key_span.clone(), "a scenario never holds a command", advice);
     }
-    if let [(first, _), .., (last, _)] = &given[..] {
-        cx.problems
-            .error(code::NOT_TOGETHER, first.span.clone(), format!("`{}` runs once anyway", last.value))
-            .label(format!("take `{}` out", first.value));
+    let lives = LIVES.iter().filter(|(key, _)| fields.value(key) == Some(&TomlValue::Boolean(true)));
+    if let [(first, _), .., (last, _)] = Vec::from_iter(lives)[..] {
+        cx.conflict(fields.place_of(first)?, format!("`{last}` runs once anyway"), format!("take `{first}` out"));
     }
-    given.last().map_or(Life::Service, |(_, life)| *life)
+    if !fields.has("copies") && (program.filters || !program.promises.is_empty()) {
+        let span = match fields.value("promise") {
+            Some(TomlValue::List(promises)) if !program.promises.is_empty() => promises[0].span.clone(),
+            _ => fields.place_of("filters")?,
+        };
+        let advice = "add `copies = { from = \"orders\", to = \"invoices\", match = \"key\" }`";
+        cx.conflict(span, "this is about copies, and the program has none", advice);
+    }
+
+    if program.copies.is_some() && !fields.has("promise") {
+        program.promises.push(Promise::AtLeastOnce);
+    }
+    if program.life != Life::Service && fields.valid("startup").is_none() {
+        program.startup = 0;
+    }
+    Some(Program { name: name?, ..program })
 }
 
 fn env(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> BTreeMap<String, String> {
     let mut env = BTreeMap::new();
-    for Entry { key, key_span, node } in fields.table("env", cx.problems).map_or(&[][..], |(_, entries)| entries) {
+    for Entry { key, key_span, node } in fields.entries("env", cx.problems) {
         let mut refuse = |title: String, label: &str| {
             cx.problems.error(code::OUT_OF_RANGE, key_span.clone(), title).label(label);
         };
@@ -107,19 +145,14 @@ fn env(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> BTreeMap<String, String
     env
 }
 
-fn copies(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Copies> {
-    let (entry, entries) = fields.table("copies", cx.problems)?;
-    let mut fields = Fields::new("`copies`", entry.key_span.clone(), entries);
-    let [from, to] = ["from", "to"].map(|key| {
-        let topic = fields.text(key, cx.problems);
-        fields.require(key, topic, cx.problems).map(|found| Spanned::new(found.value.to_owned(), found.span))
-    });
-    let by = fields.read("match", cx.problems, cx.source, identity);
-    let by = fields.require("match", by, cx.problems);
-    let output_by = fields.read("as", cx.problems, cx.source, identity).or(by.clone());
-    let avro = avro::read(&mut fields, cx).map(|found| found.value);
-    fields.finish(cx.problems);
-    Some(Copies { from: from?, to: to?, by: by?.value, output_by: output_by?.value, avro })
+fn show_env(env: BTreeMap<String, String>) -> String {
+    let variables = env.iter().map(|(name, value)| format!("{} = {}", toml_text::key(name), quoted(value)));
+    toml_text::table(&Vec::from_iter(variables))
+}
+
+fn read_copies(fields: &mut Fields<'_>, _: &Fields<'_>, cx: &mut Context<'_>) -> Option<Copies> {
+    let copies = COPIES.read_all(Copies::default(), fields, cx)?;
+    Some(if fields.valid("as").is_some() { copies } else { Copies { output_by: copies.by.clone(), ..copies } })
 }
 
 fn identity(text: &str) -> Result<Identity, ParseError> {
@@ -138,27 +171,18 @@ fn identity(text: &str) -> Result<Identity, ParseError> {
     }
 }
 
-fn promises(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Vec<Spanned<Promise>> {
-    let mut promises = Vec::new();
-    for Spanned { value, span } in fields.texts("promise", cx.problems) {
-        if let Some((_, promise)) = Promise::WORDS.iter().find(|(word, _)| *word == value) {
-            promises.push(Spanned::new(*promise, span));
-        } else {
-            let known = Promise::WORDS.iter().map(|(word, _)| *word);
-            let title = format!("there is no promise `{value}`");
-            cx.problems.error(code::OUT_OF_RANGE, span, title).suggest(&value, "promises", known);
-        }
+fn read_promise(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Promise> {
+    let Spanned { value, span } = document::text(node, key, cx.problems)?;
+    let known = Promise::WORDS.iter().find(|(word, _)| *word == value);
+    if known.is_none() {
+        let problem = cx.problems.error(code::OUT_OF_RANGE, span, format!("there is no promise `{value}`"));
+        problem.suggest(value, "promises", Promise::WORDS.iter().map(|(word, _)| *word));
     }
-    promises
+    known.map(|(_, promise)| *promise)
 }
 
-fn says(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Says {
-    let Some((entry, entries)) = fields.table("says", cx.problems) else { return Says::default() };
-    let mut fields = Fields::new("`says`", entry.key_span.clone(), entries);
-    let [accepted, done] =
-        ["accepted", "done"].map(|key| fields.read(key, cx.problems, cx.source, pattern).map(|found| found.value));
-    fields.finish(cx.problems);
-    Says { accepted, done }
+fn line_pattern() -> Format<Option<Pattern>> {
+    parsed("regular expression", pattern, |pattern| pattern.regex().as_str().to_owned()).optional()
 }
 
 fn pattern(text: &str) -> Result<Pattern, ParseError> {

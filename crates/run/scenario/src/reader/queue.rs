@@ -1,12 +1,29 @@
-//! Reads the keys of a load with `protocol = "share"`.
+//! The keys of a load with `protocol = "share"`.
 
 use crate::diagnostic::code;
 use crate::document::Fields;
+use crate::key::context::{Context, Store};
+use crate::key::declaration::field;
+use crate::key::format::{boolean, share};
+use crate::key::table::keys;
+use crate::model::Load;
+use crate::model::handling::CommitAt;
 use crate::model::queue::Queue;
-use crate::reader::context::Context;
-use crate::units::{self, show_share};
+use crate::toml_text::quoted;
+use crate::units::show_share;
 
-const SHARES: [&str; 3] = ["release", "reject", "ignore"];
+keys! {
+    static QUEUE: Load = "Share groups", only(Load::is_consumer);
+
+    /// These records are redelivered immediately, up to the delivery limit.
+    "release": share() => field!(options.shape.handling.queue.as_mut()?.release), default("0%"), always;
+    /// These records are not delivered again.
+    "reject": share() => field!(options.shape.handling.queue.as_mut()?.reject), default("0%"), always;
+    /// These records are not acknowledged, and are redelivered when their locks expire.
+    "ignore": share() => field!(options.shape.handling.queue.as_mut()?.ignore), default("0%"), always;
+    /// Whether a member renews the locks of unfinished records halfway through the lock duration.
+    "renew": boolean() => field!(options.shape.handling.queue.as_mut()?.renews), default(false), always;
+}
 
 /// The keys of other consumers, each with the reason why a queue does not have it.
 const REFUSED: [(&str, &str); 8] = [
@@ -20,41 +37,46 @@ const REFUSED: [(&str, &str); 8] = [
     ("api_version", "its members send ShareFetch in the newest version"),
 ];
 
-/// `group` is the name of the load's share group, if it has one.
-pub(super) fn read(fields: &mut Fields<'_>, group: Option<String>, cx: &mut Context<'_>) -> Option<Queue> {
-    let [release, reject, ignore] =
-        SHARES.map(|key| fields.read(key, cx.problems, cx.source, units::share_or_none).map_or(0, |found| found.value));
-    let renews = fields.boolean("renew", cx.problems).is_some_and(|found| found.value);
+/// Checks the rules between keys. `group` is the name of the load's share group, if it has one.
+pub(super) fn complete(
+    queue: Queue,
+    group: Option<String>,
+    fields: &Fields<'_>,
+    cx: &mut Context<'_>,
+) -> Option<Queue> {
+    let Queue { release, reject, ignore, renews, .. } = queue;
     let Some(group) = group else {
-        for (key, is_used) in
-            [("release", release > 0), ("reject", reject > 0), ("ignore", ignore > 0), ("renew", renews)]
-        {
-            if let Some(span) = fields.place_of(key)
-                && is_used
-            {
-                let problem = cx.problems.error(code::NOT_TOGETHER, span, format!("`{key}` is about a share group"));
-                problem.label("it takes a `group` with `protocol = \"share\"`");
-            }
+        let uses = [("release", release > 0), ("reject", reject > 0), ("ignore", ignore > 0), ("renew", renews)];
+        for (key, _) in uses.into_iter().filter(|(_, is_used)| *is_used) {
+            let advice = "it takes a `group` with `protocol = \"share\"`";
+            cx.conflict(fields.place_of(key)?, format!("`{key}` is about a share group"), advice);
         }
         return None;
     };
+
     for (key, why) in REFUSED {
-        if let Some(span) = fields.place_of(key) {
-            cx.problems.error(code::NOT_TOGETHER, span, format!("a share group cannot have `{key}`")).label(why);
-        }
+        let Some(span) = fields.place_of(key) else { continue };
+        cx.conflict(span, format!("a share group cannot have `{key}`"), why);
     }
-    if let Some(span) = fields.place_of("commit")
-        && fields.peek("commit") != "after work"
-    {
-        let problem = cx.problems.error(code::NOT_TOGETHER, span, "a share group commits no offsets");
-        problem.label("without `commit`, acknowledgements go with the next fetch; `after work` waits for them");
+    if fields.has("commit") && fields.peek("commit") != CommitAt::AfterWork.word() {
+        let advice = "without `commit`, acknowledgements go with the next fetch; `after work` waits for them";
+        cx.conflict(fields.place_of("commit")?, "a share group commits no offsets", advice);
     }
+
     let sum = release + reject + ignore;
-    if let Some(span) = SHARES.iter().find_map(|key| fields.place_of(key))
-        && sum > 1_000_000
-    {
+    if sum > 1_000_000 {
+        let span = ["release", "reject", "ignore"].iter().find_map(|key| fields.place_of(key))?;
         let title = format!("`release`, `reject` and `ignore` add up to {}", show_share(sum));
         cx.problems.error(code::OUT_OF_RANGE, span, title).label("at most 100%");
     }
-    Some(Queue { group, release, reject, ignore, renews })
+    Some(Queue { group, ..queue })
+}
+
+/// Also writes the three keys that a share group borrows from consumer groups.
+pub(super) fn write(load: &mut Load, store: &Store) -> Vec<String> {
+    let Some(queue) = load.queue() else { return Vec::new() };
+    let mut lines = vec![format!("group = {}", quoted(&queue.group)), "protocol = \"share\"".to_owned()];
+    lines.extend(QUEUE.write(load, store));
+    lines.extend(load.options.shape.handling.commit.map(|at| format!("commit = {}", quoted(at.word()))));
+    lines
 }

@@ -1,21 +1,55 @@
-//! Reads where clients stand, and the links between racks.
+//! The racks of clients, and the keys of the links between racks.
 
 use crate::diagnostic::{Spanned, code};
-use crate::document::{Fields, duration, read_at, table};
+use crate::document::{Fields, read_at};
+use crate::key::context::{Context, Store};
+use crate::key::declaration::{Place, field};
+use crate::key::format::{Format, custom, duration, integer, parsed};
+use crate::key::table::keys;
 use crate::model::program::Program;
 use crate::model::rack_links::{RackLink, RackLinks, RackPair};
 use crate::model::{Cluster, Load, Work, client_host};
-use crate::reader::context::Context;
+use crate::toml_text::{self, list, quoted};
 use crate::units::ParseError;
+
+keys! {
+    static RACK_LINK: PricedLink = "Between racks";
+
+    /// The one-way latency between hosts in different racks. The `link` of a single host overrides these keys.
+    "latency": duration().optional() => field!(link.latency), unset("as in `link`");
+    /// The maximum random delay that is added to the latency.
+    "jitter": duration().optional() => field!(link.jitter), unset("as in `link`");
+    /// The bandwidth between two hosts in Mbit/s.
+    "mbit_s": integer(1..=1_000_000).optional() => field!(link.mbit_s), unset("as in `link`");
+    /// The price of traffic in either direction, like `"$0.02/GB"` or `"18 EUR/TiB"`.
+    "price": parsed("price", price, |it| format!("{}{}/GB", it.currency, it.millionths_per_gb as f64 / 1e6)) => PRICE,
+        hint("cost");
+}
+
+#[derive(Default)]
+pub(crate) struct PricedLink {
+    link: RackLink,
+    currency: String,
+}
+
+const PRICE: Place<PricedLink, BytePrice> = Place::Computed(
+    |it| Some(BytePrice { millionths_per_gb: it.link.price_per_gb?, currency: it.currency.clone() }),
+    |it, price| {
+        it.link.price_per_gb = Some(price.millionths_per_gb);
+        it.currency = price.currency;
+    },
+);
 
 /// `racks = "all"`: those of the brokers.
 const ALL: &str = "all";
 
 /// `racks` of a load or a program. [`place_clients`] replaces [`ALL`].
-pub(super) fn of_clients(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Vec<String> {
-    fields.hint("zone", "racks");
-    fields.hint("zones", "racks");
-    fields.one_or_more("racks", cx.problems).into_iter().map(|rack| rack.value.to_owned()).collect()
+pub(super) fn client_racks() -> Format<Vec<String>> {
+    custom(
+        "`\"all\"`, a name or a list",
+        |fields, key, cx| Some(fields.one_or_more(key, cx.problems).iter().map(|it| it.value.to_owned()).collect()),
+        |racks: Vec<String>| list(racks.iter().map(|rack| quoted(rack))),
+    )
 }
 
 /// Gives loads and programs the racks in which `racks` of `[cluster]` lists them or their hosts.
@@ -59,24 +93,37 @@ fn place(cluster: &mut Cluster, name: &Spanned<String>, clients: u32, racks: &mu
     }
 }
 
-/// `between_racks` of `[hardware]`.
-pub(super) fn links(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> RackLinks {
+pub(super) fn rack_links() -> Format<RackLinks> {
+    let values = "[table](#between-racks)".to_owned();
+    Format { values, kind: None, read: Box::new(read_links), parse: Box::new(|_| None), show: Box::new(show_links) }
+}
+
+fn read_links(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -> Option<RackLinks> {
+    let mut fields = fields.open(key, "`between_racks`", cx.problems)?;
     let mut links = RackLinks::default();
-    let Some((entry, entries)) = fields.table("between_racks", cx.problems) else { return links };
-    let mut fields = Fields::new("`between_racks`", entry.key_span.clone(), entries);
-    let mut currency = None;
-    links.all = link(&mut fields, &mut currency, cx);
+    links.all = read_link(&mut fields, &mut links.currency, cx);
+
     let is_pair = |key: &str| key.contains('|');
     for entry in fields.rest(is_pair) {
         let racks = read_at(&entry.key, entry.key_span.clone(), cx.problems, cx.source, pair);
-        let Some((racks, entries)) = racks.zip(table(&entry.node, &entry.key, cx.problems)) else { continue };
-        let mut own = Fields::new(format!("`{}`", entry.key), entry.key_span.clone(), entries);
-        links.pairs.push(RackPair { racks, link: link(&mut own, &mut currency, cx) });
+        let own = Fields::of(entry, format!("`{}`", entry.key), cx.problems);
+        let Some((racks, mut own)) = racks.zip(own) else { continue };
+        let link = cx.within(&racks.value.join(" | "), |cx| read_link(&mut own, &mut links.currency, cx));
+        links.pairs.push(RackPair { racks, link });
         own.finish(cx.problems);
     }
     fields.finish_except(cx.problems, is_pair);
-    links.currency = currency.unwrap_or_default();
-    links
+    Some(links)
+}
+
+fn show_links(links: RackLinks, store: &Store) -> String {
+    let priced = |link| PricedLink { link, currency: links.currency.clone() };
+    let mut lines = RACK_LINK.write(&mut priced(links.all), store);
+    for pair in &links.pairs {
+        let store = &store.of(&pair.racks.value.join(" | "));
+        lines.push(format!("{} = {}", quoted(&store.owner), RACK_LINK.write_inline(&mut priced(pair.link), store)));
+    }
+    toml_text::table(&lines)
 }
 
 /// `east | west`.
@@ -88,26 +135,22 @@ fn pair(text: &str) -> Result<[String; 2], ParseError> {
 }
 
 /// `currency` is that of the prices so far.
-fn link(fields: &mut Fields<'_>, currency: &mut Option<String>, cx: &mut Context<'_>) -> RackLink {
-    fields.hint("cost", "price");
-    let price = fields.read("price", cx.problems, cx.source, price);
-    if let Some(Spanned { value: price, span }) = &price
-        && !price.currency.is_empty()
-        && *currency.get_or_insert_with(|| price.currency.clone()) != price.currency
+fn read_link(fields: &mut Fields<'_>, currency: &mut String, cx: &mut Context<'_>) -> RackLink {
+    let mut priced = PricedLink::default();
+    RACK_LINK.read(&mut priced, fields, cx);
+    if currency.is_empty() {
+        *currency = priced.currency;
+    } else if let Some(span) = fields.valid("price")
+        && !priced.currency.is_empty()
+        && priced.currency != *currency
     {
-        cx.problems
-            .error(code::NOT_TOGETHER, span.clone(), "this price has another currency than the first one")
-            .label("costs are added up, so write all in one");
+        let title = "this price has another currency than the first one";
+        cx.conflict(span, title, "costs are added up, so write all in one");
     }
-    RackLink {
-        latency: duration(fields, "latency", cx.problems, cx.source).map(|found| found.value),
-        jitter: duration(fields, "jitter", cx.problems, cx.source).map(|found| found.value),
-        mbit_s: fields.integer("mbit_s", 1..=1_000_000, cx.problems).map(|found| found.value.cast_unsigned()),
-        price_per_gb: price.map(|found| found.value.millionths_per_gb),
-    }
+    priced.link
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 struct BytePrice {
     millionths_per_gb: u64,
     currency: String,

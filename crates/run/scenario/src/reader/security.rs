@@ -1,4 +1,4 @@
-//! Reads `[security]`.
+//! The keys of `[security]`.
 
 use collections::SortedMap;
 use config::secure::Protocol;
@@ -7,59 +7,109 @@ use security::sasl::Mechanism;
 
 use crate::diagnostic::{Spanned, code};
 use crate::document::{Entry, Fields, read_at, table};
-use crate::model::security::{NEEDED, Security};
-use crate::reader::context::{Context, file_name, host_lists};
+use crate::key::context::Context;
+use crate::key::declaration::{Place, field};
+use crate::key::format::{custom, words};
+use crate::key::table::keys;
+use crate::model::security::{NEEDED, Right, Security};
+use crate::model::swarm::Kind;
+use crate::reader::common::{file_name, host_lists};
 use crate::rights;
+use crate::toml_text::{self, list, quoted};
 use crate::units::{self, ParseError};
 
 const ACLS_MAX: usize = 100_000;
 
-/// `None` for PLAINTEXT.
-pub(super) fn read(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -> Option<Security> {
-    let mut fields = Fields::new("[security]", entry.key_span.clone(), entries);
-    fields.hint("authorizer", "acls");
-    let protocol = fields.word("protocol", Protocol::WORDS, &[], cx.problems);
-    let mechanisms = Mechanism::ALL.map(|it| (it.name(), it));
-    let mechanism = fields.word("mechanism", &mechanisms[..3], &[], cx.problems);
-    let users = host_lists(&mut fields, "users", cx.problems);
-    for (user, clients) in &users {
-        let span = clients.first().map_or(&entry.key_span, |it| &it.span);
+keys! {
+    static SECURITY: Security = "Security";
+
+    /// With SSL, clients have certificates too. PLAINTEXT has no users, and therefore no ACLs or quotas.
+    "protocol": words(Protocol::WORDS) => field!(protocol), default("SASL_PLAINTEXT"), always,
+        swarm_as(Kind::Word(&["SSL", "SASL_PLAINTEXT", "SASL_SSL"]));
+    /// The SASL mechanism of loads and programs. Nodes use PLAIN.
+    "mechanism": words(&Mechanism::ALL.map(|it| (it.name(), it))[..3]) => field!(mechanism), default("PLAIN"), always,
+        written_if(|security| security.protocol.has_sasl()), swarm;
+    /// Loads and programs that share a user. Every other load or program authenticates with its own name.
+    "users": host_lists(|lines| lines.join("\n")) => field!(users), dotted;
+    /// At most 100,000 entries: `allow RIGHT`, `deny RIGHT` or `needed`. `needed` grants each load its minimal
+    /// permissions, and each program all permissions on topics, groups and transactional ids.
+    "acls": custom("list", read_acls, show_acls) => ACLS, derived("no authorizer"), hint("authorizer");
+    /// For one user, or as `default` for each user: `producer_byte_rate`, `consumer_byte_rate`, `request_percentage`
+    /// and `controller_mutation_rate`. Quotas apply [at each broker](docs/security.md#quotas).
+    "quotas": custom("table of tables", read_quotas, show_quotas) => field!(quotas), dotted;
+}
+
+/// Returns `None` for PLAINTEXT.
+pub(super) fn read(mut fields: Fields<'_>, cx: &mut Context<'_>) -> Option<Security> {
+    let blank = Security {
+        protocol: Protocol::Plaintext,
+        mechanism: Mechanism::Plain,
+        users: Vec::new(),
+        acls: None,
+        grants_needed: false,
+        quotas: Vec::new(),
+    };
+    let security = SECURITY.read_all(blank, &mut fields, cx)?;
+
+    for (user, clients) in &security.users {
+        let span = clients.first().map_or(&fields.span, |it| &it.span);
         read_at(user, span.clone(), cx.problems, cx.source, file_name);
     }
+    if let (Some(span), Protocol::Ssl) = (fields.valid("mechanism"), security.protocol) {
+        let warning = cx.problems.warning(code::IN_VAIN, span, "the protocol SSL has no mechanism");
+        warning.label("SASL_SSL has TLS and a login");
+    }
+    if security.protocol != Protocol::Plaintext {
+        return Some(security);
+    }
+
+    if security.has_authorizer() || !security.quotas.is_empty() {
+        let title = "ACLs and quotas need users, and PLAINTEXT has none";
+        cx.conflict(fields.valid("protocol")?, title, "SASL_PLAINTEXT has users and no TLS");
+    }
+    None
+}
+
+/// The explicit ACLs, and whether the list has [`NEEDED`].
+type Acls = (Vec<Spanned<(Right, bool)>>, bool);
+
+const ACLS: Place<Security, Acls> = Place::Computed(
+    |security| Some((security.acls.clone()?, security.grants_needed)),
+    |security, (acls, grants_needed)| {
+        security.acls = Some(acls);
+        security.grants_needed = grants_needed;
+    },
+);
+
+fn read_acls(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -> Option<Acls> {
     let (needed, acls): (Vec<_>, Vec<_>) =
-        fields.texts("acls", cx.problems).into_iter().partition(|it| it.value == NEEDED);
+        fields.texts(key, cx.problems).into_iter().partition(|it| it.value == NEEDED);
     if let Some(extra) = acls.get(ACLS_MAX) {
         cx.problems.error(code::OUT_OF_RANGE, extra.span.clone(), format!("a scenario has at most {ACLS_MAX} ACLs"));
         return None;
     }
     let acls = acls.into_iter().filter_map(|it| read_at(&it.value, it.span, cx.problems, cx.source, rights::acl));
-    let acls = fields.has("acls").then(|| acls.collect());
-    let quotas = fields.table("quotas", cx.problems).map_or(&[][..], |(_, entries)| entries);
-    let quotas = Vec::from_iter(quotas.iter().filter_map(|entry| quotas_of(entry, cx)));
-    fields.finish(cx.problems);
-    if let Some(mechanism) = &mechanism
-        && protocol.as_ref().is_some_and(|it| it.value == Protocol::Ssl)
-    {
-        cx.problems
-            .warning(code::IN_VAIN, mechanism.span.clone(), "the protocol SSL has no mechanism")
-            .label("SASL_SSL has TLS and a login");
+    fields.has(key).then(|| (acls.collect(), !needed.is_empty()))
+}
+
+fn show_acls((acls, grants_needed): Acls) -> String {
+    let acls = acls.iter().map(|it| format!("{} {}", if it.value.1 { "allow" } else { "deny" }, it.value.0));
+    list(grants_needed.then(|| NEEDED.to_owned()).into_iter().chain(acls).map(|acl| quoted(&acl)))
+}
+
+type Quotas = Vec<(Spanned<String>, SortedMap<Key, u64>)>;
+
+fn read_quotas(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -> Option<Quotas> {
+    Some(fields.entries(key, cx.problems).iter().filter_map(|user| quotas_of(user, cx)).collect())
+}
+
+fn show_quotas(users: Quotas) -> String {
+    let mut lines = Vec::new();
+    for (user, quotas) in users {
+        let quotas = quotas.iter().map(|(kind, value)| format!("{} = {}", kind.name(), *value as f64 / 1e3));
+        lines.push(format!("{} = {}", toml_text::key(&user.value), toml_text::table(&Vec::from_iter(quotas))));
     }
-    if let Some(plain) = protocol.as_ref().filter(|it| it.value == Protocol::Plaintext) {
-        if acls.is_some() || !quotas.is_empty() {
-            cx.problems
-                .error(code::NOT_TOGETHER, plain.span.clone(), "ACLs and quotas need users, and PLAINTEXT has none")
-                .label("SASL_PLAINTEXT has users and no TLS");
-        }
-        return None;
-    }
-    Some(Security {
-        protocol: protocol.map_or(Protocol::SaslPlaintext, |it| it.value),
-        mechanism: mechanism.map_or(Mechanism::Plain, |it| it.value),
-        users,
-        acls,
-        grants_needed: !needed.is_empty(),
-        quotas,
-    })
+    lines.join("\n")
 }
 
 fn quotas_of(user: &Entry, cx: &mut Context<'_>) -> Option<(Spanned<String>, SortedMap<Key, u64>)> {

@@ -1,62 +1,94 @@
-//! Reads `[timeline]` and `[expect]`: phases, faults and expectations.
+//! The keys of `[timeline]` and of its phases.
 
-use std::ops::Range;
-
-use check::NAMES;
-use history::Keep;
-
-use crate::diagnostic::{Spanned, Suggest, closest, code};
-use crate::document::{Entry, Fields, TomlNode, TomlValue, read_at, table, text};
+use crate::diagnostic::{Spanned, code};
+use crate::document::{self, Fields, TomlNode, TomlValue, read_at, text};
+use crate::key::context::{Context, Store};
+use crate::key::declaration::{Place, field};
+use crate::key::format::{Format, KeyValue, boolean, custom, integer, list_of, parsed, words};
+use crate::key::table::keys;
 use crate::model::case::{Case, Cases};
-use crate::model::program_checks::PROGRAM_CHECKS;
 use crate::model::shape::Pacing;
-use crate::model::{Allow, Expect, Phase, Reach};
-use crate::owed::Owed;
-use crate::reach::{self, EventTerm};
-use crate::reader::context::{Context, file_name};
-use crate::units::{self, ParseError};
-use crate::{fault, formula, slo};
+use crate::model::{Phase, Scenario};
+use crate::reader::common::{folder_name, show_names};
+use crate::toml_text::{list, quoted};
+use crate::units::{self, ParseError, show_duration};
+use crate::{fault, formula};
 
-#[derive(Default)]
-pub(super) struct Timeline {
-    pub phases: Vec<Phase>,
-    pub faults: Vec<fault::FaultLine>,
-    pub max_concurrent: Option<u32>,
-    pub core_first: bool,
-    pub early_end: bool,
-    pub fail_fast: bool,
+keys! {
+    static TIMELINE: Scenario = "Timeline";
+
+    /// The [phases](#phases) run one after the other. The report has a row for each.
+    "phases": rows(read_phase, show_phase) => field!(phases), required;
+    /// The [faults](docs/faults.md#faults) that are injected, and when.
+    "faults": rows(|node, _, cx| fault::read(node, cx.problems, cx.source), |it, _| it.to_toml()) => field!(faults);
+    /// How many faults with `within_budget` can be active at a time.
+    "max_concurrent": integer(1..=99).optional() => field!(max_concurrent), unset("no limit");
+    /// Whether the final recovery has [two steps](docs/chaos.md#chaos-random-faults).
+    "core_first": boolean() => field!(core_first), default(false);
+    /// Ends the final recovery as soon as every broker serves and all replicas are in sync. `progress` does not see a
+    /// later relapse of the idle cluster. Whatever changes during the final read-back is
+    /// [read again](docs/excuses.md#the-end-of-a-run). `simctl shrink` sets this key.
+    "early_end": boolean() => field!(early_end), default(false);
+    /// Stops the run at the first crash or violation. Nothing is read back then, and the other checks do not run.
+    /// `simctl shrink` sets this key.
+    "fail_fast": boolean() => field!(fail_fast), default(false);
 }
 
-/// The words of [`Keep`].
-pub(super) const KEEP_WORDS: &[(&str, Keep)] =
-    &[("committed", Keep::Committed), ("service", Keep::Service), ("nothing", Keep::Nothing)];
+keys! {
+    static PHASE: Phase = "Phases";
 
-pub(super) fn timeline(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -> Timeline {
-    let mut fields = Fields::new("[timeline]", entry.key_span.clone(), entries);
-    let list = fields.list("phases", cx.problems);
-    let list = fields.require("phases", list, cx.problems).unwrap_or_default();
-    let phases: Vec<Phase> = list.iter().filter_map(|node| phase(node, cx)).collect();
-    if list.is_empty() && fields.has("phases") {
-        cx.problems
-            .error(code::OUT_OF_RANGE, entry.key_span.clone(), "there is no phase")
-            .label("at least one is needed");
-    }
-    let list = fields.list("faults", cx.problems).unwrap_or_default();
-    let mut faults: Vec<_> = list.iter().filter_map(|node| fault::read(node, cx.problems, cx.source)).collect();
-    let max_concurrent = fields.integer("max_concurrent", 1..=99, cx.problems);
-    let core_first = fields.boolean("core_first", cx.problems);
-    let early_end = fields.boolean("early_end", cx.problems);
-    let fail_fast = fields.boolean("fail_fast", cx.problems);
+    /// Faults and SLOs refer to this name.
+    "name": folder_name().spanned() => field!(name), required;
+    /// The length of the phase. With `until`, its maximum length.
+    "for": parsed("time", parse_length, show_duration) => field!(length), required;
+    /// Whether the metrics of the phase count.
+    "measure": boolean() => field!(measure), default(true), always;
+    /// These loads stop when the phase begins.
+    "pause": load_names() => field!(pause), unset("none");
+    /// These loads continue when the phase begins.
+    "resume": load_names() => field!(resume), unset("none");
+    /// Ends the phase early. `"lag == 0"` and `"lag < 1000"` wait for the
+    /// [lag](docs/reports.md#lag-and-expired-records). `"rolled"` waits for each `roll` of the phase, and the run is
+    /// inconclusive if one does not finish. `"working"` waits until each [program](docs/testing.md) has joined,
+    /// written and committed.
+    "until": parsed("condition", parse_end, show_end) => UNTIL;
+    /// The [cases](docs/cases.md) to try on a program: the listed ones, `"all"` that fit, or all in `"random"` order.
+    /// The phase ends with the last case that begins within `for`.
+    "cases": custom("list or word", read_cases, show_cases).optional() => field!(pacing.cases);
+    /// The rate of the loads with `rate = "phase"`. It can also be `"70% of capacity"`, `"max"`, `"sustainable"` or a
+    /// [ramp](docs/loads.md#rates-that-vary).
+    "rate": parsed("rate", formula::phase_rate, formula::show_phase_rate).spanned().optional() => field!(pacing.rate),
+        unset("the previous rate");
+    /// Ends the phase when its ramp saturates the cluster.
+    "stop_when": words(&[("saturated", true)]) => field!(pacing.stops_when_saturated), unset("never");
+}
+
+pub(super) fn read(mut fields: Fields<'_>, scenario: &mut Scenario, cx: &mut Context<'_>) {
+    TIMELINE.read(scenario, &mut fields, cx);
     fields.finish(cx.problems);
-    number_labels(&mut faults);
-    Timeline {
-        phases,
-        faults,
-        max_concurrent: max_concurrent.and_then(|found| u32::try_from(found.value).ok()),
-        core_first: core_first.is_some_and(|found| found.value),
-        early_end: early_end.is_some_and(|found| found.value),
-        fail_fast: fail_fast.is_some_and(|found| found.value),
+    number_labels(&mut scenario.faults);
+
+    if fields.value("phases").is_some_and(|phases| !matches!(phases, TomlValue::List(list) if !list.is_empty())) {
+        cx.problems.error(code::OUT_OF_RANGE, fields.span, "there is no phase").label("at least one is needed");
     }
+}
+
+impl Scenario {
+    /// The value of `timeline.faults`, in one line.
+    pub fn resolved_faults(&self) -> String {
+        list(self.faults.iter().map(fault::FaultLine::to_toml))
+    }
+}
+
+/// A list that is written with one item on each line.
+fn rows<V: KeyValue>(
+    read: fn(&TomlNode, &str, &mut Context<'_>) -> Option<V>,
+    show: fn(V, &Store) -> String,
+) -> Format<Vec<V>> {
+    let show = move |items: Vec<V>, store: &Store| {
+        format!("[\n{}]", String::from_iter(items.into_iter().map(|item| format!("  {},\n", show(item, store)))))
+    };
+    Format { show: Box::new(show), ..list_of(read, |_| String::new()) }
 }
 
 /// Numbers faults without a label: the second `kill` is called `kill-2`.
@@ -72,6 +104,27 @@ fn number_labels(faults: &mut [fault::FaultLine]) {
     }
 }
 
+fn read_phase(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Phase> {
+    let mut fields = Fields::new("a phase", node.span.clone(), document::table(node, key, cx.problems)?);
+    cx.within(fields.peek("name"), |cx| PHASE.read_all(Phase::default(), &mut fields, cx))
+}
+
+fn show_phase(mut phase: Phase, store: &Store) -> String {
+    let store = store.of(&phase.name.value);
+    PHASE.write_inline(&mut phase, &store)
+}
+
+fn parse_length(text: &str) -> Result<u64, ParseError> {
+    match units::duration(text)? {
+        0 => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a phase of no length")),
+        length => Ok(length),
+    }
+}
+
+fn load_names() -> Format<Vec<Spanned<String>>> {
+    custom("list of loads", |fields, key, cx| Some(fields.texts(key, cx.problems)), show_names)
+}
+
 /// `until` of a phase.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PhaseEnd {
@@ -80,8 +133,46 @@ enum PhaseEnd {
     Rolled,
 }
 
-fn cases(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Cases> {
-    let node = &fields.get("cases")?.node;
+const UNTIL: Place<Phase, PhaseEnd> = Place::Computed(
+    |phase| match phase.pacing {
+        Pacing { until_rolled: true, .. } => Some(PhaseEnd::Rolled),
+        Pacing { until_working: true, .. } => Some(PhaseEnd::Working),
+        Pacing { lag_max, .. } => phase.until_no_lag.then_some(PhaseEnd::Lag(lag_max)),
+    },
+    |phase, end| match end {
+        PhaseEnd::Rolled => phase.pacing.until_rolled = true,
+        PhaseEnd::Working => phase.pacing.until_working = true,
+        PhaseEnd::Lag(max) => {
+            phase.until_no_lag = true;
+            phase.pacing.lag_max = max;
+        }
+    },
+);
+
+fn parse_end(text: &str) -> Result<PhaseEnd, ParseError> {
+    let plain = text.replace([' ', '_'], "");
+    let limit = |head: &str| plain.strip_prefix(head)?.parse::<u64>().ok();
+    let max_lag = limit("lag==").filter(|lag| *lag == 0).or(limit("lag<=")).or_else(|| limit("lag<")?.checked_sub(1));
+    match (text.trim(), max_lag) {
+        ("working", _) => Ok(PhaseEnd::Working),
+        ("rolled", _) => Ok(PhaseEnd::Rolled),
+        (_, Some(max)) => Ok(PhaseEnd::Lag(max)),
+        _ => Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such end of a phase: `{text}`"))
+            .label("`lag == 0`, `lag < 1000`, `rolled`, or for a program `working`")),
+    }
+}
+
+fn show_end(end: PhaseEnd) -> String {
+    match end {
+        PhaseEnd::Lag(0) => "lag == 0".to_owned(),
+        PhaseEnd::Lag(max) => format!("lag <= {max}"),
+        PhaseEnd::Working => "working".to_owned(),
+        PhaseEnd::Rolled => "rolled".to_owned(),
+    }
+}
+
+fn read_cases(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -> Option<Cases> {
+    let node = &fields.get(key)?.node;
     let names = match &node.value {
         TomlValue::Text(word) if word == "all" => return Some(Cases::All),
         TomlValue::Text(word) if word == "random" => return Some(Cases::Random),
@@ -95,7 +186,7 @@ fn cases(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Cases> {
     };
     let mut cases = Vec::new();
     for name in names {
-        if let Some(name) = text(name, "cases", cx.problems)
+        if let Some(name) = text(name, key, cx.problems)
             && let Some(case) = read_at(name.value, name.span, cx.problems, cx.source, Case::read)
         {
             cases.push(case.value);
@@ -104,158 +195,10 @@ fn cases(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Cases> {
     Some(Cases::Named(cases))
 }
 
-fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
-    let entries = table(node, "phases", cx.problems)?;
-    let mut fields = Fields::new("a phase", node.span.clone(), entries);
-
-    let name = fields.read("name", cx.problems, cx.source, file_name);
-    let name = fields.require("name", name, cx.problems);
-    let length = fields.read("for", cx.problems, cx.source, |text| match units::duration(text)? {
-        0 => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a phase of no length")),
-        length => Ok(length),
-    });
-    let length = fields.require("for", length, cx.problems);
-    let measure = fields.boolean("measure", cx.problems);
-    let pause = fields.texts("pause", cx.problems);
-    let resume = fields.texts("resume", cx.problems);
-    let until = fields.read("until", cx.problems, cx.source, |text| {
-        match text.trim() {
-            "working" => return Ok(PhaseEnd::Working),
-            "rolled" => return Ok(PhaseEnd::Rolled),
-            _ => {}
-        }
-        let plain = text.replace([' ', '_'], "");
-        let limit = |head: &str| plain.strip_prefix(head)?.parse::<u64>().ok();
-        let most =
-            limit("lag==").filter(|lag| *lag == 0).or_else(|| limit("lag<=")).or_else(|| limit("lag<")?.checked_sub(1));
-        most.map(PhaseEnd::Lag).ok_or_else(|| {
-            ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such end of a phase: `{text}`"))
-                .label("`lag == 0`, `lag < 1000`, `rolled`, or for a program `working`")
-        })
-    });
-    let until = until.map(|found| found.value);
-    let pacing = Pacing {
-        rate: fields.read("rate", cx.problems, cx.source, formula::phase_rate),
-        stops_when_saturated: fields.word("stop_when", &[("saturated", ())], &[], cx.problems).is_some(),
-        lag_max: if let Some(PhaseEnd::Lag(most)) = until { most } else { 0 },
-        until_working: until == Some(PhaseEnd::Working),
-        until_rolled: until == Some(PhaseEnd::Rolled),
-        cases: cases(&mut fields, cx),
-    };
-    fields.finish(cx.problems);
-    Some(Phase {
-        name: name?,
-        length: length?.value,
-        measure: measure.is_none_or(|measure| measure.value),
-        pause,
-        resume,
-        until_no_lag: matches!(until, Some(PhaseEnd::Lag(_))),
-        pacing,
-    })
-}
-
-/// Reads `[expect]`. `chaos_keep` is the `keep` of `[chaos]`.
-pub(super) fn expect(
-    entry: &Entry,
-    entries: &[Entry],
-    chaos_keep: Option<&Spanned<Keep>>,
-    cx: &mut Context<'_>,
-) -> Expect {
-    let mut fields = Fields::new("[expect]", entry.key_span.clone(), entries);
-    let safety = safety(&mut fields, cx);
-    let slo = fields.list("slo", cx.problems).unwrap_or_default();
-    let slo = slo
-        .iter()
-        .filter_map(|node| {
-            let found = text(node, "slo", cx.problems)?;
-            let read = read_at(found.value, found.span.clone(), cx.problems, cx.source, slo::read)?;
-            let mut slo = read.value;
-            slo.text.span = found.span;
-            Some(slo)
-        })
-        .collect();
-    let keep = fields.word("keep", KEEP_WORDS, &[], cx.problems);
-    if let (Some(here), Some(there)) = (&keep, chaos_keep)
-        && here.value != there.value
-    {
-        cx.problems
-            .error(code::NOT_TOGETHER, here.span.clone(), format!("[chaos] says `keep = \"{}\"`", there.value))
-            .label("a scenario has one budget: say it once");
+fn show_cases(cases: Cases) -> String {
+    match cases {
+        Cases::All => quoted("all"),
+        Cases::Random => quoted("random"),
+        Cases::Named(cases) => list(cases.iter().map(|case| quoted(&case.to_string()))),
     }
-    let keep = keep.or(chaos_keep.cloned());
-    let reach = fields.list("reach", cx.problems).unwrap_or_default();
-    let reach = reach.iter().filter_map(|node| reach_line(node, cx)).collect();
-    let allow = fields.list("allow", cx.problems).unwrap_or_default();
-    let allow = allow.iter().filter_map(|node| allow_line(node, cx)).collect();
-    fields.finish(cx.problems);
-    Expect { safety, slo, keep: keep.map_or(Keep::Committed, |keep| keep.value), reach, allow }
-}
-
-fn safety(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Vec<String> {
-    let Some(entry) = fields.get("safety") else { return Vec::new() };
-    let list: Vec<(&str, Range<usize>)> = match &entry.node.value {
-        TomlValue::Text(text) if text == "all" => return Vec::new(),
-        TomlValue::Text(text) => vec![(text, entry.node.span.clone())],
-        TomlValue::List(list) => list
-            .iter()
-            .filter_map(|node| text(node, "safety", cx.problems).map(|found| (found.value, found.span)))
-            .collect(),
-        _ => {
-            text(&entry.node, "safety", cx.problems);
-            return Vec::new();
-        }
-    };
-    list.into_iter().filter_map(|(word, span)| check_name(word, span, cx)).collect()
-}
-
-fn check_name(word: &str, span: Range<usize>, cx: &mut Context<'_>) -> Option<String> {
-    let names = || NAMES.iter().copied().chain(PROGRAM_CHECKS.iter().map(|check| (check.id, check.slug)));
-    let known = names().find(|(id, slug)| *id == word || *slug == word);
-    if known.is_none() {
-        cx.problems.error(code::NOT_A_CHECK, span, format!("no check is called `{word}`")).suggest(
-            word,
-            "checks",
-            names().map(|(_, slug)| slug),
-        );
-    }
-    known.map(|(_, slug)| slug.to_owned())
-}
-
-fn reach_line(node: &TomlNode, cx: &mut Context<'_>) -> Option<Reach> {
-    let found = text(node, "reach", cx.problems)?;
-    let span = found.span.clone();
-    let read = read_at(found.value, found.span, cx.problems, cx.source, reach::read)?;
-    let EventTerm { kind, topic, partition } = read.value;
-    Some(Reach { text: Spanned::new(found.value.to_owned(), span), kind, topic, partition })
-}
-
-fn allow_line(node: &TomlNode, cx: &mut Context<'_>) -> Option<Allow> {
-    let entries = table(node, "allow", cx.problems)?;
-    let mut fields = Fields::new("an allowance", node.span.clone(), entries);
-    let what = fields.text("what", cx.problems);
-    let what = fields.require("what", what, cx.problems);
-    let why = fields.text("why", cx.problems);
-    let why = fields.require("why", why, cx.problems);
-    fields.finish(cx.problems);
-    let what = what?;
-    let what = if matches!(what.value, "quorum-loss" | "slo") || Owed::read(what.value).is_some() {
-        what.value.to_owned()
-    } else if let Some((word, name)) = what.value.split_once('(') {
-        let name = name.trim_end_matches(')');
-        let label = match closest(word.trim(), &["work", "effect"]) {
-            Some(meant) => format!("did you mean `{meant}({name})`?"),
-            None => format!("write `{}` or `{}`", Owed::Work(name), Owed::Effect(name)),
-        };
-        cx.problems.error(code::NOT_A_CHECK, what.span, format!("`allow` does not take `{}`", what.value)).label(label);
-        return None;
-    } else {
-        let slug = check_name(what.value, what.span, cx);
-        if slug.is_none()
-            && let Some(problem) = cx.problems.list.last_mut()
-        {
-            problem.note("`allow` also takes `slo`, `quorum-loss`, `work(NAME)` and `effect(LABEL)`");
-        }
-        slug?
-    };
-    Some(Allow { what, why: why?.value.to_owned() })
 }

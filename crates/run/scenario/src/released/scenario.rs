@@ -95,6 +95,7 @@ impl Scenario {
             hardware: released.hardware.current(),
             scale: origin.map(|origin| origin.scale).unwrap_or_default(),
             security: origin.and_then(|origin| origin.security.clone()),
+            extras: origin.map(|origin| origin.extras.clone()).unwrap_or_default(),
             topics: released.topics,
             loads: with_newer(loads, all_loads, |load| Load::of(load.clone()).is_none()),
             programs: origin.map(|origin| origin.programs.clone()).unwrap_or_default(),

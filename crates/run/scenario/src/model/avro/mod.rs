@@ -15,14 +15,13 @@ use serde_json::Value;
 
 use self::encode::Mismatch;
 use self::schema::{Schema, SchemaError};
-use crate::toml_text::quoted;
 
 /// `avro` of a load, or of `copies`.
 #[derive(Clone, Debug)]
 pub struct Avro {
-    text: String,
+    pub(crate) text: String,
     schema: Arc<Schema>,
-    id: u32,
+    pub(crate) id: u32,
 }
 
 /// Why a value cannot be sent as Avro.
@@ -53,11 +52,6 @@ impl Avro {
     pub fn decode(&self, framed: &[u8]) -> Option<Value> {
         let [0, _, _, _, _, datum @ ..] = framed else { return None };
         decode::read(&self.schema, datum)
-    }
-
-    /// In the form of a scenario.
-    pub(crate) fn table(&self) -> String {
-        format!("{{ schema = {}, id = {} }}", quoted(&self.text), self.id)
     }
 }
 

@@ -2,13 +2,10 @@
 //!
 //! The reader is asked as a user would ask it: its refusal of a key or word that cannot be names all that can.
 
-use std::collections::BTreeSet;
-
 use report::{Build, Verdict};
 use scenario::{
     FaultKind, Files, Problems, ReachKind, Reading, Setting, Source, Spanned, code, fault_words, read, read_with, units,
 };
-use sim::cluster::world_config;
 use sim::{Extras, Options, run};
 use toml::{Table, Value};
 
@@ -52,38 +49,6 @@ group = "billing"
 phases = [{ name = "steady", for = "30s" }, { name = "after", for = "5s" }]
 [expect]
 "#;
-
-/// Headings with a table of keys, each with the table of a scenario that has these keys.
-const KEYS: &[(&str, &str)] = &[
-    ("Top level", ""),
-    ("Cluster", "[cluster]"),
-    ("Hardware", "[hardware]"),
-    ("Link", "[hardware.link]"),
-    ("Disk", "[hardware.disk]"),
-    ("CPU", "[hardware.cpu]"),
-    ("Security", "[security]"),
-    ("Topics", "[topics.extra]"),
-    ("A load that produces", "[load.writers]\ntransaction = 5"),
-    ("A load that consumes", "[load.readers]\ngroup = \"billing\""),
-    ("A pipeline", "[topics.ledger]\n[load.booking]\ntransact = { from = \"orders\", to = \"ledger\" }"),
-    ("An unusual load", "[load.odd]\nunusual = \"groups\""),
-    ("A load of echoes", "[load.ping]\necho = \"b1 -> b2\"\nrate = \"1/s\""),
-    ("Timeline", "[timeline]"),
-    ("Phases", "[[timeline.phases]]\nname = \"steady\"\nfor = \"30s\""),
-    ("Chaos: random faults", "[chaos]\nwindow = \"steady\"\nevery = \"2s\"\nmenu = { kill = 1 }"),
-    ("Expect", "[expect]"),
-];
-
-/// Headings of [`KEYS`], each with another heading that has more keys of the same table.
-const MORE_KEYS: &[(&str, &str)] = &[
-    ("Hardware", "More keys of hardware"),
-    ("CPU", "CPU costs"),
-    ("A load that produces", "Transactions"),
-    ("A load that produces", "Special producers"),
-    ("A load that consumes", "Special consumers"),
-    ("A load that consumes", "A load that reads a queue"),
-    ("Timeline", "Timeline keys of plans"),
-];
 
 /// Keys that every fault takes.
 const OF_EVERY_FAULT: &[&str] = &["at", "label", "within_budget", "generated", "on", "skip", "times", "wait"];
@@ -163,7 +128,7 @@ fn named(example: &Table, heading: &str) -> Option<Vec<String>> {
     Some(list.split(ends_word).map(|word| word.trim().to_owned()).collect())
 }
 
-/// A part of a scenario: a place of [`KEYS`], and there `key = value`, if any.
+/// A part of a scenario: a table header, and there `key = value`, if any.
 fn part(place: &str, key: &str, value: &str) -> Table {
     let mut lines: Vec<String> =
         place.lines().filter(|line| !line.starts_with(&format!("{key} ="))).map(str::to_owned).collect();
@@ -219,13 +184,7 @@ struct KeyRow<'a> {
     default: &'a str,
 }
 
-/// The rows of a section's table of keys, and those of [`MORE_KEYS`].
 fn key_rows<'a>(page: &'a [Section], title: &str) -> Vec<KeyRow<'a>> {
-    let more = MORE_KEYS.iter().filter(|(first, _)| *first == title).map(|(_, other)| *other);
-    std::iter::once(title).chain(more).flat_map(|title| key_rows_below(page, title)).collect()
-}
-
-fn key_rows_below<'a>(page: &'a [Section], title: &str) -> Vec<KeyRow<'a>> {
     let table = section(page, title).tables.iter().find(|table| table.head == ["key", "value", "default", "meaning"]);
     let table = table.unwrap_or_else(|| panic!("no table of keys below `{title}`"));
     table.rows.iter().map(|row| KeyRow { keys: codes(&row[0]), values: &row[1], default: &row[2] }).collect()
@@ -243,11 +202,7 @@ fn words(cell: &str) -> impl Iterator<Item = &str> {
 
 /// What is built and done, every default spelt out.
 fn meaning(part: &Table) -> String {
-    let scenario = good(part).scenario;
-    // Of hardware a scenario keeps what was said. The world that follows has the defaults, too.
-    let resolved = scenario.resolved();
-    let lines = resolved.lines().filter(|line| !line.starts_with("link = ") && !line.starts_with("disk = "));
-    format!("{}\n{:?}", lines.collect::<Vec<_>>().join("\n"), world_config(&scenario))
+    good(part).scenario.resolved()
 }
 
 /// Compares the values and the default of one row with the reader's. `with` gives the scenario where the key has this
@@ -290,62 +245,14 @@ fn whole_examples_run_and_pass() {
 }
 
 #[test]
-fn tables_have_the_keys_that_the_reader_takes() {
-    let page = sections(PAGE);
-    for (title, place) in KEYS {
-        let known = named(&part(place, IMPOSSIBLE, "1"), "keys here").expect("the reader names the keys");
-        let rows = key_rows(&page, title);
-        // Keys that are named after a host are read, as the examples show, and not listed.
-        let listed = rows.iter().flat_map(|row| &row.keys).filter(|key| !key.ends_with("b3"));
-        assert_same(title, listed.copied(), known.iter().map(String::as_str));
-    }
-}
-
-#[test]
 fn words_and_defaults_of_keys_are_the_readers() {
     let page = sections(PAGE);
-    for (title, place) in KEYS {
-        for KeyRow { keys, values, default } in key_rows(&page, title) {
-            let with = |value: Option<&str>| part(place, value.map_or("", |_| keys[0]), value.unwrap_or_default());
-            assert_row(keys[0], values, default, &with);
-        }
-    }
     let lines = fault_lines(&page);
     for KeyRow { keys, values, default } in KEYS_OF_FAULTS.iter().flat_map(|title| key_rows(&page, title)) {
         for key in keys {
             let has_key = |line: &&Table| line.contains_key(key) && word_of(line) != key;
             let line = lines.iter().find(has_key).unwrap_or_else(|| panic!("no example with `{key}`"));
             assert_row(key, values, default, &|value| with_fault(&changed(line, key, value)));
-        }
-    }
-}
-
-#[test]
-fn every_key_stands_in_an_example() {
-    fn collect(value: &Value, found: &mut BTreeSet<String>) {
-        match value {
-            Value::Table(table) => {
-                found.extend(table.keys().cloned());
-                for (_, value) in table.iter() {
-                    collect(value, found);
-                }
-            }
-            Value::Array(list) => {
-                for value in list {
-                    collect(value, found);
-                }
-            }
-            _ => {}
-        }
-    }
-    let page = sections(PAGE);
-    let mut found = BTreeSet::new();
-    for example in examples(&page) {
-        collect(&example.into(), &mut found);
-    }
-    for (title, _) in KEYS {
-        for key in key_rows(&page, title).iter().flat_map(|row| &row.keys) {
-            assert!(found.contains(*key), "{title}: no example with `{key}`");
         }
     }
 }
@@ -425,16 +332,4 @@ fn what_seeds_draw_has_its_rows() {
     let page = sections(PAGE);
     let drawn = first_column(&section(&page, "What each fault draws").tables[0]);
     assert_same("drawn faults", drawn, FaultKind::random().map(FaultKind::word));
-    let known = |path: &str| {
-        let nonsense = toml(&format!("[swarm]\n{path}{IMPOSSIBLE} = [1, 2]"));
-        named(&nonsense, "what can be drawn here").expect("the reader names what can be drawn")
-    };
-    let table = &section(&page, "Swarm: random values").tables[0];
-    for row in &table.rows {
-        let path = codes(&row[0])[0].replace("topics.NAME", "topics.orders").replace("load.NAME", "load.writers");
-        let inner = known(&format!("{path}."));
-        assert_same(&path, codes(&row[1]), inner.iter().map(String::as_str));
-    }
-    let roots = first_column(table).into_iter().map(|path| path.split('.').next().unwrap_or(path));
-    assert_same("swarm", roots, known("").iter().map(String::as_str));
 }

@@ -4,10 +4,7 @@
 
 mod bad_input;
 
-use std::collections::BTreeSet;
-
 use crate::cli::support::{Workdir, folder, require};
-use crate::cli::{elsewhere, text};
 
 const LOST: &str = r#"{ at = "0s", lost_message = "Produce answers b1 -> app-1" }"#;
 
@@ -128,17 +125,6 @@ fn a_scenario_without_a_program_gets_one_and_a_check_at_the_end_counts() {
     workdir.write("s.toml", &workdir.read("s.toml").replace("program.app = {  }", ""));
     workdir.run("test s.toml --show-output --verify false -- python3 client.py write", 1, "app-1 | wrote 0");
     assert_eq!(workdir.json("results/runs/latest/result.json")["usage"]["programs"][1]["broken"][0], "exit-code");
-}
-
-#[test]
-fn the_manual_has_the_keys_of_a_program() {
-    let workdir = workdir("no_such_key = 1", "");
-    let rejection = text(&elsewhere(&workdir.path(""), &["check", "s.toml"]).stderr);
-    let keys = rejection.lines().find_map(|line| line.split_once("keys here: ")).expect("the keys").1;
-    let page = include_str!("../../../../../../docs/testing.md");
-    let rows = page.lines().skip_while(|line| !line.starts_with("| key |")).skip(2);
-    let told: BTreeSet<&str> = rows.map_while(|row| row.split('`').nth(1)).collect();
-    assert_eq!(told, keys.split(", ").collect());
 }
 
 #[test]
