@@ -59,7 +59,7 @@ fn a_circle_of_imports_is_named_with_them() {
 fn no_files_import_each_other() {
     let mut found = Vec::new();
     for (name, folder) in crates() {
-        found.extend(circles(&of_crate(&folder)).into_iter().map(|circle| format!("{name}: {circle}")));
+        found.extend(circles(&of_crate(folder)).into_iter().map(|circle| format!("{name}: {circle}")));
     }
     assert!(found.is_empty(), "import from the file that defines an item, or move it down:\n{}", found.join("\n"));
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// The folder of the repository.
 pub fn root() -> PathBuf {
@@ -42,7 +43,12 @@ pub fn all_rust() -> BTreeMap<PathBuf, String> {
 }
 
 /// The folders of all crates, by the names of their libraries.
-pub fn crates() -> BTreeMap<String, PathBuf> {
+pub fn crates() -> &'static BTreeMap<String, PathBuf> {
+    static CRATES: LazyLock<BTreeMap<String, PathBuf>> = LazyLock::new(find_crates);
+    &CRATES
+}
+
+fn find_crates() -> BTreeMap<String, PathBuf> {
     let mut found = BTreeMap::new();
     for top in ["crates", "dev"] {
         for manifest in files(&root().join(top), &|path| path.ends_with("Cargo.toml")).into_keys() {
