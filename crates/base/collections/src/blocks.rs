@@ -66,10 +66,14 @@ impl<K, V> Blocks<K, V> {
     where
         K: Borrow<Q>,
     {
-        if self.len == 0 {
-            return Err(Position::START);
-        }
+        // Many maps are empty for most of a run. This test is inlined, so their lookups load no other code.
+        if self.len == 0 { Err(Position::START) } else { self.search_nonempty(key) }
+    }
 
+    fn search_nonempty<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Position, Position>
+    where
+        K: Borrow<Q>,
+    {
         // Find the last block that starts at or before the key. Offsets and times ascend, so try the final one first.
         let list = self.list.as_slice();
         let mut block = 0;

@@ -197,7 +197,8 @@ pub const TOPIC_CONFIGS: &[TopicConfig] = &[
 const NOT_HERE: &[(&str, &str)] = &[("remote.storage.enable", "there is no tiered storage here")];
 
 pub fn topic_config(name: &str) -> Option<&'static TopicConfig> {
-    TOPIC_CONFIGS.binary_search_by(|config| config.name.cmp(name)).ok().map(|index| &TOPIC_CONFIGS[index])
+    // Most names differ in length, so this compares fewer bytes than a binary search.
+    TOPIC_CONFIGS.iter().find(|config| config.name == name)
 }
 
 /// The names that a broker's property can have, the effective one first. Times can be given in larger units.
