@@ -83,6 +83,8 @@ impl Excuse {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Breach {
+    /// The name of the rule: `api-conduct/offset-gone`. Empty if the rule has none.
+    pub rule: &'static str,
     /// A part of a sentence: "a committed offset is gone".
     pub claim: &'static str,
     /// What the model has instead.
@@ -99,7 +101,7 @@ impl Breach {
     /// A breach that nothing excuses.
     #[track_caller]
     pub const fn new(claim: &'static str, expected: String) -> Self {
-        Self { claim, expected, excuses: Vec::new(), since_ns: 0, site: Location::caller() }
+        Self { rule: "", claim, expected, excuses: Vec::new(), since_ns: 0, site: Location::caller() }
     }
 }
 

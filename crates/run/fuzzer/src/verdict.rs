@@ -38,8 +38,9 @@ pub fn default<T: Default>() -> T {
 
 #[track_caller]
 fn violation(rule: &Rule, expected: String) -> Breach {
-    // `Breach` has no field for the rule's name, so `audit` takes it from the first line of `expected`.
-    Breach::new(rule.message, format!("{}\n{expected}", rule.name))
+    let mut breach = Breach::new(rule.message, expected);
+    breach.rule = rule.name;
+    breach
 }
 
 #[track_caller]
@@ -87,6 +88,6 @@ impl Unless for Verdict {
 
 /// The name of the rule that a verdict violates.
 #[cfg(test)]
-pub fn violated_rule(verdict: Verdict) -> Option<String> {
-    verdict.err()?.expected.lines().next().map(str::to_owned)
+pub fn violated_rule(verdict: Verdict) -> Option<&'static str> {
+    verdict.err().map(|breach| breach.rule)
 }

@@ -67,7 +67,7 @@ fn a_member_that_is_gone_or_due_is_not_accepted() {
     let removal = Removal { due: Time(SECOND), since: Time::ZERO, rule: SILENT_MEMBER, is_of_session: true };
     model.members.get_mut(&b).unwrap().due = Some(removal);
     assert_eq!(violated_rule(model.accepted(&b, at(1_100))), None);
-    assert_eq!(violated_rule(model.accepted(&b, at(1_101))), Some(SILENT_MEMBER.name.to_owned()));
+    assert_eq!(violated_rule(model.accepted(&b, at(1_101))), Some(SILENT_MEMBER.name));
 }
 
 #[test]
@@ -81,9 +81,9 @@ fn a_group_is_judged_once_all_members_have_had_their_rounds() {
         violated_rule(rounds.try_for_each(|(id, ms)| model.round(id, false, at(ms))))
     };
     assert_eq!(settled(&[0, 1], &[2, 3], Duration::ZERO), None);
-    assert_eq!(settled(&[0, 1], &[2], Duration::ZERO), Some("api-conduct/partition-without-owner".to_owned()));
+    assert_eq!(settled(&[0, 1], &[2], Duration::ZERO), Some("api-conduct/partition-without-owner"));
     assert_eq!(settled(&[0, 1], &[2], Duration::from_millis(1)), None);
-    assert_eq!(settled(&[0, 1, 2], &[3], Duration::ZERO), Some("api-conduct/uneven-assignment".to_owned()));
+    assert_eq!(settled(&[0, 1, 2], &[3], Duration::ZERO), Some("api-conduct/uneven-assignment"));
 }
 
 #[test]

@@ -7,13 +7,12 @@ use runtime::surprise::Surprise;
 pub fn violation(client: &str, at_ns: u64, surprise: &Surprise) -> Violation {
     let Surprise { breach, subject, request, response, .. } = surprise;
     let mut violation = Violation::new(breach.claim).with("client", format!("{client} at {}", Seconds(at_ns)));
-    let (rule, expected) = breach.expected.split_once('\n').unwrap_or(("", &breach.expected));
-    violation.evidence.push((RULE_LABEL, rule.to_owned()));
+    violation.evidence.push((RULE_LABEL, breach.rule.to_owned()));
     violation.site = breach.site;
     violation.at_ns = Some(at_ns);
     let partitions = subject.partitions.iter().map(|partition| ("partition", partition.to_string()));
     violation.evidence.extend(subject.group.iter().map(|group| ("group", group.to_string())));
     violation.evidence.extend(subject.transactional_id.iter().map(|id| ("transaction", id.to_string())));
     violation.evidence.extend(partitions);
-    violation.with("request", request).with("expected", expected).with("response", response)
+    violation.with("request", request).with("expected", &breach.expected).with("response", response)
 }
