@@ -3,8 +3,6 @@
 //! There are three outcomes, which take all attempts into account. An error that proves that nothing was written is a
 //! definite failure only if no earlier attempt may have written the record. [`proves_absence`] lists these errors.
 
-use std::fmt;
-
 use protocol::{ErrorCode, Monotonic, NodeId, Offset, Timestamp, Uuid};
 use tokio::sync::oneshot;
 use transport::client::RpcError;
@@ -39,39 +37,30 @@ pub enum Outcome {
 }
 
 /// Why a record was not acknowledged.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SendError {
     /// The leader responded with this error.
+    #[error("{}", .0.name())]
     Code(ErrorCode),
     /// A connection could not be made, or ended.
+    #[error("{0}")]
     Connection(String),
     /// `delivery.timeout.ms` was over before the record could be sent.
+    #[error("delivery timeout")]
     TimedOut,
     /// `buffer.memory` is full.
+    #[error("buffer full")]
     BufferFull,
     /// The record is larger than `max.request.size`.
+    #[error("record too large")]
     TooLarge,
     /// The topic has no such partition.
+    #[error("no such partition")]
     NoSuchPartition,
     /// The producer was dropped.
+    #[error("producer closed")]
     Closed,
 }
-
-impl fmt::Display for SendError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Code(code) => f.write_str(code.name()),
-            Self::Connection(why) => f.write_str(why),
-            Self::TimedOut => f.write_str("delivery timeout"),
-            Self::BufferFull => f.write_str("buffer full"),
-            Self::TooLarge => f.write_str("record too large"),
-            Self::NoSuchPartition => f.write_str("no such partition"),
-            Self::Closed => f.write_str("producer closed"),
-        }
-    }
-}
-
-impl std::error::Error for SendError {}
 
 impl From<ClusterError> for SendError {
     fn from(error: ClusterError) -> Self {
