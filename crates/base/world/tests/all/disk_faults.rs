@@ -1,25 +1,12 @@
 //! The effects of faults on the operations of a disk, and how they are counted.
 
-use std::future::Future;
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::Bytes;
-use runtime::{Chunks, Disk, DiskOp, DiskOutput, Observation, OpenFile, OpenMode};
+use crate::support::{chunks, on_a_disk};
+use runtime::{Disk, DiskOp, DiskOutput, Observation, OpenFile, OpenMode};
 use world::{DiskFault, Drive, FaultId, Glob, HostId, Lose, ProcessFault, Which, World};
-
-fn chunks(bytes: &[u8]) -> Chunks {
-    Bytes::copy_from_slice(bytes).into()
-}
-
-fn on_a_disk<F: Future>(seed: u64, body: impl FnOnce(World, HostId, Disk) -> F) -> F::Output {
-    World::run(seed, |world| async move {
-        let host = world.add_host("a");
-        let disk = world.start(host).disk("data");
-        body(world, host, disk).await
-    })
-}
 
 fn on(host: HostId) -> Drive {
     Drive::all_of(host)

@@ -1,16 +1,11 @@
 //! What a power loss may take, and what it may not take.
 
-use std::future::Future;
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use bytes::Bytes;
-use runtime::{Chunks, Disk, DiskOp, DiskSpace, Env, OpenMode};
+use crate::support::{chunks, on_a_disk};
+use runtime::{Disk, DiskOp, DiskSpace, Env, OpenMode};
 use world::{DiskFault, DiskProfile, Drive, HostId, Lose, PowerLoss, ProcessFault, Stop, World};
-
-fn chunks(bytes: &[u8]) -> Chunks {
-    Bytes::copy_from_slice(bytes).into()
-}
 
 /// Takes the power from a host and returns its disk afterwards.
 async fn lose(world: &World, host: HostId, lose: Lose, torn_write: Option<u64>) -> (Env, Disk, PowerLoss) {
@@ -20,14 +15,6 @@ async fn lose(world: &World, host: HostId, lose: Lose, torn_write: Option<u64>) 
     let (of, loss) = world.fault(fault).losses.pop().expect("one host");
     assert_eq!(of, host);
     (env, disk, loss)
-}
-
-fn on_a_disk<F: Future>(seed: u64, body: impl FnOnce(World, HostId, Disk) -> F) -> F::Output {
-    World::run(seed, |world| async move {
-        let host = world.add_host("a");
-        let disk = world.start(host).disk("data");
-        body(world, host, disk).await
-    })
 }
 
 #[test]

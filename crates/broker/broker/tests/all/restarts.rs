@@ -50,6 +50,14 @@ impl Cluster {
         Self { world: world.clone(), node, client, channel, stop: None }
     }
 
+    /// A running broker that has the topic.
+    async fn with_topic(world: &World) -> Self {
+        let mut cluster = Self::new(world);
+        cluster.start();
+        cluster.create().await;
+        cluster
+    }
+
     fn start(&mut self) {
         let env = self.world.start(self.node);
         let (stop, stopped) = oneshot::channel();
@@ -211,9 +219,7 @@ enum Ended {
 /// records.
 fn survives(ends: &'static [Ended]) {
     World::run(1, |world| async move {
-        let mut cluster = Cluster::new(&world);
-        cluster.start();
-        cluster.create().await;
+        let mut cluster = Cluster::with_topic(&world).await;
         let mut expected: Vec<Vec<String>> = vec![Vec::new(); PARTITIONS as usize];
         for (round, how) in ends.iter().enumerate() {
             for (partition, expected) in (0..).zip(&mut expected) {
@@ -278,9 +284,7 @@ fn a_cluster_id_of_an_older_kafka_is_kept_unchanged() {
     // Many container images use this example. Its last letter contains bits that an id does not need.
     const ID: &str = "MkU3OEVBNTcwNTJENDM2Qk";
     World::run(1, |world| async move {
-        let mut cluster = Cluster::new(&world);
-        cluster.start();
-        cluster.create().await;
+        let mut cluster = Cluster::with_topic(&world).await;
         cluster.stop(Ended::Cleanly).await;
         // Before KIP-858 a directory had no id.
         cluster.rewrite("meta.properties", |_| format!("version=1\nnode.id=1\ncluster.id={ID}\n").into_bytes()).await;
@@ -297,9 +301,7 @@ fn a_cluster_id_of_an_older_kafka_is_kept_unchanged() {
 #[test]
 fn a_log_with_a_damaged_topic_id_is_set_aside() {
     World::run(1, |world| async move {
-        let mut cluster = Cluster::new(&world);
-        cluster.start();
-        cluster.create().await;
+        let mut cluster = Cluster::with_topic(&world).await;
         cluster.produce(0, "precious").await;
         cluster.stop(Ended::Cleanly).await;
         let text = format!("version: 0\ntopic_id: {}", protocol::Uuid([7; 16]));
@@ -320,9 +322,7 @@ fn a_log_with_a_damaged_topic_id_is_set_aside() {
 fn deleted_records_stay_deleted_after_any_end() {
     for end in [Ended::Killed, Ended::WithoutPower] {
         World::run(1, |world| async move {
-            let mut cluster = Cluster::new(&world);
-            cluster.start();
-            cluster.create().await;
+            let mut cluster = Cluster::with_topic(&world).await;
             for value in ["secret", "secret", "kept"] {
                 cluster.produce(0, value).await;
             }
@@ -338,9 +338,7 @@ fn deleted_records_stay_deleted_after_any_end() {
 #[test]
 fn a_deletion_keeps_its_low_watermark_if_the_leader_resigns_before_the_checkpoint() {
     World::run(1, |world| async move {
-        let mut cluster = Cluster::new(&world);
-        cluster.start();
-        cluster.create().await;
+        let mut cluster = Cluster::with_topic(&world).await;
         cluster.produce(0, "secret").await;
         let fsync = Some(Duration::from_millis(50));
         world.apply(DiskFault::Slow { disk: Drive::all_of(cluster.node), read: None, write: None, fsync, x: 1 });
@@ -357,9 +355,7 @@ fn a_deletion_keeps_its_low_watermark_if_the_leader_resigns_before_the_checkpoin
 #[test]
 fn a_log_with_small_files_emptied_by_a_power_failure_is_served() {
     World::run(1, |world| async move {
-        let mut cluster = Cluster::new(&world);
-        cluster.start();
-        cluster.create().await;
+        let mut cluster = Cluster::with_topic(&world).await;
         cluster.produce(0, "precious").await;
         for file in ["partition.metadata", "leader-epoch-checkpoint"] {
             cluster.stop(Ended::Killed).await;

@@ -1,4 +1,4 @@
-//! Helpers for the tests: two connected hosts, an echo server, exact reads.
+//! Helpers for the tests: two connected hosts, an echo server, exact reads, a host with a disk.
 #![allow(dead_code, reason = "each test binary uses some of it")]
 
 use std::collections::VecDeque;
@@ -6,7 +6,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use runtime::{Address, Chunks, Connection, Env};
+use runtime::{Address, Chunks, Connection, Disk, Env};
 use world::{HostId, Time, World};
 
 pub const US: u64 = 1_000;
@@ -33,6 +33,19 @@ pub async fn write(connection: &mut Connection, bytes: &'static [u8]) -> io::Res
 
 pub fn zeros(len: usize) -> Chunks {
     Bytes::from(vec![0; len]).into()
+}
+
+pub fn chunks(bytes: &[u8]) -> Chunks {
+    Bytes::copy_from_slice(bytes).into()
+}
+
+/// Runs `body` in a world with one host and its disk.
+pub fn on_a_disk<F: Future>(seed: u64, body: impl FnOnce(World, HostId, Disk) -> F) -> F::Output {
+    World::run(seed, |world| async move {
+        let host = world.add_host("a");
+        let disk = world.start(host).disk("data");
+        body(world, host, disk).await
+    })
 }
 
 /// Sends back whatever each connection receives, until the connection ends.

@@ -12,7 +12,7 @@ mod migration;
 mod mixed_random;
 mod offsets;
 mod random;
-mod records;
+pub mod records;
 mod refusals;
 mod repair;
 mod scale;

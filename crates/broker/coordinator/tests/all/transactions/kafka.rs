@@ -9,8 +9,8 @@ use protocol::messages::InitProducerIdRequest;
 use protocol::{Bytes, ErrorCode, LeaderEpoch, Monotonic, Offset, Str, Timestamp};
 use serde_json::Value;
 
+use crate::groups::records::bytes;
 use crate::transactions::host::{Host, Topics, end, image, transaction};
-use crate::transactions::records::bytes;
 
 /// The partitions of Kafka's cluster.
 const TOPICS: Topics<'_> = &[("txn", 2), ("txn-one", 1), ("__consumer_offsets", 1)];

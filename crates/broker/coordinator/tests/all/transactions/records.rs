@@ -1,13 +1,9 @@
 //! The records have the bytes that Apache Kafka 4.3.1 writes.
 
 use coordinator::transactions::record::{decode, encode};
-use protocol::Bytes;
 use serde_json::Value;
 
-pub fn bytes(text: &str) -> Bytes {
-    let digits = |at: usize| u8::from_str_radix(&text[at..at + 2], 16).expect("two hexadecimal digits");
-    (0..text.len()).step_by(2).map(digits).collect::<Vec<_>>().into()
-}
+use crate::groups::records::bytes;
 
 /// Each line of the table has a record as Kafka's coordinator builds it. Kafka lists partitions in any order.
 #[test]
