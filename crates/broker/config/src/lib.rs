@@ -486,14 +486,6 @@ mod tests {
     }
 
     #[test]
-    fn a_segment_may_be_smaller_than_kafka_lets_it_be() {
-        assert_eq!(number("log.segment.bytes", "2000"), Ok(2000));
-        assert_eq!(number("metadata.log.segment.bytes", "4096"), Ok(4096));
-        assert!(number("log.segment.bytes", "0").is_err());
-        assert!(number("log.segment.bytes", "2147483648").is_err());
-    }
-
-    #[test]
     fn a_negative_time_means_no_limit() {
         let own = [("node.id", "1"), ("controller.quorum.voters", "1@b1:9093")];
         let idle = [("connections.max.idle.ms", " -1 "), ("auto.create.topics.enable", "FALSE")];

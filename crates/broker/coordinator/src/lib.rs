@@ -64,7 +64,7 @@ pub use journal::Oversized;
 pub use load::LoadError;
 pub use machine::Coordinator;
 pub use misplaced::Offsets;
-pub use placement::{partition_of, share_key, share_partition_of};
+pub use placement::{partition_of, share_key};
 pub use record::{MemberKey, OffsetKey, Record, RegexKey};
 pub use request::{Caller, Request, Response, TransactionEnd, commit_response};
 pub use state::{Committed, State};

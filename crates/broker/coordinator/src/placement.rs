@@ -15,11 +15,6 @@ pub fn share_key(group: &str, topic: Uuid, partition: i32) -> String {
     format!("{group}:{topic}:{partition}")
 }
 
-/// The partition of `__share_group_state`, which has `partitions` of them, with the state of a share-partition.
-pub fn share_partition_of(group: &str, topic: Uuid, partition: i32, partitions: i32) -> i32 {
-    partition_of(&share_key(group, topic, partition), partitions)
-}
-
 #[cfg(test)]
 mod tests {
     use super::partition_of;
