@@ -1,15 +1,22 @@
-//! A producer, a consumer of assigned partitions, a member of a consumer group, and an admin client.
+//! Kafka clients that run unchanged in a simulation and against a real cluster.
 //!
-//! All of them are made from an [`Env`](runtime::Env) and a [`ClientConfig`], whose fields have the names of Kafka's
-//! client properties. [`Producer`] sends batches of each partition, and gives each record one of three [`Outcome`]s,
-//! which takes all attempts into account. [`Consumer`] reads assigned partitions with one fetch in flight for each
-//! leader, and reports truncated logs and missing offsets as events. [`GroupConsumer`] reads what its group assigns to
-//! it, and commits how far it has read. [`Admin`] makes single requests and repeats them. [`TransactionalProducer`]
-//! writes records and the offsets of a group as a whole or not at all. [`ShareConsumer`] reads topics as a queue.
+//! Every client is built from an [`Env`](runtime::Env) and a [`ClientConfig`], whose fields are named after Kafka's
+//! client properties.
 //!
-//! A producer has one task, and the others have none; no record and no request of theirs has a task. Consumers have no
-//! fetch sessions, and a send to a full buffer fails at once, unless a client is told to be like Java's
-//! ([`Producer::like_java`], [`Consumer::like_java`]).
+//! - [`Producer`] batches records by partition. Each record gets one of three [`Outcome`]s, which takes all of its
+//!   attempts into account.
+//! - [`TransactionalProducer`] writes records and a group's offsets atomically.
+//! - [`Consumer`] reads assigned partitions, with one fetch in flight per leader. It reports log truncation and missing
+//!   offsets as events.
+//! - [`GroupConsumer`] reads the partitions that its group assigns to it, and commits its position.
+//! - [`ShareConsumer`] reads topics as a queue.
+//! - [`Admin`] sends single requests and retries them.
+//!
+//! A producer runs one background task, and the other clients run none. No task is spawned per record or per request.
+//! By default consumers do not use fetch sessions, and a send to a full buffer fails immediately.
+//! [`Producer::like_java`] and [`Consumer::like_java`] select the Java client's behaviour instead.
+//!
+//! Start reading at `producer` for the write path, and at `consumer` for the read path.
 
 #![doc(hidden)]
 #![warn(missing_docs)]

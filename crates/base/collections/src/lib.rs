@@ -7,6 +7,8 @@
 //!
 //! The sorted vectors of crates such as `litemap` and `sorted_vector_map` are small too, but insert and remove in
 //! linear time. Many of our maps grow with records or partitions, so these collections split the vector into blocks.
+//!
+//! Start reading at `blocks`, which holds that data structure.
 
 #![doc(hidden)]
 

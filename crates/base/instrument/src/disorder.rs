@@ -7,7 +7,7 @@
 
 use std::hash::Hash;
 
-/// If such a bug is planted, puts `list` into an order that no seed determines; otherwise leaves it unchanged. `key`
+/// If such a bug is injected, puts `list` into an order that no seed determines; otherwise leaves it unchanged. `key`
 /// identifies an item, and `address` is the address of its state in memory.
 pub fn disorder<T, K: Hash + Eq>(list: &mut Vec<T>, key: impl Fn(&T) -> K, address: impl Fn(&T) -> usize) {
     if cfg!(feature = "planted") {

@@ -1,14 +1,15 @@
-//! Switches for planted bugs, counters of branches worth reaching, the names of [`Timer`]s, and the limits that a world
-//! may [`Scale`].
+//! Test instrumentation for the broker and the clients: injected bugs, branch counters, named [`Timer`]s, and the
+//! limits that a simulation may [`Scale`].
 //!
-//! [`planted!`] is `false` unless this build has the feature `planted` *and* the bug was chosen for this process
-//! ([`plant`]). [`sometimes!`] counts a branch that a good sweep should reach. Both are statics of the process: one
-//! process runs one seed.
+//! [`planted!`] guards an injected bug. It is `false` unless the build has the feature `planted` *and* [`plant`] has
+//! selected that bug for this process. For example, log recovery skips its checksum test if the bug
+//! `recovery_skips_crc` is selected. [`sometimes!`] counts a rare branch that a good sweep should reach. Both macros
+//! keep their state in statics, because one process runs one seed.
 //!
-//! The tables of all names are in the crate `probe`, so that a new row does not rebuild the code that uses these
-//! macros. A test of the crate `tidy` compares the tables with the code.
+//! The tables of all names are in the crate `probe`, so that adding a row does not rebuild the code that uses these
+//! macros. A test in the crate `tidy` compares the tables with the code.
 //!
-//! Deliberately absent: anything else that a broker's behaviour could depend on.
+//! This crate deliberately offers nothing else that a broker's behaviour could depend on.
 
 #![doc(hidden)]
 

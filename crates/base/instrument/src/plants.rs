@@ -1,9 +1,9 @@
-//! The planted bug of this process.
+//! The injected bug of this process.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{PoisonError, RwLock};
 
-/// Whether this build contains the planted bugs: it has the feature `planted`.
+/// Whether this build contains the injected bugs: it has the feature `planted`.
 pub const CAN_PLANT: bool = cfg!(feature = "planted");
 
 static CHOSEN: RwLock<Option<&'static str>> = RwLock::new(None);
@@ -28,7 +28,7 @@ pub fn confine(confinement: Confinement) {
     *CONFINEMENT.write().unwrap_or_else(PoisonError::into_inner) = Some(confinement);
 }
 
-/// Chooses the planted bug of this process. `probe::choose_plant` checks the name and the build first.
+/// Chooses the injected bug of this process. `probe::choose_plant` checks the name and the build first.
 ///
 /// # Panics
 /// If this build cannot plant bugs.
@@ -41,13 +41,13 @@ pub fn plant(name: &'static str) {
     IS_CHOSEN.store(true, Relaxed);
 }
 
-/// The planted bug of this process, if any.
+/// The injected bug of this process, if any.
 #[must_use]
 pub fn chosen() -> Option<&'static str> {
     *CHOSEN.read().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Whether the bug `name` is planted; use [`planted!`](crate::planted).
+/// Whether the bug `name` is injected; use [`planted!`](crate::planted).
 #[inline]
 #[must_use]
 pub fn is_planted(name: &'static str) -> bool {
@@ -72,14 +72,14 @@ fn is_chosen(name: &str, item: Option<&str>) -> bool {
     is_chosen
 }
 
-/// Whether a bug is planted at places that this process has never come to. Then the bug has changed nothing.
+/// Whether a bug is injected at places that this process has never come to. Then the bug has changed nothing.
 #[must_use]
 pub fn is_unreached() -> bool {
     IS_CHOSEN.load(Relaxed) && !IS_REACHED.load(Relaxed)
 }
 
-/// `true` if the bug of this name is planted in this run: `if planted!(trunc_to_hw) { wrong } else { right }`. The name
-/// needs a row in `probe::PLANTS`. A second argument names the item that the code is working on.
+/// `true` if the bug of this name is injected in this run: `if planted!(trunc_to_hw) { wrong } else { right }`. The
+/// name needs a row in `probe::PLANTS`. A second argument names the item that the code is working on.
 #[macro_export]
 macro_rules! planted {
     ($name:ident) => {
@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     #[cfg_attr(not(feature = "planted"), should_panic = "the feature `planted` is off")]
-    fn only_the_chosen_bug_is_planted() {
+    fn only_the_chosen_bug_is_injected() {
         assert!(!planted!(first));
         plant("first");
         assert!(!planted!(second) && is_unreached());

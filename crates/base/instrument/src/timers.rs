@@ -26,7 +26,7 @@ pub enum TimerKind {
     Delay,
     /// It ends an attempt that got no response.
     Timeout,
-    /// It begins anew with each sign of life, and ends with the decision that the other side is gone.
+    /// It starts over with each sign of life, and ends with the decision that the other side is gone.
     Silence,
 }
 

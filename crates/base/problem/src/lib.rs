@@ -1,8 +1,8 @@
-//! Problems in a text that a user wrote, such as a scenario or a configuration.
+//! Diagnostics for text that a user wrote, such as a scenario or a configuration file.
 //!
-//! [`Problem`] is one problem, with its place and advice; [`render`] shows several in the style of rustc; [`most_like`]
-//! finds the word that the user may have meant; [`decode_text`] turns the bytes of a file into text. The callers parse
-//! the texts. They collect all problems in lists, so that one run shows all of them. Nothing that is rendered shows a
+//! [`decode_text`] turns the bytes of a file into text. The caller parses that text and collects a [`Problem`], with a
+//! location and advice, for every error, so that one run reports all errors. For a misspelled word, [`most_like`] finds
+//! the closest valid word. Finally, [`render`] prints the problems in the style of rustc. Rendered output never shows a
 //! [`secret`].
 
 #![doc(hidden)]

@@ -1,8 +1,11 @@
-//! Kafka bytes and typed values.
+//! The Kafka wire format, and the basic types that all other crates share.
 //!
-//! [`ids`] and [`time`] hold the newtypes that every crate uses; [`messages`] the requests, responses and records,
-//! generated from `schemas/`; [`ApiKey`] and [`ErrorCode`] the tables; [`batch`] the views of record batches. Nothing
-//! here does IO, and no input makes a decoder allocate much more memory than the input has.
+//! - [`ids`] and [`time`] define the newtypes for identifiers, offsets and times. Start reading there.
+//! - [`messages`] contains the requests, responses and records. The build script generates them from `schemas/`.
+//! - [`ApiKey`] and [`ErrorCode`] are the tables of APIs and error codes.
+//! - [`batch`] provides views of record batches.
+//!
+//! This crate does no IO. No input can make a decoder allocate much more memory than the size of that input.
 
 #![doc(hidden)]
 #![warn(missing_docs)]

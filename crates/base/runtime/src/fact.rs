@@ -65,7 +65,7 @@ pub enum Fact {
     /// its host showed `now`. An offset, a group or a transactional id expires with a tombstone that it writes.
     Coordinator { partition: TopicPartition, now: Now, step: CoordinatorStep },
 
-    /// An unusual client has judged a response, or a part of one, by a rule of its model.
+    /// A fuzzer client has judged a response, or a part of one, by a rule of its model.
     ResponseJudged(Option<Arc<Surprise>>),
 
     /// A replica has forgotten a producer, because `producer.id.expiration.ms` has passed since its last batch. That

@@ -1,14 +1,16 @@
-//! The seam: everything that a broker or a client may ask of the machine on which it runs.
+//! The runtime interface: everything that a broker or a client may ask of the machine on which it runs.
 //!
-//! [`Env`] is one start of one process, with its clock, timers, network, disks, tasks, random numbers and reports of
-//! what happened. [`Env::Os`] runs on the operating system ([`os`]). [`Env::Sim`] runs on anything that implements
-//! [`Host`], which in this project is the crate `world`. The code that uses an `Env` cannot tell the two apart.
+//! An [`Env`] represents one process, from its start to its exit. It provides the clock, timers, network, disks, tasks
+//! and random numbers, and accepts reports of what happened. [`Env::Os`] runs on the operating system ([`os`]).
+//! [`Env::Sim`] runs on any implementation of [`Host`], which in this project is the crate `world`. Code that uses an
+//! `Env` cannot tell the two apart, so the simulator tests the same code that serves real clients. Start reading at
+//! [`Env`].
 //!
-//! Three types cross the seam: [`Chunks`] for bytes, [`Inbox`] for messages between tasks, [`Observation`] for what
-//! happened.
+//! Three types cross the interface: [`Chunks`] carries bytes, [`Inbox`] carries messages between tasks, and
+//! [`Observation`] describes an event.
 //!
-//! This crate deliberately has no generic parameter for the kind of machine and no global current world. Outside an
-//! `Env` there is no way to reach a clock, a socket, a file or entropy.
+//! There is deliberately no generic parameter for the kind of machine, and no global current world. An `Env` is the
+//! only way to reach a clock, a socket, a file or entropy.
 
 #![doc(hidden)]
 #![warn(missing_docs)]

@@ -177,7 +177,7 @@ pub enum Observation {
     OutOfOrder { partition: TopicPartition, batch: ProducerBatch, next: Offset },
     /// This broker gave this producer id to a client.
     ProducerIdGiven { id: i64 },
-    /// A replica begins to cut its log to end at `to`, or at 0 if the log is to begin anew.
+    /// A replica begins to cut its log to end at `to`, or at 0 if the log is to start over.
     Truncating { partition: TopicPartition, to: Offset },
     /// A replica's log was cut: it now ends at `to`.
     Truncated { partition: TopicPartition, from: Offset, to: Offset, leader_epoch: LeaderEpoch },

@@ -98,7 +98,7 @@ pub struct Breach {
 }
 
 impl Breach {
-    /// A breach that nothing excuses.
+    /// A violation that nothing exempts.
     #[track_caller]
     pub const fn new(claim: &'static str, expected: String) -> Self {
         Self { rule: "", claim, expected, excuses: Vec::new(), since_ns: 0, site: Location::caller() }
@@ -143,7 +143,7 @@ impl Exchange {
     }
 }
 
-/// A breach with its circumstances.
+/// A violation with its circumstances.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Surprise {

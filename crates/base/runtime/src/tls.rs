@@ -27,7 +27,7 @@ pub trait Tls: Send + Sync {
         Vec::new()
     }
 
-    /// Whether it would trust a peer with this chain now, whatever its host. The error has cause and cure.
+    /// Whether it would trust a peer with this chain now, whatever its host. The error has cause and fix.
     fn trusts(&self, _chain: &[&[u8]]) -> io::Result<()> {
         Ok(())
     }

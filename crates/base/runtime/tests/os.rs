@@ -1,5 +1,5 @@
-//! Behaviour of the operating system's side of the seam alone. The conformance suite of `world` tests what both sides
-//! have in common.
+//! Behaviour of the operating system's side of the runtime interface alone. The conformance suite of `world` tests what
+//! both sides have in common.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;

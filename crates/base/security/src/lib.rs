@@ -1,6 +1,11 @@
-//! Who a client is, what it may do, and how much of it: SASL, ACLs and quotas, as in Apache Kafka.
+//! Authentication, authorization and quotas, with the semantics of Apache Kafka.
 //!
-//! Everything here is pure. Times and nonces are arguments, and the cryptography is that of `ring`.
+//! A connection gets its principal from a [`sasl`] exchange, or from its certificate through [`PrincipalRules`].
+//! [`acl`] then decides whether that principal may perform an operation, and [`quota`] computes how long to throttle a
+//! client that has exceeded its quota. [`jaas`] parses login configuration, and [`jwt`] validates signed tokens.
+//!
+//! This crate does no IO: times and nonces are arguments. The cryptography comes from `ring`, except for the curve
+//! P-521 ([`nist_p521`]).
 
 #![doc(hidden)]
 

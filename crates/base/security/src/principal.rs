@@ -99,7 +99,7 @@ impl Replace {
         if !self.pattern.matches(subject)? {
             return Ok(None);
         }
-        // Kafka searches anew, so a reluctant pattern may then take less than the whole subject.
+        // Kafka searches again, so a reluctant pattern may then take less than the whole subject.
         let name = self.pattern.replace_all(subject, self.replacement.as_ref().map_err(|why| *why)?)?;
         Ok(Some(match self.case {
             Some('L') => name.to_lowercase(),

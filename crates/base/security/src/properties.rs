@@ -139,9 +139,9 @@ impl<'a> Scope<'a> {
     }
 
     /// A mistake in the property that counts here, or that is missing.
-    pub fn mistake(&self, name: &str, cause: impl Into<String>, cure: impl Into<String>) -> Mistake {
+    pub fn mistake(&self, name: &str, cause: impl Into<String>, fix: impl Into<String>) -> Mistake {
         let missing = || format!("{}{name}", self.prefixes[self.prefixes.len() - 1]);
         let property = self.entry(name).map_or_else(missing, |(name, _)| name.clone());
-        Mistake { property, cause: cause.into(), cure: cure.into() }
+        Mistake { property, cause: cause.into(), cure: fix.into() }
     }
 }

@@ -11,7 +11,7 @@ use crate::certificate::subject;
 pub const KEYS: &str = "issue it anew for RSA with 2048 to 4096 bits, P-256, P-384, P-521 or Ed25519";
 pub const SIGNATURES: &str = "sign it with Ed25519, or with RSA or ECDSA and SHA-256, SHA-384 or SHA-512";
 
-/// The cause and the cure of a refusal for which rustls has no name.
+/// The cause and the fix of a refusal for which rustls has no name.
 #[derive(Debug)]
 struct CertificateRejection(String);
 
@@ -24,15 +24,15 @@ impl fmt::Display for CertificateRejection {
 impl std::error::Error for CertificateRejection {}
 
 /// `cause` goes on from "the certificate".
-pub fn refusal(certificate: &X509Certificate<'_>, cause: &str, cure: &str) -> Bad {
+pub fn refusal(certificate: &X509Certificate<'_>, cause: &str, fix: &str) -> Bad {
     Bad::Other(OtherError(Arc::new(CertificateRejection(format!(
-        "the certificate {:?} {cause}; {cure}",
+        "the certificate {:?} {cause}; {fix}",
         subject(certificate)
     )))))
 }
 
 pub fn explained(error: &Error) -> io::Error {
-    let cure = match error {
+    let fix = match error {
         Error::InvalidCertificate(Bad::Other(refusal)) => {
             return io::Error::new(io::ErrorKind::InvalidData, format!("TLS: {}", refusal.0));
         }
@@ -62,5 +62,5 @@ pub fn explained(error: &Error) -> io::Error {
         Error::AlertReceived(_) => "the peer has ended the handshake, and its log says why",
         _ => "the connection is closed",
     };
-    io::Error::new(io::ErrorKind::InvalidData, format!("TLS: {error}; {cure}"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("TLS: {error}; {fix}"))
 }

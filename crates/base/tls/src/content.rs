@@ -18,6 +18,6 @@ pub enum Unreadable {
     StorePassword,
     KeyPassword,
     Damaged,
-    /// What it has, and the cure.
+    /// What it has, and the fix.
     Unsupported(&'static str, &'static str),
 }

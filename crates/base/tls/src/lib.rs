@@ -1,6 +1,11 @@
-//! TLS on the operating system, by rustls, with Kafka's properties and Java's key stores.
+//! TLS on the operating system, implemented with rustls and configured with Kafka's properties and Java key stores.
 //!
-//! It lies below the seam: it reads files, the clock and the system's entropy by itself.
+//! Start reading at [`Os`], which implements [`transport::Platform`]. `endpoint` builds one end of a connection from
+//! the `ssl.*` properties, `store` loads the key store and the trust store, and `trust` validates the peer's
+//! certificate. If a handshake fails, `causes` explains why and suggests a fix.
+//!
+//! This crate is below the runtime interface: it reads files, the clock and system entropy directly. Simulated hosts
+//! therefore use a model of TLS instead.
 
 #![doc(hidden)]
 

@@ -50,7 +50,7 @@ pub fn keys(scope: &Scope<'_>) -> Result<Keys, Mistake> {
     let Some((content, property)) = open(scope, "ssl.keystore", &texts, Some(password))? else {
         return Ok(Keys::default());
     };
-    let mistake = |cause, cure| scope.mistake(&property, cause, cure);
+    let mistake = |cause, fix| scope.mistake(&property, cause, fix);
     if content.keys.is_empty() {
         return Err(mistake("it has no private key", "a key store has a key and its certificate, in PEM too"));
     }
@@ -137,8 +137,8 @@ fn open(
             (texts.iter().filter_map(|name| scope.text(name)).collect::<String>().into(), texts[0].to_owned())
         }
         (None, Some(path)) => {
-            let cure = "a relative path begins in the working directory";
-            (read(path).map_err(|why| scope.mistake(&location, format!("it cannot be read: {why}"), cure))?, location)
+            let fix = "a relative path begins in the working directory";
+            (read(path).map_err(|why| scope.mistake(&location, format!("it cannot be read: {why}"), fix))?, location)
         }
         (None, None) => return Ok(None),
     };
@@ -158,7 +158,7 @@ fn open(
         Unreadable::Damaged => {
             scope.mistake(&property, "it is not a whole JKS, PKCS12 or PEM", "copy it again, as a binary file")
         }
-        Unreadable::Unsupported(what, cure) => scope.mistake(&property, format!("it has {what}"), cure),
+        Unreadable::Unsupported(what, fix) => scope.mistake(&property, format!("it has {what}"), fix),
     })?;
     Ok(Some((content, property)))
 }

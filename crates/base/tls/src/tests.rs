@@ -106,8 +106,8 @@ fn a_server_shows_the_key_for_the_host_that_is_asked_for() {
 }
 
 #[test]
-fn a_refusal_names_its_cure() {
-    for (keys, trusted, host, cure) in [
+fn a_refusal_names_its_fix() {
+    for (keys, trusted, host, fix) in [
         ("", "authority.pem", "localhost", "needs a key store"),
         ("expired.pem", "authority.pem", "localhost", "renew it"),
         ("namesake.pem", "authority.pem", "localhost", "TLS: invalid peer certificate"),
@@ -116,7 +116,7 @@ fn a_refusal_names_its_cure() {
         ("aes.pem", "authority.pem", "another", "subjectAltName"),
     ] {
         let outcome = handshake(keys, trusted, host);
-        assert!(outcome.as_ref().is_err_and(|refusal| refusal.mentions(cure)), "{keys} {trusted}: {outcome:?}");
+        assert!(outcome.as_ref().is_err_and(|refusal| refusal.mentions(fix)), "{keys} {trusted}: {outcome:?}");
     }
 }
 

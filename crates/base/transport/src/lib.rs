@@ -1,12 +1,12 @@
-//! Both ends of a connection with Kafka's protocol.
+//! The client and server ends of a Kafka protocol connection.
 //!
-//! [`server::serve`] accepts connections and passes each request to a [`server::Service`], in order.
-//! [`client::Connection`] sends requests and matches their responses, and [`client::Channel`] keeps such a connection
-//! to one node alive. A frame is a rope of pieces from the socket to the log and back ([`frame`]), so that records are
-//! never copied.
+//! [`server::serve`] accepts connections and passes their requests, in order, to a [`server::Service`].
+//! [`client::Connection`] sends requests and matches responses to them, and [`client::Channel`] maintains such a
+//! connection to one node. A [`frame`] remains a list of shared buffers all the way from the socket to the log and
+//! back, so records are never copied.
 //!
-//! Each end has one task for each connection and none for a request. This crate does not know what requests mean,
-//! except those of SASL.
+//! Each end runs one task per connection, and no task per request. This crate does not interpret requests, except for
+//! SASL requests.
 
 #![doc(hidden)]
 

@@ -99,8 +99,8 @@ impl Rights {
             let name = format!("{name:.300}");
             tracing::info!(principal = &**principal, host = %peer.host, %api, ?operation, ?resource, name, "denied");
             if operation == Operation::ClusterAction {
-                let cure = "a node must be in super.users, and without SASL it needs ssl.client.auth for its name";
-                tracing::warn!(principal = &**principal, "denied what only nodes may do: {cure}");
+                let fix = "a node must be in super.users, and without SASL it needs ssl.client.auth for its name";
+                tracing::warn!(principal = &**principal, "denied what only nodes may do: {fix}");
             }
         }
         Err(resource.refusal())

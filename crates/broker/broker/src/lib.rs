@@ -1,7 +1,7 @@
-//! The server: one process start of a Kafka broker, a controller, or both.
+//! One running Kafka node: a broker, a controller, or both.
 //!
-//! [`Broker::start`] is the only entry, for the real server and for the simulated world alike. It opens the log
-//! directory and starts the tasks, each of which owns its state and has one inbox:
+//! Start reading at [`Broker::start`], the only entry point for both the real server and the simulator. It opens the
+//! log directory and starts the tasks. Each task owns its state and has one inbox:
 //!
 //! ```text
 //!   listeners ─► service ─┬─► handlers ─► shard ─► replication::Partition + storage::Log
@@ -10,25 +10,28 @@
 //!   controller_link ─► the active controller (registration, heartbeats, AlterPartition, forwarded requests)
 //! ```
 //!
-//! The pure crates decide. This crate has the drivers, which carry out their effects in order, and the handlers, which
-//! turn requests into events.
+//! Decisions are made by state machines in crates without IO, such as `replication` and `raft`. This crate contains the
+//! handlers, which turn requests into events for those state machines, and the drivers, which execute the resulting
+//! effects in order. For example, the Produce handler sends a batch to the shard that owns its partition. The shard
+//! appends the batch to the log, and with acks=all the response waits until the high watermark has passed the batch.
 //!
-//! Imports run downwards. A file may import from its own folder and from the folders below it:
+//! Imports point downwards. A file may import from its own folder and from the folders below it in this list:
 //!
-//! 1. `start`, `released`: the order in which a node opens its parts, its listeners, and its end; old names of modules
+//! 1. `start`, `released`: startup order, listeners and shutdown; module names of earlier releases
 //! 2. `vitals`: the state of a node, for metrics
-//! 3. `service`: which handler answers which request
-//! 4. `door`, `guard`: what a connection and a request pass before their handler
-//! 5. `handlers`, `share_leader`: one file for each request of a client; the share-partitions that two of them ask
-//! 6. `shard`: the partitions of this broker, their logs, and the copies from other brokers
+//! 3. `service`: routes each request to its handler
+//! 4. `door`, `guard`: the checks that a connection and a request pass before they reach a handler
+//! 5. `handlers`, `share_leader`: one file per client API; the share-partitions that two of those APIs use
+//! 6. `shard`: this broker's partitions, their logs, and replication from other brokers
 //! 7. `controller_link`, `share_state`: requests to the active controller, and to share coordinators
-//! 8. `controller`: the controller of this node
-//! 9. `access`: users, certificates, and what clients have used of their quotas
+//! 8. `controller`: this node's controller
+//! 9. `access`: users, certificates and quota usage
 //! 10. `image`: this node's copy of the metadata
 //! 11. `quorum`: the metadata log and its elections
-//! 12. `authorizer`, `refusal`: what clients may do, and the response if they may not
-//! 13. `file_budget`: the shares of the limit of open files
-//! 14. `throttle`, `variant`: warnings that are logged once a minute; the names of events in spans
+//! 12. `authorizer`, `refusal`: client permissions, and the responses to denied requests
+//! 13. `file_budget`: divides the open file limit
+//! 14. `throttle`, `variant`: warnings that are logged once a minute; event names for tracing spans
+//! 15. `exit_cause`: why a node may have to exit
 
 #![doc(hidden)]
 

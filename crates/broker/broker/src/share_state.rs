@@ -17,15 +17,15 @@ use transport::client::{Channel, ChannelOptions, ChannelTimers, ClientOptions};
 
 use crate::image::ImageCell;
 
-const AGAIN: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to reach a share coordinator");
+const RETRY_INTERVAL: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to reach a share coordinator");
 const REQUEST: Timer = Timer::of(TimerKind::Timeout, "request.timeout.ms", "a share coordinator that does not respond");
 const TIMERS: ChannelTimers = ChannelTimers::of_node(REQUEST);
 
 const FIRST_BACKOFF: Duration = Duration::from_millis(20);
-const LONGEST_BACKOFF: Duration = Duration::from_millis(500);
+const MAX_BACKOFF: Duration = Duration::from_millis(500);
 /// No attempt begins later than this after the first one, or than `request.timeout.ms` if that is less. Kafka's
 /// back-offs add up to about as much.
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The key type of FindCoordinator for share-partitions.
 const SHARE_KEY_TYPE: i8 = 2;
@@ -112,7 +112,7 @@ impl StateClient {
     pub async fn send<P: StatePart>(&self, group: Str, topic_id: Uuid, part: P) -> Result<P::Outcome, ErrorCode> {
         let key = coordinator::share_key(&group, topic_id, part.partition());
         let request = part.into_request(group, topic_id);
-        let until = self.env.mono() + PATIENCE.min(self.request_timeout());
+        let until = self.env.mono() + TIMEOUT.min(self.request_timeout());
         let mut backoff = FIRST_BACKOFF;
         loop {
             let sending = request.clone();
@@ -125,8 +125,8 @@ impl StateClient {
                 outcome => return outcome,
             }
             self.env.sleep(backoff).await;
-            AGAIN.ran_out(backoff);
-            backoff = LONGEST_BACKOFF.min(backoff * 2);
+            RETRY_INTERVAL.ran_out(backoff);
+            backoff = MAX_BACKOFF.min(backoff * 2);
         }
     }
 

@@ -1,12 +1,14 @@
 //! The configuration of a node, under Kafka's property names.
 //!
-//! [`Config::from_properties`] reads `name = value` pairs and reports every problem at once. Fields for times end in
-//! `_ms`, fields for sizes in `_bytes`, as in Kafka. A property that no node acts on is an error and is never silently
-//! dropped.
+//! Start reading at [`Config::from_properties`], which parses `name = value` pairs and reports all problems at once.
+//! [`names`] lists the accepted properties, [`validation`] checks a single value, and `contradictions` finds values
+//! that conflict with each other. A property that no node acts on is an error, and is never silently ignored.
+//!
+//! As in Kafka, the names of time fields end in `_ms`, and the names of size fields end in `_bytes`.
 
 #![doc(hidden)]
 
-mod conduct;
+mod compatibility_mode;
 mod contradictions;
 pub mod directories;
 mod dynamic_quorum;
@@ -42,7 +44,7 @@ use self::error::invalid;
 use self::numbers::number;
 use self::texts::{Texts, words};
 
-pub use self::conduct::Conduct;
+pub use self::compatibility_mode::Conduct;
 pub use self::contradictions::Contradiction;
 pub use self::dynamic_quorum::InitialControllers;
 pub use self::endpoints::{ListenerConfig, Voter};

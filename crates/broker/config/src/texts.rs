@@ -5,7 +5,7 @@ use coordinator::config::Assignor;
 use protocol::{NodeId, Str};
 use runtime::Address;
 
-use super::conduct::Conduct;
+use super::compatibility_mode::Conduct;
 use super::endpoints::{ListenerConfig, Voter};
 use super::error::{ConfigError, invalid};
 

@@ -41,7 +41,7 @@ pub struct Core {
     pub rebalances: u64,
     /// Whether the response to every heartbeat waits until all records so far are committed.
     pub(crate) heartbeats_wait: bool,
-    /// For planted bugs: whether it found records at its election, and whether it has seen a topic deleted.
+    /// For injected bugs: whether it found records at its election, and whether it has seen a topic deleted.
     pub(crate) took_over: bool,
     pub(crate) saw_deletion: bool,
     random: ChaCha8Rng,

@@ -1,31 +1,33 @@
-//! Groups of consumers and their committed offsets, and transactions.
+//! The group, transaction and share coordinators, as state machines without IO.
 //!
-//! [`Coordinator`] is a replicated machine. There is one for each partition of `__consumer_offsets`, at the broker that
-//! leads it. It turns requests into records of that partition, and all that must outlast the broker is the fold of
-//! these records ([`State`]). What is not in the log (sessions, requests that wait) is made anew after an election, and
-//! every member gets a new session then.
+//! Start reading at [`Coordinator`], the replicated state machine for groups and their committed offsets. The leader of
+//! each `__consumer_offsets` partition runs one. It turns requests into records of that partition, and replaying those
+//! records rebuilds all durable [`State`]. State that is not in the log, such as sessions and waiting requests, is
+//! recreated after an election, when every member gets a new session.
 //!
-//! Its host loads the log, passes requests, appends the batches and tells what is committed: see [`Input`] and
-//! [`Effect`].
+//! The broker loads the log, passes in requests, appends the resulting batches and reports which are committed: see
+//! [`Input`] and [`Effect`]. For example, an OffsetCommit request produces a batch to append, and its response is
+//! released once that batch is committed.
 //!
-//! [`transactions`] has a machine of the same kind for transactional ids, and [`share_state`] one for
-//! share-partitions. All write through one `journal`.
+//! [`transactions`] contains a similar state machine for transactional ids, and [`share_state`] contains the one for
+//! share-partitions. All three write through `journal`.
 //!
-//! Imports run downwards:
+//! Imports point downwards:
 //!
-//! - `share_partition/`: the records of a share group at the leader of their partition
+//! - `share_partition/`: the delivery state of a share group's records, at the partition leader
 //! - `transactions/`: transactional ids, producers and their transactions
 //! - `share_state/`: the durable state of share-partitions
 //! 1. `census`, `machine`, `groups`, `consumer/`, `share_groups/`: the coordinator, with its groups of all types
 //! 2. `offsets/`: committed offsets
-//! 3. `classic/`: groups whose members join and sync
-//! 4. `core`, `load`: what each operation reads and writes; the log after an election
-//! 5. `state`: the tables that the records fill
-//! 6. `assignor/`: what each member of a consumer group should own
-//! 7. `journal`: the way of an operation into the log, and of its responses out of it; `pattern/`: regular expressions
-//! 8. `any`, `viewer`, `record`, `event`, `request`, `alarms`, `config`, `placement`: the types
+//! 3. `classic/`: groups that use JoinGroup and SyncGroup
+//! 4. `core`, `load`: the state that every operation reads and writes; loading the log after an election
+//! 5. `state`: the tables that are built from the records
+//! 6. `assignor/`: the target assignment of a consumer group
+//! 7. `journal`: writes an operation to the log and releases its responses; `pattern/`: regular expressions
+//! 8. `any`, `viewer`, `record`, `event`, `request`, `alarms`, `config`, `placement`: shared types
 //!
-//! Deliberately absent: sockets, clocks and the log itself; streams groups, whose records are skipped.
+//! This crate deliberately contains no sockets, clocks or log storage. Streams groups are not supported, and their
+//! records are skipped.
 
 #![doc(hidden)]
 

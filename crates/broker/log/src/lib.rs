@@ -1,18 +1,20 @@
-//! What the batches of a log mean, computed from their headers, and the arithmetic of a log's small files.
+//! The logic of a partition log, without IO: the state that follows from batch headers, and the formats of indexes and
+//! checkpoints. The crate `storage` reads and writes the files, and passes their contents to these types.
 //!
-//! - [`LeaderEpochCache`]: where each leader epoch begins. It tells up to where two logs can agree.
-//! - [`Walk`] over [`BatchSpan`]s: which bytes of a segment continue a log, and why the next ones do not.
-//! - [`ProducerStates`]: how far each producer has written, and which of its batches are repeats (KIP-98). [`Rebuild`]
-//!   restores them from a [`ProducerSnapshot`] and the batches around it.
-//! - [`AbortedTransactions`] and [`Undecided`]: what consumers with `read_committed` may see (KIP-98).
-//! - [`OffsetIndex`]: finds a position near an offset, in Kafka's file format.
-//! - [`TimeIndex`]: finds an offset near a time, in Kafka's file format.
-//! - [`must_roll`]: when a segment ends. [`expired`]: which of the oldest segments are removed.
-//! - [`OffsetCheckpoint`]: the text form of the offset checkpoints.
-//! - [`SnapshotId`]: the name of a snapshot, which replaces the beginning of the metadata log.
-//! - [`cleaning`]: which records stay in a compacted log.
+//! - [`LeaderEpochCache`] records where each leader epoch begins, which determines where two logs diverge.
+//! - [`Walk`] scans [`BatchSpan`]s to find which bytes of a segment continue the log, and why the following bytes do
+//!   not. Start reading there to understand recovery.
+//! - [`ProducerStates`] tracks how far each producer has written, and detects duplicate batches (KIP-98). [`Rebuild`]
+//!   restores that state from a [`ProducerSnapshot`] and the batches around it.
+//! - [`AbortedTransactions`] and [`Undecided`] determine what `read_committed` consumers may see (KIP-98).
+//! - [`OffsetIndex`] finds a file position near an offset, and [`TimeIndex`] finds an offset near a timestamp. Both use
+//!   Kafka's file formats.
+//! - [`must_roll`] decides when a segment ends, and [`expired`] decides which of the oldest segments to delete.
+//! - [`OffsetCheckpoint`] is the text format of offset checkpoints.
+//! - [`SnapshotId`] names a snapshot, which replaces the beginning of the metadata log.
+//! - [`cleaning`] decides which records survive compaction.
 //!
-//! Nothing here reads a file. Only [`cleaning`] decodes records, and the [`Marker`] of a transaction.
+//! Records are decoded only by [`cleaning`], and to read a transaction's [`Marker`].
 
 #![doc(hidden)]
 

@@ -54,7 +54,7 @@ pub fn broker_config(name: &str) -> Option<&'static BrokerConfig> {
 }
 
 /// The smallest values that a Kafka node accepts at its start, where they are stricter than the table.
-const LEAST: &[(&str, i64)] = &[
+const MINIMUMS: &[(&str, i64)] = &[
     ("log.cleaner.dedupe.buffer.size", (1 << 20) + 1),
     ("log.cleaner.threads", 1),
     ("log.roll.jitter.ms", 0),
@@ -70,7 +70,7 @@ impl BrokerConfig {
             Read::Whole(0) if self.name.starts_with("log.retention.") && self.name != "log.retention.bytes" => {
                 Err(ValueError::ZeroRetention)
             }
-            Read::Whole(number) => match LEAST.iter().find(|(name, _)| *name == self.name) {
+            Read::Whole(number) => match MINIMUMS.iter().find(|(name, _)| *name == self.name) {
                 Some((_, least)) if number < *least => Err(ValueError::TooSmall { least: least.to_string() }),
                 _ => self.within(number as f64),
             },

@@ -1,14 +1,17 @@
-//! Metadata: the records of `__cluster_metadata`, the image that they build, and the controller that writes them.
+//! Cluster metadata: the records of `__cluster_metadata`, the image that is built from them, and the controller that
+//! writes them.
 //!
-//! [`Image`] is an immutable copy of everything that the records say, and it is cheap to clone. [`Image::apply`]
-//! returns the next image and the [`Delta`] between them. [`Controller`] is the replicated machine that handles
-//! requests of brokers and clients by writing records. It registers and fences brokers, creates topics, elects leaders,
-//! and keeps the ISR of every partition. Both build their state from [`BrokerRegistration`] and
-//! [`PartitionRegistration`], so they cannot interpret a record differently. [`MetadataVersion`] tells which records a
-//! cluster's level allows.
+//! Start reading at [`Controller`], the replicated state machine that handles broker and client requests by writing
+//! records. It registers and fences brokers, creates topics, elects leaders and maintains the ISR of every partition.
 //!
-//! Deliberately absent: sockets, clocks and the log itself (`broker::controller` and `broker::quorum` drive the
-//! machine), dynamic voters, delegation tokens. Records for absent features are read and stored for snapshots.
+//! Nodes replay those records into an [`Image`], an immutable view of the metadata that is cheap to clone.
+//! [`Image::apply`] returns the next image and the [`Delta`] between the two. The controller and the image both build
+//! their state from [`BrokerRegistration`] and [`PartitionRegistration`], so they cannot interpret a record
+//! differently. [`MetadataVersion`] determines which records a cluster's feature level allows.
+//!
+//! This crate deliberately contains no sockets, clocks or log storage: `broker::controller` and `broker::quorum` drive
+//! the state machine. Nor does it handle dynamic voters or delegation tokens. Records of unsupported features are read
+//! and preserved for snapshots.
 
 #![doc(hidden)]
 

@@ -1,7 +1,8 @@
 //! The metadata quorum on one node. It elects a controller and replicates the metadata log (KRaft; KIP-595, 996, 853).
 //!
-//! [`Quorum`] handles [`Event`]s and lists [`Effect`]s, which a driver carries out in order. The machine has no clock,
-//! disk or socket and does not read records: time is an argument, and the results of IO come back as events.
+//! Start reading at [`Quorum`], a state machine that consumes [`Event`]s and produces [`Effect`]s, which a driver
+//! executes in order. It has no clock, disk or socket, and does not read records: time is an argument, and IO results
+//! come back as events.
 //!
 //! ```text
 //!                 election timeout                 majority would                    majority
@@ -14,20 +15,21 @@
 //!      └──────────────────────────────────────────────────────────────────────────────────────────────┘ epoch + 1
 //! ```
 //!
-//! A higher epoch leads from every state to Follower if its leader is known, otherwise to Unattached. `role` has the
-//! states with what they remember, `rules` what a node does in them. Only voters stand for election. Other nodes are
-//! observers, which are Unattached or Follower and have no timeouts.
+//! In every state, a higher epoch leads to Follower if the leader of that epoch is known, and otherwise to Unattached.
+//! `role` defines the states and their data, and `rules` defines the behaviour in each state. Only voters stand for
+//! election. Other nodes are observers, which are Unattached or Follower and have no timeouts.
 //!
 //! | written before others learn of it ([`Effect::Persist`]) | not written |
 //! |---|---|
 //! | Unattached, Follower, Candidate, Leader, a granted vote | Prospective, Resigned (epoch, leader and vote are those of the previous state) |
 //!
-//! Two rules are stricter than in Kafka 4.3.1. A leader counts its own records for the high watermark only after it has
-//! flushed them. A node that gets a response without records and without news of a leader waits for the retry backoff.
+//! Two rules are stricter than in Kafka 4.3.1. A leader counts its own records towards the high watermark only after it
+//! has flushed them. A node waits for the retry backoff after a response that has neither records nor new leader
+//! information.
 //!
-//! If the log names the voters (KIP-853), a new leader repeats their names at the beginning of its epoch. A node that
-//! copies other names uses them at once ([`Event::Voters`]). A leader changes one voter at a time
-//! ([`Quorum::change_voters`]). If it removes itself, it leads until that is committed.
+//! If the voter set is stored in the log (KIP-853), a new leader writes it again at the beginning of its epoch. A node
+//! that replicates a different voter set uses it immediately ([`Event::Voters`]). A leader changes one voter at a time
+//! ([`Quorum::change_voters`]). A leader that removes itself keeps leading until the removal is committed.
 
 #![doc(hidden)]
 

@@ -1,4 +1,4 @@
-//! The random runs find historical bugs that are planted. This test has a binary of its own, because a planted bug
+//! The random runs find historical bugs that are planted. This test has a binary of its own, because an injected bug
 //! applies to the whole process.
 
 #[path = "all/cluster/mod.rs"]

@@ -1,13 +1,16 @@
-//! The replica of one partition and the machines around it, without a clock, a disk or a socket.
+//! Partition replication, as state machines without a clock, a disk or a socket.
 //!
-//! - [`Partition`] is the replica of one partition. It leads or follows, and knows which replicas are in sync and what
-//!   is committed. It handles [`Event`]s, lists [`Effect`]s and shows its [`View`].
-//! - [`Fetcher`] is the client side of replication. There is one for each broker that partitions are copied from.
-//! - [`SessionCache`] holds the fetch sessions of the leader's side (KIP-227).
-//! - [`ProduceGather`] and [`FetchGather`] let a *request* wait for all its partitions.
+//! - [`Partition`] is one replica, either leader or follower. It tracks the ISR and the high watermark. It consumes
+//!   [`Event`]s, produces [`Effect`]s and exposes its state as a [`View`]. Start reading there.
+//! - [`Fetcher`] is the follower's side of replication. A broker has one for each broker that it replicates from.
+//! - [`SessionCache`] holds the leader's fetch sessions (KIP-227).
+//! - [`ProduceGather`] and [`FetchGather`] let a *request* wait for all of its partitions.
 //!
-//! Time is an argument, and the results of IO come back as events. Deliberately absent: records, of which only the
-//! facts about batches pass through here, and decisions about transactions, which are only read from their batches.
+//! For example, a follower's fetch tells the leader how far that follower has replicated. Once the whole ISR has a
+//! batch, the leader advances the high watermark, and a Produce request that waits for the batch can complete.
+//!
+//! Time is an argument, and IO results come back as events. This crate deliberately sees only batch metadata, never
+//! records. It does not decide transactions: it only reads their outcomes from batches.
 
 #![doc(hidden)]
 

@@ -1,5 +1,5 @@
-//! The simulation finds the planted bug `hw_uses_committed_isr`. This test has a binary of its own, because a planted
-//! bug applies to the whole process.
+//! The simulation finds the injected bug `hw_uses_committed_isr`. This test has a binary of its own, because an
+//! injected bug applies to the whole process.
 
 #[path = "all/simulation/mod.rs"]
 mod simulation;

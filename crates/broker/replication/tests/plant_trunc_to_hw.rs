@@ -1,5 +1,5 @@
-//! The simulation finds the planted bug `trunc_to_hw`. This test has a binary of its own, because a planted bug applies
-//! to the whole process.
+//! The simulation finds the injected bug `trunc_to_hw`. This test has a binary of its own, because an injected bug
+//! applies to the whole process.
 
 #[path = "all/simulation/mod.rs"]
 mod simulation;

@@ -24,7 +24,7 @@ use crate::scan::Scan;
 use crate::segment::{Dir, INDEXES, Segment, Slot};
 use crate::segment_id::SegmentId;
 
-/// A step ends early with so many bytes to write: a batch may grow when it is compressed anew.
+/// A step ends early with so many bytes to write: a batch may grow when it is compressed again.
 const UNWRITTEN_MAX: usize = 8 << 20;
 
 /// A segment that is read.

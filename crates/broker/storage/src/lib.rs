@@ -1,14 +1,15 @@
-//! Logs of partitions on a disk, in Kafka's file formats.
+//! Partition logs on disk, in Kafka's file formats.
 //!
-//! - [`Log`] is the log of one partition. It belongs to one task, which never waits for it. [`Log::open`] recovers it.
-//! - [`Cleaning`] compacts a log in a task of its own; [`Log::replace`] puts its segments in the place of others.
-//! - [`Descriptors`] bounds the open files of all logs together.
-//! - [`LogDir`] is one log directory, as a broker finds it at its start and leaves it at its end.
-//! - [`MovableDisk`] and [`LogCopy`] take an open log to another log directory.
-//! - [`QuorumStateFile`] holds the vote of a quorum node, [`SnapshotFiles`] the snapshots of its log.
+//! - [`Log`] is the log of one partition. One task owns it and never blocks on it: disk operations are submitted, and
+//!   complete later. Start reading at [`Log::open`], which recovers a log.
+//! - [`Cleaning`] compacts a log in a separate task, and [`Log::replace`] swaps in the compacted segments.
+//! - [`Descriptors`] limits the number of open files across all logs.
+//! - [`LogDir`] is one log directory, as a broker finds it at startup and leaves it at shutdown.
+//! - [`MovableDisk`] and [`LogCopy`] move an open log to another log directory.
+//! - [`QuorumStateFile`] stores a quorum node's vote, and [`SnapshotFiles`] stores the snapshots of its log.
 //!
-//! All IO uses a [`runtime::Disk`]. Errors are values with path and position; [`DiskError`] tells which of them a log
-//! survives. Deliberately absent: the decoding or copying of records, except by [`Cleaning`].
+//! All IO goes through a [`runtime::Disk`]. Errors are values that carry a path and a position, and [`DiskError`] tells
+//! which errors a log can survive. Only [`Cleaning`] decodes or copies records.
 
 #![doc(hidden)]
 

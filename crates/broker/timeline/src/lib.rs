@@ -1,10 +1,10 @@
 //! Maps that remember their committed state.
 //!
-//! A machine that replicates its state through a log works with the records that it has written, responds to clients
-//! with those that are committed, and reverts the others when it loses the log. [`TimelineMap`] and [`TimelineValue`]
-//! hold such state. Each write carries the offset of its record. [`TimelineMap::get`] reads the newest state,
-//! [`TimelineMap::get_committed`] the state as of the last committed offset; [`TimelineMap::commit`] moves that offset,
-//! and [`TimelineMap::revert`] forgets what is above an offset.
+//! A replicated state machine makes decisions from all records that it has written, answers clients from the committed
+//! records, and reverts the uncommitted records when it loses leadership. [`TimelineMap`] and [`TimelineValue`] hold
+//! such state. Each write carries the offset of its record. [`TimelineMap::get`] reads the newest state, and
+//! [`TimelineMap::get_committed`] reads the state at the last committed offset. [`TimelineMap::commit`] advances that
+//! offset, and [`TimelineMap::revert`] discards the writes above an offset.
 //!
 //! ```text
 //!   offset      3        5        6        9
@@ -12,8 +12,8 @@
 //!                       ^ committed               get(a) = none, get_committed(a) = 1
 //! ```
 //!
-//! A map costs a plain B-tree plus one journal entry for each uncommitted write. Deliberately absent: snapshots at
-//! other offsets below the committed one, which have no use, and interior mutability.
+//! A map costs a plain B-tree plus one journal entry per uncommitted write. There is deliberately no interior
+//! mutability, and there are no snapshots below the committed offset, because nothing needs them.
 
 #![doc(hidden)]
 

@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_lists_what_has_changed_and_begins_anew_after_a_failure() {
+    fn a_session_lists_what_has_changed_and_starts_over_after_a_failure() {
         let mut session = Session::default();
         assert_eq!(next(&mut session, &[(0, 5), (1, 5), (2, 5)]), (0, 0, vec![0, 1, 2], vec![]));
         assert!(!session.ended(Some(&response(ErrorCode::None, 7))));

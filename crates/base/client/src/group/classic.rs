@@ -139,7 +139,7 @@ impl GroupConsumer {
         topics
     }
 
-    /// The leader knows the numbers of partitions: it assigns, or looks whether it must assign anew.
+    /// The leader knows the numbers of partitions: it assigns, or looks whether it must assign again.
     pub(super) fn assign(&mut self, metadata: &Metadata) {
         // An assignment without a hidden topic would stay when the right is back.
         let denial = ErrorCode::TopicAuthorizationFailed;

@@ -150,7 +150,7 @@ impl Numbers {
     }
 
     /// Notes that no batch has a number any more.
-    pub(super) fn begin_anew(&mut self) {
+    pub(super) fn start_over(&mut self) {
         self.window.clear();
         self.course = Course::Broken;
     }

@@ -205,7 +205,7 @@ impl PartitionQueue {
     /// Begins a new epoch if the leader refuses the number of the oldest batch and nothing is in flight any more.
     /// Batches that are certainly in no log get new numbers. The others are removed, because sending them again might
     /// write them twice.
-    pub(super) fn begin_anew(&mut self) -> Vec<PendingBatch> {
+    pub(super) fn start_over(&mut self) -> Vec<PendingBatch> {
         if !self.numbers.is_refused() || self.in_flight > 0 {
             return Vec::new();
         }
@@ -219,7 +219,7 @@ impl PartitionQueue {
                 self.full.push_back(batch);
             }
         }
-        self.numbers.begin_anew();
+        self.numbers.start_over();
         ended
     }
 }

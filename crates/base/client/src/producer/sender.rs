@@ -263,7 +263,7 @@ impl Sender {
                 let queue = &mut accumulator.partitions[slot];
                 let before = look.ended.len();
                 look.ended.append(&mut queue.expire(now, config.delivery_timeout));
-                look.ended.append(&mut queue.begin_anew());
+                look.ended.append(&mut queue.start_over());
                 // After a gap in a transaction, its other records are in vain.
                 if accumulator.transactional.is_some() && (accumulator.failure.is_some() || look.ended.len() > before) {
                     look.ended.extend(queue.expire(Monotonic::NEVER, Duration::ZERO));

@@ -101,7 +101,7 @@ pub fn single(records: Chunks, version: i16) -> Result<Batch, Invalid> {
 /// The most records that an error lists. Kafka lists all of them, but a compressed megabyte may hold a hundred million.
 const BLAMED_MAX: usize = 1_000;
 
-/// The most bytes that are checked, decompressed, and compressed anew in a few milliseconds.
+/// The most bytes that are checked, decompressed, and compressed again in a few milliseconds.
 const QUICK_PLAIN: usize = 4 << 20;
 const QUICK_EXPANDED: u64 = 2 << 20;
 const QUICK_RECOMPRESSED: u64 = 256 << 10;

@@ -1,5 +1,5 @@
 //! The memory into which large frames are read. Its blocks are used again, because a page that the kernel hands out
-//! anew costs more than the copy that fills it.
+//! again costs more than the copy that fills it.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;

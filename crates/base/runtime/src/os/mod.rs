@@ -1,4 +1,5 @@
-//! The operating system's side of the seam: tokio's multi-threaded runtime, real sockets, real directories.
+//! The operating system's side of the runtime interface: tokio's multi-threaded runtime, real sockets, real
+//! directories.
 //!
 //! [`run`] starts a runtime and passes the program its [`Env`](crate::Env). [`Process`] is one start of a process.
 //! Connections write lists of pieces with vectored writes. A disk keeps the operations on one file in order, writes to

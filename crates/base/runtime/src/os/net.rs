@@ -159,7 +159,7 @@ fn connection(
     })
 }
 
-/// The address as the seam has it. An IPv4 address has its usual form even if an IPv6 socket reported it.
+/// The address as the runtime interface has it. An IPv4 address has its usual form even if an IPv6 socket reported it.
 fn seam_address(address: SocketAddr) -> Address {
     Address::new(address.ip().to_canonical().to_string(), address.port())
 }

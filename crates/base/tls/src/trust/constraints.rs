@@ -65,8 +65,8 @@ fn check_names(subtrees: &Subtrees, path: &[&X509Certificate<'_>], common: Commo
         }
         if !list_names(issued, common)?.iter().all(|name| subtrees.allows(name)) {
             let cause = "has a name that the name constraints of an authority above it do not allow";
-            let cure = "issue it with allowed names; without a host in a valid subjectAltName, its CN counts as one";
-            return Err(refusal(issued, cause, cure));
+            let fix = "issue it with allowed names; without a host in a valid subjectAltName, its CN counts as one";
+            return Err(refusal(issued, cause, fix));
         }
     }
     Ok(())

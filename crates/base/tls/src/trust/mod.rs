@@ -69,8 +69,8 @@ impl Trust {
     pub fn judge(&self, leaf: &Der<'_>, chain: &[Der<'_>], purpose: Purpose, now: UnixTime) -> Result<(), Error> {
         let parsed = parse(leaf)?;
         if chain.len() >= SENT_MAX {
-            let cure = "leave out those that it does not need";
-            return Err(refusal(&parsed, "comes in a chain of more than 10", cure).into());
+            let fix = "leave out those that it does not need";
+            return Err(refusal(&parsed, "comes in a chain of more than 10", fix).into());
         }
 
         syntax::check(&parsed)?;

@@ -92,8 +92,8 @@ pub fn check_extensions(certificate: &X509Certificate<'_>) -> Result<(), Certifi
 
         let is_understood = match extension.parsed_extension() {
             ParsedExtension::PolicyConstraints(limits) if limits.require_explicit_policy.is_some() => {
-                let cure = "issue it without that extension";
-                return Err(refusal(certificate, "has requireExplicitPolicy, which is not supported", cure));
+                let fix = "issue it without that extension";
+                return Err(refusal(certificate, "has requireExplicitPolicy, which is not supported", fix));
             }
             // Any policy will do, but Java refuses to overlook a critical text.
             ParsedExtension::CertificatePolicies(policies) => policies.iter().all(|it| it.policy_qualifiers.is_none()),
@@ -198,14 +198,14 @@ fn check_authority(issuer: &X509Certificate<'_>) -> Result<Option<u32>, Certific
         syntax::check_extension(issuer, extension)?;
     }
 
-    let cure = "let an authority issue the certificate, or put the certificate itself into the trust store";
+    let fix = "let an authority issue the certificate, or put the certificate itself into the trust store";
     let length_max = match issuer.basic_constraints() {
         Ok(Some(constraints)) if constraints.value.ca => constraints.value.path_len_constraint,
-        _ => return Err(refusal(issuer, "has signed another, but is no authority: it lacks CA:TRUE", cure)),
+        _ => return Err(refusal(issuer, "has signed another, but is no authority: it lacks CA:TRUE", fix)),
     };
     match issuer.key_usage() {
         Ok(None) => Ok(length_max),
         Ok(Some(usage)) if usage.value.key_cert_sign() => Ok(length_max),
-        _ => Err(refusal(issuer, "has signed another, but its keyUsage lacks keyCertSign", cure)),
+        _ => Err(refusal(issuer, "has signed another, but its keyUsage lacks keyCertSign", fix)),
     }
 }

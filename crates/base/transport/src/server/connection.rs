@@ -15,7 +15,7 @@ use runtime::{Address, Sleep, Turn, Work};
 use security::sasl::{Session, Step};
 use tokio::sync::oneshot;
 
-use super::budget::{ALLOWANCE, Lease, ORDINARY_MAX, PATIENCE, PROGRESS, Reservation};
+use super::budget::{ALLOWANCE, Lease, ORDINARY_MAX, PROGRESS, Reservation, STALL_TIMEOUT};
 use super::intake::{Intake, Next, Request, Share};
 use super::login::{Admitted, reply_of};
 use super::output::Output;
@@ -419,12 +419,12 @@ impl ConnectionTask {
         loop {
             let (since, next_look) = self.stall.get_or_insert_with(|| {
                 self.received = 0;
-                (env.mono(), env.sleep(PATIENCE))
+                (env.mono(), env.sleep(STALL_TIMEOUT))
             });
             if Pin::new(&mut *next_look).poll(cx).is_pending() {
                 return Ok(());
             }
-            *next_look = env.sleep(PATIENCE);
+            *next_look = env.sleep(STALL_TIMEOUT);
             let stalled = env.mono().since(*since);
             if stalled >= self.intake.read_time_max() && self.leases().any(Lease::is_wanted) {
                 return Err(End::Memory(STALLED));

@@ -12,7 +12,7 @@ use protocol::{ApiKey, Chunks};
 use runtime::{Fact, ReadHalf};
 use tokio::sync::oneshot;
 
-use super::budget::{ALLOWANCE, Lease, PATIENCE, PROGRESS, Pool, TooLarge, check_size, cost};
+use super::budget::{ALLOWANCE, Lease, PROGRESS, Pool, STALL_TIMEOUT, TooLarge, check_size, cost};
 use super::shared::Shared;
 use super::stranger::{Opening, why_not_served};
 use crate::frame::{FrameDecoder, FrameError};
@@ -139,7 +139,7 @@ impl Intake {
 
     /// How long the unfinished read takes if the peer sends at the least rate.
     pub fn read_time_max(&self) -> Duration {
-        PATIENCE * self.awaited.div_ceil(PROGRESS) as u32
+        STALL_TIMEOUT * self.awaited.div_ceil(PROGRESS) as u32
     }
 
     /// Reads once, after [`Next::Incomplete`]. Returns the number of bytes; 0 is the end of the stream.

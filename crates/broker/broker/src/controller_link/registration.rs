@@ -10,8 +10,8 @@
 //! | PendingControlledShutdown | ShuttingDown: see below |
 //!
 //! A registration is repeated after each heartbeat interval until `initial.broker.registration.timeout.ms` is over. A
-//! controlled shutdown ends when the controller agrees, after five minutes, or (not with Kafka's conduct) when no
-//! controller has responded for the time of a session.
+//! controlled shutdown ends when the controller agrees, after five minutes, or (not in Kafka compatibility mode) when
+//! no controller has responded for the time of a session.
 //!
 //! The task sends one heartbeat at a time, and gives it up after an interval. If the controller no longer knows the
 //! registration (STALE_BROKER_EPOCH), another process has registered with the same id. The broker then goes on sending

@@ -164,7 +164,7 @@ struct Publisher {
     image: Arc<Image>,
     /// The time at which the newest applied record was written.
     timestamp: Timestamp,
-    /// The image before its newest change. Only a planted bug uses it.
+    /// The image before its newest change. Only an injected bug uses it.
     before: Arc<Image>,
     /// Set when a snapshot is due, until no metadata transaction is open.
     writer: Option<StateWriter>,
@@ -314,7 +314,7 @@ pub fn apply(image: &Image, batch: &CommittedBatch) -> (Image, Delta) {
     image.apply(batch.base, batch.epoch, &records)
 }
 
-/// The planted bug `snapshot_removes_nothing`: the image of a snapshot, laid over the former one.
+/// The injected bug `snapshot_removes_nothing`: the image of a snapshot, laid over the former one.
 fn with_leftovers(image: &Image, former: &Image) -> Image {
     let is_gone = |id| former.topic(id).is_some_and(|topic| image.topic_named(&topic.name).is_none());
     let leftovers = former.records().filter(|record| match record {

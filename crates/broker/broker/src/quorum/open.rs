@@ -74,7 +74,7 @@ pub enum OpenError {
 pub struct Opened {
     env: Env,
     config: raft::Config,
-    conduct: Conduct,
+    compatibility_mode: Conduct,
     identity: Arc<Identity>,
     is_controller: bool,
     restored: Restored,
@@ -207,7 +207,7 @@ pub async fn open(
     };
     Ok(Opened {
         env: env.clone(),
-        conduct: config.conduct(),
+        compatibility_mode: config.conduct(),
         config: raft_config(config, own.directory, &identity.voters),
         identity,
         is_controller: config.is_controller,
@@ -262,7 +262,7 @@ impl Opened {
         let patience = self.config.fetch_timeout;
         let start = if self.is_controller { Quorum::of_controller } else { Quorum::new };
         let machine = start(self.config, self.restored, random, env.now(), &mut out);
-        let machine = if self.conduct.is_kafka() { machine.like_kafka() } else { machine };
+        let machine = if self.compatibility_mode.is_kafka() { machine.like_kafka() } else { machine };
         let peers = Peers::new(
             &env,
             (*self.identity).clone(),

@@ -110,7 +110,7 @@ impl Shard {
         }
     }
 
-    /// The planted bug `defaults_replace_overrides`: from the second change of the brokers' values on, open logs get
+    /// The injected bug `defaults_replace_overrides`: from the second change of the brokers' values on, open logs get
     /// the configuration of a topic without values of its own.
     fn forget_overrides(&mut self, changed: &ImageChanged) {
         let of_brokers = changed.delta.changes.iter().any(|it| match &it.change {

@@ -1,4 +1,4 @@
-//! The conditions under which some planted bugs act. No correct code asks for them.
+//! The conditions under which some injected bugs act. No correct code asks for them.
 
 use config::Config;
 use protocol::Now;

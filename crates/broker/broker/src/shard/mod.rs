@@ -19,7 +19,7 @@
 //! | `tails` | the memory that the newest batches of all logs take |
 //! | `throttles` | the rates at which replicas outside the ISR are copied |
 //! | `upkeep` | what is due from time to time: retention, checkpoints |
-//! | `conditions` | when some planted bugs act |
+//! | `conditions` | when some injected bugs act |
 //! | `copying/` | what is copied from other brokers |
 //! | `partition/` | one partition: its machine, its log, and the requests that wait for them |
 //! | `cleaning/` | the compaction of logs |

@@ -35,7 +35,7 @@ const FAST: &[(&str, &str)] = &[
 const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 3;
 /// The longest time that any step may take, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// How a node is asked to end.
 enum Ask {
@@ -173,7 +173,7 @@ async fn check(env: &Env, servers: &[Address], acknowledged: &[Acknowledged]) {
             }
         }
     };
-    let outcome = env.timeout(PATIENCE, reading).await;
+    let outcome = env.timeout(TIMEOUT, reading).await;
     assert!(outcome.is_ok(), "acknowledged, but not read: {missing:?}");
 }
 
@@ -190,7 +190,7 @@ async fn until_in_sync(env: &Env, admin: &Admin) {
             env.sleep(Duration::from_millis(100)).await;
         }
     };
-    env.timeout(PATIENCE, waiting).await.expect("all replicas in sync again");
+    env.timeout(TIMEOUT, waiting).await.expect("all replicas in sync again");
 }
 
 #[test]
@@ -201,15 +201,15 @@ fn a_cluster_survives_the_end_of_its_leaders() {
         let servers = cluster.servers();
         let mut config = ClientConfig::fast("admin", servers.clone());
         // A CreateTopics request that timed out would be repeated, and fail because the topic exists.
-        config.request_timeout = PATIENCE / 3;
-        config.default_api_timeout = PATIENCE;
+        config.request_timeout = TIMEOUT / 3;
+        config.default_api_timeout = TIMEOUT;
         let admin = Admin::new(&env, config);
         let forming = async {
             while admin.describe_cluster().await.map_or(0, |cluster| cluster.brokers.len()) < 3 {
                 env.sleep(Duration::from_millis(100)).await;
             }
         };
-        env.timeout(PATIENCE, forming).await.expect("three brokers");
+        env.timeout(TIMEOUT, forming).await.expect("three brokers");
         let made = admin.create_topics(&[NewTopic::new(TOPIC, PARTITIONS, 3)]).await;
         assert!(made.values().all(Result::is_ok), "{made:?}");
         until_in_sync(&env, &admin).await;

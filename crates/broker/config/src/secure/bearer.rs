@@ -54,8 +54,8 @@ impl Bearer {
         rules.skew_ms = i64::from(scope.number("sasl.oauthbearer.clock.skew.seconds", 30_u32)?) * 1_000;
         if issuer.is_none() {
             if !scope.flag("wavetank.oauthbearer.unsigned.enable")? {
-                let cure = "name the issuer's keys; or for a test, set wavetank.oauthbearer.unsigned.enable=true";
-                return Err(scope.mistake(KEYS_URL, "without it, anybody could write a token", cure));
+                let fix = "name the issuer's keys; or for a test, set wavetank.oauthbearer.unsigned.enable=true";
+                return Err(scope.mistake(KEYS_URL, "without it, anybody could write a token", fix));
             }
             read_unsigned(&options.common(), &mut rules)?;
         }

@@ -4,7 +4,7 @@ use security::{Mistake, Scope};
 
 const PACKAGE: &str = "org.apache.kafka.common.security.";
 
-/// Each with those classes of Kafka whose conduct is built in. A class of a user may be in Kafka's package, too.
+/// Each with those classes of Kafka whose behaviour is built in. A class of a user may be in Kafka's package, too.
 const BUILT_IN: [(&str, &[&str]); 8] = [
     ("principal.builder.class", &["DefaultKafkaPrincipalBuilder"]),
     ("sasl.client.callback.handler.class", &["SaslClientCallbackHandler", "OAuthBearerSaslClientCallbackHandler"]),
@@ -45,8 +45,8 @@ pub fn refuse_classes(scope: &Scope<'_>) -> Result<(), Mistake> {
         }
         let gets_tokens =
             property == RETRIEVER || property.starts_with("sasl.login.") || property.starts_with("sasl.client.");
-        let cure = if gets_tokens { OTHER_TOKENS } else { "leave it out if Kafka's own conduct will do" };
-        return Err(scope.mistake(property, "it names a Java class, and Java classes do not run here", cure));
+        let fix = if gets_tokens { OTHER_TOKENS } else { "leave it out if Kafka's own conduct will do" };
+        return Err(scope.mistake(property, "it names a Java class, and Java classes do not run here", fix));
     }
     match &*scope.text(TRUST_MANAGER).unwrap_or("PKIX").to_uppercase() {
         "PKIX" | "SUNPKIX" | "SUNX509" | "X509" | "X.509" => Ok(()),

@@ -35,7 +35,7 @@ pub fn entry(
     platform: &dyn Platform,
 ) -> Result<Entry, Mistake> {
     let class = mechanism.login_module();
-    let cure = format!(
+    let fix = format!(
         "an entry is `CLASS required NAME=\"VALUE\" …;`, in a file within `SECTION {{ … }};`. CLASS is {class}. \
          In a property, each line but the last ends with ` \\`"
     );
@@ -44,21 +44,21 @@ pub fn entry(
     if let Some(text) = own.text(JAAS) {
         return match jaas::module(text) {
             Ok(module) if module.class == class => Ok(Entry::Options(module.options)),
-            Ok(_) => Err(own.mistake(JAAS, lacking, cure)),
-            Err(why) => Err(own.mistake(JAAS, why.to_string(), cure)),
+            Ok(_) => Err(own.mistake(JAAS, lacking, fix)),
+            Err(why) => Err(own.mistake(JAAS, why.to_string(), fix)),
         };
     }
     let Some(file) = scope.text(JAAS_FILE).map(str::to_owned).or_else(|| platform.java_property(JAAS_FILE)) else {
         let is_elsewhere = scope.text(JAAS).is_some();
         let cause =
             if is_elsewhere { "it is missing, and counts only with this whole prefix" } else { "it is missing" };
-        return Ok(Entry::Missing(own.mistake(JAAS, cause, cure)));
+        return Ok(Entry::Missing(own.mistake(JAAS, cause, fix)));
     };
-    let mistake = |cause| scope.mistake(JAAS_FILE, cause, &cure);
+    let mistake = |cause| scope.mistake(JAAS_FILE, cause, &fix);
     let mut all = read_file(&file, platform).map_err(|error| match error {
         FileError::UnfilledName | FileError::Parse(ParseError { kind: ErrorKind::UnfilledPlaceholder, .. }) => {
-            let cure = "set that option in this program's environment, or write the value itself";
-            scope.mistake(JAAS_FILE, error.to_string(), cure)
+            let fix = "set that option in this program's environment, or write the value itself";
+            scope.mistake(JAAS_FILE, error.to_string(), fix)
         }
         FileError::Read(_) | FileError::Parse(_) => mistake(error.to_string()),
     })?;

@@ -69,8 +69,8 @@ impl Tokens {
             (Some(_), Some(_)) => return Err(scope.mistake(COMMAND, format!("{URL} is set too"), "leave one out")),
             (_, Some(url)) => Source::Url { url: url.to_owned(), grant: grant(scope, &options.common())? },
             (_, None) => {
-                let cure = format!("name where tokens come from: https://… or file:…, or in a client {COMMAND}");
-                return Err(scope.mistake(URL, "it is missing", cure));
+                let fix = format!("name where tokens come from: https://… or file:…, or in a client {COMMAND}");
+                return Err(scope.mistake(URL, "it is missing", fix));
             }
         };
         let retries = Retries {

@@ -14,7 +14,7 @@ use crate::request::{Caller, Response, join_error, sync_error};
 /// From this version on, a client without a member id gets one and joins again with it (KIP-394), so that a client that
 /// gave up leaves no member behind.
 pub const ID_REQUIRED_FROM: i16 = 4;
-/// From this version on, a static member that returns as leader is told not to assign anew.
+/// From this version on, a static member that returns as leader is told not to assign again.
 const SKIPS_ASSIGNMENT_FROM: i16 = 9;
 
 impl Group {
@@ -153,7 +153,7 @@ impl Group {
             let response = JoinGroupResponse {
                 members: if skips && led { self.member_list() } else { Vec::new() },
                 skip_assignment: skips && led,
-                // An older client would assign anew if it knew that it leads.
+                // An older client would assign again if it knew that it leads.
                 leader: if skips { self.leader.clone() } else { leader_before }.unwrap_or_default(),
                 ..self.generation_of(&id)
             };
@@ -205,7 +205,7 @@ impl Group {
     }
 }
 
-/// The planted bug `static_return_rewinds_offsets`.
+/// The injected bug `static_return_rewinds_offsets`.
 fn rewind(core: &mut Core, group: &Str) {
     let own = core.state.offsets.range(OffsetKey::first(group.clone())..).take_while(|(key, _)| key.group == *group);
     for (key, mut value) in Vec::from_iter(own.map(|(key, found)| (key.clone(), found.value.clone()))) {

@@ -163,7 +163,7 @@ impl Group {
         }
     }
 
-    /// A member was heard from: its session begins anew.
+    /// A member was heard from: its session starts over.
     pub fn renew_session(&mut self, core: &mut Core, id: &Str) {
         let Some(member) = self.members.get_mut(id) else { return };
         let session = member.session_timeout;

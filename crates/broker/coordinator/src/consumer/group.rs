@@ -201,7 +201,7 @@ impl Group {
         self.topics_seen = Some(topics.changes);
     }
 
-    /// A member was heard from: its session begins anew.
+    /// A member was heard from: its session starts over.
     pub fn renew_session(&mut self, core: &mut Core, id: &Str) {
         let classic = self.member(core, id).and_then(|member| member.classic_member_metadata.as_ref());
         let time = match classic {

@@ -321,7 +321,7 @@ fn assigned(record: &Assignment) -> Assigned {
 pub struct Resubscribed {
     pub names: bool,
     pub regex: bool,
-    /// Whether the group must assign anew at once. A new regular expression does so when it is resolved.
+    /// Whether the group must assign again at once. A new regular expression does so when it is resolved.
     pub bumps: bool,
     /// Whether the member's regular expression is new to the group.
     pub has_new_regex: bool,

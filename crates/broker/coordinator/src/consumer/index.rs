@@ -170,7 +170,7 @@ fn add<K: Ord + Clone>(counts: &mut SortedMap<K, usize>, key: &K) {
     }
 }
 
-/// Counts one less. A planted bug may have removed the count.
+/// Counts one less. An injected bug may have removed the count.
 fn remove<K: Ord>(counts: &mut SortedMap<K, usize>, key: &K) {
     let Some(count) = counts.get_mut(key) else { return };
     *count -= 1;

@@ -111,7 +111,7 @@ fn update_or_snapshot(config: &Config, now: Timestamp, stored: &Stored, update: 
     })
 }
 
-/// The planted bug `share_write_sets_epoch`.
+/// The injected bug `share_write_sets_epoch`.
 const fn set_epochs(change: &mut Change, write: &Write) {
     match change {
         Change::Update(update) => update.leader_epoch = write.leader_epoch,

@@ -51,7 +51,7 @@ pub struct Request {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Operation {
-    /// Begins anew at an offset. With -1 the leader of the partition chooses it.
+    /// Starts over at an offset. With -1 the leader of the partition chooses it.
     Initialize {
         state_epoch: i32,
         start_offset: i64,

@@ -30,7 +30,7 @@ pub struct Core {
     pub spare_id: Option<i64>,
     /// Whether a partition may join a transaction whose last record is not committed.
     pub joins_early: bool,
-    /// Only for a planted bug: whether a topic was deleted.
+    /// Only for an injected bug: whether a topic was deleted.
     pub(crate) saw_deletion: bool,
     /// The ids that the uncommitted records change, in the order of the log.
     uncommitted: VecDeque<(Offset, Str)>,

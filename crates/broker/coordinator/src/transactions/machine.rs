@@ -41,7 +41,7 @@ pub struct Coordinator {
     abort_lacks_id: bool,
     /// When expired ids are next removed.
     expiry_at: Monotonic,
-    /// The ids whose change the log has refused. Only a planted bug uses it.
+    /// The ids whose change the log has refused. Only an injected bug uses it.
     still_pending: SortedSet<Str>,
 }
 
@@ -218,7 +218,7 @@ impl Coordinator {
         }
     }
 
-    /// The planted bug `failed_change_stays_pending`: whether a request would change an id whose last change failed.
+    /// The injected bug `failed_change_stays_pending`: whether a request would change an id whose last change failed.
     fn is_still_pending(&self, request: &Request) -> bool {
         let id = match request {
             Request::Init(request) => request.transactional_id.as_ref(),

@@ -63,7 +63,7 @@ impl Transactions {
         self.aborted.contains_key(&header.producer_id)
     }
 
-    /// The planted bug `cleaner_forgets_between_segments`: no batch counts as met any more.
+    /// The injected bug `cleaner_forgets_between_segments`: no batch counts as met any more.
     pub(super) fn forget_batches(&mut self) {
         self.committed.clear();
         for (_, met) in self.aborted.values_mut() {

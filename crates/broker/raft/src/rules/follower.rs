@@ -42,7 +42,7 @@ impl Quorum {
         }
     }
 
-    /// The planted bug `catching_up_is_silence`: whether a response counts without a renewal of the fetch timeout.
+    /// The injected bug `catching_up_is_silence`: whether a response counts without a renewal of the fetch timeout.
     pub(crate) fn is_heard_silently(&self, node: NodeId) -> bool {
         instrument::planted!(catching_up_is_silence)
             && matches!(self.role, Role::Follower(_))

@@ -27,7 +27,7 @@ pub(super) struct Follower {
     mistrusted: bool,
     /// Whether the log is known to be a prefix of the leader's. One that was emptied is.
     reconciled: bool,
-    /// Whether its fetches name no last epoch. Only a planted bug sets it.
+    /// Whether its fetches name no last epoch. Only an injected bug sets it.
     pub(super) skips_comparison: bool,
 }
 

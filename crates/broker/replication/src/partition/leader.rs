@@ -413,7 +413,7 @@ impl Leader {
         out.push(Effect::AlterPartition(request));
     }
 
-    /// Computes the maximal ISR anew.
+    /// Computes the maximal ISR again.
     fn isr_changed(&mut self, replica: &Replica) {
         let joining = self.pending.as_ref().and_then(|pending| pending.joining);
         self.maximal_isr = match joining {

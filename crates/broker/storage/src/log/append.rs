@@ -132,7 +132,7 @@ impl Log {
         Ok(self.append(&mut batches, now))
     }
 
-    /// The planted bug `copy_needs_first_sequence`: whether a batch continues a producer that neither the log nor the
+    /// The injected bug `copy_needs_first_sequence`: whether a batch continues a producer that neither the log nor the
     /// batches `before` it have.
     fn lacks_predecessor(&self, span: &BatchSpan, before: &Batches) -> bool {
         let Some(producer) = span.producer.filter(|producer| producer.base_sequence > 0) else { return false };

@@ -12,7 +12,7 @@ pub(crate) const ORDINARY_MAX: usize = 2 << 20;
 pub(super) const NODE_MAX: usize = 32 << 20;
 
 /// How long a peer may hold scarce memory without sending or reading.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The bytes that a peer has to send in that time. Fewer are a trickle.
 pub(crate) const PROGRESS: usize = 32 << 10;

@@ -10,7 +10,7 @@
 //!
 //! No stage waits for an earlier one, so there is no deadlock. Ordinary requests, large ones and those of other nodes
 //! have pools of their own, so none waits for another kind, and replication never waits for the producers that wait for
-//! it. A peer that holds memory which others need, and makes no [`PROGRESS`] for [`PATIENCE`], is disconnected.
+//! it. A peer that holds memory which others need, and makes no [`PROGRESS`] for [`STALL_TIMEOUT`], is disconnected.
 
 mod cost;
 mod limits;
@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 pub use cost::ENTRY_BYTES;
 pub(crate) use cost::{TooLarge, check_size, cost};
-pub(crate) use limits::{ALLOWANCE, ORDINARY_MAX, PATIENCE, PROGRESS};
+pub(crate) use limits::{ALLOWANCE, ORDINARY_MAX, PROGRESS, STALL_TIMEOUT};
 pub(crate) use pool::{Lease, Pool};
 pub use responses::Reservation;
 

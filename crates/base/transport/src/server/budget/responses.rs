@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use super::limits::{ALLOWANCE, PATIENCE};
+use super::limits::{ALLOWANCE, STALL_TIMEOUT};
 
 /// A client has given up a response after this time (`request.timeout.ms`).
 const GIVEN_UP: Duration = Duration::from_secs(30);
@@ -72,7 +72,7 @@ impl Reservation {
 
     /// How long a peer may leave a response unread; `None` while there is enough memory.
     pub(crate) fn patience(&self) -> Option<Duration> {
-        if self.used() > self.all.limit / 4 * 3 { Some(PATIENCE) } else { self.is_scarce().then_some(GIVEN_UP) }
+        if self.used() > self.all.limit / 4 * 3 { Some(STALL_TIMEOUT) } else { self.is_scarce().then_some(GIVEN_UP) }
     }
 
     fn used(&self) -> usize {

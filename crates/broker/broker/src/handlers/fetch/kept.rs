@@ -90,7 +90,7 @@ impl PendingFetch {
                         fetching.report_lost_session();
                         return true;
                     }
-                    fetching.begin_anew();
+                    fetching.start_over();
                     if fetching.sent.is_empty() {
                         fetching.report_lost_session();
                         return true;
@@ -188,7 +188,7 @@ impl Fetching {
     }
 
     /// Determines again which partitions of the session have to be read. There may be more than before.
-    fn begin_anew(&mut self) {
+    fn start_over(&mut self) {
         self.partitions.clear();
         self.sent.clear();
         self.requests.clear();

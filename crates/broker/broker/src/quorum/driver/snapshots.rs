@@ -19,7 +19,7 @@ use crate::quorum::snapshots::{Stored, store};
 use crate::quorum::writer::StateWriter;
 
 /// The time between two checks of the log start if no snapshot is written.
-const LOOK: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Driver {
     /// Asks the image to write a snapshot.
@@ -115,7 +115,7 @@ impl Driver {
 
     /// Reports the sizes of the segments to the machine, which may decide to remove some.
     pub fn look(&mut self) {
-        self.snapshots.look_at = self.env.mono() + Scale::UpkeepMs.limit_time(LOOK);
+        self.snapshots.look_at = self.env.mono() + Scale::UpkeepMs.limit_time(POLL_INTERVAL);
         self.events.push_back(Event::Clean { segments: self.log.segment_sizes().collect() });
     }
 

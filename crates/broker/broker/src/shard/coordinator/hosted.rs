@@ -317,7 +317,7 @@ impl HostedPartition {
         self.settle(ctx);
     }
 
-    /// The planted bug `hw_after_leadership_loss`: what the new leader has committed counts as this coordinator's own.
+    /// The injected bug `hw_after_leadership_loss`: what the new leader has committed counts as this coordinator's own.
     fn confirm_for_others(&mut self, ctx: &mut Context) {
         let Some(view) = self.coordinator.as_ref().map(|hosted| hosted.machine.view()) else { return };
         let high_watermark = self.view.high_watermark.min(view.next_offset);

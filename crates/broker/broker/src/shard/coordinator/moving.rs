@@ -21,7 +21,7 @@ use crate::shard::state::{Shard, Slot};
 /// The newest versions in which topics have names.
 const NAMED: i16 = 9;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 impl Shard {
     /// Moves the groups of coordinators that have just loaded their log, if they belong elsewhere.
@@ -66,7 +66,7 @@ impl Shard {
                     }
                 }
                 if !is_done {
-                    env.sleep(FIRST_PAUSE.saturating_mul(1 << tries.min(16)).min(LONGEST_PAUSE)).await;
+                    env.sleep(FIRST_PAUSE.saturating_mul(1 << tries.min(16)).min(MAX_PAUSE)).await;
                     post.post(ShardMessage::MoveGroups(Move { partition, tries: tries + 1 }));
                 }
             });

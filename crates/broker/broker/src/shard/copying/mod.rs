@@ -95,7 +95,7 @@ impl Shard {
         }
     }
 
-    /// The planted bug `copy_checks_batch_size`: whether a batch of the response exceeds `max.message.bytes`.
+    /// The injected bug `copy_checks_batch_size`: whether a batch of the response exceeds `max.message.bytes`.
     fn is_too_large(&self, partition: TopicIdPartition, part: &SourceResponse) -> bool {
         let (SourceResponse::Fetched { records, .. }, Some(image)) = (part, &self.image) else { return false };
         let Some(topic) = image.topic(partition.topic_id) else { return false };

@@ -33,7 +33,7 @@ use runtime::{Env, os};
 use shape::{Printed, Shape};
 
 /// The longest time to wait for a response.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 #[expect(clippy::disallowed_methods, reason = "tests find and read their inputs")]
 fn recorded() -> Vec<(String, Vec<Frame>)> {
@@ -265,7 +265,7 @@ fn recorded_requests_get_responses_of_kafkas_shape() {
                     }
                     node.has_topics(&env, frame, &counts).await;
                     client.send(&ids.translate(frame)).await;
-                    let Ok(Some(ours)) = env.timeout(PATIENCE, client.receive()).await else {
+                    let Ok(Some(ours)) = env.timeout(TIMEOUT, client.receive()).await else {
                         wrong.push(format!("{file}:{} {} v{} has no answer", index + 1, frame.key, frame.version));
                         client = Raw::open(&env, &node.address).await;
                         continue;
@@ -305,7 +305,7 @@ fn a_damaged_frame_closes_at_most_its_connection() {
         for size in [i32::MAX, 0, -1, i32::MIN] {
             let mut client = Raw::open(&env, &node.address).await;
             client.write(size.to_be_bytes().to_vec()).await;
-            assert_eq!(env.timeout(PATIENCE, client.receive()).await.ok(), Some(None), "a size of {size}");
+            assert_eq!(env.timeout(TIMEOUT, client.receive()).await.ok(), Some(None), "a size of {size}");
         }
         for frame in &frames {
             // The size field of the request is too small.

@@ -16,7 +16,7 @@ use protocol::{ApiKey, ErrorCode, Request, Str};
 use runtime::{Address, Env};
 
 use super::raw::Raw;
-use super::{Frame, PATIENCE, decode_response};
+use super::{Frame, TIMEOUT, decode_response};
 use crate::ports::free_ports;
 
 /// A node on its own ports, and the means to stop it.
@@ -50,7 +50,7 @@ impl Node {
     pub async fn ask<R: Request>(&self, env: &Env, request: &R, version: i16) -> R::Response {
         let mut client = Raw::open(env, &self.address).await;
         client.send(&request.to_frame(version, 1, None).expect("a frame").to_vec()).await;
-        let frame = env.timeout(PATIENCE, client.receive()).await.expect("in time").expect("an answer");
+        let frame = env.timeout(TIMEOUT, client.receive()).await.expect("in time").expect("an answer");
         decode_response(&frame, R::KEY, version)
     }
 
@@ -108,7 +108,7 @@ impl Node {
         let frame = request.to_frame(12, 1, None).expect("a frame");
         let mut client = Raw::open(env, &self.address).await;
         client.send(&frame.to_vec()).await;
-        match env.timeout(PATIENCE, client.receive()).await {
+        match env.timeout(TIMEOUT, client.receive()).await {
             Ok(Some(frame)) => decode_response::<MetadataResponse>(&frame, ApiKey::Metadata, 12).brokers.len() == 1,
             _ => false,
         }

@@ -120,7 +120,7 @@ fn a_replica_of_a_failed_directory_waits_for_it_and_the_others_serve() {
 }
 
 #[test]
-fn a_replica_is_copied_anew_when_its_failed_directory_is_given_up() {
+fn a_replica_is_copied_again_when_its_failed_directory_is_given_up() {
     run(1, TWO, async |rig| {
         let topic = rig.create(&[2, 3]).await;
         rig.write_one(topic).await;

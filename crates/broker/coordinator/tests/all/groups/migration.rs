@@ -316,7 +316,7 @@ fn each_name_of_a_policy_allows_its_directions() {
 }
 
 #[test]
-fn a_group_whose_partitions_lack_owners_is_assigned_anew_when_it_changes_its_protocol() {
+fn a_group_whose_partitions_lack_owners_is_assigned_again_when_it_changes_its_protocol() {
     let mut host = Host::new(Config::default());
     let mut old = classic_group(&mut host);
     let join = host.send(Request::Join(caller(9), old.request()));

@@ -89,7 +89,7 @@ fn refused_requests_can_survive_a_change_of_leader() {
 }
 
 #[test]
-fn sessions_start_anew_at_a_new_controller() {
+fn sessions_start_again_at_a_new_controller() {
     let mut cluster = Cluster::new(1);
     cluster.advance(SESSION - Duration::from_millis(1));
     cluster.lose(0);

@@ -3,7 +3,7 @@
 //! after every event.
 //!
 //! [`Cluster::run`] is one run: faults first, then the end of all faults and a check for progress. A broken promise is
-//! an `Err` with its name, so that runs which find a planted bug can be counted.
+//! an `Err` with its name, so that runs which find an injected bug can be counted.
 
 mod disk;
 mod faults;

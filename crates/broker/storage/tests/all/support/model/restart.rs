@@ -101,8 +101,8 @@ impl Model {
 
         // A cut under way may have removed everything above.
         let mut floor = self.synced;
-        let mut begun_anew = false;
-        let mut begins_anew = false;
+        let mut started_over = false;
+        let mut starts_over = false;
         for requested in self.asked.values() {
             match requested {
                 Requested::Truncate { to } if *to >= self.first => {
@@ -111,13 +111,13 @@ impl Model {
                 }
                 Requested::Truncate { to: start } | Requested::Reset { start } => {
                     floor = 0;
-                    begins_anew = true;
-                    begun_anew |= (first, end) == (*start, *start) || (first, end) == (0, 0);
+                    starts_over = true;
+                    started_over |= (first, end) == (*start, *start) || (first, end) == (0, 0);
                 }
                 _ => {}
             }
         }
-        if !begun_anew {
+        if !started_over {
             // The last ones of the segments that were being removed may still exist.
             let back = self.trimmed.iter().position(|batch| batch.base == first);
             assert!(first >= self.first || back.is_some(), "begins at {first}, not at {}", self.first);
@@ -126,7 +126,7 @@ impl Model {
                 let gone = self.batches.partition_point(|batch| batch.base < first);
                 self.forgotten.extend(self.batches.drain(..gone));
             }
-            self.blurred |= !self.trimmed.is_empty() || first != self.first || begins_anew;
+            self.blurred |= !self.trimmed.is_empty() || first != self.first || starts_over;
             self.forgotten.retain(|batch| batch.base < first);
             if let Some(back) = back {
                 self.batches.splice(0..0, self.trimmed.split_off(back));
@@ -152,7 +152,7 @@ impl Model {
         let bytes = self.driver.read_all(random, Offset(first), 500);
         assert_eq!(bytes, seen.iter().map(|batch| &batch.bytes[..]).collect::<Vec<_>>().concat());
 
-        if begun_anew {
+        if started_over {
             self.forgotten.clear();
         }
         self.first = first;

@@ -16,12 +16,12 @@ impl Conduct {
     /// The name of the property.
     pub const PROPERTY: &'static str = "wavetank.conduct";
 
-    /// Each conduct with its word.
+    /// Each compatibility mode with its word.
     pub const WORDS: &'static [(&'static str, Self)] = &[("wavetank", Self::Wavetank), ("kafka", Self::Kafka)];
 
-    /// The conduct of this word.
+    /// The compatibility mode of this word.
     pub fn named(word: &str) -> Option<Self> {
-        Self::WORDS.iter().find(|(known, _)| *known == word.trim()).map(|(_, conduct)| *conduct)
+        Self::WORDS.iter().find(|(known, _)| *known == word.trim()).map(|(_, compatibility_mode)| *compatibility_mode)
     }
 
     /// The word in a configuration.
@@ -32,7 +32,7 @@ impl Conduct {
         }
     }
 
-    /// Whether this is Kafka's conduct.
+    /// Whether this is Kafka compatibility mode.
     pub const fn is_kafka(self) -> bool {
         matches!(self, Self::Kafka)
     }
