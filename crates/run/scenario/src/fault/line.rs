@@ -132,7 +132,7 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
     let mut keys = Keys { name: "", fields: Fields::new("a fault", node.span.clone(), entries), problems, source };
     let at = keys.spanned("at", read_at_term);
     let at = keys.require("at", at);
-    let on = trigger::read(keys.fields.has(FaultKind::ForceError.word()), &mut keys.fields, keys.problems, source);
+    let on = trigger::read(keys.fields.has(FaultKind::ForceError.word()), &mut keys);
     let label = keys.text("label");
     let within_budget = keys.flag("within_budget");
     let is_generated = keys.flag("generated");

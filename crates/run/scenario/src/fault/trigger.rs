@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::diagnostic::{Problems, Source, Spanned, code};
-use crate::document::{Fields, duration};
+use crate::diagnostic::{Spanned, code};
+use crate::fault::keys::Keys;
 use crate::reach::{self, EventTerm};
 use crate::units::{self, ParseError, show_duration};
 
@@ -54,39 +54,28 @@ impl Trigger {
 }
 
 /// Reads `times`.
-pub(super) fn times(fields: &mut Fields<'_>, problems: &mut Problems) -> Option<Spanned<i64>> {
-    fields.integer("times", 1..=1_000, problems)
+pub(super) fn times(keys: &mut Keys<'_>) -> Option<u32> {
+    keys.integer("times", 1..=1_000)
 }
 
 /// Reads `on` and the keys that go with it. If `is_once`, the fault follows one event, and `times` is its own key.
-pub(super) fn read(
-    is_once: bool,
-    fields: &mut Fields<'_>,
-    problems: &mut Problems,
-    source: &Source,
-) -> Option<Trigger> {
-    let event = fields.read("on", problems, source, event);
-    let count = |found: Option<Spanned<i64>>| found.and_then(|found| u32::try_from(found.value).ok());
-    let skip = count(fields.integer("skip", 0..=1_000_000, problems));
-    let times = if is_once { None } else { count(times(fields, problems)) };
-    let wait = duration(fields, "wait", problems, source);
-    if !fields.has("on") {
+pub(super) fn read(is_once: bool, keys: &mut Keys<'_>) -> Option<Trigger> {
+    let event = keys.spanned("on", event);
+    let skip = keys.integer("skip", 0..=1_000_000).unwrap_or(0);
+    let times = if is_once { 1 } else { times(keys).unwrap_or(1) };
+    let wait = keys.optional("wait", units::duration);
+
+    if !keys.fields.has("on") {
         for key in ["skip", "times", "wait"].into_iter().filter(|key| !is_once || *key != "times") {
-            if let Some(entry) = fields.get(key) {
-                problems
-                    .error(
-                        code::MISSING_KEY,
-                        entry.key_span.clone(),
-                        format!("`{key}` of a fault that follows no event"),
-                    )
-                    .label("say which one: `on = \"leader_changed(orders/0) + 20ms\"`");
-            }
+            let Some(entry) = keys.fields.get(key) else { continue };
+            let title = format!("`{key}` of a fault that follows no event");
+            let help = r#"say which one: `on = "leader_changed(orders/0) + 20ms"`"#;
+            keys.problems.error(code::MISSING_KEY, entry.key_span.clone(), title).label(help);
         }
     }
+
     let Spanned { value: (event, delay), span } = event?;
-    let skip = skip.unwrap_or(0);
-    let times = times.unwrap_or(1);
-    Some(Trigger { event: Spanned::new(event, span), delay, skip, times, wait: wait.map(|wait| wait.value) })
+    Some(Trigger { event: Spanned::new(event, span), delay, skip, times, wait })
 }
 
 /// What follows an event with this time after it.

@@ -58,7 +58,7 @@ fn parse_requests(text: &str) -> Result<MessageTerm, ParseError> {
 /// Without `times` and `for`, the fault hits the next request.
 fn parse_forced_error(keys: &mut Keys<'_>) -> Option<Action> {
     let requests = keys.spanned(keys.name, parse_requests);
-    let times = trigger::times(&mut keys.fields, keys.problems).map(|times| times.value.unsigned_abs());
+    let times = trigger::times(keys).map(u64::from);
     let entry = keys.fields.get("code");
     let node = &keys.require("code", entry)?.node;
     let written = node.value.as_property().unwrap_or_default().to_ascii_uppercase();
