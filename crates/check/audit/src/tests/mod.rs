@@ -186,14 +186,7 @@ impl StreamFixture {
         self.emit(1, what);
     }
 
-    /// The claim of the checker `id`, if it found a breach.
-    /// Finishes a run. Returns the result of one check, and its exempted items.
-    pub(super) fn finish(auditor: &mut Auditor, run: &RunEnd, id: &str) -> (Judgement, SortedMap<Reason, u64>) {
-        let finding = auditor.finish(run).into_iter().find(|finding| finding.id == id).expect("a check with this id");
-        let excused = auditor.excused().into_iter().filter(|it| it.slug == finding.slug);
-        (finding.judgement, excused.map(|it| (it.reason, it.items)).collect())
-    }
-
+    /// The rule that the check `id` has found violated.
     pub(super) fn violated_rule(self, id: &str) -> Option<String> {
         match self.judge(id) {
             Judgement::Violated(violation) => Some(violation.rule_name().to_owned()),

@@ -242,7 +242,7 @@ impl Checker for CoordinatorState {
 
 #[cfg(test)]
 mod tests {
-    use protocol::versioned;
+    use protocol::{NodeId, versioned};
 
     use super::*;
     use crate::disk::coordinator_log::NO_PRODUCER;
@@ -263,7 +263,10 @@ mod tests {
         table.take(OFFSETS_TOPIC, &record).unwrap();
 
         let mut model = Model::default();
-        model.deleted.extend(deletions.iter().map(|&(topic, at_ns)| (id(topic), Time(at_ns))));
+        for &(topic, at_ns) in deletions {
+            let what = Observation::TopicDeleted { topic: "orders".into(), topic_id: id(topic), offset: Offset(9) };
+            model.observe(&Stamped { id: 1, at_ns, host: "b1".into(), node: NodeId(1), cause: 0, what }, |_| {});
+        }
         let mut group = ConsumerGroup { members: vec![Default::default()], ..Default::default() };
         let member = &mut group.members[0];
         member.member_id = "a".into();
