@@ -17,7 +17,7 @@ fn scenarios(folder: &Path, before: &str, found: &mut Vec<(String, PathBuf)>) ->
         let Some(name) = path.file_stem().and_then(|stem| stem.to_str()).map(|stem| format!("{before}{stem}")) else {
             continue;
         };
-        // Known alarms and their plans are no scenarios to ship.
+        // Known failures and their plans are no scenarios to ship.
         if name.ends_with(".known") || path.extension().is_some_and(|extension| extension == "known") {
             continue;
         }

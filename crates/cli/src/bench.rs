@@ -1,4 +1,4 @@
-//! `simctl bench`: the figures of a scenario on simulated hardware and on real brokers, side by side.
+//! `simctl bench`: the metrics of a scenario on simulated hardware and on real brokers, side by side.
 
 use std::path::PathBuf;
 
@@ -8,10 +8,10 @@ use computer::folder::marked;
 use pages::plot;
 use pages::sheet::{Cell, Sheet, Table};
 use real_cluster::local;
-use real_cluster::measure::{MeasureError, brokers, check_measurable, measure, measure_and_judge};
+use real_cluster::measure::{MeasureError, brokers, check_measurable, measure, measure_and_check};
 use report::measure::RampRow;
 use report::metrics::{self, Amount, Amounts, Kind, Ranking, Unit};
-use report::{Judged, Usage, Verdict};
+use report::{CheckedHistory, Usage, Verdict};
 use runtime::Address;
 use scenario::metric::View;
 use scenario::{Reading, Scenario};
@@ -94,7 +94,7 @@ fn read(
         sets.insert(0, local::ONE_MACHINE.to_owned());
     }
     let mut reading = load(file, &sets)?;
-    if on.foreign().is_some() && reading.scenario.cluster.named_conduct().is_none() {
+    if on.foreign().is_some() && reading.scenario.cluster.named_compatibility_mode().is_none() {
         sets.push("cluster.conduct=kafka".to_owned());
         reading = load(file, &sets)?;
     }
@@ -128,7 +128,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
 
     let mut real = Vec::new();
     let mut ramp = None;
-    let mut judged = Vec::new();
+    let mut checked = Vec::new();
     let has_ramp = scenario.phases.iter().any(|phase| phase.pacing.ramp().is_some());
     for seed in 1..=real_runs {
         terminal.progress(&format!("  real brokers, run {seed} of {repeat}"));
@@ -136,18 +136,18 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
         let run = if has_ramp || *unchecked {
             measure(&on.cluster(), &plan, seed, *warm, &out).map_err(unfit)?
         } else {
-            let (run, findings) = measure_and_judge(&on.cluster(), &plan, seed, *warm, &out).map_err(unfit)?;
-            judged.push((seed, Judged::of(wanted(&plan, findings))));
+            let (run, findings) = measure_and_check(&on.cluster(), &plan, seed, *warm, &out).map_err(unfit)?;
+            checked.push((seed, CheckedHistory::of(wanted(&plan, findings))));
             run
         };
         let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
-        let mut figures = metrics::of_measured(&(&run.measured).into(), &run.outages);
+        let mut metrics = metrics::of_measured(&(&run.measured).into(), &run.outages);
         for (key, nanos) in ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns) {
             if acked > 0 && nanos > 0 {
-                figures.insert(key.to_owned(), Amount::exact(nanos as f64 / acked as f64 / 1e3));
+                metrics.insert(key.to_owned(), Amount::exact(nanos as f64 / acked as f64 / 1e3));
             }
         }
-        real.push(figures);
+        real.push(metrics);
         ramp = run.measured.ramps.into_iter().next_back();
     }
     let children: Vec<_> =
@@ -187,7 +187,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     if let Some(ramp) = &ramp {
         add_ramp(&mut sheet, ramp);
     }
-    let Some((seed, worst)) = judged.iter().max_by_key(|(_, judged)| judged.verdict) else {
+    let Some((seed, worst)) = checked.iter().max_by_key(|(_, checked)| checked.verdict) else {
         return batch::publish(sheet, &runs, &out, terminal);
     };
     terminal.print_result(&worst.text(&format!("real brokers, run {seed}"), terminal.style(false)));
@@ -226,7 +226,7 @@ fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Amounts>)]) {
     }
     table.columns.push(("unit".to_owned(), "Of the figures".to_owned()));
     for kind in metrics::distinct_in(&Vec::from_iter(sides.iter().flat_map(|(_, runs)| runs))) {
-        if kind.is_of_objective() || !kind.metric.is_in(View::Bench) {
+        if kind.is_of_slo() || !kind.metric.is_in(View::Bench) {
             continue;
         }
         let mut row = vec![Cell::text(&kind.key)];
@@ -248,7 +248,7 @@ fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Amounts>)]) {
     sheet.tables.push(table);
 }
 
-/// A figure in those of the runs that have it.
+/// A metric in those of the runs that have it.
 fn ranking(runs: &[Amounts], key: &str) -> Ranking {
     Ranking::of(runs.iter().filter_map(|run| run.get(key).copied()))
 }

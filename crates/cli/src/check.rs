@@ -9,11 +9,11 @@ use computer::exit::USAGE;
 use history::counted;
 use scenario::units::show_duration;
 use scenario::{Reading, Rejection, Severity, property_names};
-use search::night::known::is_known_path;
+use search::nightly::known::is_known_path;
 use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
-use crate::arguments::night::read_known;
+use crate::arguments::nightly::read_known;
 use crate::arguments::values::{day, set};
 use crate::shared::estimate::Estimate;
 use crate::shared::load::{load, load_any};
@@ -42,7 +42,7 @@ pub struct CheckArguments {
     pub today: Option<NaiveDate>,
 }
 
-/// Activates the planted bug `name`, if there is one. Returns `false` if this build has no such bug, and reports that.
+/// Activates the injected bug `name`, if there is one. Returns `false` if this build has no such bug, and reports that.
 pub fn plant(name: Option<&str>, terminal: &mut Terminal) -> bool {
     match name.map_or(Ok(()), probe::choose_plant) {
         Ok(()) => true,
@@ -105,9 +105,9 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
         }
         return Ok(0);
     }
-    let (of_alarms, files): (Vec<PathBuf>, _) = arguments.files.iter().cloned().partition(|file| is_known_path(file));
+    let (of_failures, files): (Vec<PathBuf>, _) = arguments.files.iter().cloned().partition(|file| is_known_path(file));
     let mut code = 0;
-    for file in &of_alarms {
+    for file in &of_failures {
         let Some(known) = read_known(file, arguments.today, terminal) else {
             code = USAGE;
             continue;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use history::Run;
 use history::file::{ReadError, read};
-use report::{Judged, count};
+use report::{CheckedHistory, count};
 use server::input::{self, JOURNAL_MAX, Limited};
 use server::paths::typed;
 
@@ -43,14 +43,14 @@ pub fn judge(arguments: &JudgeArguments, terminal: &mut Terminal) -> io::Result<
         }
         Err(error) => return Ok(terminal.refuse(&format!("cannot read {name}: {error}"))),
     };
-    let judged = Judged::of(check::judge(&run));
+    let checked = CheckedHistory::of(check::judge(&run));
     if arguments.json {
-        terminal.print_result(&serde_json::to_string_pretty(&judged)?);
+        terminal.print_result(&serde_json::to_string_pretty(&checked)?);
     } else {
         terminal.print_result(&contents(&run));
-        terminal.print_result(&judged.text(&name, terminal.style(arguments.verbose)));
+        terminal.print_result(&checked.text(&name, terminal.style(arguments.verbose)));
     }
-    Ok(judged.verdict.exit_code())
+    Ok(checked.verdict.exit_code())
 }
 
 fn open(path: &Path) -> Result<Run<'static>, ReadError> {

@@ -1,7 +1,8 @@
-//! The command line: reads scenario files, runs them, writes reports, and exits with a code that says how it went.
+//! The `simctl` command line: reads scenario files, runs them, writes reports, and returns the outcome as an exit code.
 //!
-//! Each command has a file or a folder with its name, which has its arguments. `arguments` has the list of commands and
-//! the options that several of them take, and `shared` has the code that several of them use.
+//! Start reading at [`main`], which parses the arguments and dispatches to a command. Each command has a module of the
+//! same name, which also defines its arguments. For example, `simctl sweep` is in `sweep`. `arguments` contains the
+//! list of commands and their common options, and `shared` contains their common code.
 
 #![doc(hidden)]
 

@@ -1,4 +1,4 @@
-//! `simctl list`: the scenarios, the bugs that can be planted, and the branches worth reaching.
+//! `simctl list`: the scenarios, the bugs that can be injected, and the branches worth reaching.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use computer::exit::USAGE;
 use computer::shipped;
 use report::Verdict;
 use scenario::Scenario;
-use search::night::known::is_known_path;
+use search::nightly::known::is_known_path;
 use server::paths::typed;
 use sim::catalog::{NamedRule, Tag};
 

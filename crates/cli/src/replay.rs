@@ -9,7 +9,7 @@ use clap::Args;
 use collections::{SortedSet, StableSort};
 use explain::diagnosis::Diagnosis;
 use explain::focus::{Focus, GROUP, TRANSACTION, log_of, names, parse_partition};
-use explain::played::{AROUND, Played, USUAL};
+use explain::played::{AROUND, RecordedRun, USUAL};
 use protocol::run_time::Time;
 use report::times::exact_time;
 use report::{Verdict, story_time};
@@ -69,7 +69,7 @@ const LOG: &str = "log";
 /// The most names that a message lists.
 const NAMES_MAX: usize = 12;
 /// The most events of a window. `simctl run --trace` writes any number to a file.
-const MOST: usize = 1 << 20;
+const MAX_EVENTS: usize = 1 << 20;
 
 /// Runs the command.
 pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Result<u8> {
@@ -91,7 +91,7 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
         return Ok(terminal.refuse(&format!("--trace: {why}; `{NET}` adds their messages, `{LOG}` their log")));
     }
     let mut played = if is_asked {
-        subject.transcribe(Detail { most: MOST, until_ns: time.end().0 })?
+        subject.transcribe(Detail { most: MAX_EVENTS, until_ns: time.end().0 })?
     } else {
         subject.play(USUAL)?
     };
@@ -154,7 +154,7 @@ fn check_known(what: &'static str, name: &str, known: SortedSet<&str>) -> Result
 }
 
 /// The partition, the group and the transactional id of the arguments.
-fn focuses(arguments: &ReplayArguments, played: &Played) -> Result<Vec<Focus>, UnknownName> {
+fn focuses(arguments: &ReplayArguments, played: &RecordedRun) -> Result<Vec<Focus>, UnknownName> {
     let mut focuses = Vec::new();
     if let Some(name) = &arguments.partition {
         let all: SortedSet<_> = played.evidence.milestones.iter().filter_map(|it| log_of(&it.what)).collect();
@@ -202,7 +202,7 @@ impl View {
     }
 
     /// What is shown, in order of time.
-    fn entries<'a>(&self, played: &'a Played) -> Vec<Entry<'a>> {
+    fn entries<'a>(&self, played: &'a RecordedRun) -> Vec<Entry<'a>> {
         let mut entries = Vec::new();
         self.add_events(played, &mut entries);
         if self.traffic {
@@ -218,7 +218,7 @@ impl View {
         entries
     }
 
-    fn add_events<'a>(&self, played: &'a Played, entries: &mut Vec<Entry<'a>>) {
+    fn add_events<'a>(&self, played: &'a RecordedRun, entries: &mut Vec<Entry<'a>>) {
         for event in played.events() {
             let at = Moment::of_event(event.at_ns, event.id);
             let is_general = || is_milestone(&event.what) && log_of(&event.what).is_none();
@@ -273,7 +273,7 @@ impl View {
         }
     }
 
-    fn text(&self, played: &Played) -> String {
+    fn text(&self, played: &RecordedRun) -> String {
         let entries = self.entries(played);
         let Some(width) = entries.iter().map(|entry| entry.host.len()).max() else {
             return format!("no events in this window; the run ends at {}", story_time(played.result.virtual_ns));

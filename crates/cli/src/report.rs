@@ -11,7 +11,7 @@ use search::sweep::engine::Ending;
 use search::sweep::merge::{absent_scenarios, join, missing_shards, read_all};
 use server::paths::typed;
 
-use crate::arguments::night::NightOptions;
+use crate::arguments::nightly::NightlyOptions;
 use crate::arguments::values::time;
 use crate::shared::terminal::Terminal;
 use crate::sweep::conclusion::{Conclusion, claim_files};
@@ -44,7 +44,7 @@ pub struct MergeArguments {
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub shrink: Option<Duration>,
     #[command(flatten)]
-    pub night: NightOptions,
+    pub night: NightlyOptions,
     /// Also show faults and branches that never occurred
     #[arg(short, long)]
     pub verbose: bool,

@@ -11,7 +11,7 @@ use report::{Verdict, command_places, times, words_of, wrap};
 use search::child::{ChildOutcome, ChildRun, limit_with_programs};
 use search::shrink::output;
 use search::shrink::runner::{ChildRunner, failure_of};
-use search::shrink::verify::{self, RATE_RUNS, Verified};
+use search::shrink::verify::{self, RATE_RUNS, Verification};
 use search::shrink::{Budget, Case, Found, Shrunk, TRIES, file_text};
 use server::paths::typed;
 
@@ -196,8 +196,14 @@ fn comments(case: &Case, subject: &Subject, child: &ChildRun) -> [String; 2] {
     [format!("Made by: simctl shrink {run}"), format!("Fails in: {}", child.command())]
 }
 
-fn conclude(case: &Case, scenario: String, verified: Verified, child: &ChildRun, terminal: &mut Terminal) -> Shrunk {
-    let Verified { line, turn, facts } = verified;
+fn conclude(
+    case: &Case,
+    scenario: String,
+    verified: Verification,
+    child: &ChildRun,
+    terminal: &mut Terminal,
+) -> Shrunk {
+    let Verification { line, turn, facts } = verified;
     terminal.print_result(&wrap("       ", &words_of(&facts.join("; ")), " ", 100).join("\n"));
     if let Some(diagnosis) = &line.diagnosis {
         terminal.print_result(&format!("\n{}\n", diagnosis.text(terminal.style(false))));

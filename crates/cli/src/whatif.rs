@@ -12,7 +12,7 @@ use search::seeds::Seeds;
 use crate::arguments::values::{metric, set};
 use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
 use crate::shared::answers::cluster::{ClusterArguments, describe, refuse_staged, staged};
-use crate::shared::answers::overview::{self, Compared, Words};
+use crate::shared::answers::overview::{self, ComparedCase, Words};
 use crate::shared::answers::pairs::{self, Call, Difference, Pair};
 use crate::shared::terminal::Terminal;
 
@@ -190,7 +190,7 @@ fn session_ms(side: &Scenario) -> u64 {
     timers::number(side, "broker.session.timeout.ms").unsigned_abs().clamp(1_000, 600_000)
 }
 
-/// Time enough to restart all nodes. With Kafka's conduct each broker waits for the end of its former session.
+/// Time enough to restart all nodes. In Kafka compatibility mode each broker waits for the end of its former session.
 fn roll_ms(side: &Scenario) -> u64 {
     let waiting = if side.cluster.conduct().is_kafka() { side.cluster.brokers } else { 0 };
     side.cluster.hosts().len() as u64 * 7_000 + u64::from(waiting) * session_ms(side)
@@ -281,13 +281,13 @@ fn refuse_idle(calm: &[FinishedRun]) -> Result<(), CommandError> {
     )))
 }
 
-/// Compares a case, and adds its table: its main figures, and those that differ.
+/// Compares a case, and adds its table: its main metrics, and those that differ.
 fn add_case(
     sheet: &mut Sheet,
     NamedCase { name, file, case }: NamedCase,
     runs: &[[FinishedRun; 2]],
     requested: &[Metric],
-) -> Result<Compared, CommandError> {
+) -> Result<ComparedCase, CommandError> {
     let amounts: Vec<[Amounts; 2]> = runs.iter().map(|[a, b]| [a.line.amounts(), b.line.amounts()]).collect();
     let pairs: Vec<Pair<'_>> = amounts.iter().map(<[Amounts; 2]>::each_ref).collect();
     let main: &[&str] = match case {
@@ -310,7 +310,7 @@ fn add_case(
     }
     let shown = if case == Case::Own { main } else { &main[..1] };
     let mut shown: Vec<String> = shown.iter().map(|&key| key.to_owned()).collect();
-    shown.extend(differences.iter().filter(|it| it.kind.is_of_objective()).map(|it| it.kind.key.clone()));
+    shown.extend(differences.iter().filter(|it| it.kind.is_of_slo()).map(|it| it.kind.key.clone()));
     shown.extend(requested.iter().map(|metric| metric.name()));
     let mut table = pairs::table(file, &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
     let mut worst = Vec::new();
@@ -332,11 +332,11 @@ fn add_case(
     }
     sheet.tables.push(table);
     let not_recovered = overview::not_recovered(&pairs);
-    Ok(Compared { name: name.to_owned(), differences, main: shown, worst, not_recovered })
+    Ok(ComparedCase { name: name.to_owned(), differences, main: shown, worst, not_recovered })
 }
 
-/// Adds the verdict. In all cases but the `differing` ones, both sides have exactly the same figures.
-fn conclude(sheet: &mut Sheet, all: &[Compared], differing: &[&str]) {
+/// Adds the verdict. In all cases but the `differing` ones, both sides have exactly the same metrics.
+fn conclude(sheet: &mut Sheet, all: &[ComparedCase], differing: &[&str]) {
     let [better, worse] = [Call::Better, Call::Worse].map(|call| overview::has(all, call));
     let open = overview::has(all, Call::Inconclusive) || overview::has(all, Call::Unknown);
     let (verdict, tone) = match (better, worse) {
@@ -357,7 +357,7 @@ fn conclude(sheet: &mut Sheet, all: &[Compared], differing: &[&str]) {
     }
 }
 
-fn add_plot(sheet: &mut Sheet, cases: &[Compared], key: &str, title: &str) {
+fn add_plot(sheet: &mut Sheet, cases: &[ComparedCase], key: &str, title: &str) {
     let cases: Vec<(&String, &Difference)> = cases
         .iter()
         .filter_map(|case| Some((&case.name, case.differences.iter().find(|it| it.kind.key == key)?)))

@@ -9,7 +9,7 @@ use runtime::{Connection, Env, Listener};
 use tokio::sync::Semaphore;
 
 /// The longest time for reading a request, and for each write.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// The largest size of a request's line and headers. A browser sends the cookies of all servers on its host.
 const HEAD_MAX: usize = 32 * 1024;
 const HEADERS_MAX: usize = 100;
@@ -61,7 +61,7 @@ pub async fn serve<F: Future<Output = ()> + Send + 'static>(
                 let mut responder = Responder { env: env.clone(), connection, omits_body: false };
                 let handle = handle.clone();
                 env.spawn_detached("http", async move {
-                    match responder.env.clone().timeout(PATIENCE, responder.read()).await {
+                    match responder.env.clone().timeout(TIMEOUT, responder.read()).await {
                         Ok(Ok(request)) => handle(request, responder).await,
                         Ok(Err(error)) => responder.respond(&error.to_string(), &[], TEXT, format!("{error}\n")).await,
                         Err(_) => {}
@@ -175,7 +175,7 @@ impl Responder {
 
     async fn write(&mut self, text: String) -> bool {
         let mut list = VecDeque::from([Bytes::from(text)]);
-        self.env.timeout(PATIENCE, self.connection.writer.write(&mut list)).await.is_ok_and(|written| written.is_ok())
+        self.env.timeout(TIMEOUT, self.connection.writer.write(&mut list)).await.is_ok_and(|written| written.is_ok())
     }
 }
 

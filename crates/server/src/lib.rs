@@ -1,13 +1,13 @@
-//! A node as a program. `wavetank-broker` and `simctl serve` are both this crate.
+//! Runs a node as an operating system process. This crate implements both `wavetank-broker` and `simctl serve`.
 //!
 //! ```text
 //! Arguments ─► properties (files, --set) ─► Settings ─► node: lock, Broker::start, signals, Broker::stop
 //!          └─► --brokers N ─► cluster: N processes of this program, one node each
 //! ```
 //!
-//! [`Arguments`] is the command line, and [`serve`] carries it out and returns the exit code. [`problem`] shows errors
-//! of a configuration at their lines. Deliberately absent: everything that a simulated broker does as well, which is in
-//! `broker`.
+//! Start reading at [`serve`], which executes the command line ([`Arguments`]) and returns the exit code. [`problem`]
+//! shows configuration errors with their source lines. Everything that a simulated broker also does belongs in the
+//! crate `broker`.
 
 #![doc(hidden)]
 

@@ -1,4 +1,7 @@
-//! What the build script puts into `simctl`.
+//! The data that the build script embeds in `simctl`: the commit, the build profile and the shipped scenarios.
+//!
+//! The commands are in the crate `cli`. The program passes this data to that crate at run time, so a new commit or a
+//! changed scenario does not recompile the commands.
 
 #![doc(hidden)]
 

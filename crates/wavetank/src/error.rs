@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use history::file::ReadError as HistoryError;
 use report::Verdict;
 
-/// Why something could not be done. A run that breaks a promise is no error: see [`Report`](crate::Report).
+/// Why something could not be done. A run that violates a guarantee is no error: see [`Report`](crate::Report).
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -37,7 +37,7 @@ pub enum Error {
     /// A command of a test was not carried out, for this reason.
     #[error("{0}")]
     Command(String),
-    /// A run breaks no promise, and no process crashes in it. It may miss an objective.
+    /// A run violates no guarantee, and no process crashes in it. It may miss an SLO.
     #[error("there is nothing to explain in seed {seed}: it violates no invariant, and no process crashes")]
     #[non_exhaustive]
     NothingToExplain {
@@ -46,7 +46,7 @@ pub enum Error {
         /// How it went.
         verdict: Verdict,
     },
-    /// A run breaks no promise and misses no objective, and no process crashes in it.
+    /// A run violates no guarantee and misses no SLO, and no process crashes in it.
     #[error("there is nothing to shrink in seed {seed}: it violates no invariant and misses no SLO")]
     #[non_exhaustive]
     NothingToShrink {

@@ -1,18 +1,18 @@
-//! The story of a run that failed.
+//! The failure timeline of a run that failed.
 
 use std::fmt;
 use std::time::Duration;
 
 use explain::diagnosis::Diagnosis;
-use explain::played::{Played, USUAL};
+use explain::played::{RecordedRun, USUAL};
 use report::{Style, Verdict};
 
 use crate::error::Error;
 use crate::runs::{Scenario, take_turn};
 
 impl Scenario {
-    /// Tells why a run broke a promise or a process crashed in it, as `simctl explain` does. For that the run is made
-    /// up to three times.
+    /// Tells why a run violated a guarantee or a process crashed in it, as `simctl explain` does. For that the run is
+    /// made up to three times.
     ///
     /// ```no_run
     /// let scenario = wavetank::Scenario::read("failover.toml", &[])?;
@@ -34,7 +34,7 @@ impl Scenario {
             return Err(nothing);
         }
         let _turn = take_turn();
-        let mut played = match Played::again(&self.plan(seed), self.options(seed), None, USUAL, false) {
+        let mut played = match RecordedRun::again(&self.plan(seed), self.options(seed), None, USUAL, false) {
             Ok(played) if played.result.trace_hash == report.trace_hash() => played,
             _ => return Err(Error::NotRepeatable { seed }),
         };
@@ -42,7 +42,7 @@ impl Scenario {
     }
 }
 
-/// Why a run failed: the broken promise, the evidence, and the steps that led there. It is displayed as `simctl
+/// Why a run failed: the violated guarantee, the evidence, and the steps that led there. It is displayed as `simctl
 /// explain` prints it.
 ///
 /// Its texts are for people. Their words, and the choice of steps, may change from release to release.
@@ -55,7 +55,7 @@ pub struct Explanation {
     text: String,
 }
 
-/// One line of the story of an [`Explanation`].
+/// One line of the failure timeline of an [`Explanation`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct StoryStep {
@@ -65,7 +65,7 @@ pub struct StoryStep {
     pub host: String,
     /// What happened.
     pub text: String,
-    /// Whether this is the first wrong step. A story need not have one.
+    /// Whether this is the first violation. A failure timeline need not have one.
     pub is_first_wrong: bool,
 }
 
@@ -80,8 +80,8 @@ impl Explanation {
         Self { check: diagnosis.check, claim: diagnosis.failure.claim, story, text }
     }
 
-    /// The slug of the check whose promise was broken, or `crash`. Of several it is the earliest, except that a lost
-    /// record (`acked-durable`) comes before other promises.
+    /// The slug of the check whose guarantee was violated, or `crash`. Of several it is the earliest, except that a
+    /// lost record (`acked-durable`) comes before other guarantees.
     pub fn check(&self) -> &str {
         &self.check
     }

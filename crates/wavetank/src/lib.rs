@@ -1,6 +1,8 @@
-//! Wavetank for Rust programs: run a [`Scenario`], [`Test`] your own code in one, [explain](Scenario::explain) and
-//! [shrink](Scenario::shrink) a run that fails, judge a [`History`], or start a [`Broker`] and clients of your own, in
-//! a simulated [`World`](world::World) or on the operating system.
+//! Wavetank as a Rust library. You can run a [`Scenario`], [`Test`] your own code in a scenario,
+//! [explain](Scenario::explain) and [shrink](Scenario::shrink) a failing run, or check a [`History`]. You can also
+//! start a [`Broker`] and your own clients, in a simulated [`World`](world::World) or on the operating system.
+//!
+//! This example runs a scenario with seed 42, and asserts that the run passed:
 //!
 //! ```
 //! let scenario = wavetank::Scenario::parse(
@@ -21,8 +23,8 @@
 //! # Ok::<(), wavetank::Error>(())
 //! ```
 //!
-//! docs/library.md has an example of each use, and what a program that links this crate must know: on Linux it replaces
-//! some functions of the C library.
+//! docs/library.md has an example of each use. It also describes a side effect of linking this crate: on Linux, the
+//! crate replaces some functions of the C library.
 
 #![warn(missing_docs)]
 #![allow(unexpected_cfgs, reason = "the users of madsim set `madsim`")]

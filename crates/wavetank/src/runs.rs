@@ -132,7 +132,7 @@ impl Scenario {
     }
 }
 
-/// The verdict and the figures of a run. It is displayed as the summary that `simctl run` prints.
+/// The verdict and the metrics of a run. It is displayed as the summary that `simctl run` prints.
 #[derive(Clone, Debug)]
 pub struct Report {
     result: RunResult,
@@ -166,7 +166,7 @@ impl Report {
         self.verdict() == Verdict::Pass
     }
 
-    /// The slugs of the checks whose promise was broken, also of those that the scenario allows to break.
+    /// The slugs of the checks whose guarantee was violated, also of those that the scenario allows to break.
     pub fn broken(&self) -> Vec<&str> {
         let broken = self.result.checks.iter().filter(|check| matches!(check.outcome, CheckOutcome::Violated(_)));
         broken.map(|check| check.slug.as_str()).collect()

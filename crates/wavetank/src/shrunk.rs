@@ -11,7 +11,7 @@ use crate::runs::{Report, Scenario};
 impl Scenario {
     /// Finds a small scenario that fails like this one with this seed, as `simctl shrink` does. It tries fewer faults,
     /// brokers, loads and less time, and keeps each scenario whose earliest failure breaks the same rule of the same
-    /// check. For a missed objective only faults are dropped and shortened.
+    /// check. For a missed SLO only faults are dropped and shortened.
     ///
     /// The search ends when nothing smaller fails, or after `max_runs` runs. The run that is to be shrunk is always
     /// made, and counts as the first. One more run checks the result. The same arguments give the same result.

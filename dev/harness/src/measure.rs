@@ -1,4 +1,4 @@
-//! The figures of a released history.
+//! The metrics of a released history.
 
 use audit::event::Stamped;
 use history::released::History;

@@ -1,4 +1,5 @@
-//! No text of a check, a story or a report is made with `{:?}`, which shows Rust's names and brackets to users.
+//! No text of a check, a failure timeline or a report is made with `{:?}`, which shows Rust's names and brackets to
+//! users.
 
 use syn::punctuated::Punctuated;
 use syn::visit::{self, Visit};

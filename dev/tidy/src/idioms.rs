@@ -28,7 +28,7 @@ pub enum Idiom {
 
 impl Idiom {
     /// What to write instead.
-    pub const fn cure(self) -> &'static str {
+    pub const fn fix(self) -> &'static str {
         match self {
             Self::FilterAsIf | Self::ThenSomeAsIf | Self::IndexAsIf => "write an `if`",
             Self::ForEach => "write a `for`, or `if let` for an Option",

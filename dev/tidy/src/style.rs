@@ -69,7 +69,7 @@ fn statements_are_plain_and_types_are_named() {
             if is_allowed {
                 unused.retain(|it| !is_here(it));
             } else {
-                wrong.push(format!("{}, `{}`: {:?}: {}", path.display(), found.item, found.idiom, found.idiom.cure()));
+                wrong.push(format!("{}, `{}`: {:?}: {}", path.display(), found.item, found.idiom, found.idiom.fix()));
             }
         }
     }

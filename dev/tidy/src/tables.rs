@@ -58,7 +58,7 @@ fn every_probe_has_a_row_and_every_row_is_counted() {
 }
 
 #[test]
-fn every_planted_bug_has_a_row_and_every_row_is_planted() {
+fn every_injected_bug_has_a_row_and_every_row_is_injected() {
     let files = rust(&root().join("crates/run/probe/src/plants"));
     // A delayed bug is another one with the suffix of an event.
     let named = files.keys().filter(|file| !file.ends_with("delayed.rs"));

@@ -23,7 +23,7 @@ use runtime::cause::{self, Cause};
 use runtime::{SpinLock, TaskHandle};
 
 use crate::ids::HostId;
-use crate::strays;
+use crate::libc_interception;
 use crate::streams::below;
 
 pub(crate) type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -61,7 +61,7 @@ impl Executor {
     pub fn block_on<F: Future>(&self, mut choice: ChaCha8Rng, mut idle: impl FnMut(), main: F) -> F::Output {
         install_panic_hook();
         KEEPS_BACKTRACES.set(false);
-        strays::within(choice.next_u64(), || {
+        libc_interception::within(choice.next_u64(), || {
             let mut main = pin!(main);
             Arc::new(Turn::new(&self.0, None)).make_ready();
             let output = loop {

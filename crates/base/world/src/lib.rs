@@ -1,13 +1,15 @@
-//! Simulated hosts with a network, disks, clocks and processes. One seed decides everything that happens in a world.
+//! A deterministic simulator of hosts, with their network, disks, clocks and processes. One seed determines everything
+//! that happens in a simulated world.
 //!
-//! [`World::run`] makes a world and runs a future beside it. [`World::add_host`] adds a host, and [`World::start`]
-//! starts a process on it and returns the process's [`Env`](runtime::Env). A [`Fault`] begins with [`World::apply`] and
-//! ends with [`World::heal`]. [`World::on_event`] subscribes to everything that happens. Two runs with one seed have
-//! the same [`World::trace_hash`].
+//! Start reading at [`World::run`], which creates a world and runs a future that controls it. A typical test adds hosts
+//! with [`World::add_host`] and starts a process on each with [`World::start`], which returns the process's
+//! [`Env`](runtime::Env). The test then injects a [`Fault`] with [`World::apply`] and ends it with [`World::heal`].
+//! [`World::on_event`] subscribes to all events. Two runs with the same seed have the same [`World::trace_hash`].
 //!
-//! A world has one list of future events and one clock. Time moves only when no task is ready, and then exactly to the
+//! A world has one event queue and one clock. Time advances only when no task is ready, and then jumps exactly to the
 //! next event. If a library reads the clock, takes entropy or starts a thread without an `Env`, the world intercepts
-//! that (`strays`). With [`World::run_paced`] time waits for something outside, which may also bring inputs.
+//! the call (`libc_interception`). With [`World::run_paced`], an external source paces the clock and may also supply
+//! inputs.
 //!
 //! The world deliberately has no packets, kernels or real threads.
 
@@ -31,11 +33,11 @@ mod ids;
 mod inner;
 mod inspect;
 mod kernel;
+mod libc_interception;
 mod net;
 mod outside;
 mod process;
 mod released;
-mod strays;
 mod streams;
 mod survey;
 mod tape;

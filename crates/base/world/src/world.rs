@@ -29,11 +29,11 @@ use crate::host::{End, HostState, Stop};
 use crate::ids::HostId;
 use crate::inner::{Counters, Inner, Out};
 use crate::kernel::Kernel;
+use crate::libc_interception;
 use crate::net::link::LinkProfile;
 use crate::net::ports::HostNet;
 use crate::net::state::{Net, TcpProfile};
 use crate::outside::PortState;
-use crate::strays;
 use crate::streams::Streams;
 use crate::trace::Trace;
 
@@ -403,7 +403,7 @@ impl World {
         loop {
             if let Some(pace) = pace {
                 let next = self.with(|inner| inner.heap.next()).map(Time);
-                if strays::outside(|| pace(self, next)) {
+                if libc_interception::outside(|| pace(self, next)) {
                     return;
                 }
             }

@@ -32,10 +32,10 @@ enum Input {
     Fact(StampedFact),
 }
 
-/// The items that a checker has excused for one reason.
+/// The items that a checker has exempted for one reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub struct ExcusedItems {
+pub struct ExemptedItems {
     /// The slug of the checker.
     pub slug: &'static str,
     pub items: u64,
@@ -231,12 +231,12 @@ impl Auditor {
     }
 
     /// The exempted items. They are complete after [`Self::finish`].
-    pub fn excused(&mut self) -> Vec<ExcusedItems> {
+    pub fn exempted(&mut self) -> Vec<ExemptedItems> {
         let mut all = Vec::new();
         self.visit_tallies(|id, tally| {
             for (reason, items) in check::in_report_order(tally.excused.clone()) {
                 if items > 0 {
-                    all.push(ExcusedItems { slug: check_with_id(id).slug, items, reason });
+                    all.push(ExemptedItems { slug: check_with_id(id).slug, items, reason });
                 }
             }
         });

@@ -8,7 +8,7 @@ use runtime::{Fact, Observation};
 
 use crate::event::{Stamped, StampedFact};
 
-/// The crashes of a run, and what else was seen that excuses a record.
+/// The crashes of a run, and what else was seen that exempts a record.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Crashes {
     /// Each node's last crash, with its time in ns. A fault of its disk counts as one, since it may take the proof of a

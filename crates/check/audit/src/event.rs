@@ -1,7 +1,7 @@
 //! The stream of observations that the trace, the checkers and the reports read: what happened, when, on which host
 //! and why.
 //!
-//! [`Stamped`] is an [`Observation`] with its time and host. [`describe`] turns it into one line of a story.
+//! [`Stamped`] is an [`Observation`] with its time and host. [`describe`] turns it into one line of a failure timeline.
 
 use std::sync::Arc;
 
@@ -150,8 +150,8 @@ pub const fn is_of_records(what: &Observation) -> bool {
     matches!(what, Appended { .. } | HighWatermark { .. } | Acknowledged { .. } | Served { .. })
 }
 
-/// Whether an event belongs into a story about partitions. These are the rare events that change what a replica may
-/// do, not the traffic itself.
+/// Whether an event belongs into a failure timeline about partitions. These are the rare events that change what a
+/// replica may do, not the traffic itself.
 pub fn is_milestone(what: &Observation) -> bool {
     match what {
         Observation::ProcessStarted

@@ -46,9 +46,9 @@ mod tests;
 pub mod topics;
 mod words;
 
-pub use crate::auditor::{Auditor, ExcusedItems};
+pub use crate::auditor::{Auditor, ExemptedItems};
 pub use crate::checker::{Hindered, Inspection};
-pub use crate::checks::conformance::outside::{ClusterChanges, judge_from_outside};
+pub use crate::checks::conformance::outside::{ClusterChanges, check_from_outside};
 pub use crate::checks::security::Policy;
 pub use crate::checks::transactions::state::Phase as TransactionPhase;
 pub use crate::crashes::Crashes;

@@ -40,7 +40,7 @@ check::reasons! {
     /// | of a transactional id | C-STEP: its next record, if that is Empty and has a new producer id |
     /// | an offset | An older offset or none for that key, if compaction had passed the leader's copy of each newer offset |
     /// | the marker of a transaction that has a newer offset | A stable offset |
-    pub COMPACTED_AND_LOST: Excuse = "compacted-key-lost", "an election lost the record that compaction had kept of this key";
+    pub COMPACTED_AND_LOST: Exemption = "compacted-key-lost", "an election lost the record that compaction had kept of this key";
     /// The node may or may not have acted on the request: a JoinGroup that asks for an id, a broker's heartbeat.
-    pub UNANSWERED: Unjudged = "request-unanswered", "the node had read a request and not answered it";
+    pub UNANSWERED: Unchecked = "request-unanswered", "the node had read a request and not answered it";
 }

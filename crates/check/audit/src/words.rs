@@ -19,7 +19,7 @@ impl<T: Display> Display for Or<T> {
     }
 }
 
-/// A list as stories have it: `{a,b}`.
+/// A list as failure timelines have it: `{a,b}`.
 pub struct Listed<I>(pub I);
 
 impl<I: IntoIterator<Item: Display> + Clone> Display for Listed<I> {

@@ -18,11 +18,11 @@ rules! {
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    judge_and_explain(run, tally, |violation, _, _| violation)
+    check_and_explain(run, tally, |violation, _, _| violation)
 }
 
 /// `explain` may add to the violation how the first lost record came to be lost.
-pub fn judge_and_explain(
+pub fn check_and_explain(
     run: &Run<'_>,
     tally: &mut Tally,
     explain: impl Fn(Violation, SendRef<'_>, Offset) -> Violation,
@@ -33,9 +33,11 @@ pub fn judge_and_explain(
         tally.judged += 1;
         match outcomes.of(send, offset) {
             RecordOutcome::There => {}
-            RecordOutcome::Excused(why) => tally.excuse_judged(why),
-            RecordOutcome::DeletedEarly(at) => tally.breach(|| deleted_early(run, send, offset, at)),
-            RecordOutcome::Gone(found) => tally.breach(|| explain(gone(run, send, offset, found), send, offset)),
+            RecordOutcome::Exempted(why) => tally.exempt_checked(why),
+            RecordOutcome::DeletedEarly(at) => tally.record_violation(|| deleted_early(run, send, offset, at)),
+            RecordOutcome::Gone(found) => {
+                tally.record_violation(|| explain(gone(run, send, offset, found), send, offset))
+            }
         }
     }
     tally.verdict("no record was acknowledged with acks=all and read back")

@@ -10,13 +10,13 @@ use crate::reason::reasons;
 reasons! {
     /// Used by C-ACK, C-ACK1, C-CMP-KEY, C-CMP-TOMB. Covers a record or tombstone that went early by no more than the
     /// clocks were wrong. Tested by `retention_early_after_clock_step` and `tombstones_early_after_clock_step`.
-    pub WRONG_CLOCK: Excuse = "aged-by-wrong-clock", "a wrong clock made it look old enough";
+    pub WRONG_CLOCK: Exemption = "aged-by-wrong-clock", "a wrong clock made it look old enough";
 }
 
 /// Why something may have expired.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
-pub enum Due {
+pub enum ExpiryReason {
     ByAge,
     /// It is younger than the limit, by no more than clocks were wrong.
     ByWrongClock,
@@ -30,18 +30,18 @@ pub fn is_due(
     stamped: RangeInclusive<u64>,
     at_ns: u64,
     limit_ms: u64,
-) -> Option<Due> {
+) -> Option<ExpiryReason> {
     let born_ns = *stamped.start();
     // Timestamps are whole milliseconds, so an age may look up to one longer.
     let reaches =
         |error_ns: u64| at_ns.saturating_sub(born_ns).saturating_add(error_ns).div_ceil(1_000_000) >= limit_ms;
     if reaches(0) {
-        return Some(Due::ByAge);
+        return Some(ExpiryReason::ByAge);
     }
     let facts = &run.log_facts;
     let readers = facts.wrong_clocks(if node.is_some() { at_ns } else { born_ns }..=at_ns);
     let ahead = readers.filter(|clock| node.is_none_or(|node| node == clock.node)).map(|clock| clock.ahead_ns);
     let behind = facts.wrong_clocks(stamped).map(|clock| clock.ahead_ns);
     let error_ns = ahead.fold(0, i64::max).abs_diff(behind.fold(0, i64::min));
-    (reaches(error_ns) || !facts.are_complete && run.setup.clocks_lie).then_some(Due::ByWrongClock)
+    (reaches(error_ns) || !facts.are_complete && run.setup.clocks_lie).then_some(ExpiryReason::ByWrongClock)
 }

@@ -3,15 +3,15 @@
 //! C-CMP-KEY: the last record of each key is there. C-CMP-TOMB: a tombstone stays for `delete.retention.ms`, and a key
 //! that it has deleted does not get its old value back.
 //!
-//! Kafka breaks the last promise for a replica that fetches the offset of a tombstone only after its time. A history
-//! does not say when replicas fetched, so that promise is judged only with the events of the nodes.
+//! Kafka violates the last guarantee for a replica that fetches the offset of a tombstone only after its time. A
+//! history does not say when replicas fetched, so that guarantee is checked only with the events of the nodes.
 
 use collections::SortedMap;
 use history::{Run, Seconds, SendRef, Value};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
-use crate::age::{Due, WRONG_CLOCK};
+use crate::age::{ExpiryReason, WRONG_CLOCK};
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{Keyed, REPLACED_BY_PROGRAM};
 use crate::reason::reasons;
@@ -26,7 +26,7 @@ rules! {
 
 reasons! {
     /// Used by C-CMP-TOMB. Covers the old value of one deleted key. Tested by `abort_outlives_marker`.
-    MISSED: Excuse = "tombstone-missed-by-replica", "a replica fetched the offset only after the tombstone's time";
+    MISSED: Exemption = "tombstone-missed-by-replica", "a replica fetched the offset only after the tombstone's time";
 }
 
 pub const NO_KEY: &str = "no record with a key was acknowledged in a compacted topic";
@@ -55,7 +55,7 @@ pub struct View<'a> {
 /// Whether a replica may have got no tombstone at this offset, because its time was over.
 pub type MayHaveMissed<'a> = &'a dyn Fn(SendRef<'_>, Offset) -> bool;
 
-/// Judges both promises in logs.
+/// Checks both guarantees in logs.
 pub struct Judge<'a> {
     run: &'a Run<'a>,
     keyed: Keyed<'a>,
@@ -109,20 +109,20 @@ impl<'a> Judge<'a> {
             }
             let replaced = keyed.may_be_replaced_by_program(partition, offset).then_some(REPLACED_BY_PROGRAM);
             let lost = keyed.lost(send, offset).or(replaced);
-            let (rule, excuse) = match keyed.deleted(send, offset, Time(run.ended_ns)) {
+            let (rule, exemption) = match keyed.deleted(send, offset, Time(run.ended_ns)) {
                 None if send.is_tombstone => (GONE_EARLY, lost),
                 None => (LAST_RECORD_GONE, lost),
                 Some(_) if there.is_some() && send.is_tombstone => {
                     let missed = (self.may_have_missed)(send, offset).then_some(MISSED);
                     (OLD_VALUE_BACK, lost.or(missed))
                 }
-                Some(Due::ByAge) => continue,
-                Some(Due::ByWrongClock) => {
-                    tally.excuse_judged(WRONG_CLOCK);
+                Some(ExpiryReason::ByAge) => continue,
+                Some(ExpiryReason::ByWrongClock) => {
+                    tally.exempt_checked(WRONG_CLOCK);
                     continue;
                 }
             };
-            tally.breach_unless(excuse, || {
+            tally.violation_unless(exemption, || {
                 let age = Seconds(run.ended_ns.saturating_sub(send.sent_ns));
                 let older = there.map_or_else(
                     || "no record of the key".to_owned(),

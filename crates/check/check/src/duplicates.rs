@@ -2,8 +2,8 @@
 //! same holds for records sent with acks=0, which are never sent again.
 //!
 //! It compares the places of each value in the final read-back, among the deleted records, and in what consumers read.
-//! (C-ACK judges whether an acknowledged record is there at all.) Topics that had one name after each other are judged
-//! separately.
+//! (C-ACK evaluates whether an acknowledged record is there at all.) Topics that had one name after each other are
+//! checked separately.
 //!
 //! Two places are legal if an election took one of them, or a leader had [forgotten](crate::forgotten) the producer
 //! between them.
@@ -22,21 +22,21 @@ rules! {
     WRITTEN_TWICE = "no-duplicate/written-twice", "a record {} was written twice", tags: [DataLoss];
 }
 
-fn is_promised_once(run: &Run<'_>, send: SendRef<'_>) -> bool {
+fn is_guaranteed_once(run: &Run<'_>, send: SendRef<'_>) -> bool {
     send.acks == 0 || run.history.loads.get(usize::from(send.load)).is_some_and(|load| load.idempotent)
 }
 
-/// The number of copies in the logs that no promise forbids.
+/// The number of copies in the logs that no guarantee forbids.
 pub(crate) fn unprotected_copies(run: &Run<'_>) -> u64 {
     let mut is_seen = vec![false; run.history.sends.len()];
     let sends = run.logs().flat_map(|(_, records)| records).filter_map(|(_, value)| run.history.index_of(*value));
-    let unprotected = sends.filter(|index| !is_promised_once(run, run.history.sends.at(*index)));
+    let unprotected = sends.filter(|index| !is_guaranteed_once(run, run.history.sends.at(*index)));
     unprotected.filter(|index| std::mem::replace(&mut is_seen[*index], true)).count() as u64
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let forgotten = Forgotten::new(run);
-    let excuse = |send: SendRef<'_>, partition: &TopicPartition, first: Offset, second: Offset| {
+    let exemption = |send: SendRef<'_>, partition: &TopicPartition, first: Offset, second: Offset| {
         let read = run.read_back.partitions.get(partition);
         let is_gone = |offset: &Offset| read.and_then(|read| read.at(*offset)) != Some(Value::Of(send.id));
         let lost =
@@ -54,7 +54,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let mut see = |partition, offset: Offset, value: Value| {
         let Some(index) = run.history.index_of(value) else { return };
         let send = run.history.sends.at(index);
-        if !is_promised_once(run, send) {
+        if !is_guaranteed_once(run, send) {
             return;
         }
         let place = if send.partition == partition {
@@ -85,10 +85,10 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     }
     for ((partition, id), pairs) in further {
         let send = run.history.sends.at(id as usize);
-        let pairs = pairs.into_iter().map(|(first, second)| (excuse(send, partition, first, second), first, second));
-        // One without an excuse comes first.
+        let pairs = pairs.into_iter().map(|(first, second)| (exemption(send, partition, first, second), first, second));
+        // One without an exemption comes first.
         let (why, first, second) = pairs.min().expect("there is another place");
-        tally.breach_unless(why, || twice(run, send, partition, first, second));
+        tally.violation_unless(why, || twice(run, send, partition, first, second));
     }
     tally.verdict("no record was read that may be there only once")
 }

@@ -2,7 +2,7 @@
 //!
 //! A record below the log's start must have been due when the start passed it: by age or size (`Setup::kept`), or by a
 //! request (`History::deletions`). It counts as found if it was seen at its offset before. In a compacted topic a
-//! record may be gone if a later one may have its key; C-CMP-KEY judges whether that one is there.
+//! record may be gone if a later one may have its key; C-CMP-KEY checks whether that one is there.
 
 use std::cell::OnceCell;
 
@@ -12,7 +12,7 @@ use history::{PartitionRead, Premise, Run, SendOutcome, SendRef, Value};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
-use crate::age::{Due, WRONG_CLOCK, is_due};
+use crate::age::{ExpiryReason, WRONG_CLOCK, is_due};
 use crate::keyed::{COMPACTED, Keyed};
 use crate::lost::{ID_CROSSED, taken_acknowledged};
 use crate::premise::missing;
@@ -25,7 +25,7 @@ reasons! {
     pub(crate) TOPIC_DELETED: ByDesign = "record-topic-deleted", "its topic was deleted";
     /// Used by C-ACK, C-ACK1, C-READ-HW. Covers records that the read-back cannot have. C-LIVE checks a partition that
     /// cannot be read.
-    pub(crate) UNREAD: Unjudged = "read-back-incomplete", "its partition could not be read back that far";
+    pub(crate) UNREAD: Unchecked = "read-back-incomplete", "its partition could not be read back that far";
     /// Used by C-ACK, C-ACK1, C-READ-HW. Covers a deleted record that could not be read from the disk when the log
     /// start passed it. All other deleted records are judged, with their age at that moment. Tested by
     /// `retention_early` and `wrong_offset_with_short_retention`.
@@ -36,7 +36,7 @@ reasons! {
 pub enum RecordOutcome {
     /// It is at its offset, or was there until it was due.
     There,
-    Excused(Reason),
+    Exempted(Reason),
     /// It was deleted by this time, before it was due.
     DeletedEarly(Time),
     /// Its offset has this other record, or none.
@@ -69,26 +69,26 @@ impl<'a> RecordOutcomes<'a> {
         let run = self.run;
         let Some(read) = run.read_back.partitions.get(send.partition) else {
             if run.setup.topics.iter().any(|topic| send.partition.topic == *topic.name) {
-                return RecordOutcome::Excused(UNREAD);
+                return RecordOutcome::Exempted(UNREAD);
             }
             // In a simulated run every client belongs to the run.
             let is_ordered = run.log_facts.are_complete || self.deleted.contains(send.partition);
-            return if is_ordered { RecordOutcome::Excused(TOPIC_DELETED) } else { RecordOutcome::Gone(None) };
+            return if is_ordered { RecordOutcome::Exempted(TOPIC_DELETED) } else { RecordOutcome::Gone(None) };
         };
         if is_beyond(read, offset) {
-            return RecordOutcome::Excused(UNREAD);
+            return RecordOutcome::Exempted(UNREAD);
         }
         let is_deleted = offset < read.start;
         let found = if is_deleted { run.log_facts.of(send.partition).deleted_at(offset) } else { read.at(offset) };
         if found != Some(Value::Of(send.id)) {
             if let Some(why) = taken_acknowledged(run, send, offset) {
-                return RecordOutcome::Excused(why);
+                return RecordOutcome::Exempted(why);
             }
             if self.keyed.mistaken.contains(&send.id) {
-                return RecordOutcome::Excused(ID_CROSSED);
+                return RecordOutcome::Exempted(ID_CROSSED);
             }
             if found.is_none() && self.keyed.may_be_gone(send, offset, Time(run.ended_ns)) {
-                return RecordOutcome::Excused(COMPACTED);
+                return RecordOutcome::Exempted(COMPACTED);
             }
             if found.is_some() || !is_deleted {
                 return RecordOutcome::Gone(found);
@@ -111,12 +111,12 @@ impl<'a> RecordOutcomes<'a> {
         let log_end = start.and_then(|start| start.end);
         let is_full =
             |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, send.partition, offset, at, log_end) >= bytes;
-        if due == Some(Due::ByAge) || is_wanted() || kept.bytes.is_some_and(is_full) {
-            if is_seen || self.was_consumed(send) { RecordOutcome::There } else { RecordOutcome::Excused(UNSEEN) }
+        if due == Some(ExpiryReason::ByAge) || is_wanted() || kept.bytes.is_some_and(is_full) {
+            if is_seen || self.was_consumed(send) { RecordOutcome::There } else { RecordOutcome::Exempted(UNSEEN) }
         } else if due.is_some() {
-            RecordOutcome::Excused(WRONG_CLOCK)
+            RecordOutcome::Exempted(WRONG_CLOCK)
         } else if let Some(why) = missing(run, send.partition, Premise::Retention) {
-            RecordOutcome::Excused(why)
+            RecordOutcome::Exempted(why)
         } else {
             RecordOutcome::DeletedEarly(at)
         }

@@ -34,10 +34,10 @@ reasons! {
     PRODUCER_BEYOND_RECOVERY_SCAN: ByDesign = "producer-beyond-recovery-scan", "the producer's batches were more than 4 MiB before the end of an opened log";
     /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
     /// Used by C-DUP, C-ORD.
-    PRODUCER_LOST_IN_ELECTION: Excuse = "producer-lost-in-election", "the producer's batches were lost in an election";
+    PRODUCER_LOST_IN_ELECTION: Exemption = "producer-lost-in-election", "the producer's batches were lost in an election";
 }
 
-/// What reports say of the items that are excused for this cause.
+/// What reports say of the items that are exempted for this cause.
 pub const fn reason(cause: Forgetting) -> Reason {
     match cause {
         Forgetting::Expiry => PRODUCER_EXPIRED_ON_LEADER,

@@ -1,4 +1,4 @@
-//! Judges a history with all black-box checks.
+//! Evaluates a history with all black-box checks.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,8 @@ use crate::groups::{commits, fencing, members, owners, reads};
 use crate::judgement::{Finding, Judgement};
 use crate::reason::{Reason, reasons};
 use crate::table::Check;
-use crate::tally::{Excused, Tally, in_report_order};
-use crate::transactions::{self, Judged};
+use crate::tally::{ExemptionCounts, Tally, in_report_order};
+use crate::transactions::{self, TransactionResults};
 use crate::{acknowledged, compaction, duplicates, latest, observed, order, progress, timestamps, vanished};
 
 reasons! {
@@ -54,7 +54,7 @@ pub fn judge_of(id: &str) -> Option<Judge> {
 /// The items that a check has set aside for one reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub struct SetAside {
+pub struct ExemptItems {
     /// That of the check.
     pub slug: &'static str,
     pub items: u64,
@@ -67,39 +67,39 @@ pub struct SetAside {
 pub struct Findings {
     /// The result of each check.
     pub checks: Vec<Finding>,
-    /// The slug of each check that has excused items, with their number and the reason. Those that Kafka's design
+    /// The slug of each check that has exempted items, with their number and the reason. Those that Kafka's design
     /// explains are among them.
     pub excused: Vec<(&'static str, u64, &'static str)>,
     /// The partitions with acknowledged records that were not read back to their end. Records may be lost there.
     pub unread: Vec<TopicPartition>,
-    /// All items that were not counted as judged, also the excused ones.
-    pub set_aside: Vec<SetAside>,
+    /// All items that were not counted as checked, also the exempted ones.
+    pub set_aside: Vec<ExemptItems>,
 }
 
 impl Findings {
-    /// The checks whose promise was broken.
+    /// The checks whose guarantee was violated.
     pub fn broken(&self) -> impl Iterator<Item = &Finding> {
         self.checks.iter().filter(|check| matches!(check.judgement, Judgement::Violated(_)))
     }
 
-    /// Whether no promise was broken, something was judged, all that was acknowledged was read back, and no item that
-    /// may be harm was left unjudged.
+    /// Whether no guarantee was violated, something was evaluated, all that was acknowledged was read back, and no item
+    /// that may be harm was left unchecked.
     pub fn passed(&self) -> bool {
-        let has_judged = self.checks.iter().any(|check| matches!(check.judgement, Judgement::Held { .. }));
+        let has_checked = self.checks.iter().any(|check| matches!(check.judgement, Judgement::Held { .. }));
         let is_in_doubt = self.set_aside.iter().any(|it| it.reason.prevents_pass());
-        has_judged && self.broken().next().is_none() && self.unread.is_empty() && !is_in_doubt
+        has_checked && self.broken().next().is_none() && self.unread.is_empty() && !is_in_doubt
     }
 
     /// Adds the result of the check with this id.
-    pub fn add(&mut self, id: &str, judgement: Judgement, excused: Excused) {
+    pub fn add(&mut self, id: &str, judgement: Judgement, exempted: ExemptionCounts) {
         let Check { id, slug, unit, .. } = *Check::of(id).expect("a row of the table");
         self.checks.push(Finding { id, slug, unit, judgement });
-        for (reason, items) in in_report_order(excused) {
-            self.set(SetAside { slug, items, reason });
+        for (reason, items) in in_report_order(exempted) {
+            self.set(ExemptItems { slug, items, reason });
         }
     }
 
-    /// Takes the broken promises of an earlier look at the same run, whose evidence may be gone by now.
+    /// Takes the violated guarantees of an earlier look at the same run, whose evidence may be gone by now.
     pub fn keep_broken(&mut self, earlier: impl IntoIterator<Item = Finding>) {
         for finding in earlier {
             match self.checks.iter_mut().find(|own| own.id == finding.id) {
@@ -110,17 +110,17 @@ impl Findings {
         }
     }
 
-    fn set(&mut self, aside: SetAside) {
+    fn set(&mut self, aside: ExemptItems) {
         if aside.items == 0 {
             return;
         }
-        if !aside.reason.leaves_unjudged() {
+        if !aside.reason.leaves_unchecked() {
             self.excused.push((aside.slug, aside.items, aside.reason.why));
         }
         self.set_aside.push(aside);
     }
 
-    /// Takes back what was set aside for a reason, before a check judges those items.
+    /// Takes back what was set aside for a reason, before a check evaluates those items.
     pub(crate) fn take_back(&mut self, reason: Reason) {
         self.excused.retain(|(.., why)| *why != reason.why);
         self.set_aside.retain(|aside| aside.reason != reason);
@@ -135,16 +135,16 @@ pub fn judge(run: &Run<'_>) -> Findings {
         let judgement = judge(run, &mut tally);
         findings.add(id, judgement, tally.excused);
     }
-    let mut judged = Judged::new(run, |_, _| {});
+    let mut checked = TransactionResults::new(run, |_, _| {});
     let needs_disks = [transactions::Check::Markers, transactions::Check::Compaction];
     for row in transactions::Check::ALL.into_iter().filter(|(check, _)| !needs_disks.contains(check)) {
-        let (judgement, excused) = judged.take(row);
-        findings.add(row.1, judgement, excused);
+        let (judgement, exempted) = checked.take(row);
+        findings.add(row.1, judgement, exempted);
     }
     let unprotected = run.history.sends.iter().filter(|send| send.acks != -1 && is_missing(run, *send)).count() as u64;
-    findings.set(SetAside { slug: "acked-durable", items: unprotected, reason: UNPROTECTED });
+    findings.set(ExemptItems { slug: "acked-durable", items: unprotected, reason: UNPROTECTED });
     let copies = duplicates::unprotected_copies(run);
-    findings.set(SetAside { slug: "no-duplicate", items: copies, reason: NOT_IDEMPOTENT });
+    findings.set(ExemptItems { slug: "no-duplicate", items: copies, reason: NOT_IDEMPOTENT });
     findings
 }
 

@@ -20,20 +20,20 @@ pub struct Finding {
     pub id: &'static str,
     /// Its name in scenarios and reports: `acked-durable`.
     pub slug: &'static str,
-    /// What it counts as judged: `acknowledged records`.
+    /// What it counts as checked: `acknowledged records`.
     pub unit: &'static str,
     pub judgement: Judgement,
 }
 
-/// Whether a promise held.
+/// Whether a guarantee held.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Judgement {
-    /// The promise held for everything that was judged.
+    /// The guarantee held for everything that was checked.
     Held {
-        /// The number of judged items in the unit of [`Finding::unit`]; never 0.
+        /// The number of checked items in the unit of [`Finding::unit`]; never 0.
         judged: u64,
     },
-    /// The promise was broken.
+    /// The guarantee was violated.
     Violated(Box<Violation>),
     NothingToJudge {
         /// For example "no record was acknowledged with acks=all".
@@ -48,24 +48,24 @@ impl Judgement {
     }
 }
 
-/// A broken promise, with all that a person needs to follow it.
+/// A violated guarantee, with all that a person needs to follow it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Violation {
     /// A part of a sentence: "an acknowledged record is gone".
     pub claim: String,
     /// Labelled lines: ("record", "orders/3 offset 18204, acked to writers-2 at 20.114s").
     pub evidence: Vec<(&'static str, String)>,
-    /// How many items broke the promise. The evidence is about the first one.
+    /// How many items violated the guarantee. The evidence is about the first one.
     pub count: u64,
-    /// The report adds what happened to this partition around the first wrong step.
+    /// The report adds what happened to this partition around the first violation.
     pub partition: Option<TopicPartition>,
     /// The id of the first wrong event, if it is known.
     pub first_wrong: Option<u64>,
-    /// When the first wrong step happened, if that is known.
+    /// When the first violation happened, if that is known.
     pub at_ns: Option<u64>,
-    /// The checker's lines of the story. The report adds the run's milestones around them.
+    /// The checker's lines of the failure timeline. The report adds the run's milestones around them.
     pub story: Vec<StoryLine>,
-    /// The rule that found the breach: the caller of [`Violation::new`]. Sweeps group their failures by it.
+    /// The rule that found the violation: the caller of [`Violation::new`]. Sweeps group their failures by it.
     pub site: &'static Location<'static>,
 }
 
@@ -112,7 +112,7 @@ impl Violation {
         }
     }
 
-    /// Sets the first wrong step and adds it to the story.
+    /// Sets the first violation and adds it to the failure timeline.
     #[must_use]
     pub fn at(mut self, event: &impl Event) -> Self {
         let line = event.story_line();
@@ -123,7 +123,7 @@ impl Violation {
         self
     }
 
-    /// Adds a line with the place of a record, whose partition the story is then about.
+    /// Adds a line with the place of a record, whose partition the failure timeline is then about.
     #[must_use]
     pub fn with_place(mut self, label: &'static str, (partition, offset): (&TopicPartition, Offset)) -> Self {
         self.partition = Some(partition.clone());
@@ -140,7 +140,7 @@ impl Violation {
     }
 }
 
-/// One line in the story of a violation.
+/// One line in the failure timeline of a violation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StoryLine {
     pub id: u64,

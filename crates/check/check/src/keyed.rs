@@ -6,7 +6,7 @@ use history::{Run, SendOutcome, SendRef, Transaction, Upset, UpsetBy, Value};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
-use crate::age::{Due, is_due};
+use crate::age::{ExpiryReason, is_due};
 use crate::lost::{ID_CROSSED, taken};
 use crate::mistaken;
 use crate::reason::{Reason, reasons};
@@ -84,7 +84,7 @@ impl<'a> Keyed<'a> {
         Some((&self.run.history.transactions[index], self.upsets[index].is_some()))
     }
 
-    /// Whether the logs may count a record as aborted. The checks of transactions judge whether they are right.
+    /// Whether the logs may count a record as aborted. The checks of transactions evaluate whether they are right.
     fn may_be_aborted(&self, send: SendRef<'_>) -> bool {
         self.transaction(send).is_some_and(|(it, is_upset)| it.committed_ns.is_none() || is_upset)
     }
@@ -182,7 +182,7 @@ impl<'a> Keyed<'a> {
     }
 
     /// Why a tombstone at this offset or behind it may have been removed, too, so that nothing is left of the key.
-    pub(crate) fn deleted(&self, send: SendRef<'_>, offset: Offset, by: Time) -> Option<Due> {
+    pub(crate) fn deleted(&self, send: SendRef<'_>, offset: Offset, by: Time) -> Option<ExpiryReason> {
         let kept_ms = self.run.setup.compacted(send.partition)?;
         let at = self.cleaned_at(send.partition, offset, by)?;
         let follows = |other: &SendRef<'_>| other.id == send.id || self.may_follow(*other, send.partition, offset);

@@ -15,7 +15,7 @@ use protocol::{LeaderEpoch, Offset, TopicPartition};
 use crate::judgement::{Judgement, Violation};
 use crate::lost::{copies, elections, reason};
 use crate::rule::rules;
-use crate::shown::{Shown, ShownEnd};
+use crate::shown::{ReportedEnds, ShownEnd};
 use crate::tally::Tally;
 
 rules! {
@@ -30,9 +30,9 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 pub fn judge_with<'a>(
     run: &Run<'_>,
     tally: &mut Tally,
-    also: impl Fn(&TopicPartition) -> Option<&'a Shown>,
+    also: impl Fn(&TopicPartition) -> Option<&'a ReportedEnds>,
 ) -> Judgement {
-    let mut responses: SortedMap<u32, Shown> = SortedMap::new();
+    let mut responses: SortedMap<u32, ReportedEnds> = SortedMap::new();
     for response in &run.history.latest {
         let partition = &run.history.partitions[response.partition as usize];
         tally.judged += 1;
@@ -44,8 +44,8 @@ pub fn judge_with<'a>(
             highest.max_by_key(|it| it.end).filter(|it| response.offset < it.end)
         };
         let higher = above(LeaderEpoch(i32::MIN));
-        let excuse = higher.and_then(|ShownEnd { at, end, .. }| {
-            // The last election that took the offset of the response excuses the ends of the epochs before it.
+        let exemption = higher.and_then(|ShownEnd { at, end, .. }| {
+            // The last election that took the offset of the response exempts the ends of the epochs before it.
             let took = |lost: &Range<Offset>| lost.start <= response.offset && response.offset < lost.end.min(end);
             let election = elections(run, partition).filter(|it| it.leader_epoch <= now && took(&it.offsets)).last();
             let copy = || copies(run, partition, Time::ZERO).find(|lost| lost.offsets.start < end && at <= lost.at);
@@ -53,7 +53,7 @@ pub fn judge_with<'a>(
         });
         returned.note(now, response.at_ns, response.offset);
         let Some(ShownEnd { epoch, at, end }) = higher else { continue };
-        tally.breach_unless(excuse, || {
+        tally.violation_unless(exemption, || {
             let mut violation = Violation::of(FOR_CLIENTS)
                 .with("shown", format!("{} at {} in epoch {epoch}", end.0, Seconds(at.0)))
                 .with(

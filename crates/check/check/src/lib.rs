@@ -1,13 +1,19 @@
-//! The black-box checks: each judges one promise of Kafka's from what clients saw, on any cluster.
+//! Black-box checks. Each check verifies one of Kafka's guarantees from what clients observed, so it works on any
+//! cluster, simulated or real.
 //!
-//! [`judge`] runs them all on a `history::Run`. They cannot see events or disks, since this crate does not know them.
-//! The crate `audit` adds those to some of the checks, through the public modules. [`CHECKS`] lists the checks of both.
+//! Start reading at [`judge`], which runs all checks on a `history::Run`. A check examines items, such as records or
+//! commits, and reports its first violation. For example, `acknowledged` verifies that each record acknowledged with
+//! acks=all is still at its offset when the run ends. A missing record is a violation unless an exemption applies, such
+//! as deletion by retention.
 //!
 //! A check consists of [`Rule`]s, and may exempt an item for a [`Reason`]. Each is declared in the file that uses it,
 //! with [`rules!`] and [`reasons!`]. [`catalog`] lists those files.
 //!
-//! A check that found nothing to judge says so: an empty check never passes. A check never calls the code that it
-//! judges, and it does not know planted bugs.
+//! This crate cannot see broker events or disks. The crate `audit` adds that evidence to some checks through the public
+//! modules. [`CHECKS`] lists the checks of both crates.
+//!
+//! A check that examined no items says so, and never passes. A check never calls the code under test, and does not know
+//! about injected bugs.
 
 #![doc(hidden)]
 
@@ -41,15 +47,15 @@ mod timestamps;
 pub mod transactions;
 pub mod vanished;
 
-pub use judge::{Findings, Judge, SetAside, judge, judge_of};
+pub use judge::{ExemptItems, Findings, Judge, judge, judge_of};
 pub use judgement::{Event, Finding, Judgement, RULE_LABEL, StoryLine, Violation};
 pub use reason::{DocumentedReason, Reason, ReasonKind, reasons};
 pub use rule::{Rule, Tag, rules};
 pub use table::{CHECKS, Check, Input, NAMES};
-pub use tally::{Excused, Tally, in_report_order};
+pub use tally::{ExemptionCounts, Tally, in_report_order};
 
 #[cfg(test)]
-mod excuse_tests;
+mod exemption_tests;
 #[cfg(test)]
 mod premise_tests;
 #[cfg(test)]

@@ -2,10 +2,10 @@
 //!
 //! Records are lost when a leader is elected that lacks them: in an unclean election, or after it has lost them from
 //! its disk, which needs the budget `keep = "nothing"`. A history that does not name all such elections may name the
-//! losses of copies instead. With eligible leader replicas (KIP-966) one promise remains even then: a committed record
-//! survives as long as fewer than `min.insync.replicas` of its replicas have crashed since it was sent.
+//! losses of copies instead. With eligible leader replicas (KIP-966) one guarantee remains even then: a committed
+//! record survives as long as fewer than `min.insync.replicas` of its replicas have crashed since it was sent.
 //!
-//! A real cluster may not have shown that it forbids such elections. What one may have taken is not judged.
+//! A real cluster may not have shown that it forbids such elections. What one may have taken is not checked.
 
 use std::ops::{Range, RangeInclusive};
 
@@ -26,32 +26,32 @@ reasons! {
     /// The topic must allow the election, or a client must have asked for it. C-ISR judges that no complete replica
     /// could lead. For C-HWSAFE this reason covers a member of the ISR that lacks committed offsets and follows a later
     /// leader. Tested by `unclean_before_isr`.
-    pub UNCLEAN: Excuse = "unclean-election", "an unclean election took the offset";
+    pub UNCLEAN: Exemption = "unclean-election", "an unclean election took the offset";
     /// Covers the same offsets as `unclean-election`. This needs `keep = "nothing"`, and a power failure, a wipe or
     /// damage of that log. When a duplicate broker or its original takes over, the offsets count as lost from the first
     /// batch that differs. With eligible leader replicas, a crash counts only after `min.insync.replicas` replicas have
     /// crashed. A stop with an offline log directory is a crash, too. A duplicate broker that is elected beside a
     /// former leader also lacks what its original confirms to that leader afterwards, or commits as that leader. Tested
     /// by `last_replica_standing` and `unclean_start_commits_all`.
-    pub FROM_DISK: Excuse = "elected-after-disk-loss", "a replica that had lost the offset from its disk was elected";
+    pub FROM_DISK: Exemption = "elected-after-disk-loss", "a replica that had lost the offset from its disk was elected";
     /// Covers an offset of which the history lists a lost copy.
-    COPY: Excuse = "copy-lost-in-power-failure", "a power failure took a copy of the offset";
+    COPY: Exemption = "copy-lost-in-power-failure", "a power failure took a copy of the offset";
     /// Used by C-GRP-EXCL, C-GRP-OFF, C-GRP-FENCE, C-EOS, C-TXN-ATOM. Covers an assignment, a commit, a generation or a
     /// copy. Tested by `unclean_leader_forgets_groups`. The C-SHR checks use it for the steps of a [share
     /// group](docs/protocol-checks.md#share-groups). See [permitted data
     /// loss](docs/checks.md#the-ledger-and-its-borders).
-    pub GROUP_CROSSED: Unjudged = "group-lost-data", "the group has crossed a border";
+    pub GROUP_CROSSED: Unchecked = "group-lost-data", "the group has crossed a border";
     /// Used by all C-TXN checks, C-EOS, C-CMP-TXN, C-GRP-OFF, C-GRP-LOSS, C-GRP-COVER, C-API. Covers a transaction and
     /// its offsets. Tested by `unclean_leader_forgets_transactions` and `fence_abort_no_bump_after_cut`.
     ///
     /// Used by C-ACK, C-OFF, C-CMP-KEY, C-CMP-TOMB. Covers a record whose offset had kept an earlier record with the
     /// same producer, epoch and sequence number. It also covers a record that compaction removed for a record whose
     /// marker was then lost.
-    pub ID_CROSSED: Unjudged = "transactional-id-lost-data", "the transactional id has crossed a border";
+    pub ID_CROSSED: Unchecked = "transactional-id-lost-data", "the transactional id has crossed a border";
     /// Used by all C-TXN checks, C-EOS, C-CMP-TXN, C-GRP-OFF, C-GRP-LOSS. Covers the violations of one transaction of
     /// version 1, which then count for C-TXN-V1. An EndTxn, Produce, TxnOffsetCommit or marker of the transaction's
     /// epoch must have been read after the producer had gone on. Tested by `shared_epoch_abort_commits`.
-    LATE_VERSION_1_REQUEST: Excuse = "late-version-1-request", "a late request of version 1 reached the transaction";
+    LATE_VERSION_1_REQUEST: Exemption = "late-version-1-request", "a late request of version 1 reached the transaction";
 }
 
 /// What reports say of the items of an upset transaction.
@@ -59,7 +59,7 @@ pub(crate) const fn upset_reason(by: UpsetBy) -> Reason {
     if matches!(by, UpsetBy::Loss) { ID_CROSSED } else { LATE_VERSION_1_REQUEST }
 }
 
-/// What reports say of the items that an election excuses.
+/// What reports say of the items that an election exempts.
 pub const fn reason(election: &LossyElection) -> Reason {
     if election.is_unclean { UNCLEAN } else { FROM_DISK }
 }
@@ -76,7 +76,7 @@ pub fn taken(
 }
 
 /// Why a record may have been lost from the offset of its acknowledgement. What the elected leader has acknowledged is
-/// not excused by a later commit of a former leader at the same offset.
+/// not exempted by a later commit of a former leader at the same offset.
 pub(crate) fn taken_acknowledged(run: &Run<'_>, send: SendRef<'_>, offset: Offset) -> Option<Reason> {
     // Without acks=all the outcome comes before the commit.
     let in_flight_ns = send.sent_ns..=if send.acks == -1 { send.done_ns } else { Time::NEVER.0 };

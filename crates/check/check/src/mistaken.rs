@@ -1,6 +1,6 @@
 //! Records that a leader acknowledged without storing them, because it took them for a retry.
 //!
-//! A coordinator that has lost a producer's epoch gives it out again, and the sequence numbers begin anew. A partition
+//! A coordinator that has lost a producer's epoch gives it out again, and the sequence numbers start over. A partition
 //! that has kept a batch with that epoch and those numbers answers with its offset, also in Kafka.
 
 use collections::{SortedMap, SortedSet};
@@ -89,8 +89,8 @@ mod tests {
     }
 
     #[test]
-    fn the_record_is_excused_and_counted() {
-        assert_eq!(["C-ACK", "C-OFF", "C-TXN-ISO"].map(|id| fixture().excused(id)), [Some(1); 3]);
+    fn the_record_is_exempted_and_counted() {
+        assert_eq!(["C-ACK", "C-OFF", "C-TXN-ISO"].map(|id| fixture().exempted(id)), [Some(1); 3]);
     }
 
     #[test]

@@ -75,7 +75,7 @@ fn sightings<'a>(run: &'a Run<'_>, mut visit: impl FnMut(&'a TopicPartition, Off
 }
 
 /// C-OFF: each offset of a partition has one value for ever, whichever client reads it. An acknowledgement with
-/// acks=1 is no proof of a commit: after a change of leaders another record may have its offset (C-ACK1 judges when).
+/// acks=1 is no proof of a commit: after a change of leaders another record may have its offset (C-ACK1 checks when).
 pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     // Sightings that agree with the log agree with each other. Only the other places need their first one remembered.
     let mut doubtful: SortedMap<(Offset, &TopicPartition), Option<(Value, Sighting)>> = SortedMap::new();
@@ -95,7 +95,7 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     }
     sightings(run, |partition, offset, value, source| {
         if matches!((source, value), (Sighting::Acknowledged, Value::Of(id)) if mistaken.contains(&id)) {
-            return tally.excuse_judged(ID_CROSSED);
+            return tally.exempt_checked(ID_CROSSED);
         }
         let Some(first) = doubtful.get_mut(&(offset, partition)) else { return };
         let first = first.get_or_insert((value, source));
@@ -106,7 +106,7 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             if lost(value).is_none() && lost(known).is_some() {
                 *first = (value, source);
             }
-            tally.breach_unless(lost(known).or_else(|| lost(value)), || {
+            tally.violation_unless(lost(known).or_else(|| lost(value)), || {
                 let mut violation = Violation::of(TWO_RECORDS)
                     .with("offset", format!("{partition} offset {}", offset.0))
                     .with("first", format!("{} by {}", run.show(known), where_from.shown()))
@@ -160,7 +160,7 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             continue;
         }
         let partition = run.history.partition_of(read);
-        // C-TXN-ISO judges the gaps between transactions.
+        // C-TXN-ISO checks the gaps between transactions.
         if before < read.offset && run.setup.is_transacted(partition) {
             tally.judged -= 1;
             continue;
@@ -168,8 +168,8 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         // An election that lost records may move a reader back to the cut, or past it.
         let around = before.min(read.offset)..=before.max(read.offset).plus(1);
         let compacted = keyed.may_skip(partition, before, read.offset, Time(read.at_ns)).then_some(COMPACTED);
-        let excuse = compacted.or_else(|| taken(run, partition, around, run.history.sent_ns(value)));
-        tally.breach_unless(excuse, || {
+        let exemption = compacted.or_else(|| taken(run, partition, around, run.history.sent_ns(value)));
+        tally.violation_unless(exemption, || {
             let rule = if read.offset <= before { STEP_BACK } else { GAP };
             let mut violation = Violation::of(rule)
                 .with("reader", run.history.client(read.load, read.client))
@@ -196,9 +196,9 @@ fn read_back_in_order(partition: &TopicPartition, read: &PartitionRead, is_whole
     let mut next = read.start;
     for offset in read.records.iter().map(|(offset, _)| *offset).chain(end) {
         if offset < next {
-            tally.breach(|| Violation::of(READ_BACK_STEP_BACK).with_place("again", (partition, offset)));
+            tally.record_violation(|| Violation::of(READ_BACK_STEP_BACK).with_place("again", (partition, offset)));
         } else if offset > next && is_whole {
-            tally.breach(|| Violation::of(READ_BACK_GAP).with_place("missing", (partition, next)));
+            tally.record_violation(|| Violation::of(READ_BACK_GAP).with_place("missing", (partition, next)));
         }
         next = offset.plus(1);
     }
@@ -224,7 +224,7 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         };
         if let Some(why) = wrong {
             let is_of_program = value == Value::Foreign && run.log_facts.of(partition).is_of_program(offset);
-            tally.breach_unless(is_of_program.then_some(SENT_BY_PROGRAM), || {
+            tally.violation_unless(is_of_program.then_some(SENT_BY_PROGRAM), || {
                 let mut violation = Violation::of(FORBIDDEN_RECORD)
                     .with("record", format!("{partition} offset {}: {}", offset.0, run.show(value)))
                     .with("why", why);

@@ -8,17 +8,17 @@ use crate::reason::{Reason, reasons};
 reasons! {
     /// Used by C-LIVE for one partition and its sends, and wherever `partition-not-recovered` is used. See
     /// [Overload](docs/excuses.md#overload).
-    pub(crate) OVERLOAD: Excuse = "overload", "it depends on a link or machine that was full before any fault";
+    pub(crate) OVERLOAD: Exemption = "overload", "it depends on a link or machine that was full before any fault";
     /// Used by C-GRP-COVER, C-GRP-LIVE, C-TXN-LSO. Covers a partition without an owner, a member without a place, and a
     /// transaction that hangs. Tested by `markers_wait_for_all_brokers`. The item's own partition, or the partition of
     /// its coordinator, takes no records in the end. Or the coordinator is still loading a log with a damaged segment.
-    PARTITION_NOT_RECOVERED: Excuse = "partition-not-recovered", "a partition that it needs had not recovered";
+    PARTITION_NOT_RECOVERED: Exemption = "partition-not-recovered", "a partition that it needs had not recovered";
     /// Used by C-GRP-COVER, C-GRP-LIVE, C-TXN-LSO. Covers a partition without an owner, a member without a place, and a
     /// transaction that hangs. Tested by `markers_wait_for_all_brokers`.
-    CONTROLLERS_NOT_RECOVERED: Excuse = "controllers-not-recovered", "the controllers had not recovered";
+    CONTROLLERS_NOT_RECOVERED: Exemption = "controllers-not-recovered", "the controllers had not recovered";
 }
 
-/// The excuse for something that has not ended, and that `needs` some partitions to take records.
+/// The exemption for something that has not ended, and that `needs` some partitions to take records.
 pub fn obstacle(run: &Run<'_>, needs: impl Fn(&TopicPartition) -> bool) -> Option<Reason> {
     let stuck = || run.stuck.iter().filter(|stuck| !stuck.in_core);
     if stuck().filter_map(|stuck| stuck.partition.as_ref()).chain(&run.halted).any(&needs) {

@@ -1,8 +1,8 @@
 //! C-ORD: the acknowledged records of one producer lie in a partition in the order in which they were sent.
 //!
-//! Kafka promises this to a producer with one request in flight, and to an idempotent producer with up to five.
+//! Kafka guarantees this to a producer with one request in flight, and to an idempotent producer with up to five.
 //!
-//! Without idempotence only acknowledged offsets are judged: a request that was stuck on an abandoned connection may
+//! Without idempotence only acknowledged offsets are checked: a request that was stuck on an abandoned connection may
 //! be appended once more, later, and records with unknown outcomes may lie anywhere. With idempotence every record
 //! that is there lies in its order, whatever its client was told. The exception is a leader that had
 //! [forgotten](crate::forgotten) the producer: it accepts whichever of several requests arrives first.
@@ -23,7 +23,7 @@ rules! {
     OTHER_ORDER = "producer-order/other-order", "records of one producer lie in another order than they were sent in", tags: [DataLoss];
 }
 
-/// Whether the producers of a load are promised an order.
+/// Whether the producers of a load are guaranteed an order.
 fn ordered(load: &LoadInfo) -> bool {
     load.produces && (load.in_flight == 1 || load.idempotent && load.in_flight <= 5)
 }
@@ -51,7 +51,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             suspects.insert(session(send));
         }
     }
-    // A lost record has no place in any order. C-ACK and C-ACK1 judge whether it was allowed to be lost.
+    // A lost record has no place in any order. C-ACK and C-ACK1 check whether it was allowed to be lost.
     let is_there = |send: SendRef<'_>, offset: Offset| match run
         .read_back
         .partitions
@@ -72,8 +72,8 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             {
                 // With one request in flight, acknowledged records are in order whatever the leader knows.
                 let is_pipelined = load_of(send).is_some_and(|load| load.in_flight > 1);
-                let excuse = if is_pipelined { forgotten.before(first, send.partition, before) } else { None };
-                tally.breach_unless(excuse, || out_of_order(run, (first, before), (send, offset)));
+                let exemption = if is_pipelined { forgotten.before(first, send.partition, before) } else { None };
+                tally.violation_unless(exemption, || out_of_order(run, (first, before), (send, offset)));
             }
         }
     }
@@ -88,8 +88,9 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             if let Some(first) = last.insert((send.client_id(), send.connection), (send, *offset))
                 && first.0.id > send.id
             {
-                let excuse = if send.connection.is_none() { forgotten.before(send, partition, *offset) } else { None };
-                tally.breach_unless(excuse, || out_of_order(run, (send, *offset), first));
+                let exemption =
+                    if send.connection.is_none() { forgotten.before(send, partition, *offset) } else { None };
+                tally.violation_unless(exemption, || out_of_order(run, (send, *offset), first));
             }
         }
     }
@@ -188,15 +189,15 @@ mod tests {
 
     #[test]
     fn without_idempotence_requests_in_flight_have_no_order() {
-        let promise = |in_flight, idempotent| {
+        let guarantee = |in_flight, idempotent| {
             judge(&[1, 0], |fixture| {
                 fixture.run.history.to_mut().loads[0].in_flight = in_flight;
                 fixture.run.history.to_mut().loads[0].idempotent = idempotent;
             })
         };
-        assert_eq!(promise(2, false), None);
-        assert_eq!(promise(5, true).as_deref(), BROKEN);
-        assert_eq!(promise(6, true), None);
+        assert_eq!(guarantee(2, false), None);
+        assert_eq!(guarantee(5, true).as_deref(), BROKEN);
+        assert_eq!(guarantee(6, true), None);
     }
 
     #[test]

@@ -1,6 +1,6 @@
-//! Why a check does not judge an item: the cluster was not seen to make the promise.
+//! Why a check does not evaluate an item: the cluster was not seen to make the guarantee.
 //!
-//! Reports list such an item as not judged. To add a premise, declare its reason in this file.
+//! Reports list such an item as not evaluated. To add a premise, declare its reason in this file.
 
 use history::{PartitionRead, Premise, Run, SendOutcome, SendRef};
 use protocol::{ErrorCode, TopicPartition};
@@ -9,9 +9,9 @@ use crate::reason::{Reason, reasons};
 
 reasons! {
     /// Covers a record with another timestamp than its producer's.
-    TIMESTAMP_TYPE: Unjudged = "timestamp-type-unknown", "the topic's message.timestamp.type is not known";
+    TIMESTAMP_TYPE: Unchecked = "timestamp-type-unknown", "the topic's message.timestamp.type is not known";
     /// Covers the lookup of the newest record.
-    NEWEST_LOOKUP: Unjudged = "max-timestamp-unsupported", "a broker has no ListOffsets 7, which the lookup of the newest record needs";
+    NEWEST_LOOKUP: Unchecked = "max-timestamp-unsupported", "a broker has no ListOffsets 7, which the lookup of the newest record needs";
     /// Covers an acknowledged record below the start of its log.
     RETENTION: Doubtful = "retention-unknown", "the record was deleted, and the topic's retention.bytes is not known";
     /// Covers the offsets that the election may have taken, if it was not the scenario that allowed it.
@@ -39,7 +39,7 @@ reasons! {
     NO_WRITE_RIGHT: Doubtful = "write-denied", "the record was refused for want of a right";
 }
 
-/// Whether a check that judged nothing gives a missing premise as the reason.
+/// Whether a check that evaluated nothing gives a missing premise as the reason.
 pub fn is_missing(why: &str) -> bool {
     REASONS.iter().any(|(reason, _)| reason.why == why)
 }
@@ -57,7 +57,7 @@ impl Reason {
         }
     }
 
-    /// If a group refuses a member with this error because of the cluster's rights or settings: the reason.
+    /// If a group refuses a member with this error because of the cluster's permissions or settings: the reason.
     pub const fn of_refusal(error: ErrorCode) -> Option<Self> {
         match error {
             ErrorCode::GroupAuthorizationFailed => Some(NO_GROUP_RIGHT),
@@ -71,13 +71,13 @@ impl Reason {
     }
 }
 
-/// Why an item of a partition that needs this premise is not judged. `None` if the premise is not missing.
+/// Why an item of a partition that needs this premise is not checked. `None` if the premise is not missing.
 pub(crate) fn missing(run: &Run<'_>, partition: &TopicPartition, premise: Premise) -> Option<Reason> {
     let is_missing = run.log_facts.of(partition).missing_premises.iter().any(|it| it.premise == premise);
     is_missing.then_some(Reason::without(premise))
 }
 
-/// Why a send is not judged by its time, if a broker has refused it or its producer's id for want of a right.
+/// Why a send is not evaluated by its time, if a broker has refused it or its producer's id for want of a right.
 pub(crate) fn denied(send: SendRef<'_>) -> Option<Reason> {
     let SendOutcome::Failed(code) = send.outcome else { return None };
     let errors = [ErrorCode::TopicAuthorizationFailed, ErrorCode::ClusterAuthorizationFailed];

@@ -33,15 +33,15 @@ reasons! {
     NO_TOPIC: ByDesign = "transaction-waits-for-deleted-topic", "its transaction waits for a topic that stays deleted";
     /// Used by C-LIVE. Covers one partition and its sends. It needs `keep = "nothing"`, or else `quorum-loss`. Tested
     /// by `idle_follower_leaves_isr_after_damage`.
-    NO_QUORUM: Excuse = "no-quorum", "no majority of the controllers could act";
+    NO_QUORUM: Exemption = "no-quorum", "no majority of the controllers could act";
     /// Used by C-LIVE. Covers one partition and its sends. It needs `keep = "nothing"`. Tested by
     /// `idle_follower_leaves_isr_after_damage`.
-    NO_ELIGIBLE_LEADER: Excuse = "no-eligible-leader", "no replica that may be elected could act";
+    NO_ELIGIBLE_LEADER: Exemption = "no-eligible-leader", "no replica that may be elected could act";
     /// Used by C-LIVE. Covers one partition and its sends. It needs `keep = "nothing"`. Tested by
     /// `idle_follower_leaves_isr_after_damage`.
-    NEEDED_REPLICA_CORRUPT: Excuse = "needed-replica-corrupt", "a replica that it needs has a damaged disk";
+    NEEDED_REPLICA_CORRUPT: Exemption = "needed-replica-corrupt", "a replica that it needs has a damaged disk";
     /// Used by C-LIVE. Covers one partition and its sends.
-    STALL_ALLOWED_BY_HISTORY: Excuse = "stall-allowed-by-history", "the history allows it to be stuck";
+    STALL_ALLOWED_BY_HISTORY: Exemption = "stall-allowed-by-history", "the history allows it to be stuck";
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -65,11 +65,11 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
     let class = |partition: &TopicPartition| run.stuck.iter().find(|it| it.partition.as_ref() == Some(partition));
     service(run, tally, Duration::from_nanos(recovery.service_bound_ns), &overload);
     if let Some(core) = &run.core {
-        judge_core(core, tally, &overload);
+        check_core(core, tally, &overload);
     }
     let due = recovery.healed_ns + recovery.bound_ns;
     let denied: SortedSet<_> = run.read_back.all().filter(|(_, read)| is_denied(read)).map(|(it, _)| it).collect();
-    tally.excuse(denied.len(), NO_READ_RIGHT);
+    tally.exempt(denied.len(), NO_READ_RIGHT);
     if run.ended_ns < due && tally.first().is_none() {
         if !denied.is_empty() {
             return Judgement::NothingToJudge { why: NO_READ_RIGHT.why.to_owned() };
@@ -85,8 +85,8 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
     let mut judge = |partition: &TopicPartition, problem: Option<String>| {
         tally.judged += 1;
         let Some(problem) = problem else { return };
-        let excuse = class(partition).and_then(excuse).or_else(|| overload(partition));
-        tally.breach_unless(excuse, || not_recovered(run, recovery, partition, &problem, class(partition)));
+        let exemption = class(partition).and_then(exemption).or_else(|| overload(partition));
+        tally.violation_unless(exemption, || not_recovered(run, recovery, partition, &problem, class(partition)));
     };
     for partition in run.setup.partitions().filter(|it| !denied.contains(it)) {
         let problem = problem(&partition).or_else(|| match run.read_back.partitions.get(&partition) {
@@ -106,7 +106,7 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         }
         judge(send.partition, is_late.then(|| format!("a send of {} has no outcome", Seconds(send.sent_ns))));
     }
-    tally.excuse(waiting, NO_TOPIC);
+    tally.exempt(waiting, NO_TOPIC);
     tally.verdict("there was no topic and no send")
 }
 
@@ -126,7 +126,7 @@ fn without_topic(run: &Run<'_>) -> SortedSet<u64> {
 }
 
 /// Why a partition need not have recovered, if its class is allowed.
-fn excuse(stuck: &Stuck) -> Option<Reason> {
+fn exemption(stuck: &Stuck) -> Option<Reason> {
     stuck.allowed.then_some(match stuck.class {
         StuckClass::NoQuorum => NO_QUORUM,
         StuckClass::NoEligibleLeader => NO_ELIGIBLE_LEADER,
@@ -153,10 +153,10 @@ fn not_recovered(
     violation
 }
 
-/// Why a partition is excused by an overload.
+/// Why a partition is exempted by an overload.
 type Overload<'a> = &'a dyn Fn(&TopicPartition) -> Option<Reason>;
 
-/// Judges the sends that had to be acknowledged in time because the service was to stay up.
+/// Checks the sends that had to be acknowledged in time because the service was to stay up.
 fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload<'_>) {
     if run.setup.keep != Keep::Service {
         return;
@@ -175,7 +175,7 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload
         }
         let expired = || if Time(send.done_ns) <= due(send) { forgotten::given_up(run, send) } else { None };
         let unpromised = || denied(send).or_else(|| missing(run, send.partition, Premise::EnoughReplicas));
-        tally.breach_unless(overload(send.partition).or_else(expired).or_else(unpromised), || {
+        tally.violation_unless(overload(send.partition).or_else(expired).or_else(unpromised), || {
             let became = match send.outcome {
                 SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),
                 outcome => outcome.to_string(),
@@ -190,11 +190,11 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload
     }
 }
 
-/// Judges the recovery of a sufficient core.
-fn judge_core(core: &CoreEnd, tally: &mut Tally, overload: Overload<'_>) {
+/// Checks the recovery of a sufficient core.
+fn check_core(core: &CoreEnd, tally: &mut Tally, overload: Overload<'_>) {
     tally.judged += core.stuck.len().max(1) as u64;
     for stuck in &core.stuck {
-        tally.breach_unless(excuse(stuck).or_else(|| overload(stuck.partition.as_ref()?)), || {
+        tally.violation_unless(exemption(stuck).or_else(|| overload(stuck.partition.as_ref()?)), || {
             let mut violation = Violation::of(CORE)
                 .with("stuck", stuck.partition.as_ref().map_or("the cluster".to_owned(), ToString::to_string))
                 .with("class", format!("{}: {}", stuck.class, stuck.why))

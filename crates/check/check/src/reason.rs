@@ -1,15 +1,15 @@
-//! Why a check does not count an item as judged.
+//! Why a check does not count an item as evaluated.
 
 /// What a [`Reason`] says of its items.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub enum ReasonKind {
-    /// Kafka does this on purpose, so it is a part of the promise: compaction, deletion, expiry.
+    /// Kafka does this on purpose, so it is a part of the guarantee: compaction, deletion, expiry.
     ByDesign,
-    /// The item breaks the promise, and an observed event allows that.
-    Excuse,
-    /// The check cannot know whether the item keeps the promise.
-    Unjudged,
+    /// The item violates the guarantee, and an observed event allows that.
+    Exemption,
+    /// The check cannot know whether the item keeps the guarantee.
+    Unchecked,
     /// The same, and the item may be harm, like a record that is gone. Its run does not pass.
     Doubtful,
 }
@@ -31,8 +31,8 @@ impl Reason {
     }
 
     /// Whether the check says nothing about such an item.
-    pub const fn leaves_unjudged(self) -> bool {
-        matches!(self.kind, ReasonKind::Unjudged | ReasonKind::Doubtful)
+    pub const fn leaves_unchecked(self) -> bool {
+        matches!(self.kind, ReasonKind::Unchecked | ReasonKind::Doubtful)
     }
 
     pub const fn prevents_pass(self) -> bool {

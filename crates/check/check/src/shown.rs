@@ -8,7 +8,7 @@ use protocol::{LeaderEpoch, Offset};
 
 /// By leader epoch: times and ends, both rising.
 #[derive(Default, Debug)]
-pub struct Shown(SortedMap<LeaderEpoch, Vec<(Time, Offset)>>);
+pub struct ReportedEnds(SortedMap<LeaderEpoch, Vec<(Time, Offset)>>);
 
 /// An end that a leader has returned.
 #[derive(Clone, Copy)]
@@ -18,7 +18,7 @@ pub(crate) struct ShownEnd {
     pub end: Offset,
 }
 
-impl Shown {
+impl ReportedEnds {
     /// A client is told that everything below `end` is committed.
     pub fn note(&mut self, epoch: LeaderEpoch, at_ns: u64, end: Offset) {
         let ends = self.0.entry(epoch).or_default();

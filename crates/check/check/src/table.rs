@@ -10,7 +10,7 @@ pub struct Check {
     pub id: &'static str,
     /// Its name in scenarios and reports: `acked-durable`.
     pub slug: &'static str,
-    /// What it counts as judged: `acknowledged records`.
+    /// What it counts as checked: `acknowledged records`.
     pub unit: &'static str,
     /// What it reads in a simulated run.
     pub inputs: &'static [Input],

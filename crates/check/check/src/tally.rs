@@ -1,4 +1,4 @@
-//! Counts how often a promise was judged and broken, and keeps the first breach.
+//! Counts how often a guarantee was checked and violated, and keeps the first violation.
 
 use collections::{SortedMap, StableSort};
 
@@ -7,11 +7,11 @@ use crate::premise;
 use crate::reason::Reason;
 
 /// How many items were set aside for each reason, of whatever kind.
-pub type Excused = SortedMap<Reason, u64>;
+pub type ExemptionCounts = SortedMap<Reason, u64>;
 
 /// The counts in the order in which reports list them: alphabetically by message.
-pub fn in_report_order(excused: Excused) -> Vec<(Reason, u64)> {
-    let mut rows = Vec::from_iter(excused);
+pub fn in_report_order(exempted: ExemptionCounts) -> Vec<(Reason, u64)> {
+    let mut rows = Vec::from_iter(exempted);
     rows.stable_sort_by_key(|(reason, _)| reason.why);
     rows
 }
@@ -19,64 +19,65 @@ pub fn in_report_order(excused: Excused) -> Vec<(Reason, u64)> {
 #[derive(Clone, Default, Debug)]
 #[non_exhaustive]
 pub struct Tally {
-    /// The items that were judged. An excused item is not among them.
+    /// The items that were checked. An exempted item is not among them.
     pub judged: u64,
-    pub excused: Excused,
+    pub excused: ExemptionCounts,
     broken: u64,
     first: Option<Violation>,
 }
 
 impl Tally {
-    /// Counts a breach. Only the first one is described.
-    pub fn breach(&mut self, violation: impl FnOnce() -> Violation) {
+    /// Counts a violation. Only the first one is described.
+    pub fn record_violation(&mut self, violation: impl FnOnce() -> Violation) {
         self.broken += 1;
         if self.first.is_none() {
             self.first = Some(violation());
         }
     }
 
-    /// Counts items that are not judged.
-    pub fn excuse(&mut self, items: usize, why: impl Into<Reason>) {
+    /// Counts items that are not checked.
+    pub fn exempt(&mut self, items: usize, why: impl Into<Reason>) {
         if items > 0 {
             *self.excused.entry(why.into()).or_default() += items as u64;
         }
     }
 
-    /// Counts an item that breaks the promise: as excused if it has an `excuse`, else as judged and as a breach.
-    pub fn count_breach(&mut self, excuse: Option<Reason>, violation: impl FnOnce() -> Violation) {
+    /// Counts an item that violates the guarantee: as exempted if it has an `exemption`, else as checked and as a
+    /// violation.
+    pub fn count_violation(&mut self, exemption: Option<Reason>, violation: impl FnOnce() -> Violation) {
         self.judged += 1;
-        self.breach_unless(excuse, violation);
+        self.violation_unless(exemption, violation);
     }
 
-    /// Moves an item that was counted as judged to the excused ones.
-    pub fn excuse_judged(&mut self, why: Reason) {
+    /// Moves an item that was counted as checked to the exempted ones.
+    pub fn exempt_checked(&mut self, why: Reason) {
         self.judged = self.judged.saturating_sub(1);
-        self.excuse(1, why);
+        self.exempt(1, why);
     }
 
-    /// An item that was counted as judged breaks the promise, unless it has an excuse.
-    pub fn breach_unless(&mut self, excuse: Option<Reason>, violation: impl FnOnce() -> Violation) {
-        match excuse {
-            Some(why) => self.excuse_judged(why),
-            None => self.breach(violation),
+    /// An item that was counted as checked violates the guarantee, unless it has an exemption.
+    pub fn violation_unless(&mut self, exemption: Option<Reason>, violation: impl FnOnce() -> Violation) {
+        match exemption {
+            Some(why) => self.exempt_checked(why),
+            None => self.record_violation(violation),
         }
     }
 
-    /// The first breach so far.
+    /// The first violation so far.
     pub fn first(&self) -> Option<Violation> {
         self.first.clone().map(|first| Violation { count: self.broken, ..first })
     }
 
-    /// The judgement. `nothing` says why there may have been nothing to judge.
+    /// The judgement. `nothing` says why there may have been nothing to check.
     pub fn verdict(&mut self, nothing: &str) -> Judgement {
         match self.first.take() {
             Some(first) => Judgement::Violated(Box::new(Violation { count: self.broken, ..first })),
             None if self.excused.is_empty() => Judgement::held(self.judged, nothing),
             None => {
-                // A missing premise comes first, because the report then lists the whole check as not judged.
-                let unjudged = self.excused.keys().filter(|reason| reason.leaves_unjudged());
-                let unjudged = unjudged.min_by_key(|reason| !premise::is_missing(reason.why));
-                Judgement::held(self.judged, unjudged.map_or("every item was excused", |reason| reason.why))
+                // A missing premise comes first, because the report then lists the whole check as not evaluated.
+                let unchecked = self.excused.keys().filter(|reason| reason.leaves_unchecked());
+                let unchecked = unchecked.min_by_key(|reason| !premise::is_missing(reason.why));
+                Judgement::held(self.judged, unchecked.map_or("every item was excused", |reason| reason.why))
             }
         }
     }

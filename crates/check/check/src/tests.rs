@@ -1,4 +1,4 @@
-//! Each check finds a breach that is made for it, and reports nothing where there is none.
+//! Each check finds a violation that is made for it, and reports nothing where there is none.
 
 use std::borrow::Cow;
 
@@ -45,15 +45,15 @@ impl Fixture {
         self.run.read_back.to_mut().partitions.insert(orders(), sample::read_back(values));
     }
 
-    /// The number of items that the check `id` has set aside. `None` if it found a breach.
-    pub(crate) fn excused(&self, id: &str) -> Option<u64> {
+    /// The number of items that the check `id` has set aside. `None` if it found a violation.
+    pub(crate) fn exempted(&self, id: &str) -> Option<u64> {
         let slug = crate::Check::of(id).expect("a check of this id").slug;
         let findings = judge(&self.run);
         let items = findings.set_aside.iter().filter(|it| it.slug == slug).map(|it| it.items).sum();
         self.violated_rule(id).is_none().then_some(items)
     }
 
-    /// The claim of the check `id`, if it found a breach.
+    /// The claim of the check `id`, if it found a violation.
     pub(crate) fn violated_rule(&self, id: &str) -> Option<String> {
         match self.judge(id) {
             Judgement::Violated(violation) => Some(violation.rule_name().to_owned()),
@@ -204,7 +204,7 @@ proptest::proptest! {
     #![proptest_config(proptest::test_runner::Config::with_cases(2_000))]
 
     #[test]
-    fn a_changed_file_is_refused_or_judged(changes in proptest::collection::vec((0..10_000usize, 0..12usize), 1..6)) {
+    fn a_changed_file_is_refused_or_checked(changes in proptest::collection::vec((0..10_000usize, 0..12usize), 1..6)) {
         let others = ["0", "1", "3", "-1", "9007199254740992", "4611686018427387904", "null", "\"é\"", "[]", "true", "\"committed\"", ""];
         let mut parts: Vec<&str> = EVERY_LINE.split_inclusive([':', ',', '}']).collect();
         let values: Vec<usize> = (1..parts.len()).filter(|at| parts[at - 1].ends_with(':')).collect();
@@ -247,7 +247,7 @@ fn a_read_back_lacks_no_record_at_its_beginning_or_its_end() {
 }
 
 #[test]
-fn lost_records_with_acks_one_are_counted_as_excused() {
+fn lost_records_with_acks_one_are_counted_as_exempted() {
     let mut fixture = Fixture::new(Keep::Committed);
     for id in 0..3 {
         fixture.sent(id, 1, SendOutcome::Ok(Offset(id.cast_signed())));

@@ -24,17 +24,17 @@ reasons! {
     /// Used by C-TIME. Covers the timestamp of one copy of a record, if the response did not say which topic of that
     /// name took the record. The outcome must be unknown, without an error code. The record must be in a later topic of
     /// the name, and that partition must have it once more with the given timestamp.
-    TIMESTAMP_OF_DUPLICATE: Excuse = "timestamp-of-duplicate", "another copy of the record has that timestamp";
+    TIMESTAMP_OF_DUPLICATE: Exemption = "timestamp-of-duplicate", "another copy of the record has that timestamp";
     /// Used by C-TIME. Covers one lookup. Tested by `lookup_late_with_transactions` and `lookup_late_when_compacted`.
-    NEWER_RECORD_MAYBE_UNCOMMITTED: Unjudged = "newer-record-maybe-uncommitted", "a newer record may not have been committed";
+    NEWER_RECORD_MAYBE_UNCOMMITTED: Unchecked = "newer-record-maybe-uncommitted", "a newer record may not have been committed";
     /// Used by C-TIME. Covers one lookup. Tested by `lookup_late_with_transactions` and `lookup_late_when_compacted`.
     LOOKUP_FOUND_MARKER: ByDesign = "lookup-found-marker", "it found the offset of a transaction's marker";
     /// Used by C-TIME. Covers one lookup that found a record which came after the read-back. A consumer must have got
     /// the record at that offset, with that timestamp, since the read-back began. No earlier record may be new enough
     /// for the lookup. Only real clusters and histories need this reason.
-    RECORD_AFTER_READ_BACK: Excuse = "record-after-read-back", "a consumer got that record behind the end of the read-back";
+    RECORD_AFTER_READ_BACK: Exemption = "record-after-read-back", "a consumer got that record behind the end of the read-back";
     /// Used by C-TIME. Covers one lookup. Only real clusters and histories need this reason.
-    COMPACTED_AFTER_READ_BACK: Unjudged = "compacted-after-read-back", "the log was compacted after it was read";
+    COMPACTED_AFTER_READ_BACK: Unchecked = "compacted-after-read-back", "the log was compacted after it was read";
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -54,16 +54,16 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             tally.judged += 1;
             if *time != stamped {
                 // If the acknowledged copy was lost, this may be an earlier one that a former leader had kept.
-                let excuse = taken(run, partition, *offset..=*offset, run.history.sent_ns(*value));
+                let exemption = taken(run, partition, *offset..=*offset, run.history.sent_ns(*value));
                 // The history has no offset for a response that names only a topic which was created again, so the
                 // acknowledged copy is known by its timestamp.
                 let lacks_offset =
                     send.is_some_and(|it| it.outcome == SendOutcome::Unknown(-1) && *it.partition != *partition);
                 let mut all = read.records.iter().zip(&read.times);
                 let is_copy = lacks_offset && all.any(|((_, it), at)| it == value && *at == stamped);
-                let excuse = excuse.or_else(|| is_copy.then_some(TIMESTAMP_OF_DUPLICATE));
-                let excuse = excuse.or_else(|| missing(run, partition, Premise::TimestampType));
-                tally.breach_unless(excuse, || {
+                let exemption = exemption.or_else(|| is_copy.then_some(TIMESTAMP_OF_DUPLICATE));
+                let exemption = exemption.or_else(|| missing(run, partition, Premise::TimestampType));
+                tally.violation_unless(exemption, || {
                     let mut violation = Violation::of(CHANGED)
                         .with("record", format!("{partition} offset {}: {}", offset.0, run.show(*value)))
                         .with("given", format!("{} ms", stamped.0))
@@ -79,14 +79,14 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             if lookup.asked.is_none()
                 && let Some(why) = missing(run, partition, Premise::NewestLookup)
             {
-                tally.excuse(1, why);
+                tally.exempt(1, why);
                 continue;
             }
             tally.judged += 1;
             let right = right_lookup(read, lookup.asked);
             if (lookup.offset, lookup.timestamp) != right {
-                let excuse = excuse(run, partition, read, lookup, right);
-                tally.breach_unless(excuse, || wrong_lookup(partition, lookup, right));
+                let exemption = exemption(run, partition, read, lookup, right);
+                tally.violation_unless(exemption, || wrong_lookup(partition, lookup, right));
             }
         }
     }
@@ -94,7 +94,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 }
 
 /// Why a lookup may differ from the `right` one among the records that were read.
-fn excuse(
+fn exemption(
     run: &Run<'_>,
     partition: &TopicPartition,
     read: &PartitionRead,
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn another_copy_stands_only_at_an_offset_that_an_election_took() {
-        let excused = |lost_from: i64| {
+        let exempted = |lost_from: i64| {
             let mut fixture = Fixture::new(Keep::Committed);
             fixture.acknowledged(0, 0);
             fixture.run.history.to_mut().sends.change(0, |send| send.timestamp = Timestamp(9));
@@ -213,14 +213,14 @@ mod tests {
             fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back").times = vec![Timestamp(5)];
             let election = LossyElection::new(LeaderEpoch(2), Offset(lost_from)..Offset(2), u64::MAX, true);
             fixture.run.log_facts.to_mut().of_mut(&orders()).elections.push(election);
-            fixture.excused("C-TIME")
+            fixture.exempted("C-TIME")
         };
-        assert_eq!([excused(0), excused(1)], [Some(1), None]);
+        assert_eq!([exempted(0), exempted(1)], [Some(1), None]);
     }
 
     #[test]
     fn a_send_to_a_former_topic_needs_one_copy_with_its_timestamp() {
-        let excused = |topic: &'static str, outcome: SendOutcome, second: u64, time: i64| {
+        let exempted = |topic: &'static str, outcome: SendOutcome, second: u64, time: i64| {
             let mut fixture = Fixture::new(Keep::Committed);
             for id in 0..2 {
                 fixture.sent(id, 0, outcome);
@@ -231,14 +231,14 @@ mod tests {
             let mut read = partitions.remove(&orders()).expect("read back");
             read.times = vec![Timestamp(5), Timestamp(time)];
             partitions.insert(TopicPartition::new(topic, orders().partition), read);
-            fixture.excused("C-TIME")
+            fixture.exempted("C-TIME")
         };
         let unknown = SendOutcome::Unknown(-1);
-        assert_eq!(excused("orders~2", unknown, 0, 9), Some(1));
-        assert_eq!(excused("orders", unknown, 0, 9), None, "the topic was not created again");
-        assert_eq!(excused("orders~2", SendOutcome::Unknown(7), 0, 9), None, "the response was an error");
-        assert_eq!(excused("orders~2", unknown, 1, 9), None, "it is another record");
-        assert_eq!(excused("orders~2", unknown, 0, 8), None, "no copy has the timestamp");
+        assert_eq!(exempted("orders~2", unknown, 0, 9), Some(1));
+        assert_eq!(exempted("orders", unknown, 0, 9), None, "the topic was not created again");
+        assert_eq!(exempted("orders~2", SendOutcome::Unknown(7), 0, 9), None, "the response was an error");
+        assert_eq!(exempted("orders~2", unknown, 1, 9), None, "it is another record");
+        assert_eq!(exempted("orders~2", unknown, 0, 8), None, "no copy has the timestamp");
     }
 
     #[test]
@@ -262,7 +262,7 @@ mod tests {
     #[test]
     fn a_lookup_finds_a_late_record_only_where_a_consumer_got_it() {
         // Offset 0 was read back. A consumer got the first `got` records at 50 ns.
-        let excused = |got: u64, began_ns: u64, asked: Option<i64>, offset: i64, time: i64| {
+        let exempted = |got: u64, began_ns: u64, asked: Option<i64>, offset: i64, time: i64| {
             let mut fixture = Fixture::new(Keep::Committed);
             for id in 0..3 {
                 fixture.sent(id, 0, SendOutcome::Ok(Offset::NONE));
@@ -285,15 +285,15 @@ mod tests {
             read.times = vec![Timestamp(5)];
             let asked = asked.map(Timestamp);
             read.lookups.push(Lookup { asked, offset: Offset(offset), timestamp: Timestamp(time) });
-            fixture.excused("C-TIME")
+            fixture.exempted("C-TIME")
         };
-        assert_eq!([excused(3, 50, None, 1, 9), excused(3, 50, Some(6), 1, 9)], [Some(1); 2]);
-        assert_eq!(excused(1, 50, None, 1, 9), None, "nobody got it");
-        assert_eq!(excused(3, 51, None, 1, 9), None, "it was there before the read-back");
-        assert_eq!(excused(3, 50, None, 1, 8), None, "it has another time");
-        assert_eq!(excused(3, 50, None, 2, 9), None, "it is not the first");
-        assert_eq!(excused(3, 50, Some(5), 1, 9), None, "a record of the read-back is new enough");
-        assert_eq!(excused(3, 50, Some(10), 1, 9), None, "it is too old");
+        assert_eq!([exempted(3, 50, None, 1, 9), exempted(3, 50, Some(6), 1, 9)], [Some(1); 2]);
+        assert_eq!(exempted(1, 50, None, 1, 9), None, "nobody got it");
+        assert_eq!(exempted(3, 51, None, 1, 9), None, "it was there before the read-back");
+        assert_eq!(exempted(3, 50, None, 1, 8), None, "it has another time");
+        assert_eq!(exempted(3, 50, None, 2, 9), None, "it is not the first");
+        assert_eq!(exempted(3, 50, Some(5), 1, 9), None, "a record of the read-back is new enough");
+        assert_eq!(exempted(3, 50, Some(10), 1, 9), None, "it is too old");
     }
 
     #[test]

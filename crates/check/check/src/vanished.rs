@@ -14,7 +14,7 @@ rules! {
 }
 
 /// Checks that every record that a consumer has read is in the log at the end, or was there when the log's start passed
-/// it. Reads during the read-back do not count: a request that was given up may still arrive behind it. (C-OFF judges
+/// it. Reads during the read-back do not count: a request that was given up may still arrive behind it. (C-OFF checks
 /// whether it is the same record.)
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
@@ -25,20 +25,20 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let index = read.partition as usize;
         let Some(last) = finals[index].filter(|last| !is_beyond(last, read.offset)) else {
             let is_deleted = finals[index].is_none() && history.gone.get(index) == Some(&true);
-            tally.excuse(1, if is_deleted { TOPIC_DELETED } else { UNREAD });
+            tally.exempt(1, if is_deleted { TOPIC_DELETED } else { UNREAD });
             continue;
         };
         let end = last.end;
         tally.judged += 1;
         let partition = history.partition_of(read);
         if last.at(read.offset).or_else(|| run.log_facts.of(partition).deleted_at(read.offset)).is_none() {
-            let excuse = taken(run, partition, read.offset..=read.offset, history.sent_ns(read.value))
+            let exemption = taken(run, partition, read.offset..=read.offset, history.sent_ns(read.value))
                 .or_else(|| {
                     (read.offset < end && keyed.may_be_gone_elsewhere(read.value, read.offset)).then_some(COMPACTED)
                 })
                 .or_else(|| keyed.may_be_replaced_by_program(partition, read.offset).then_some(REPLACED_BY_PROGRAM))
                 .or((read.offset < last.start).then_some(UNSEEN));
-            tally.breach_unless(excuse, || {
+            tally.violation_unless(exemption, || {
                 let client = history.client(read.load, read.client);
                 let mut violation = Violation::of(READ_RECORD_GONE)
                     .with("record", format!("{partition} offset {}", read.offset.0))

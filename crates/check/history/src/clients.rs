@@ -207,7 +207,7 @@ impl History {
         of
     }
 
-    /// The history in which acknowledged records have the outcome of their transaction, for the figures of a report.
+    /// The history in which acknowledged records have the outcome of their transaction, for the metrics of a report.
     pub fn by_commits(&self) -> Cow<'_, Self> {
         let mut history = Cow::Borrowed(self);
         for transaction in &self.transactions {
@@ -234,7 +234,7 @@ impl History {
         self.sends.rename(|partition| *partition = named(partition));
     }
 
-    /// The name of a load's client in reports: that of its host. Clients that began anew have further numbers.
+    /// The name of a load's client in reports: that of its host. Clients that started over have further numbers.
     pub fn client(&self, load: u16, client: u16) -> String {
         client_name(&self.loads, load, client)
     }

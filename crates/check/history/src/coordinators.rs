@@ -1,4 +1,4 @@
-//! What happened at the coordinators of groups and transactions. Clients do not see it, and it excuses single items.
+//! What happened at the coordinators of groups and transactions. Clients do not see it, and it exempts single items.
 
 use std::ops::Range;
 
@@ -59,7 +59,7 @@ impl Rollback {
     }
 }
 
-/// Something after which no broker can keep the promises for one transaction.
+/// Something after which no broker can keep the guarantees for one transaction.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub struct Upset {

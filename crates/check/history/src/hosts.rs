@@ -10,7 +10,7 @@ use protocol::{NodeId, TopicPartition};
 /// Node ids of hosts that are controllers only begin above this number: c1 is 101.
 const CONTROLLERS_FROM: i32 = 100;
 
-const TWIN: &str = "-twin";
+const DUPLICATE: &str = "-twin";
 
 /// The disk device of every node.
 pub const DEVICE: &str = "data";
@@ -58,12 +58,12 @@ pub fn is_broker(host: &str) -> bool {
 
 /// The host of a second process under a host's id.
 pub fn twin_of(host: &str) -> String {
-    format!("{host}{TWIN}")
+    format!("{host}{DUPLICATE}")
 }
 
-/// The host whose id a twin has. `None` if `twin` is not the host of a twin.
-pub fn original_of(twin: &str) -> Option<&str> {
-    twin.strip_suffix(TWIN)
+/// The host whose id a duplicate broker has. `None` if `twin` is not the host of a duplicate broker.
+pub fn original_of(duplicate: &str) -> Option<&str> {
+    duplicate.strip_suffix(DUPLICATE)
 }
 
 /// The partition whose directory a file lies in.

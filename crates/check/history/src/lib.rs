@@ -1,9 +1,13 @@
-//! What clients sent and read in a run, on any cluster.
+//! The record of what clients sent and read during a run, on any cluster.
 //!
-//! [`Run`] is all that the black-box checks read. It has the [`History`] of the clients, the final [`ReadBack`] and the
-//! [`Setup`] of the cluster. The module [`file`](mod@file) writes and reads it as JSON lines (docs/history.md).
+//! The crate `load` records a history, the crate `check` verifies it, and the crate `report` computes metrics from it.
+//! Start reading at [`Run`], the complete input of the black-box checks. It combines the clients' [`History`], the
+//! final [`ReadBack`] of all partitions, and the cluster's [`Setup`].
 //!
-//! This crate knows no broker, no event and no disk.
+//! The module [`file`](mod@file) writes and reads a run as JSON lines (docs/history.md), so a program in any language
+//! can produce a history to be checked.
+//!
+//! This crate knows nothing about brokers, their events or their disks.
 
 #![doc(hidden)]
 

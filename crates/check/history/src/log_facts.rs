@@ -1,4 +1,4 @@
-//! What was seen of logs and clocks apart from the clients: the events that excuse a record.
+//! What was seen of logs and clocks apart from the clients: the events that exempt a record.
 
 use std::ops::{Range, RangeInclusive};
 
@@ -14,7 +14,7 @@ use crate::sends::Value;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct LogFacts {
-    /// Whether every such event is here. Then nothing is excused by a setting, or by the loss of one copy.
+    /// Whether every such event is here. Then nothing is exempted by a setting, or by the loss of one copy.
     pub are_complete: bool,
     pub partitions: SortedMap<TopicPartition, PartitionFacts>,
     pub clocks: Vec<WrongClock>,

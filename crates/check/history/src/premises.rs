@@ -1,4 +1,4 @@
-//! What a promise rests on, where a cluster has not shown it.
+//! What a guarantee rests on, where a cluster has not shown it.
 
 use std::ops::Range;
 

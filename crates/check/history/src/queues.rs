@@ -1,4 +1,4 @@
-//! What the members of share groups have done. A queue promises neither order nor single deliveries, so its records
+//! What the members of share groups have done. A queue guarantees neither order nor single deliveries, so its records
 //! stand apart from the reads of consumers.
 
 use collections::SortedMap;

@@ -14,14 +14,14 @@ use crate::read_back::ReadBack;
 use crate::sends::Value;
 use crate::setup::Setup;
 
-/// The history of a whole run, which the black-box checks judge.
+/// The history of a whole run, which the black-box checks evaluate.
 ///
-/// Besides what clients saw it has the few facts about the cluster that excuse something, such as a loss in a power
-/// failure. A run without such facts is judged more strictly.
+/// Besides what clients saw it has the few facts about the cluster that exempt something, such as a loss in a power
+/// failure. A run without such facts is checked more strictly.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Run<'a> {
-    /// The topics, and the settings that promises depend on.
+    /// The topics, and the settings that guarantees depend on.
     pub setup: Setup,
     /// What clients sent and read.
     pub history: Cow<'a, History>,

@@ -1,12 +1,12 @@
 //! The names of topics that were created again.
 //!
-//! A topic that is created again under its name is another topic, and no promise about the old one holds for the new
+//! A topic that is created again under its name is another topic, and no guarantee about the old one holds for the new
 //! one. A history therefore calls the second topic of a name `orders~2`. Kafka allows no `~` in names.
 
 use protocol::{Str, TopicPartition, Uuid};
 
 /// Separates the name from the number of a topic that is not the first of its name.
-pub const AGAIN: char = '~';
+pub const GENERATION_SEPARATOR: char = '~';
 
 /// The name that clients use for a topic.
 #[inline]
@@ -15,12 +15,12 @@ pub fn name_of(topic: &str) -> &str {
     if !topic.as_bytes().last().is_some_and(u8::is_ascii_digit) {
         return topic;
     }
-    topic.split_once(AGAIN).map_or(topic, |(name, _)| name)
+    topic.split_once(GENERATION_SEPARATOR).map_or(topic, |(name, _)| name)
 }
 
 /// Whether no topic had this topic's name before.
 pub fn is_first_of_its_name(topic: &str) -> bool {
-    !topic.contains(AGAIN)
+    !topic.contains(GENERATION_SEPARATOR)
 }
 
 /// A partition with the name that clients use.

@@ -241,7 +241,7 @@ pub struct Transcript {
 
 /// A message with its way.
 #[non_exhaustive]
-pub struct Sent<'a> {
+pub struct SentMessage<'a> {
     pub exchange: &'a Exchange,
     pub message: &'a Message,
     pub from: &'a str,
@@ -249,7 +249,7 @@ pub struct Sent<'a> {
     pub is_response: bool,
 }
 
-impl Sent<'_> {
+impl SentMessage<'_> {
     /// One line without the hosts, and without other partitions than these. An empty list stands for all.
     pub fn text(&self, only: &[TopicPartition]) -> String {
         let kind = if self.is_response { "response" } else { "request" };
@@ -261,12 +261,12 @@ impl Sent<'_> {
 
 impl Transcript {
     /// Each request, and behind it its response.
-    pub fn messages(&self) -> impl Iterator<Item = Sent<'_>> {
+    pub fn messages(&self) -> impl Iterator<Item = SentMessage<'_>> {
         self.exchanges.iter().flat_map(|exchange| {
             let Exchange { from, to, request, response, .. } = exchange;
             let response =
-                response.iter().map(|message| Sent { exchange, message, from: to, to: from, is_response: true });
-            [Sent { exchange, message: request, from, to, is_response: false }].into_iter().chain(response)
+                response.iter().map(|message| SentMessage { exchange, message, from: to, to: from, is_response: true });
+            [SentMessage { exchange, message: request, from, to, is_response: false }].into_iter().chain(response)
         })
     }
 }

@@ -1,7 +1,10 @@
-//! What the messages, records and log lines of a run say, in a form that stories and `simctl replay` can search.
+//! A searchable transcript of a run's messages, records and log lines, for failure timelines and `simctl replay`.
 //!
-//! A [`Recorder`] listens to a run and leaves a [`Transcript`]. That is slow, so only a run that is played again has
-//! one. [`Content`] is read with a table of all messages, and holds neither secrets nor the values of records.
+//! Start reading at [`Recorder`], which listens to a run and produces a [`Transcript`]. Recording is slow, so only a
+//! replayed run has a transcript.
+//!
+//! Each message is decoded into a [`Content`], using a table of message layouts that the build script generates from
+//! the protocol schemas. A `Content` holds neither secrets nor record values.
 
 #![doc(hidden)]
 
@@ -16,5 +19,5 @@ mod recorder;
 mod tests;
 
 pub use content::{BatchSpan, Content, Part, words};
-pub use entries::{Cleaning, Exchange, LogLine, Message, Moment, Panic, Sent, Transcript, Written};
+pub use entries::{Cleaning, Exchange, LogLine, Message, Moment, Panic, SentMessage, Transcript, Written};
 pub use recorder::Recorder;

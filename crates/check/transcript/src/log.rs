@@ -9,7 +9,7 @@ use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
-pub enum Logged {
+pub enum LoggedLine {
     Line {
         is_warning: bool,
         text: String,
@@ -41,7 +41,7 @@ impl Visit for Text {
     }
 }
 
-impl<F: Fn(Logged) + Send + Sync + 'static> Subscriber for Log<F> {
+impl<F: Fn(LoggedLine) + Send + Sync + 'static> Subscriber for Log<F> {
     fn enabled(&self, _: &Metadata<'_>) -> bool {
         true
     }
@@ -63,7 +63,7 @@ impl<F: Fn(Logged) + Send + Sync + 'static> Subscriber for Log<F> {
         let mut text = Text::default();
         event.record(&mut text);
         let level = *event.metadata().level();
-        (self.take)(Logged::Line {
+        (self.take)(LoggedLine::Line {
             is_warning: level <= Level::WARN,
             text: format!("{level} {}{}", text.0, text.1).replace('\n', " "),
         });
@@ -75,7 +75,7 @@ impl<F: Fn(Logged) + Send + Sync + 'static> Subscriber for Log<F> {
         if std::thread::panicking()
             && let Some(text) = lock(&self.spans).0.remove(&span.into_u64())
         {
-            (self.take)(Logged::Unwound(text));
+            (self.take)(LoggedLine::Unwound(text));
         }
     }
 

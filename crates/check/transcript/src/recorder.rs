@@ -14,7 +14,7 @@ use runtime::{Fact, Observation, WireMessage, lock};
 use crate::cleaning;
 use crate::content::Content;
 use crate::entries::{Cleaning, Exchange, LogLine, Message, Moment, Panic, Transcript, Written};
-use crate::log::{Log, Logged};
+use crate::log::{Log, LoggedLine};
 use crate::read::{self, Topics};
 
 /// Listens to a run. Clones share one transcript.
@@ -58,12 +58,12 @@ impl Recorder {
             let Some((at_ns, host)) = running() else { return };
             let mut state = lock(&state);
             match logged {
-                Logged::Line { .. } if at_ns > state.until_ns => {}
-                Logged::Line { is_warning, text } => {
+                LoggedLine::Line { .. } if at_ns > state.until_ns => {}
+                LoggedLine::Line { is_warning, text } => {
                     let at = state.next(at_ns);
                     state.transcript.log.push(LogLine { at, host, is_warning, text });
                 }
-                Logged::Unwound(span) => state.unwound.push(span),
+                LoggedLine::Unwound(span) => state.unwound.push(span),
             }
         }))
     }
@@ -90,7 +90,7 @@ impl Recorder {
                 high_watermark,
                 ..
             } => {
-                state.elected(at, partition, (*leader_epoch, *log_end_offset));
+                state.record_election(at, partition, (*leader_epoch, *log_end_offset));
                 state.commit(at, partition, (*leader_epoch, *high_watermark));
             }
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, to, .. } => {
@@ -116,14 +116,14 @@ impl Recorder {
         let mut state = lock(&self.0);
         let at = state.next(at_ns);
         match fact {
-            Fact::MessageWritten(message) => state.sent(at, message),
+            Fact::MessageWritten(message) => state.record_message(at, message),
             Fact::MessageRead(message) => state.read(at, message),
             Fact::BatchWritten { partition, leader_epoch, base, batch }
                 if at_ns <= state.until_ns
                     && (batch.header.is_control()
                         || [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC].contains(&&*partition.topic)) =>
             {
-                state.written(at, host, partition, &batch.assign(*base, *leader_epoch));
+                state.record_append(at, host, partition, &batch.assign(*base, *leader_epoch));
             }
             _ => {}
         }
@@ -141,7 +141,7 @@ impl State {
         self.last
     }
 
-    fn sent(&mut self, at: Moment, wire: &WireMessage) {
+    fn record_message(&mut self, at: Moment, wire: &WireMessage) {
         let message = |topics: &Topics| {
             let content = read::message(wire.frame, wire.version, &wire.body, topics);
             Message { sent: at, read: None, bytes: wire.frame.bytes, content }
@@ -179,7 +179,7 @@ impl State {
         }
     }
 
-    fn written(&mut self, at: Moment, host: &Arc<str>, partition: &TopicPartition, batch: &Batch) {
+    fn record_append(&mut self, at: Moment, host: &Arc<str>, partition: &TopicPartition, batch: &Batch) {
         let span = read::span(batch);
         let leader_epoch = batch.header.leader_epoch;
         let is_replaced = self.epochs.get(partition).is_some_and(|newest| *newest > leader_epoch);
@@ -209,7 +209,7 @@ impl State {
     }
 
     /// A leader begins its epoch with a log that has this end.
-    fn elected(&mut self, at: Moment, partition: &TopicPartition, (epoch, end): (LeaderEpoch, Offset)) {
+    fn record_election(&mut self, at: Moment, partition: &TopicPartition, (epoch, end): (LeaderEpoch, Offset)) {
         if self.epochs.get(partition).is_some_and(|newest| *newest >= epoch) {
             return;
         }

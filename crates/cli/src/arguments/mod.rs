@@ -4,13 +4,13 @@ pub mod cluster;
 pub mod commands;
 pub mod help;
 pub mod limits;
-pub mod night;
+pub mod nightly;
 pub mod target;
 pub mod values;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use computer::shipped;
-use search::night::known::is_known_path;
+use search::nightly::known::is_known_path;
 
 use crate::bench::BenchArguments;
 use crate::calibrate::arguments::CalibrateArguments;
@@ -180,7 +180,7 @@ impl Command {
         has_pattern
     }
 
-    /// Leaves out the files of known alarms that a pattern like `scenarios/*.toml` has put among scenarios.
+    /// Leaves out the files of known failures that a pattern like `scenarios/*.toml` has put among scenarios.
     pub fn drop_known_files(&mut self) {
         if let Self::Run(RunArguments { files, .. }) | Self::Sweep(SweepArguments { files, .. }) = self
             && !files.iter().all(|file| is_known_path(file))

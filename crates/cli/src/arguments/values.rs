@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::NaiveDate;
-use report::metrics::OBJECTIVES;
+use report::metrics::SLOS;
 use scenario::Metric;
 use scenario::units::ParseError;
 
@@ -13,7 +13,7 @@ pub enum ValueError {
     #[error("a share is from 0% to 100%, like 5%")]
     Share,
     #[error("there is no figure `{key}`; {advice}")]
-    UnknownFigure { key: String, advice: String },
+    UnknownMetric { key: String, advice: String },
     #[error("the form is 5%, FIGURE=5% or FIGURE=any")]
     Allowance,
     #[error("a number from 1 on, or `all`")]
@@ -76,14 +76,14 @@ pub fn metric(text: &str) -> Result<Metric, ValueError> {
     Metric::find(&key).map(Metric::stored_as).ok_or_else(|| {
         let suggestion = Metric::suggest(key.split('(').next().unwrap_or_default());
         let advice = suggestion.map_or(format!("figures: {}", Metric::list()), |it| format!("did you mean `{it}`?"));
-        ValueError::UnknownFigure { key, advice }
+        ValueError::UnknownMetric { key, advice }
     })
 }
 
-/// `5%`, `p99=10%` or `events=any`: a figure or all of them, and the share by which it may get worse.
+/// `5%`, `p99=10%` or `events=any`: a metric or all of them, and the share by which it may get worse.
 pub fn allowance(text: &str) -> Result<(Option<String>, f64), ValueError> {
     let (key, amount) = match text.split_once('=') {
-        Some((key, amount)) if key.trim() == OBJECTIVES => (Some(OBJECTIVES.to_owned()), amount),
+        Some((key, amount)) if key.trim() == SLOS => (Some(SLOS.to_owned()), amount),
         Some((key, amount)) => (Some(metric(key)?.name()), amount),
         None => (None, text),
     };
@@ -162,7 +162,7 @@ pub fn size(text: &str) -> Result<u64, ValueError> {
 
 /// Reads a date.
 pub fn day(text: &str) -> Result<NaiveDate, ValueError> {
-    search::night::read::read_day(text).ok_or(ValueError::Day)
+    search::nightly::read::read_day(text).ok_or(ValueError::Day)
 }
 
 #[cfg(test)]

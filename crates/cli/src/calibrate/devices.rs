@@ -143,7 +143,7 @@ impl Devices {
         ];
         for (key, path, name, each, unit) in limits {
             text.extend(
-                machine::figure(path, name).map(|number| format!("disk.{key} = \"{}{unit}\"\n", number / each)),
+                machine::metric(path, name).map(|number| format!("disk.{key} = \"{}{unit}\"\n", number / each)),
             );
         }
         format!("{text}\ncpu.cores = {}\ncpu.wake_up = {}\n", pool::jobs(None), quantiles(wake_ups, wake_ns))

@@ -24,7 +24,7 @@ const OF_KAFKA: usize = 22;
 /// How strongly a factor is drawn to its mean, if the loads say little about it.
 const PULL: f64 = 0.01;
 /// The least factor, as a share of that mean.
-const LEAST: f64 = 0.1;
+const MIN_FACTOR: f64 = 0.1;
 
 /// The groups of a kind's price: for each time, for each record, for each KiB.
 const fn groups(work: Work, broker: Broker) -> [usize; 3] {
@@ -114,7 +114,7 @@ pub fn fit(usual: &Prices, samples: &[Sample], broker: Broker) -> (Prices, Vec<f
         let slope = rows.iter().map(|(row, weight)| weight * row[group] * error(row, &factors)).sum::<f64>()
             + pull * (factors[group] - mean);
         let curvature = rows.iter().map(|(row, weight)| weight * row[group] * row[group]).sum::<f64>() + pull;
-        factors[group] = (factors[group] - slope / curvature).max(LEAST * mean);
+        factors[group] = (factors[group] - slope / curvature).max(MIN_FACTOR * mean);
     }
     let prices = std::array::from_fn(|index| {
         let groups = groups(Work::WORDS[index].1, broker);

@@ -211,6 +211,6 @@ mod tests {
         assert!(stall.at(0) == 200 * MS && (50..=125).contains(&(every / MS)), "{tails}");
         let errors = &plan.hardware.costs.errors;
         assert_eq!(errors[..], [("capacity", [-75, 0]), ("p50", [0, 0]), ("p99", [0, 200])]);
-        assert!(report::Whose::of(&plan).unwrap().sentence.ends_with("fitted to Apache Kafka"));
+        assert!(report::SimulationMode::of(&plan).unwrap().sentence.ends_with("fitted to Apache Kafka"));
     }
 }

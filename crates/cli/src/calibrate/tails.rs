@@ -6,7 +6,7 @@ use report::duration;
 use super::devices::quantiles;
 
 /// A gap in the acknowledgements is a stall if it is so many times the median latency of its run,
-const UNUSUAL: u64 = 3;
+const FUZZER: u64 = 3;
 /// and longer than what timers and the scheduler explain, in ns.
 const SHORTEST: u64 = 5_000_000;
 
@@ -19,7 +19,7 @@ pub struct Stalls {
 impl Stalls {
     /// Of the lengths of a run's gaps, whose median latency is `usual`. The model has gaps of `explained` ns already.
     pub fn of(gaps: &[u64], usual: u64, explained: u64) -> Self {
-        let least = (UNUSUAL * usual).max(SHORTEST).max(explained + usual);
+        let least = (FUZZER * usual).max(SHORTEST).max(explained + usual);
         let mut lengths: Vec<u64> = gaps.iter().filter(|gap| **gap > least).map(|gap| gap - usual).collect();
         lengths.stable_sort();
         Self { lengths }
@@ -50,15 +50,15 @@ impl Stalls {
     }
 }
 
-/// The line of a figure in a profile: the range of real values divided by simulated ones, without the outer
+/// The line of a value in a profile: the range of real values divided by simulated ones, without the outer
 /// twentieths. It always has the prediction itself.
-pub fn errors(figure: &str, ratios: impl Iterator<Item = f64>) -> String {
+pub fn errors(metric: &str, ratios: impl Iterator<Item = f64>) -> String {
     let mut percents: Vec<f64> = ratios.filter(|ratio| ratio.is_normal()).map(|ratio| ratio * 100.0 - 100.0).collect();
     percents.stable_sort_by(f64::total_cmp);
     let outer = percents.len() / 20;
     let Some((low, high)) = percents.get(outer).zip(percents.iter().nth_back(outer)) else { return String::new() };
     let [low, high] = [low.floor().min(0.0), high.ceil().max(0.0)].map(|percent| (percent as i32).clamp(-99, 100_000));
-    format!("errors.{figure} = \"{low:+}% .. {high:+}%\"\n")
+    format!("errors.{metric} = \"{low:+}% .. {high:+}%\"\n")
 }
 
 #[cfg(test)]

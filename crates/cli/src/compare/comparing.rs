@@ -7,14 +7,14 @@ use scenario::metric::{Metric, View};
 
 use super::arguments::CompareArguments;
 
-/// By how much a figure may get worse unless `--allow` says otherwise.
+/// By how much a metric may get worse unless `--allow` says otherwise.
 pub const ALLOWED: f64 = 0.01;
 pub const SIDES: [&str; 2] = ["A", "B"];
 
-/// Whether a figure is shown even if it is the same.
+/// Whether a metric is shown even if it is the same.
 pub fn is_main(kind: &Kind) -> bool {
     let was_requested = !kind.metric.is_in(View::Compare);
-    kind.is_of_objective() || kind.is_of_run() && (kind.metric.is_in(View::Key) || was_requested)
+    kind.is_of_slo() || kind.is_of_run() && (kind.metric.is_in(View::Key) || was_requested)
 }
 
 /// The metrics that are compared only because `--allow` gives them a limit.
@@ -23,7 +23,7 @@ pub fn requested(arguments: &CompareArguments) -> Vec<Metric> {
     limits.filter_map(|(name, _)| Metric::find(name.as_ref()?)).filter(|it| !it.is_in(View::Compare)).collect()
 }
 
-/// Says that lower bounds leave these figures of a scenario open, unless `--allow` accepts any change of them all.
+/// Says that lower bounds leave these metrics of a scenario open, unless `--allow` accepts any change of them all.
 pub fn undecided<'a>(
     name: &str,
     kinds: impl Iterator<Item = &'a Kind>,

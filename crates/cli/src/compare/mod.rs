@@ -15,7 +15,7 @@ use search::child::ChildRun;
 use search::divergence;
 
 use crate::shared::answers::batch::{self, CommandError};
-use crate::shared::answers::overview::{self, Compared, Words};
+use crate::shared::answers::overview::{self, ComparedCase, Words};
 use crate::shared::answers::pairs::{self, Call, Difference, Pair};
 use crate::shared::terminal::Terminal;
 use arguments::CompareArguments;
@@ -46,7 +46,7 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
     let out = batch::folder_of(&arguments.out, "compare")?;
     sheet.notes.push("syncs, requests, bytes, events and cpu are those for an acknowledged record".to_owned());
     let scenarios = || pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario);
-    let all: Vec<Compared> = scenarios().map(|runs| add_scenario(&mut sheet, runs, arguments)).collect();
+    let all: Vec<ComparedCase> = scenarios().map(|runs| add_scenario(&mut sheet, runs, arguments)).collect();
     overview::add(&mut sheet, &all, &WORDS);
     sheet.answer.extend(scenarios().flat_map(one_sided));
     let has_begun_to_fail = |[a, b]: &&[&Run; 2]| a.has_passed && !b.has_passed || !a.has_failed && b.has_failed;
@@ -117,8 +117,8 @@ fn gaps(sides: [&Side; 2], pairs: &[[&Run; 2]], arguments: &CompareArguments) ->
         gaps.push(format!("Pairs with a run that has no figures: {without}."));
     }
     for runs in pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario) {
-        let is_judged = |kind: &Kind| !is_cost(kind.metric) && allowed(arguments, kind).is_none_or(f64::is_finite);
-        let gone: Vec<String> = only_in(0, runs).filter(is_judged).map(|kind| kind.key).collect();
+        let is_checked = |kind: &Kind| !is_cost(kind.metric) && allowed(arguments, kind).is_none_or(f64::is_finite);
+        let gone: Vec<String> = only_in(0, runs).filter(is_checked).map(|kind| kind.key).collect();
         if !gone.is_empty() {
             let name = &runs[0][0].scenario;
             gaps.push(format!("In {name}, B lacks: {}; --allow FIGURE=any accepts that.", gone.join(", ")));
@@ -127,18 +127,18 @@ fn gaps(sides: [&Side; 2], pairs: &[[&Run; 2]], arguments: &CompareArguments) ->
     gaps
 }
 
-/// Whether a figure is the price of some work, which a side lacks if it has not done that work.
+/// Whether a metric is the price of some work, which a side lacks if it has not done that work.
 const fn is_cost(metric: Metric) -> bool {
     matches!(metric, Metric::Service(_) | Metric::Cpu | Metric::ClientCpu | Metric::SyncTime)
 }
 
-/// The figures that only this side has.
+/// The metrics that only this side has.
 fn only_in(side: usize, runs: &[[&Run; 2]]) -> impl Iterator<Item = Kind> {
     let own = metrics::all_in(&Vec::from_iter(runs.iter().map(|pair| &pair[side].figures))).into_iter();
     own.filter(move |kind| kind.is_of_run() && !runs.iter().any(|pair| pair[1 - side].figures.contains_key(&kind.key)))
 }
 
-/// The figures of a scenario's whole runs that only one side has, in sentences.
+/// The metrics of a scenario's whole runs that only one side has, in sentences.
 fn one_sided(runs: &[[&Run; 2]]) -> Vec<String> {
     let mut sentences = Vec::new();
     for (side, word) in SIDES.iter().enumerate() {
@@ -151,7 +151,7 @@ fn one_sided(runs: &[[&Run; 2]]) -> Vec<String> {
 }
 
 /// Compares one scenario. Adds its table, and the plot of the first.
-fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> Compared {
+fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> ComparedCase {
     let name = &runs[0][0].scenario;
     let pairs: Vec<Pair<'_>> = runs.iter().map(|pair| pair.map(|run| &run.figures)).collect();
     let kinds = metrics::distinct_in(pairs.as_flattened());
@@ -185,7 +185,7 @@ fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArgume
     sheet.tables.push(table);
     let shown = differences.iter().filter(|it| arguments.verbose || is_main(&it.kind));
     let main = shown.map(|it| it.kind.key.clone()).collect();
-    Compared { name: name.clone(), differences, main, worst, not_recovered: overview::not_recovered(&pairs) }
+    ComparedCase { name: name.clone(), differences, main, worst, not_recovered: overview::not_recovered(&pairs) }
 }
 
 fn first_event([a, b]: [&Run; 2], arguments: &CompareArguments) -> Result<Table, CommandError> {

@@ -28,7 +28,7 @@ pub enum SideError {
     #[error("{} has sweeps with different options; name one of its sweep*.jsonl", path.display())]
     MixedSweeps { path: PathBuf },
     #[error("{} has no runs with figures; sweep again with this release", path.display())]
-    NoFigures { path: PathBuf },
+    NoMetrics { path: PathBuf },
     #[error(
         "{} and {} have different targets, {} and {}\n  {OWN_OUT}",
         folders[0].display(), folders[1].display(), targets[0], targets[1]
@@ -46,7 +46,7 @@ pub struct Run {
     pub scenario: String,
     pub trace: String,
     pub has_passed: bool,
-    /// Whether it broke a promise, or had no verdict of its own.
+    /// Whether it violated a guarantee, or had no verdict of its own.
     pub has_failed: bool,
     pub figures: Amounts,
     /// Makes it again.
@@ -136,7 +136,7 @@ impl Side {
             }
         }
         if runs.iter().all(|run| run.figures.is_empty()) {
-            return Err(SideError::NoFigures { path: path.to_owned() });
+            return Err(SideError::NoMetrics { path: path.to_owned() });
         }
         runs.stable_sort_by(|one, other| one.key().cmp(&other.key()));
         let head = &parts[0].head;

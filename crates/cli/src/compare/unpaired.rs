@@ -30,7 +30,7 @@ const COLUMNS: [(&str, &str); 11] = [
     ("unit", "Of the means and the interval"),
 ];
 
-/// One figure of one scenario.
+/// One metric of one scenario.
 struct Difference {
     kind: Kind,
     means: [Amount; 2],
@@ -41,7 +41,7 @@ struct Difference {
 }
 
 impl Difference {
-    /// `None` if a side lacks the figure.
+    /// `None` if a side lacks the metric.
     fn of(kind: Kind, samples: [&[Amount]; 2], allowed: f64) -> Option<Self> {
         let means = [Amount::mean(samples[0])?, Amount::mean(samples[1])?];
         let [a, b] = means.map(|mean| mean.value);
@@ -84,7 +84,7 @@ impl Difference {
     }
 }
 
-/// Whether a figure needs the view into all nodes, which only a simulation has.
+/// Whether a metric needs the view into all nodes, which only a simulation has.
 fn is_simulated_only(key: &str) -> bool {
     let of_clients =
         ["throughput", "capacity", "p50", "p90", "p99", "p99.9", "e2e-p99", "outage", "roll-time", "errors"];
@@ -105,7 +105,7 @@ struct Findings {
 }
 
 impl Findings {
-    /// Compares the runs of one scenario, and returns its figures.
+    /// Compares the runs of one scenario, and returns its metrics.
     fn add(&mut self, runs: [&[Run]; 2], is_a_simulated: bool, arguments: &CompareArguments) -> Vec<Difference> {
         let name = &runs[0][0].scenario;
         let mut differences = Vec::new();

@@ -1,4 +1,4 @@
-//! `simctl hunt`: measures how many seeds it takes to find each planted bug.
+//! `simctl hunt`: measures how many seeds it takes to find each injected bug.
 //!
 //! A seed finds a bug if its run fails with the bug and does not fail without it. Seeds count in their order, so the
 //! result does not depend on the number of jobs. With `--cpu` the number of seeds depends on the machine.
@@ -81,7 +81,7 @@ fn is_nondeterministic(plant: &Plant) -> bool {
     plant.source == "nondeterminism"
 }
 
-/// No planted bug has this name.
+/// No injected bug has this name.
 #[derive(Debug, thiserror::Error)]
 #[error("unknown bug `{name}`; {}`simctl list --plants` names all", suggestion(name))]
 struct UnknownPlant {
@@ -94,7 +94,7 @@ fn suggestion(name: &str) -> String {
     closest(name, &known).map_or(String::new(), |best| format!("did you mean `{best}`? "))
 }
 
-/// The bugs with these names; without names, all that break a promise.
+/// The bugs with these names; without names, all that violate a guarantee.
 fn chosen(names: &[String]) -> Result<Vec<&'static Plant>, UnknownPlant> {
     if names.is_empty() {
         return Ok(PLANTS.iter().filter(|plant| !is_nondeterministic(plant)).collect());
@@ -112,7 +112,7 @@ fn chosen(names: &[String]) -> Result<Vec<&'static Plant>, UnknownPlant> {
 struct Hunter<'a> {
     arguments: &'a HuntArguments,
     seeds: Vec<u64>,
-    /// For each seed whether it fails without a planted bug, once that was tried.
+    /// For each seed whether it fails without an injected bug, once that was tried.
     fails_anyway: Vec<OnceLock<bool>>,
 }
 

@@ -1,11 +1,11 @@
-//! Counts the seeds that find one planted bug, by all checks and by the black-box checks alone.
+//! Counts the seeds that find one injected bug, by all checks and by the black-box checks alone.
 
 use std::time::Duration;
 
 use check::{CHECKS, Input};
 use pages::odds;
 use probe::Plant;
-use report::symptom::{CRASH, OBJECTIVE};
+use report::symptom::{CRASH, SLO};
 use search::sweep::groups::distinct;
 
 /// One run with the bug.
@@ -97,7 +97,7 @@ impl Tally {
 
     pub fn black_box(&self) -> Rate {
         let of_clients = || CHECKS.iter().filter(|check| check.inputs == [Input::Clients]);
-        let is_black_box = |slug: &String| slug == OBJECTIVE || of_clients().any(|check| check.slug == slug);
+        let is_black_box = |slug: &String| slug == SLO || of_clients().any(|check| check.slug == slug);
         Rate { finds: self.finds.iter().filter(|find| find.checks.iter().any(is_black_box)).count(), ..self.all() }
     }
 

@@ -45,9 +45,9 @@ fn rule_table(includes: impl Fn(&NamedRule) -> bool) -> String {
 pub fn reasons_page() -> String {
     let mut page = format!("# Reasons\n\n{}", paragraph(REASONS_INTRODUCTION));
     for (kind, title) in [
-        (ReasonKind::Excuse, "Exemptions"),
+        (ReasonKind::Exemption, "Exemptions"),
         (ReasonKind::ByDesign, "By design"),
-        (ReasonKind::Unjudged, "Not checked"),
+        (ReasonKind::Unchecked, "Not checked"),
         (ReasonKind::Doubtful, "Not checked, and the run is inconclusive"),
     ] {
         page += &format!("## {title}\n\n");

@@ -15,13 +15,13 @@ use computer::machine::{Meter, Uptime, random_seed};
 use computer::program::build;
 use computer::{folder, interrupt, lock};
 use explain::diagnosis::Diagnosis;
-use explain::played::{Played, for_report};
+use explain::played::{RecordedRun, for_report};
 use explain::waits;
 use report::{Cost, RunResult, VerdictReason, closing, shell_word, times};
 use scenario::{Reading, Scenario, timers};
 use search::child;
 use search::divergence::{self, Divergence};
-use search::line::Line;
+use search::run_summary::RunSummary;
 use search::seeds::Seeds;
 use sim::{Extras, Options, TraceOf, check_trace};
 
@@ -142,7 +142,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     waits::name_in_result(&mut played);
     let diagnosis = Diagnosis::of(&mut played);
     if !played.result.was_interrupted {
-        judge_determinism(arguments, &second, &mut played.result);
+        check_determinism(arguments, &second, &mut played.result);
     }
     // The result is printed before the report is written, since that may fail.
     let result = &played.result;
@@ -178,7 +178,7 @@ fn play(
     options: Options,
     loud: bool,
     terminal: &mut Terminal,
-) -> io::Result<(Played, Cost)> {
+) -> io::Result<(RecordedRun, Cost)> {
     let seed = options.seed;
     let show = loud && terminal.is_live();
     let total = if show { longest(&scenario.derive(seed)).as_secs_f64() } else { 0.0 };
@@ -205,7 +205,7 @@ fn play(
         }
         extras.is_interrupted = Some(interrupt::is_requested);
         extras.keeps_history = arguments.history.is_some();
-        Played::run(scenario, options, extras, &mut progress)
+        RecordedRun::run(scenario, options, extras, &mut progress)
     };
     terminal.clear();
     let cost = meter.cost();
@@ -222,7 +222,7 @@ enum SecondRun {
 }
 
 /// Replaces the verdict if the trace is not that of `--expect`, or that of the second run.
-fn judge_determinism(arguments: &RunArguments, second: &SecondRun, result: &mut RunResult) {
+fn check_determinism(arguments: &RunArguments, second: &SecondRun, result: &mut RunResult) {
     if let Some(wanted) = &arguments.expect
         && !result.trace_hash.starts_with(wanted.as_str())
     {
@@ -270,13 +270,19 @@ fn longest(scenario: &Scenario) -> Duration {
 }
 
 /// Repeats the run in another process.
-fn run_again(arguments: &RunArguments, file: &Path, seed: u64, played: &Played, cost: &Cost) -> io::Result<SecondRun> {
+fn run_again(
+    arguments: &RunArguments,
+    file: &Path,
+    seed: u64,
+    played: &RecordedRun,
+    cost: &Cost,
+) -> io::Result<SecondRun> {
     let child = arguments.child(file, seed);
     let other = child.again().recording(0..0).run()?;
     match other.line {
         Some(other) if other.trace == played.result.trace_hash => Ok(SecondRun::SameTrace),
         Some(other) => {
-            let line = Line::of(&played.result, cost).with_trace_of(&played.trace);
+            let line = RunSummary::of(&played.result, cost).with_trace_of(&played.trace);
             Ok(SecondRun::Diverged(Box::new(divergence::find(&child, &line, &other)?)))
         }
         None if other.dropped => Ok(SecondRun::Interrupted),
@@ -288,11 +294,11 @@ fn run_again(arguments: &RunArguments, file: &Path, seed: u64, played: &Played, 
 fn one_of_many(
     arguments: &RunArguments,
     folder: &RunFolder,
-    mut played: Played,
+    mut played: RecordedRun,
     cost: &Cost,
     terminal: &mut Terminal,
 ) -> io::Result<u8> {
-    let line = Line::of(&played.result, cost);
+    let line = RunSummary::of(&played.result, cost);
     let mut line = if arguments.window.is_some() { line.with_trace_of(&played.trace) } else { line };
     let code = played.result.verdict.exit_code();
     let has_folder = arguments.keep || code != 0 && !arguments.no_report;

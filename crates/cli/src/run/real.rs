@@ -8,11 +8,11 @@ use computer::exit::{INTERRUPTED, UNFIT, USAGE};
 use computer::machine::Meter;
 use computer::program::build;
 use computer::{folder, interrupt};
-use explain::played::Played;
+use explain::played::RecordedRun;
 use real_cluster::measure::brokers;
 use real_cluster::options::{OpenCounts, Options};
 use real_cluster::order::{Order, abilities, impossible};
-use real_cluster::play::{How, Outcome, PlayError, play};
+use real_cluster::play::{Outcome, PlayError, PlayOptions, play};
 use real_cluster::run::{RunError, StopReason, WatchOptions};
 use report::conclusion::blank;
 use report::{RealTarget, shell_word};
@@ -23,7 +23,7 @@ use search::versioned;
 
 use super::arguments::RunArguments;
 use super::shards::{self, Head, ShardFile};
-use super::shown::{Shown, on_target};
+use super::shown::{OutputOptions, on_target};
 use crate::arguments::target::{On, RealArguments};
 use crate::check::read_all_with;
 use crate::shared::answers::batch::CommandError::{self, Rejected, Unfit, Usage};
@@ -176,8 +176,8 @@ fn real_target(real: &RealArguments, order: &Order, clean_up: String) -> RealTar
     target.is_watch = real.until_interrupted;
     target.is_shard = real.shard.is_some_and(|shard| shard.of > 1);
     if target.is_shard {
-        let objectives = "shard 1 has the faults, and `simctl report merge` judges the SLOs";
-        target.notes.push(("shard".to_owned(), objectives.to_owned()));
+        let slos = "shard 1 has the faults, and `simctl report merge` judges the SLOs";
+        target.notes.push(("shard".to_owned(), slos.to_owned()));
     }
     target
 }
@@ -235,7 +235,7 @@ fn one(
     let name =
         if real.shard.is_some() { order.name.clone() } else { folder::run_name(seed, None, &arguments.sets, None) };
     let folder = folder::RunFolder::new(&arguments.out, &order.plan.name, &format!("{name}-{target_word}"), false);
-    let how = How { seed, is_judged: true, warm: 0, start_at: real.start_at, out: &arguments.out, watch };
+    let how = PlayOptions { seed, is_checked: true, warm: 0, start_at: real.start_at, out: &arguments.out, watch };
     let Outcome { finished, cleaned } = runtime::os::run(".", None, async |env| play(&env, &order, &how).await);
     terminal.clear();
     if let Err(why) = &cleaned {
@@ -285,8 +285,8 @@ fn one(
     }
     let evidence =
         sim::Evidence { milestones: evidence.milestones, history: run.history.into_owned(), ..Default::default() };
-    let played = Played::of_real(order.plan, result, evidence);
-    let shown = Shown { folder, is_quiet: arguments.quiet, is_verbose: arguments.verbose };
+    let played = RecordedRun::of_real(order.plan, result, evidence);
+    let shown = OutputOptions { folder, is_quiet: arguments.quiet, is_verbose: arguments.verbose };
     let code = shown.report(played, &meter, more, terminal)?;
     Ok(if code == 0 && cleaned.is_err() { UNFIT } else { code })
 }

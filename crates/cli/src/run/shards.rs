@@ -8,7 +8,7 @@ use computer::exit::UNFIT;
 use computer::folder;
 use computer::machine::Meter;
 use computer::program::build;
-use explain::played::Played;
+use explain::played::RecordedRun;
 use real_cluster::run::Share;
 use report::RealTarget;
 use report::conclusion::blank;
@@ -16,7 +16,7 @@ use search::plan::valid;
 use search::versioned;
 use serde::{Deserialize, Serialize};
 
-use super::shown::{Shown, on_target};
+use super::shown::{OutputOptions, on_target};
 use crate::report::MergeArguments;
 use crate::shared::terminal::Terminal;
 
@@ -165,8 +165,8 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
         sim::Evidence { milestones: share.conclude(&plan, &mut result, inconclusive_reasons), ..Default::default() };
     let name = format!("{}-kafka", head.run);
     let folder = folder::RunFolder::new(&arguments.out, &result.scenario, &name, false);
-    let shown = Shown { folder, is_quiet: false, is_verbose: arguments.verbose };
-    let code = shown.report(Played::of_real(plan, result, evidence), &meter, Vec::new(), terminal)?;
+    let shown = OutputOptions { folder, is_quiet: false, is_verbose: arguments.verbose };
+    let code = shown.report(RecordedRun::of_real(plan, result, evidence), &meter, Vec::new(), terminal)?;
     for why in &failed_clean_ups {
         terminal.error(&format!("error: the clean-up has {why}"));
     }

@@ -7,7 +7,7 @@ use computer::folder::RunFolder;
 use computer::interrupt;
 use computer::machine::Meter;
 use explain::diagnosis::Diagnosis;
-use explain::played::Played;
+use explain::played::RecordedRun;
 use report::{RealTarget, RunResult, Verdict, closing};
 
 use crate::shared::run_report;
@@ -21,17 +21,17 @@ pub(super) fn on_target(result: &mut RunResult, word: &str, target: RealTarget) 
 }
 
 /// Where and how a run is reported.
-pub(super) struct Shown {
+pub(super) struct OutputOptions {
     pub folder: RunFolder,
     pub is_quiet: bool,
     pub is_verbose: bool,
 }
 
-impl Shown {
+impl OutputOptions {
     /// Prints the report and writes its folder, with `more` files. Returns the exit code.
     pub fn report(
         &self,
-        mut played: Played,
+        mut played: RecordedRun,
         meter: &Meter,
         more: Vec<(&'static str, Vec<u8>)>,
         terminal: &mut Terminal,

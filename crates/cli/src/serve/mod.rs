@@ -21,7 +21,7 @@ use crate::shared::commands::APP;
 use crate::shared::load::{load_any, of_text};
 use crate::shared::terminal::Terminal;
 use crate::test::arguments::TestArguments;
-use crate::test::{Test, Tested};
+use crate::test::{Test, TestRun};
 
 /// The name of the scenario that `--control` has by itself.
 pub const DEFAULT_SCENARIO: &str = "default";
@@ -158,7 +158,7 @@ fn ask_for_verdict(port: &Port) {
     port.env.spawn_detached("verdict", async move { drop(commands.ask(&Request::Verdict).await) });
 }
 
-fn verdict(tested: &Tested, exit_code: u8) -> Value {
+fn verdict(tested: &TestRun, exit_code: u8) -> Value {
     let result = &tested.played.result;
     let style = Style { colour: false, verbose: false };
     json!({

@@ -6,7 +6,7 @@ use std::path::Path;
 use computer::shipped;
 use report::shell_word;
 use scenario::{Files, Reading, Rejection, code};
-use search::night::known::is_known_path;
+use search::nightly::known::is_known_path;
 use server::input;
 use wavetank::Beside;
 

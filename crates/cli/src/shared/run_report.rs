@@ -1,4 +1,4 @@
-//! The report of one run: its figures, with the diagnosis, the page and the token.
+//! The report of one run: its metrics, with the diagnosis, the page and the token.
 
 use std::io;
 use std::path::PathBuf;
@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use computer::exit::INTERRUPTED;
 use computer::folder::RunFolder;
 use explain::diagnosis::Diagnosis;
-use explain::played::Played;
+use explain::played::RecordedRun;
 use pages::{curves, page, plot};
 use report::{Cost, RunResult, Style, command_options, env_json, files, shell_word, summary_with};
 use search::token::Token;
@@ -27,7 +27,7 @@ pub fn as_interrupted(summary: &str, result: &RunResult) -> String {
 pub fn write(
     arguments: &RunArguments,
     folder: &RunFolder,
-    played: &Played,
+    played: &RecordedRun,
     diagnosis: Option<&Diagnosis>,
     cost: &Cost,
 ) -> io::Result<PathBuf> {
@@ -39,7 +39,7 @@ pub fn write(
 }
 
 /// The name and the bytes of each file that every run has.
-pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> Vec<(String, Vec<u8>)> {
+pub fn contents(played: &RecordedRun, diagnosis: Option<&Diagnosis>, cost: &Cost) -> Vec<(String, Vec<u8>)> {
     let result = &played.result;
     let resolved = played.plan.resolved();
     let summary = summary(result, diagnosis, Style { colour: false, verbose: true }, false);

@@ -7,7 +7,7 @@ use clap::Args;
 use computer::folder;
 use computer::program::build;
 use explain::journal::{Journal, run_name};
-use explain::played::{Kept, Played};
+use explain::played::{RecordedRun, RecordingOptions};
 use report::{command_options, shell_word};
 use scenario::{Rejection, Scenario};
 use search::token::{PREFIX, Token, build_name, digest};
@@ -206,13 +206,13 @@ impl Subject {
     }
 
     /// Makes the run in this process.
-    pub fn play(&self, kept: impl Into<Kept>) -> io::Result<Played> {
-        Played::again(&self.plan, self.options(), self.journal().as_ref(), kept, false).map_err(io::Error::other)
+    pub fn play(&self, kept: impl Into<RecordingOptions>) -> io::Result<RecordedRun> {
+        RecordedRun::again(&self.plan, self.options(), self.journal().as_ref(), kept, false).map_err(io::Error::other)
     }
 
     /// The same, with a transcript.
-    pub fn transcribe(&self, detail: Detail) -> io::Result<Played> {
-        Played::again(&self.plan, self.options(), self.journal().as_ref(), detail, true).map_err(io::Error::other)
+    pub fn transcribe(&self, detail: Detail) -> io::Result<RecordedRun> {
+        RecordedRun::again(&self.plan, self.options(), self.journal().as_ref(), detail, true).map_err(io::Error::other)
     }
 
     fn options(&self) -> Options {
@@ -222,7 +222,7 @@ impl Subject {
     }
 
     /// A sentence if this is not the run that was made before.
-    pub fn other_trace(&self, played: &Played) -> Option<String> {
+    pub fn other_trace(&self, played: &RecordedRun) -> Option<String> {
         let now = &played.result.trace_hash[..8];
         let before = self.trace.as_ref().filter(|before| *before != now)?;
         Some(format!("the trace differs: it is {now}, and the run had {before}; this is another run"))

@@ -109,9 +109,9 @@ fn sentence(subject: &Subject, slos: &[Slo], trial: &Trial) -> io::Result<String
             let mut missed = Vec::new();
             for (index, slo) in slos.iter().enumerate() {
                 if let Some(worst) = Worst::of(&trial.runs, index, slo)
-                    && worst.objective.is_missed
+                    && worst.slo.is_missed
                 {
-                    missed.push(format!("{} (one has {})", worst.objective.text, worst.shown()));
+                    missed.push(format!("{} (one has {})", worst.slo.text, worst.shown()));
                 }
             }
             format!("With {size} an SLO is missed in {runs}{down}: {}.", missed.join("; "))

@@ -1,4 +1,4 @@
-//! `simctl size`: the least number of consumers, partitions or brokers with which a scenario meets its objectives
+//! `simctl size`: the least number of consumers, partitions or brokers with which a scenario meets its SLOs
 //! and keeps up with its load.
 
 mod answer;
@@ -62,9 +62,9 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
     let Search { mut trials, further, .. } = search;
     trials.stable_sort_by_key(|trial| trial.size);
 
-    let objectives: Vec<&str> = scenario.expect.slo.iter().map(|slo| slo.text.value.as_str()).collect();
+    let slos: Vec<&str> = scenario.expect.slo.iter().map(|slo| slo.text.value.as_str()).collect();
     let mut notes = vec![
-        format!("SLOs: {}", objectives.join("; ")),
+        format!("SLOs: {}", slos.join("; ")),
         format!("as written: {}", describe(&scenario)),
         batch::conditions(&scenario),
     ];
@@ -267,11 +267,11 @@ impl Search<'_> {
         let runs = self.planner.run(&planned, self.terminal)?;
         let mut obstacle = None;
         let mut made = Vec::new();
-        if let Some(Miss { objective, run }) = Miss::worst(self.planner.scenario, load, &runs) {
+        if let Some(Miss { slo, run }) = Miss::worst(self.planner.scenario, load, &runs) {
             // If even these readers fall behind, their fetches or commits are the limit, and more partitions may help.
             let surges = self.planner.surges(&planned[run..=run], self.terminal)?;
             if surges.iter().all(|surge| matches!(surge.pace(), Some(Pace::KeepsUp | Pace::WritersBehind))) {
-                obstacle = Some(Obstacle::of_instant(consumers, objective, &runs[run]).map_err(CommandError::from)?);
+                obstacle = Some(Obstacle::of_instant(consumers, slo, &runs[run]).map_err(CommandError::from)?);
             }
             made.extend(surges.into_iter().map(|surge| surge.finished));
         }

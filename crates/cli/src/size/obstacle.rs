@@ -1,4 +1,4 @@
-//! What no larger size can mend. The search ends as soon as it sees one of these.
+//! What no larger size can fix. The search ends as soon as it sees one of these.
 
 use std::time::Duration;
 
@@ -23,25 +23,25 @@ pub const VOTERS: u32 = 3;
 
 #[derive(PartialEq, Debug)]
 pub enum Obstacle {
-    /// The work on one record takes longer than an objective allows for its whole way.
-    RecordTime { objective: String, load: String, takes: Duration },
+    /// The work on one record takes longer than an SLO allows for its whole way.
+    RecordTime { slo: String, load: String, takes: Duration },
     /// The consumers of a load cannot do its records, however they are spread.
     TooFewConsumers { load: String, working: u32, can_do: f64, offered: f64, lacks_partitions: bool },
     /// The writers fall behind, which consumers do not change.
     Writers,
     /// A load falls behind because of its quota, even if no reader takes time for a record.
     Quota { user: String, load: String, length: Duration, took: Took, command: String },
-    /// The outage of a fault is longer than an objective allows, and twice the size has hardly changed that.
-    Outage { objective: String, smaller: String, outages: [String; 2], command: String },
-    /// An objective is missed with a spare consumer and one for each partition, which take no time.
-    Instant { consumers: u32, objective: String, shown: String, seed: u64, outage: Option<Duration>, command: String },
+    /// The outage of a fault is longer than an SLO allows, and twice the size has hardly changed that.
+    Outage { slo: String, smaller: String, outages: [String; 2], command: String },
+    /// An SLO is missed with a spare consumer and one for each partition, which take no time.
+    Instant { consumers: u32, slo: String, shown: String, seed: u64, outage: Option<Duration>, command: String },
 }
 
 impl Obstacle {
     pub fn sentence(&self) -> String {
         match self {
-            Self::RecordTime { objective, load, takes } => {
-                format!("{objective} cannot be met: {load} takes {} for one record.", duration(nanos(*takes)))
+            Self::RecordTime { slo, load, takes } => {
+                format!("{slo} cannot be met: {load} takes {} for one record.", duration(nanos(*takes)))
             }
             Self::TooFewConsumers { load, working, can_do, offered, lacks_partitions } => format!(
                 "The limit is {load}: {} can do {}, and {} come. Size its {} first.",
@@ -60,14 +60,14 @@ impl Obstacle {
                 duration(nanos(*length)),
                 took.show()
             ),
-            Self::Outage { objective, smaller, outages: [before, now], command } => format!(
-                "{objective} is missed with an outage that is longer than this limit: {before} with {smaller}, and \
+            Self::Outage { slo, smaller, outages: [before, now], command } => format!(
+                "{slo} is missed with an outage that is longer than this limit: {before} with {smaller}, and \
                  {now} with the larger size. So no further size was tried. See {command}"
             ),
-            Self::Instant { consumers, objective, shown, seed, outage, command } => {
+            Self::Instant { consumers, slo, shown, seed, outage, command } => {
                 let outage = outage.map_or(String::new(), |it| format!(", and an outage of {}", duration(nanos(it))));
                 format!(
-                    "{objective} is missed even with {}, more than there are partitions, that take no time for a \
+                    "{slo} is missed even with {}, more than there are partitions, that take no time for a \
                      record: seed {seed} has {shown}{outage}. See {command}",
                     counted(*consumers, "consumer")
                 )
@@ -133,7 +133,7 @@ impl Obstacle {
                 && now.outage.value > 0.9 * before.outage.value
             {
                 return Ok(Some(Self::Outage {
-                    objective: slo.text.value.clone(),
+                    slo: slo.text.value.clone(),
                     smaller: subject.show(smaller.size),
                     outages: [before.outage, now.outage].map(|it| Unit::Micros.show_amount(it)),
                     command: now.run.keep()?,
@@ -143,15 +143,15 @@ impl Obstacle {
         Ok(None)
     }
 
-    /// `objective` is the index of the one that the run has missed.
-    pub fn of_instant(consumers: u32, objective: usize, run: &Run) -> std::io::Result<Self> {
+    /// `slo` is the index of the one that the run has missed.
+    pub fn of_instant(consumers: u32, slo: usize, run: &Run) -> std::io::Result<Self> {
         let line = &run.finished.line;
-        let missed = &line.objectives[objective];
-        // An outage that has not ended is longer than its figure.
+        let missed = &line.objectives[slo];
+        // An outage that has not ended is longer than its value.
         let has_ended = line.unserved.is_empty();
         Ok(Self::Instant {
             consumers,
-            objective: missed.text.clone(),
+            slo: missed.text.clone(),
             shown: missed.shown.clone(),
             seed: line.seed,
             outage: line.unavailable_ns.filter(|outage| has_ended && *outage > OUTAGE_NS).map(Duration::from_nanos),
@@ -163,7 +163,7 @@ impl Obstacle {
 /// The worst miss of a limit of time, if a fault in its run had an outage beyond that limit.
 struct LongOutage<'a> {
     run: &'a FinishedRun,
-    /// That of the objective, in ns.
+    /// That of the SLO, in ns.
     figure: f64,
     /// In µs.
     outage: Amount,
@@ -171,7 +171,7 @@ struct LongOutage<'a> {
 
 impl<'a> LongOutage<'a> {
     fn of(trial: &'a Trial, index: usize, slo: &Slo) -> Option<Self> {
-        let Worst { run, objective, .. } = Worst::of(&trial.runs, index, slo)?;
+        let Worst { run, slo: objective, .. } = Worst::of(&trial.runs, index, slo)?;
         let outage = run.line.amount("outage")?;
         if !objective.is_missed || outage.value * 1e3 <= objective.limit?.max(OUTAGE_NS as f64) {
             return None;
@@ -180,9 +180,9 @@ impl<'a> LongOutage<'a> {
     }
 }
 
-/// An objective that a run has missed, by their indexes.
+/// An SLO that a run has missed, by their indexes.
 pub struct Miss {
-    pub objective: usize,
+    pub slo: usize,
     pub run: usize,
 }
 
@@ -208,7 +208,7 @@ impl Miss {
                 }
             }
             if let Some((run, _)) = misses.into_iter().max_by(|(_, one), (_, other)| one.total_cmp(other)) {
-                return Some(Self { objective, run });
+                return Some(Self { slo: objective, run });
             }
         }
         None
@@ -220,7 +220,7 @@ const fn is_of_readers(slo: &Slo) -> bool {
     matches!(needs, Need::Delivery | Need::Consumer | Need::DrainPhase) || matches!(slo.metric, Metric::Recover)
 }
 
-/// The objectives that a run of this size has missed.
+/// The SLOs that a run of this size has missed.
 pub fn missed<'a>(scenario: &'a Scenario, trial: &Trial) -> Vec<&'a Slo> {
     let mut missed = Vec::new();
     for (index, slo) in scenario.expect.slo.iter().enumerate() {
@@ -231,8 +231,8 @@ pub fn missed<'a>(scenario: &'a Scenario, trial: &Trial) -> Vec<&'a Slo> {
     missed
 }
 
-/// Whether the last of these trials gives a reason to doubt that consumers help: it has missed an objective of the
-/// writers, or one under faults, or one whose figure is hardly better than with fewer consumers.
+/// Whether the last of these trials gives a reason to doubt that consumers help: it has missed an SLO of the
+/// writers, or one under faults, or one whose value is hardly better than with fewer consumers.
 pub fn is_doubtful(scenario: &Scenario, trials: &[Trial]) -> bool {
     let Some((last, earlier)) = trials.split_last() else { return false };
     if last.outcome() != Outcome::Missed {
@@ -273,7 +273,7 @@ fn record_time(scenario: &Scenario, slo: &Slo, load: &Load) -> Option<Obstacle> 
     if takes < Duration::from_nanos(*limit) {
         return None;
     }
-    Some(Obstacle::RecordTime { objective: slo.text.value.clone(), load: load.name.value.clone(), takes })
+    Some(Obstacle::RecordTime { slo: slo.text.value.clone(), load: load.name.value.clone(), takes })
 }
 
 fn too_few(scenario: &Scenario, subject: &Subject, load: &Load) -> Option<Obstacle> {

@@ -1,4 +1,4 @@
-//! Whether a size keeps up with its load, judged by how long it took for the records of a surge.
+//! Whether a size keeps up with its load, evaluated by how long it took for the records of a surge.
 
 use std::time::Duration;
 
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_size_is_judged_only_beyond_the_margin() {
+    fn a_size_is_checked_only_beyond_the_margin() {
         let paces = [70, 94, 95, 101, 106, 107].map(|took| measurement(took, 67).pace());
         use Pace::{KeepsUp, ReadersBehind, TooClose};
         assert_eq!(paces, [KeepsUp, KeepsUp, TooClose, TooClose, TooClose, ReadersBehind]);

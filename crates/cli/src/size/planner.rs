@@ -4,13 +4,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use protocol::run_time::nanos;
-use scenario::{Action, At, FaultLine, NodeTerm, Owed, ProcessAction, Scenario, Spanned};
+use scenario::{Action, At, FaultLine, NodeTerm, ProcessAction, Requirement, Scenario, Spanned};
 use search::child::ChildRun;
 
 use super::arguments::SizeArguments;
 use super::demand::make_instant;
 use super::pace::{Measurement, Pace};
-use super::quota::Throttled;
+use super::quota::ThrottledUser;
 use super::run::Run;
 use super::subject::{Size, Subject};
 use super::surge::Surge;
@@ -26,7 +26,7 @@ use crate::shared::terminal::Terminal;
 const DOWN_FROM: Duration = Duration::from_millis(500);
 
 /// A run that is yet to be made.
-pub struct Planned {
+pub struct PlannedRun {
     pub child: ChildRun,
     scenario: Scenario,
     /// What the names of its files begin with.
@@ -46,7 +46,7 @@ pub struct Planner<'a> {
 
 impl Planner<'_> {
     /// The runs of a size: one for each seed, and then those with a broker down.
-    pub fn plan(&self, size: Size) -> Result<Vec<Planned>, CommandError> {
+    pub fn plan(&self, size: Size) -> Result<Vec<PlannedRun>, CommandError> {
         let SizeArguments { file, seeds, batch, broker_down, .. } = self.arguments;
         let sets = [self.arguments.sets.clone(), self.subject.sets(size)].concat();
         let scenario = load(file, &sets)?.scenario;
@@ -57,7 +57,7 @@ impl Planner<'_> {
         let mut planned = Vec::new();
         for seed in seeds.iter() {
             let child = ChildRun { sets: sets.clone(), ..ChildRun::new(file, seed, batch.timeout) };
-            planned.push(Planned {
+            planned.push(PlannedRun {
                 child,
                 scenario: scenario.clone(),
                 stem: stem.clone(),
@@ -73,14 +73,14 @@ impl Planner<'_> {
                 let scenario = without(&scenario, host)?;
                 let stem = format!("{stem}-without-{host}");
                 let child = self.child(&stem, &scenario, *seed);
-                planned.push(Planned { child, scenario, stem, is_down: true, has_all_readers: false });
+                planned.push(PlannedRun { child, scenario, stem, is_down: true, has_all_readers: false });
             }
         }
         Ok(planned)
     }
 
     /// The runs of a size whose consumers take no time for a record.
-    pub fn plan_instant(&self, size: Size) -> Result<Vec<Planned>, CommandError> {
+    pub fn plan_instant(&self, size: Size) -> Result<Vec<PlannedRun>, CommandError> {
         let mut planned = self.plan(size)?;
         for run in &mut planned {
             for load in &mut run.scenario.loads {
@@ -105,14 +105,14 @@ impl Planner<'_> {
         Ok(self.surges(&planned, terminal)?.pop())
     }
 
-    pub fn run(&self, planned: &[Planned], terminal: &mut Terminal) -> Result<Vec<Run>, CommandError> {
+    pub fn run(&self, planned: &[PlannedRun], terminal: &mut Terminal) -> Result<Vec<Run>, CommandError> {
         let children: Vec<ChildRun> = planned.iter().map(|run| run.child.clone()).collect();
         self.stored().run(&children, terminal, Run::of)
     }
 
     /// Runs the shortest surge of each run, and then longer ones of those that are too close to tell, until one does
     /// not keep up. There are none if no writer has a lasting rate.
-    pub fn surges(&self, planned: &[Planned], terminal: &mut Terminal) -> Result<Vec<SurgeRun>, CommandError> {
+    pub fn surges(&self, planned: &[PlannedRun], terminal: &mut Terminal) -> Result<Vec<SurgeRun>, CommandError> {
         // The runs differ only in their seeds and faults, so their surges have the same lengths and margins.
         let Some(surge) = planned.first().and_then(|run| self.surge_of(run)) else { return Ok(Vec::new()) };
         let lengths = surge.lengths();
@@ -133,13 +133,13 @@ impl Planner<'_> {
         Ok(runs)
     }
 
-    fn surge_of(&self, run: &Planned) -> Option<Surge> {
+    fn surge_of(&self, run: &PlannedRun) -> Option<Surge> {
         Surge::of(&run.scenario, if run.has_all_readers { None } else { self.subject.load() })
     }
 
     fn run_surges(
         &self,
-        planned: &[Planned],
+        planned: &[PlannedRun],
         surge: &Surge,
         length: Duration,
         terminal: &mut Terminal,
@@ -155,7 +155,7 @@ impl Planner<'_> {
                 finished,
                 measurement,
                 readers_behind: measurement.map(|it| it.readers_behind(result)).unwrap_or_default(),
-                throttled: measurement.and_then(|it| Throttled::of(surge, &it, result)),
+                throttled: measurement.and_then(|it| ThrottledUser::of(surge, &it, result)),
                 is_down: false,
             }
         })?;
@@ -178,7 +178,7 @@ impl Planner<'_> {
 fn without(scenario: &Scenario, host: &str) -> Result<Scenario, CommandError> {
     let mut plan = scenario.clone();
     for fault in &scenario.faults {
-        plan.expect.allow.push(Owed::Effect(&fault.label).allowance("its broker may be the one that is down"));
+        plan.expect.allow.push(Requirement::Effect(&fault.label).allowance("its broker may be the one that is down"));
     }
     let stop = ProcessAction::Stop(vec![Spanned::new(NodeTerm::Host(host.to_owned()), 0..0)]);
     let at = At::Absolute(nanos(DOWN_FROM));

@@ -11,7 +11,7 @@ use super::surge::Surge;
 
 /// A user that brokers have throttled for much of a surge, and whose load has not kept up.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Throttled {
+pub struct ThrottledUser {
     pub user: String,
     pub load: String,
     topic: String,
@@ -19,14 +19,14 @@ pub struct Throttled {
     brokers: u32,
 }
 
-impl Throttled {
+impl ThrottledUser {
     pub fn of(surge: &Surge, measurement: &Measurement, result: &StoredResult) -> Option<Self> {
         let scenario: &Scenario = &surge.steady;
         let security = scenario.security.as_ref()?;
         let users = &result.usage.as_ref()?.users;
         let topic_of = |load: &Load| match measurement.pace() {
             Pace::WritersBehind => load.written().map(|topic| topic.value.clone()),
-            Pace::ReadersBehind if surge.is_judged(load) => load.consumed().map(|topic| topic.value.clone()),
+            Pace::ReadersBehind if surge.is_checked(load) => load.consumed().map(|topic| topic.value.clone()),
             _ => None,
         };
         for load in &scenario.loads {
@@ -69,7 +69,7 @@ mod tests {
     fn only_a_smaller_share_of_the_busiest_broker_makes_up_for_a_quota() {
         let gain = |subject: &Subject, partitions, brokers| {
             let topic = "jobs".to_owned();
-            Throttled { user: String::new(), load: String::new(), topic, partitions, brokers }.most_gain(subject)
+            ThrottledUser { user: String::new(), load: String::new(), topic, partitions, brokers }.most_gain(subject)
         };
         let of_jobs = Subject::Partitions { topic: "jobs".to_owned() };
         assert_eq!([1, 2, 3, 4, 6].map(|partitions| gain(&of_jobs, partitions, 3)), [3.0, 1.5, 1.0, 1.5, 1.0]);

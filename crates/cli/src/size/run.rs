@@ -2,7 +2,7 @@
 
 use report::StoredResult;
 use scenario::{Op, Slo};
-use search::line::Objective;
+use search::run_summary::SloResult;
 
 use crate::shared::answers::batch::FinishedRun;
 
@@ -28,34 +28,30 @@ impl Run {
     }
 }
 
-/// An objective in the run that did worst by it.
+/// An SLO in the run that did worst by it.
 pub struct Worst<'a> {
     pub run: &'a FinishedRun,
-    pub objective: &'a Objective,
-    /// The worst figure is not known if that of any run is not.
+    pub slo: &'a SloResult,
+    /// The worst value is not known if that of any run is not.
     pub is_bound: bool,
 }
 
 impl<'a> Worst<'a> {
-    /// `index` is that of `slo` among the objectives.
+    /// `index` is that of `slo` among the SLOs.
     pub fn of(runs: &'a [Run], index: usize, slo: &Slo) -> Option<Self> {
         let sign = if matches!(slo.op, Op::AtLeast | Op::Above) { -1.0 } else { 1.0 };
-        let badness = |it: &Objective| it.value.map_or(f64::INFINITY, |value| sign * value);
+        let badness = |it: &SloResult| it.value.map_or(f64::INFINITY, |value| sign * value);
         let all = || runs.iter().filter_map(|run| Some((&run.finished, run.finished.line.objectives.get(index)?)));
         let (run, objective) = all().max_by(|(_, one), (_, other)| {
             one.is_missed.cmp(&other.is_missed).then(badness(one).total_cmp(&badness(other)))
         })?;
-        // If more is better, a bound of another run hides no worse figure.
+        // If more is better, a bound of another run hides no worse value.
         let is_bound = objective.is_lower_bound || sign > 0.0 && all().any(|(_, it)| it.is_lower_bound);
-        Some(Self { run, objective, is_bound })
+        Some(Self { run, slo: objective, is_bound })
     }
 
     pub fn shown(&self) -> String {
-        let Objective { shown, value, .. } = self.objective;
-        if self.is_bound && !self.objective.is_lower_bound && value.is_some() {
-            format!(">= {shown}")
-        } else {
-            shown.clone()
-        }
+        let SloResult { shown, value, .. } = self.slo;
+        if self.is_bound && !self.slo.is_lower_bound && value.is_some() { format!(">= {shown}") } else { shown.clone() }
     }
 }

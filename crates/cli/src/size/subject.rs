@@ -7,8 +7,8 @@ use super::arguments::{Resource, SizeArguments};
 use crate::shared::answers::batch::CommandError;
 
 /// The largest numbers that are tried without `--max`, unless the scenario has more.
-const MOST: u32 = 64;
-const MOST_BROKERS: u32 = 12;
+const DEFAULT_MAX: u32 = 64;
+const MAX_BROKERS: u32 = 12;
 
 pub enum Subject {
     /// `partitions` are the most that the topic has at any time.
@@ -169,9 +169,9 @@ impl Subject {
     pub fn most(&self, own: u32) -> u32 {
         own.max(match self {
             Self::Consumers { queue_room: Some(room), .. } => *room,
-            Self::Consumers { partitions, .. } => (partitions + 1).clamp(MOST, 1_000),
-            Self::Partitions { .. } => MOST,
-            Self::Brokers => MOST_BROKERS,
+            Self::Consumers { partitions, .. } => (partitions + 1).clamp(DEFAULT_MAX, 1_000),
+            Self::Partitions { .. } => DEFAULT_MAX,
+            Self::Brokers => MAX_BROKERS,
         })
     }
 }

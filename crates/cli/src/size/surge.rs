@@ -18,14 +18,14 @@ use crate::shared::answers::cluster;
 /// The phase in which the records are offered and worked off.
 pub const PHASE: &str = "size-surge";
 
-const SHORTEST: Duration = Duration::from_secs(6);
-const LONGEST: Duration = Duration::from_secs(2 * 60 * 60);
+const MIN_DURATION: Duration = Duration::from_secs(6);
+const MAX_DURATION: Duration = Duration::from_secs(2 * 60 * 60);
 /// A surge that is longer than the shortest has at most so many records.
 const RECORDS_MAX: f64 = 200_000.0;
 /// At most so many lengths are tried, each four times the one before it.
 const LENGTHS_MAX: usize = 3;
 /// What a record is taken to cost at least, for the estimate of chance.
-const LEAST_HANDLING: Duration = Duration::from_millis(2);
+const MIN_HANDLING: Duration = Duration::from_millis(2);
 /// The request timeout of fast timers would end in the queue that the surge itself makes, and the repeated requests
 /// would count as work. This one is shorter than the time in which the cluster settles after faults.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
@@ -34,7 +34,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 pub struct Surge {
     /// Its writers have their lasting rates as their only step.
     pub steady: Scenario,
-    /// The load whose group is sized. Without one all readers are judged.
+    /// The load whose group is sized. Without one all readers are checked.
     sized: Option<String>,
     /// Simulated records a second of all writers.
     rate: f64,
@@ -75,8 +75,8 @@ impl Surge {
         }
         // Keys choose their partitions at random, which varies the work as much as exponential times do.
         let spread = if has_keys(scenario) { 1.0 } else { 0.0 } + spread_of_aborts(scenario);
-        let mut handling = LEAST_HANDLING;
-        let mut variance = spread * LEAST_HANDLING.as_secs_f64();
+        let mut handling = MIN_HANDLING;
+        let mut variance = spread * MIN_HANDLING.as_secs_f64();
         // Chance and cost are those of the simulated records.
         let small = steady.scaled_down();
         let rate = rate / steady.scale.records as f64;
@@ -90,12 +90,12 @@ impl Surge {
 
     /// The lengths to try, the shortest first. The first one has a margin of about a fifth, if that is affordable.
     pub fn lengths(&self) -> Vec<Duration> {
-        let affordable = (RECORDS_MAX / self.rate).clamp(SHORTEST.as_secs_f64(), LONGEST.as_secs_f64());
+        let affordable = (RECORDS_MAX / self.rate).clamp(MIN_DURATION.as_secs_f64(), MAX_DURATION.as_secs_f64());
         let fixed = 40 * self.handling + 6 * self.tail + 8 * self.credit;
         let needed = (250.0 * self.variance).max(fixed.as_secs_f64());
         // Two thirds of it are whole seconds.
         let whole = |seconds: f64| Duration::from_secs(3 * (seconds / 3.0).ceil() as u64);
-        let mut lengths = vec![whole(needed.clamp(SHORTEST.as_secs_f64(), affordable))];
+        let mut lengths = vec![whole(needed.clamp(MIN_DURATION.as_secs_f64(), affordable))];
         while let Some(&last) = lengths.last()
             && lengths.len() < LENGTHS_MAX
             && 2.0 * last.as_secs_f64() <= affordable
@@ -140,13 +140,13 @@ impl Surge {
     }
 
     /// Whether the pace of a reader counts.
-    pub fn is_judged(&self, load: &Load) -> bool {
+    pub fn is_checked(&self, load: &Load) -> bool {
         self.sized_load().is_none_or(|sized| work_together(sized, load))
     }
 
     /// The group that is sized, if other readers could hide its pace.
     pub fn only_group(&self) -> Option<&str> {
-        if self.steady.loads.iter().all(|load| load.consumed().is_none() || self.is_judged(load)) {
+        if self.steady.loads.iter().all(|load| load.consumed().is_none() || self.is_checked(load)) {
             return None;
         }
         self.sized_load()?.group_name().map(String::as_str)
@@ -210,7 +210,7 @@ fn quota_credit(scenario: &Scenario) -> Duration {
     let number =
         |name: &str, usual: u64| scenario.cluster.config.get(name).map_or(usual, |it| it.parse().unwrap_or(usual));
     Duration::from_secs(number("quota.window.num", 11).saturating_mul(number("quota.window.size.seconds", 1)))
-        .min(LONGEST)
+        .min(MAX_DURATION)
 }
 
 /// Takes away what happens to a reader only once.
@@ -293,7 +293,7 @@ mod tests {
     #[test]
     fn faults_happen_before_the_surge() {
         let scenario = example(&[r#"timeline.faults=[{ at = "work + 1s", kill = "b1" }]"#]);
-        let plan = Surge::of(&scenario, None).expect("it has a writer").plan(SHORTEST).expect("a good scenario");
+        let plan = Surge::of(&scenario, None).expect("it has a writer").plan(MIN_DURATION).expect("a good scenario");
         assert!(plan.faults.len() == 1 && plan.resolved().contains(" 45/s"));
         assert_eq!(plan.phases.iter().map(|phase| phase.measure).collect::<Vec<_>>(), [false, false, false, true]);
     }

@@ -7,7 +7,7 @@ use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
 use report::metrics::Unit;
 use scenario::Slo;
-use search::line::Objective;
+use search::run_summary::SloResult;
 
 use super::run::{Run, Worst};
 use super::subject::Subject;
@@ -81,7 +81,7 @@ fn label(trial: &Trial) -> String {
     format!("{}{}", trial.size.count, if trial.size.adds_partitions { "*" } else { "" })
 }
 
-/// The slowest surge of each size that has met the objectives.
+/// The slowest surge of each size that has met the SLOs.
 fn surges(head: &str, trials: &[Trial]) -> io::Result<Table> {
     let columns = [
         (head, "The number that was tried; * with as many partitions"),
@@ -132,7 +132,7 @@ fn results(runs: &[Run], surge: Option<&SurgeRun>, slos: &[Slo]) -> io::Result<V
             cells.push(Cell::default());
             continue;
         };
-        let it = worst.objective;
+        let it = worst.slo;
         let mut cell = Cell::text(worst.shown()).toned(if it.is_missed { "bad" } else { "" });
         cell.value = it.value.map(|value| Unit::of(slo.metric).convert_slo_value(value));
         if worst.is_bound {
@@ -153,10 +153,10 @@ fn add_plots(sheet: &mut Sheet, head: &str, slos: &[Slo], trials: &[Trial]) {
     let axis = Axis { name: &name, values: trials.iter().map(label).collect(), mark: enough.map(|at| (at, "enough")) };
     for (index, slo) in slos.iter().enumerate().take(MAX_PLOTS) {
         let unit = Unit::of(slo.metric);
-        let line = |half: usize, of: fn(&Objective) -> Option<f64>| -> Vec<Option<f64>> {
+        let line = |half: usize, of: fn(&SloResult) -> Option<f64>| -> Vec<Option<f64>> {
             trials
                 .iter()
-                .map(|trial| Some(unit.convert_slo_value(of(Worst::of(halves(trial)[half].1, index, slo)?.objective)?)))
+                .map(|trial| Some(unit.convert_slo_value(of(Worst::of(halves(trial)[half].1, index, slo)?.slo)?)))
                 .collect()
         };
         let mut series = vec![
@@ -164,7 +164,7 @@ fn add_plots(sheet: &mut Sheet, head: &str, slos: &[Slo], trials: &[Trial]) {
             ("limit", line(0, |it| it.limit)),
             ("one down", line(1, |it| it.value)),
         ];
-        series.retain(|(_, figures)| figures.iter().any(Option::is_some));
+        series.retain(|(_, metrics)| metrics.iter().any(Option::is_some));
         sheet.plots.push((format!("objective-{}", index + 1), axis.plot(&slo.text.value, unit, &series)));
     }
 }

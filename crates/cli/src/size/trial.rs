@@ -3,19 +3,19 @@
 use report::Verdict;
 
 use super::pace::{Measurement, Pace};
-use super::quota::Throttled;
+use super::quota::ThrottledUser;
 use super::run::Run;
 use super::subject::Size;
 use crate::shared::answers::batch::FinishedRun;
 
-/// Of several runs the last of these counts: one missed objective decides, whatever other runs leave open.
+/// Of several runs the last of these counts: one missed SLO decides, whatever other runs leave open.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Outcome {
     Met,
-    /// The objectives are met, but no surge has shown whether the size keeps up.
+    /// The SLOs are met, but no surge has shown whether the size keeps up.
     Undecided,
     Inconclusive,
-    /// The objectives are met, but the lag or the writers' backlog grows.
+    /// The SLOs are met, but the lag or the writers' backlog grows.
     Behind,
     Missed,
     /// A guarantee was broken.
@@ -40,7 +40,7 @@ pub struct SurgeRun {
     pub measurement: Option<Measurement>,
     /// The groups, and the loads without a group, that fell behind.
     pub readers_behind: Vec<String>,
-    pub throttled: Option<Throttled>,
+    pub throttled: Option<ThrottledUser>,
     /// Whether one broker was down.
     pub is_down: bool,
 }
@@ -66,7 +66,7 @@ pub struct Trial {
     pub runs: Vec<Run>,
     /// So many of the first runs have all brokers, and the others lack one.
     pub whole: usize,
-    /// The last surge of each run, if all runs have met the objectives.
+    /// The last surge of each run, if all runs have met the SLOs.
     pub surges: Vec<SurgeRun>,
 }
 
@@ -92,16 +92,16 @@ mod tests {
     use std::time::Duration;
 
     use search::child::ChildRun;
-    use search::line::Line;
+    use search::run_summary::RunSummary;
 
     use super::*;
 
     #[test]
-    fn only_a_missed_objective_means_too_few() {
+    fn only_a_missed_slo_means_too_few() {
         let outcome = |codes: &[u8]| {
             let child = ChildRun::new(Path::new(""), 1, Duration::ZERO);
             let run = |code: &u8| Run {
-                finished: FinishedRun { line: Line::default(), code: *code, child: child.clone() },
+                finished: FinishedRun { line: RunSummary::default(), code: *code, child: child.clone() },
                 is_unrecovered: false,
                 is_throttled: false,
                 struck: Vec::new(),

@@ -50,7 +50,8 @@ const TRIED_MS: u64 = 10_000;
 /// Without `--fault`: a process that dies closes its connections, and a host without power falls silent.
 const FAULTS: [&str; 2] = ["kill", "power_off"];
 /// The keys of a load, and the beginnings of its properties, that say how long it waits for a silent host.
-const PATIENCE: [&str; 7] = ["request_timeout", "backoff", "request.", "socket.", "reconnect.", "retry.", "metadata."];
+const TIMEOUT_KEYS: [&str; 7] =
+    ["request_timeout", "backoff", "request.", "socket.", "reconnect.", "retry.", "metadata."];
 
 const KINDS: [&str; 3] = ["One host", "Two hosts", "A rack"];
 
@@ -148,7 +149,7 @@ fn take_patience(probe: &mut Load, scenario: &Scenario) {
 }
 
 fn is_patience(key: &str) -> bool {
-    PATIENCE.iter().any(|known| key.starts_with(known))
+    TIMEOUT_KEYS.iter().any(|known| key.starts_with(known))
 }
 
 /// Whether a `--set` of this key changes nothing. Of the loads only `acks` counts, whether they have transactions, and

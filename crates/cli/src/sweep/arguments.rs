@@ -9,7 +9,7 @@ use search::seeds::{Seeds, Shard};
 use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
-use crate::arguments::night::NightOptions;
+use crate::arguments::nightly::NightlyOptions;
 use crate::arguments::values::{AtMost, at_least_one, at_most, metric, set, share, time};
 
 /// `simctl sweep`.
@@ -77,7 +77,7 @@ pub struct SweepArguments {
     #[arg(long, value_name = "DIR", value_parser = typed(), conflicts_with_all = ["known", "sets", "config", "brokers", "profile"])]
     pub corpus: Option<PathBuf>,
     #[command(flatten)]
-    pub night: NightOptions,
+    pub night: NightlyOptions,
     /// Leave time and memory out of the files, to compare them
     #[arg(long)]
     pub no_cost: bool,

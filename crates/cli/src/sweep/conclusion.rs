@@ -9,7 +9,7 @@ use computer::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
 use computer::{folder, interrupt, lock};
 use pages::page;
 use report::{words_of, wrap};
-use search::night::book::Night;
+use search::nightly::past_sweeps::NightlySweep;
 use search::shrink::Shrunk;
 use search::sweep::canary::Canary;
 use search::sweep::engine::Ending;
@@ -21,12 +21,12 @@ use search::sweep::totals::{SweepCost, Totals, WIDTH, verdict_line, verdict_word
 use serde_json::{Value, json};
 
 use crate::arguments::commands::CommandArguments;
-use crate::arguments::night::NightFiles;
+use crate::arguments::nightly::NightlyFiles;
 use crate::shared::subject::SubjectArguments;
 use crate::shared::terminal::Terminal;
 use crate::shrink::{self, ShrinkArguments};
 
-/// The most alarms of a night that are shrunk, so that a build that breaks many rules still gets its report.
+/// The most failures of a nightly sweep that are shrunk, so that a build that breaks many rules still gets its report.
 const SHRUNK_MAX: usize = 20;
 
 /// What to do with the runs.
@@ -37,8 +37,8 @@ pub struct Conclusion<'a> {
     pub shrink: Option<Duration>,
     pub jobs: Option<usize>,
     pub verbose: bool,
-    /// With it, only alarms that are not known fail the sweep.
-    pub night: Option<&'a NightFiles>,
+    /// With it, only failures that are not known fail the sweep.
+    pub night: Option<&'a NightlyFiles>,
 }
 
 /// Makes the folders of a sweep, and reserves its tables and its page. Each shard has files of its own.
@@ -64,36 +64,37 @@ impl Conclusion<'_> {
         let totals = Totals::of(parts);
         let mut overview = Overview::of(parts);
         let lacks_parts = !ending.absent.is_empty();
-        let mut night = self.night.map(|files| Night::of(&files.known, parts, lacks_parts, files.trend.clone()));
+        let mut nightly =
+            self.night.map(|files| NightlySweep::of(&files.known, parts, lacks_parts, files.trend.clone()));
         let mut errors = Vec::new();
         for part in parts {
-            errors.extend(table::finish(self.out, part, &overview.groups, &ending.absent, night.as_ref()).err());
+            errors.extend(table::finish(self.out, part, &overview.groups, &ending.absent, nightly.as_ref()).err());
         }
-        if let Some(night) = &mut night {
-            errors.extend(night.trend.save().err());
-            self.shrink_alarms(night, &mut errors, terminal);
+        if let Some(nightly) = &mut nightly {
+            errors.extend(nightly.trend.save().err());
+            self.shrink_failures(nightly, &mut errors, terminal);
         } else {
             for (group, shrunk) in overview.groups.iter().zip(&mut overview.shrunk) {
-                if group.is_judged() {
+                if group.is_checked() {
                     *shrunk = self.shrunk(group.simplest(), &mut errors, terminal);
                 }
             }
         }
-        let worst = night.as_ref().map_or(totals.worst(), Night::worst);
+        let worst = nightly.as_ref().map_or(totals.worst(), NightlySweep::worst);
         let proves_nothing = totals.done() == 0 || overview.canary().is_some_and(Canary::is_silent);
         let code = match ending.exit_code(worst) {
             code if proves_nothing && worst == 0 && code != INTERRUPTED => 4,
-            0 if night.as_ref().is_some_and(|night| !night.is_whole) => OUT_OF_TIME,
+            0 if nightly.as_ref().is_some_and(|nightly| !nightly.is_whole) => OUT_OF_TIME,
             code => code,
         };
         let shown = if worst == 0 { code } else { worst };
         let mut data = overview.json(verdict_word(shown), if parts.len() == 1 { "../" } else { "" });
         data["checks"] = totals.checks.json();
-        if let Some(night) = &night {
-            data["night"] = night.json();
+        if let Some(nightly) = &nightly {
+            data["night"] = nightly.json();
         }
         let failures = |out: &Path, all: bool| {
-            let lines = night.as_ref().map_or_else(|| overview.lines(out, all), |night| night.lines(out, all));
+            let lines = nightly.as_ref().map_or_else(|| overview.lines(out, all), |nightly| nightly.lines(out, all));
             [lines, overview.notes()].concat()
         };
         let page = match self.write_page(parts, &failures(Path::new(""), true), &data) {
@@ -116,8 +117,8 @@ impl Conclusion<'_> {
         lines.extend(failures(self.out, self.verbose));
         lines.extend(totals.details(self.verbose));
         lines.extend(ending.cost.as_ref().map(SweepCost::line));
-        lines.push(match &night {
-            Some(night) => format!("{}   the night is {}", verdict_line(shown), night.headline()),
+        lines.push(match &nightly {
+            Some(nightly) => format!("{}   the night is {}", verdict_line(shown), nightly.headline()),
             None => verdict_line(shown),
         });
         lines.extend(ending.notes.iter().chain(&ending.absent).cloned());
@@ -126,7 +127,7 @@ impl Conclusion<'_> {
         lines.push(format!("table  {}", parts[0].path(self.out, "sweep.csv").display()));
         lines.push(format!("       and beside it {} and {}{others}", name("sweep.json"), name("junit.xml")));
         lines.extend(page.as_ref().map(|page| format!("page   {}", page.display())));
-        let next = night.as_ref().map_or_else(|| overview.next(self.out), |night| night.next(self.out));
+        let next = nightly.as_ref().map_or_else(|| overview.next(self.out), |nightly| nightly.next(self.out));
         lines.extend(next.map(|command| format!("next   {command}")));
         for mut command in overview.commands() {
             if let Some(files) = self.night {
@@ -142,32 +143,33 @@ impl Conclusion<'_> {
         for group in data["groups"].as_array().expect("an overview has a list of groups") {
             terminal.event("group", group.clone());
         }
-        for alarm in data["night"]["alarms"].as_array().into_iter().flatten() {
-            terminal.event("alarm", alarm.clone());
+        for failure in data["night"]["alarms"].as_array().into_iter().flatten() {
+            terminal.event("alarm", failure.clone());
         }
         let runs = totals.done();
         let not_passed = totals.not_passed();
         let page = page.map(|page| page.display().to_string());
         let mut end = json!({ "verdict": data["verdict"], "exit_code": code, "runs": runs, "not_passed": not_passed, "page": page });
-        if let Some(night) = &night {
-            end["night"] = night.colour().into();
+        if let Some(nightly) = &nightly {
+            end["night"] = nightly.colour().into();
         }
         terminal.event("finished", end);
         code
     }
 
-    /// Shrinks a run of each alarm that makes the night red: first one of each cause.
-    fn shrink_alarms(&self, night: &mut Night<'_>, errors: &mut Vec<io::Error>, terminal: &mut Terminal) {
-        let alarms = &mut night.alarms;
-        let mut order: Vec<usize> = (0..alarms.len()).filter(|index| alarms[*index].to_shrink().is_some()).collect();
+    /// Shrinks a run of each failure that makes the nightly sweep red: first one of each cause.
+    fn shrink_failures(&self, nightly: &mut NightlySweep<'_>, errors: &mut Vec<io::Error>, terminal: &mut Terminal) {
+        let failures = &mut nightly.alarms;
+        let mut order: Vec<usize> =
+            (0..failures.len()).filter(|index| failures[*index].to_shrink().is_some()).collect();
         order.stable_sort_by_key(|&index| {
-            index > 0 && alarms[index].cause > 0 && alarms[index - 1].cause == alarms[index].cause
+            index > 0 && failures[index].cause > 0 && failures[index - 1].cause == failures[index].cause
         });
         if self.shrink.is_some() && order.len() > SHRUNK_MAX {
             terminal.error(&format!("note: only {SHRUNK_MAX} of {} alarms are shrunk", order.len()));
         }
         for index in order.into_iter().take(SHRUNK_MAX) {
-            alarms[index].shrunk = alarms[index].to_shrink().and_then(|run| self.shrunk(run, errors, terminal));
+            failures[index].shrunk = failures[index].to_shrink().and_then(|run| self.shrunk(run, errors, terminal));
         }
     }
 

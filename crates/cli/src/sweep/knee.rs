@@ -1,7 +1,7 @@
 //! The order of a sweep's values from easy to hard, and the value at which latency bends.
 
 use collections::StableSort;
-use report::metrics::Figures;
+use report::metrics::MetricValues;
 use scenario::units;
 
 /// With a lower p99, records that a short phase lacks are only on their way.
@@ -11,11 +11,11 @@ const WAITING_US: f64 = 500_000.0;
 const SEEDS_FOR_TAILS: usize = 5;
 
 /// Infinite if no record was sent.
-fn p99(point: &Figures) -> f64 {
+fn p99(point: &MetricValues) -> f64 {
     point.get("p99").copied().unwrap_or(f64::INFINITY)
 }
 
-fn is_overloaded(point: &Figures) -> bool {
+fn is_overloaded(point: &MetricValues) -> bool {
     let [offered, acked] = ["offered", "throughput"].map(|key| point.get(key).copied().unwrap_or(f64::NAN));
     p99(point).is_infinite() || acked < 0.97 * offered && (p99(point) > WAITING_US || acked < 0.5 * offered)
 }
@@ -29,8 +29,8 @@ fn magnitude(value: &str) -> Option<f64> {
 }
 
 /// Whether the least of the values is clearly harder than the largest. More load is never easier.
-fn is_harder(least: &Figures, largest: &Figures, seeds: usize) -> bool {
-    let exceeds = |one: &Figures, other: &Figures, key: &str, factor: f64| {
+fn is_harder(least: &MetricValues, largest: &MetricValues, seeds: usize) -> bool {
+    let exceeds = |one: &MetricValues, other: &MetricValues, key: &str, factor: f64| {
         one.get(key).zip(other.get(key)).is_some_and(|(one, other)| *one > factor * other)
     };
     if is_overloaded(largest) || exceeds(largest, least, "offered", 1.2) {
@@ -41,9 +41,9 @@ fn is_harder(least: &Figures, largest: &Figures, seeds: usize) -> bool {
 }
 
 /// The indexes of the values from easy to hard, whatever order they were given in. Numbers rise, or fall if the least
-/// is clearly harder than the largest. Words have no order but that of their figures. The points are
+/// is clearly harder than the largest. Words have no order but that of their metrics. The points are
 /// the medians of so many `seeds`.
-pub fn order(values: &[&str], points: &[Figures], seeds: usize) -> Vec<usize> {
+pub fn order(values: &[&str], points: &[MetricValues], seeds: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..values.len()).collect();
     order.stable_sort_by_key(|index| values[*index]);
     let Some(magnitudes) = values.iter().map(|value| magnitude(value)).collect::<Option<Vec<f64>>>() else {
@@ -72,7 +72,7 @@ pub enum Knee {
 }
 
 /// The knee of points in their [`order`].
-pub fn knee(points: &[Figures]) -> Knee {
+pub fn knee(points: &[MetricValues]) -> Knee {
     let mut lowest = f64::INFINITY;
     for (index, point) in points.iter().enumerate() {
         lowest = lowest.min(p99(point));
@@ -90,8 +90,8 @@ mod tests {
     #[test]
     fn neither_the_tail_of_one_seed_nor_a_light_load_turns_the_order_round() {
         let point = |[offered, p50, p99]: [f64; 3]| {
-            let figures = [("offered", offered), ("throughput", offered), ("p50", p50), ("p99", p99)];
-            Figures::from(figures.map(|(key, value)| (key.to_owned(), value)))
+            let metrics = [("offered", offered), ("throughput", offered), ("p50", p50), ("p99", p99)];
+            MetricValues::from(metrics.map(|(key, value)| (key.to_owned(), value)))
         };
         let order = |least, seeds| order(&["1", "2"], &[point(least), point([100.0, 1.0, 5.0])], seeds);
         assert_eq!(order([100.0, 1.0, 50.0], 1), [0, 1]);
@@ -110,9 +110,9 @@ mod tests {
         ] {
             for given in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
                 let values = given.map(|index| sweep[index].0);
-                let points = given.map(|index| Figures::from([("p99".to_owned(), sweep[index].1)]));
+                let points = given.map(|index| MetricValues::from([("p99".to_owned(), sweep[index].1)]));
                 let order = order(&values, &points, SEEDS_FOR_TAILS);
-                let ordered: Vec<Figures> = order.iter().map(|index| points[*index].clone()).collect();
+                let ordered: Vec<MetricValues> = order.iter().map(|index| points[*index].clone()).collect();
                 let Knee::At(at) = knee(&ordered) else { panic!("no knee in {values:?}") };
                 assert_eq!(values[order[at]], expected, "{values:?}");
             }

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use computer::room::Room;
+use computer::job_limit::JobLimit;
 use report::command_places;
 use scenario::Scenario;
 use search::child::ChildRun;
@@ -14,7 +14,7 @@ use search::sweep::verdict::SweepVerdict;
 
 use super::conclusion::{Conclusion, claim_files};
 use super::progress::Printer;
-use crate::arguments::night::NightFiles;
+use crate::arguments::nightly::NightlyFiles;
 use crate::shared::terminal::Terminal;
 
 /// Makes runs like `child` with each seed, `repeat` times if that is given.
@@ -22,9 +22,9 @@ pub fn of_programs(
     scenario: &Scenario,
     child: &ChildRun,
     (seeds, repeat): (&Seeds, Option<u32>),
-    room: Room,
+    room: JobLimit,
     verbose: bool,
-    night: Option<&NightFiles>,
+    night: Option<&NightlyFiles>,
     terminal: &mut Terminal,
 ) -> io::Result<u8> {
     let ChildRun { file, sets, out, .. } = child;

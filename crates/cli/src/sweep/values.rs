@@ -1,16 +1,16 @@
-//! `simctl sweep --set KEY=A,B,C`: figures over the values of one key.
+//! `simctl sweep --set KEY=A,B,C`: metrics over the values of one key.
 
 use computer::folder::marked;
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
-use report::metrics::{self, Amount, Amounts, Figures, NotRecovered, Ranking, Unit};
+use report::metrics::{self, Amount, Amounts, MetricValues, NotRecovered, Ranking, Unit};
 use report::svg::SERIES;
 use scenario::metric::{Metric, View};
 use search::child::{ChildRun, Report};
 
 use super::arguments::{MessageFormat, SweepArguments};
 use super::knee::{self, Knee, knee};
-use crate::arguments::night::NightOptions;
+use crate::arguments::nightly::NightlyOptions;
 use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
@@ -70,7 +70,7 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
         shrink: None,
         corpus: None,
         double_run: 0,
-        night: NightOptions { known: None, .. },
+        night: NightlyOptions { known: None, .. },
         ..
     } = arguments
     else {
@@ -127,11 +127,11 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
 
 /// `runs` has those of each value.
 fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]], requested: &[Metric]) {
-    let points: Vec<Figures> = runs.iter().copied().map(medians).collect();
+    let points: Vec<MetricValues> = runs.iter().copied().map(medians).collect();
     let order = knee::order(values, &points, runs[0].len());
     let values: Vec<&str> = order.iter().map(|index| values[*index]).collect();
     let runs: Vec<&[FinishedRun]> = order.iter().map(|index| runs[*index]).collect();
-    let points: Vec<Figures> = order.iter().map(|index| points[*index].clone()).collect();
+    let points: Vec<MetricValues> = order.iter().map(|index| points[*index].clone()).collect();
     let knee = knee(&points);
     let (verdict, answer) = match knee {
         Knee::At(at) => (
@@ -219,13 +219,13 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]], 
     }
 }
 
-/// The median of a figure in those of the runs that have it.
+/// The median of a metric in those of the runs that have it.
 fn median(runs: &[FinishedRun], key: &str) -> Option<Amount> {
     Ranking::of(runs.iter().filter_map(|run| run.line.amount(key))).median()
 }
 
 /// The median of each column's metric that the runs have.
-fn medians(runs: &[FinishedRun]) -> Figures {
+fn medians(runs: &[FinishedRun]) -> MetricValues {
     let columns = Metric::all().into_iter().filter(|metric| metric.is_in(View::Column));
     columns.filter_map(|metric| Some((metric.name(), median(runs, &metric.name())?.value))).collect()
 }

@@ -9,7 +9,7 @@ use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::commands::CommandArguments;
-use crate::arguments::night::NightOptions;
+use crate::arguments::nightly::NightlyOptions;
 use crate::arguments::values::{at_least_one, set, time};
 
 /// `simctl test`.
@@ -61,7 +61,7 @@ pub struct TestArguments {
     #[arg(long)]
     pub keep: bool,
     #[command(flatten)]
-    pub night: NightOptions,
+    pub night: NightlyOptions,
     /// Also show each check, or each run or case that passes
     #[arg(short, long)]
     pub verbose: bool,

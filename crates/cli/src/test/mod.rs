@@ -14,7 +14,7 @@ use search::seeds::Seeds;
 use crate::shared::terminal::Terminal;
 use crate::sweep::programs::of_programs;
 use arguments::TestArguments;
-pub use one::{Test, Tested};
+pub use one::{Test, TestRun};
 use prepare::{child, prepare};
 
 /// Runs the command.
@@ -32,8 +32,8 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     if is_one_run && arguments.night.known.is_some() {
         return Ok(terminal.refuse("--known judges many runs of a scenario; add --seeds or --repeat"));
     }
-    let night = match arguments.night.read(terminal) {
-        Ok(night) => night,
+    let nightly = match arguments.night.read(terminal) {
+        Ok(nightly) => nightly,
         Err(code) => return Ok(code),
     };
     let Some(file) = &arguments.file else { return cases::of_command(arguments, terminal) };
@@ -60,5 +60,13 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     if cases::are_all_asked(&test.scenario) {
         child.sets.push(cases::RANDOM.to_owned());
     }
-    of_programs(&test.scenario, &child, (&seeds, repeat), pool::sleeping_room(jobs), verbose, night.as_ref(), terminal)
+    of_programs(
+        &test.scenario,
+        &child,
+        (&seeds, repeat),
+        pool::sleeping_room(jobs),
+        verbose,
+        nightly.as_ref(),
+        terminal,
+    )
 }

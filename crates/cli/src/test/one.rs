@@ -13,7 +13,7 @@ use computer::program::build;
 use computer::{folder, interrupt};
 use explain::diagnosis::Diagnosis;
 use explain::journal::{self, Journal};
-use explain::played::{Played, USUAL};
+use explain::played::{RecordedRun, USUAL};
 use gateway::control::link::Link;
 use gateway::control::port::{Port, VARIABLE};
 use gateway::{FixedPorts, Gateway, Launch, Log, Secure};
@@ -21,7 +21,7 @@ use protocol::run_time::SECOND;
 use report::{Contention, Cost, Style, Verdict, closing, duration, shell_word};
 use scenario::reader::program::HAS_OWN_FOLDER;
 use scenario::{Program, Scenario};
-use search::line::Line;
+use search::run_summary::RunSummary;
 use search::sweep::export::junit;
 use search::sweep::record::{Record, title};
 use search::sweep::verdict::SweepVerdict;
@@ -43,8 +43,8 @@ pub struct Test<'a> {
 }
 
 /// A run that has ended.
-pub struct Tested {
-    pub played: Played,
+pub struct TestRun {
+    pub played: RecordedRun,
     pub record: Record,
     diagnosis: Option<Diagnosis>,
     cost: Cost,
@@ -56,7 +56,7 @@ pub struct Tested {
 
 impl Test<'_> {
     /// Makes the run, and writes its folder.
-    pub fn run(&self, terminal: &mut Terminal) -> io::Result<Tested> {
+    pub fn run(&self, terminal: &mut Terminal) -> io::Result<TestRun> {
         let (port, link) = Port::open()?;
         // The URL has the token, which is not for the log of a job.
         if terminal.is_live() && !self.arguments.one_of_many {
@@ -72,7 +72,7 @@ impl Test<'_> {
         link: Link,
         fixed: Option<FixedPorts>,
         terminal: &mut Terminal,
-    ) -> io::Result<Tested> {
+    ) -> io::Result<TestRun> {
         let &TestArguments { seed, turn, one_of_many, keep, no_report, ref out, ref sets, .. } = self.arguments;
         let name = folder::run_name(seed, turn, sets, None);
         let run_folder = RunFolder::new(out, &self.scenario.name, &name, one_of_many);
@@ -95,7 +95,7 @@ impl Test<'_> {
         let has_folder = !no_report && (keep || !one_of_many || played.result.verdict != Verdict::Pass);
         let diagnosis = if has_folder { Diagnosis::of(&mut played) } else { None };
         let result = &played.result;
-        let line = Line { diagnosis: diagnosis.clone(), ..Line::of(result, &cost) };
+        let line = RunSummary { diagnosis: diagnosis.clone(), ..RunSummary::of(result, &cost) };
         let record = Record::of(line, SweepVerdict::of_code(result.verdict.exit_code()), turn, cost.wall_s);
         let mut folder = None;
         if has_folder {
@@ -109,7 +109,7 @@ impl Test<'_> {
         } else if let Some(unfinished) = unfinished {
             drop(std::fs::remove_dir_all(unfinished));
         }
-        Ok(Tested { played, record, diagnosis, cost, folder, errors })
+        Ok(TestRun { played, record, diagnosis, cost, folder, errors })
     }
 
     /// Lets the programs and the cluster run. Their output and the journal go into `folder`.
@@ -119,7 +119,7 @@ impl Test<'_> {
         folder: Option<&Path>,
         errors: &mut Vec<io::Error>,
         terminal: &mut Terminal,
-    ) -> io::Result<Played> {
+    ) -> io::Result<RecordedRun> {
         let &TestArguments { seed, one_of_many, show_output, ref sets, .. } = self.arguments;
         let plan = self.scenario.derive(seed);
         let length = duration(plan.phase_starts().last().copied().unwrap_or(0));
@@ -147,7 +147,7 @@ impl Test<'_> {
                 let run = journal::run_name(build_name(&options.build), seed, &digest(&plan.resolved()));
                 let mut recording = journal.record(&mut gateway, &run)?;
                 extras.outside = Some(&mut recording);
-                let mut played = Played::run(&self.scenario, options, extras, &mut progress);
+                let mut played = RecordedRun::run(&self.scenario, options, extras, &mut progress);
                 match (recording.finish(), &mut played) {
                     (Ok(()), Ok(played)) => played.journal = Some(journal),
                     (written, _) => errors.extend(written.err()),
@@ -156,7 +156,7 @@ impl Test<'_> {
             }
             None => {
                 extras.outside = Some(&mut gateway);
-                Played::run(&self.scenario, options, extras, &mut progress)
+                RecordedRun::run(&self.scenario, options, extras, &mut progress)
             }
         };
         terminal.clear();
@@ -217,7 +217,7 @@ impl Test<'_> {
     }
 }
 
-impl Tested {
+impl TestRun {
     /// Prints the result, and returns the exit code.
     pub fn print(&self, arguments: &TestArguments, terminal: &mut Terminal) -> u8 {
         if arguments.one_of_many

@@ -1,17 +1,17 @@
 //! The answer of `simctl why` for programs.
 
-use explain::played::Played;
+use explain::played::RecordedRun;
 use explain::setting::Setting;
-use explain::waits::{Account, Figure};
+use explain::waits::{Account, Interval};
 use protocol::run_time::nanos;
 use serde_json::{Value, json};
 
-pub fn of_account(played: &Played, figure: &Figure, account: &Account) -> Value {
+pub fn of_account(played: &RecordedRun, interval: &Interval, account: &Account) -> Value {
     json!({
-        "figure": figure.headline(played),
-        "from_ns": figure.time.start.0,
+        "figure": interval.headline(played),
+        "from_ns": interval.time.start.0,
         "length_ns": nanos(account.length()),
-        "has_ended": figure.has_ended,
+        "has_ended": interval.has_ended,
         "named_ns": nanos(account.named()),
         "line": account.line(),
         "shares": of_shares(account),

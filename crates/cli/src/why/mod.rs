@@ -9,7 +9,7 @@ use std::io;
 use clap::{Args, ValueEnum};
 use explain::played::WITH_CAUSES;
 use explain::proof::Proof;
-use explain::waits::{self, Choice, Figure, Topic};
+use explain::waits::{self, Choice, Interval, Topic};
 use report::times::exact_time;
 use report::{Verdict, shell_word, words_of, wrap};
 
@@ -115,7 +115,7 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
         terminal.error(&format!("warning: {why}"));
     }
     let choice = arguments.choice();
-    let Some(figure) = Figure::choose(&played, &choice) else {
+    let Some(interval) = Interval::choose(&played, &choice) else {
         terminal.error(match arguments.slowest {
             Slowest::Produce => "no such record was sent in this run; `why` follows those of loads, not of programs",
             Slowest::E2e => "no such record was read in this run; `why` follows those of loads, not of programs",
@@ -124,9 +124,9 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
         });
         return Ok(Verdict::Inconclusive.exit_code());
     };
-    let account = waits::account(&mut played, &figure);
+    let account = waits::account(&mut played, &interval);
     if arguments.format == Format::Json {
-        let mut answer = json::of_account(&played, &figure, &account);
+        let mut answer = json::of_account(&played, &interval, &account);
         if arguments.prove {
             let proof = Proof { played: &played, choice: &choice, account: &account };
             answer["trials"] = Trials::run(proof, &subject, arguments.choice_words()).json();
@@ -134,16 +134,17 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
         terminal.print(&format!("{answer:#}"))?;
         return Ok(0);
     }
-    terminal.print(&format!("{}\n\n", figure.headline(&played)))?;
-    if figure.has_ended || !account.named().is_zero() {
+    terminal.print(&format!("{}\n\n", interval.headline(&played)))?;
+    if interval.has_ended || !account.named().is_zero() {
         terminal.print(&format!("{}\n\n", wrap("", &words_of(&account.line()), " ", tables::WIDTH).join("\n")))?;
         terminal.print(&tables::of_waits(&account).join("\n"))?;
     } else {
         terminal.print("No event ended it, so no cause was seen. The run's report says what was wrong meanwhile.")?;
     }
-    if let Topic::Record { send, read } = &figure.topic {
-        played.look_at(figure.time.start.0..figure.time.end.0 + 1, 1 << 20);
-        terminal.print(&format!("\n{}", tables::of_steps(&played, send, read.as_ref(), figure.time.end).join("\n")))?;
+    if let Topic::Record { send, read } = &interval.topic {
+        played.look_at(interval.time.start.0..interval.time.end.0 + 1, 1 << 20);
+        terminal
+            .print(&format!("\n{}", tables::of_steps(&played, send, read.as_ref(), interval.time.end).join("\n")))?;
     }
     if arguments.prove {
         let proof = Proof { played: &played, choice: &choice, account: &account };

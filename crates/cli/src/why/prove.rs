@@ -1,4 +1,4 @@
-//! `simctl why --prove`: what the figure becomes when each of the settings that it waited for is halved.
+//! `simctl why --prove`: what the interval becomes when each of the settings that it waited for is halved.
 
 use std::path::Path;
 
@@ -20,11 +20,11 @@ pub const HAS_PROGRAMS: &str = "`--prove` needs a run without programs: the jour
 /// The file to which a command writes the plan of a seed.
 const PLAN_FILE: &str = "plan.toml";
 
-/// The trials of one figure.
+/// The trials of one interval.
 pub struct Trials<'a> {
     proof: Proof<'a>,
     subject: &'a Subject,
-    /// The options of the command that choose the figure.
+    /// The options of the command that choose the interval.
     choice_words: String,
     rows: Vec<Row>,
 }

@@ -1,10 +1,10 @@
-//! The tables of `simctl why`: the waits of a figure, and the steps of a record.
+//! The tables of `simctl why`: the waits of an interval, and the steps of a record.
 
 use std::ops::Range;
 
-use explain::played::Played;
+use explain::played::RecordedRun;
+use explain::record_path;
 use explain::waits::{Account, Wait};
-use explain::way;
 use history::{Read, Send};
 use protocol::run_time::Time;
 use report::times::exact_time;
@@ -38,10 +38,10 @@ fn several(waits: &[Wait]) -> String {
 }
 
 /// A row for each step of a record. A step that took a tenth of the time also names the faults that acted meanwhile.
-pub fn of_steps(played: &Played, send: &Send, read: Option<&Read>, end: Time) -> Vec<String> {
+pub fn of_steps(played: &RecordedRun, send: &Send, read: Option<&Read>, end: Time) -> Vec<String> {
     let total_ns = end.0 - send.intended_ns;
     let mut lines = vec![heading("until")];
-    for way::Step { time, until } in way::steps(played, send.borrowed(), read.copied(), end.0) {
+    for record_path::Step { time, until } in record_path::steps(played, send.borrowed(), read.copied(), end.0) {
         let head = head(time.clone(), total_ns);
         lines.extend(wrap(&head, &words_of(&until), " ", WIDTH));
         let mut faults = Vec::new();

@@ -1,4 +1,4 @@
-//! Writes and reads the batches of unusual clients. The value of each record is a number that no other one has.
+//! Writes and reads the batches of fuzzer clients. The value of each record is a number that no other one has.
 
 use std::ops::{Range, RangeInclusive};
 

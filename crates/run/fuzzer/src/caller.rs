@@ -1,4 +1,4 @@
-//! The connections of an unusual client: it finds the node for a request, sends it in a random version, and reports
+//! The connections of a fuzzer client: it finds the node for a request, sends it in a random version, and reports
 //! the verdicts of its model.
 
 use std::fmt::Debug;
@@ -68,7 +68,7 @@ pub trait Question: Request<Response: Clone + Debug> + Clone + Debug {}
 impl<R: Request<Response: Clone + Debug> + Clone + Debug> Question for R {}
 
 /// A request that is on its way.
-pub struct Pending<R: Request> {
+pub struct PendingRequest<R: Request> {
     entry: Entry,
     response: Response<R::Response>,
 }
@@ -88,7 +88,7 @@ struct Client {
 struct State {
     exchanges: RecentExchanges,
     /// Whether a response has broken a rule, so that the model no longer knows what is true.
-    has_breach: bool,
+    has_violation: bool,
     names: u32,
     topics: Vec<Str>,
     is_metadata_fresh: bool,
@@ -211,12 +211,12 @@ impl Caller {
 
     /// Reports the verdict on the last response. `None` if the model is no longer true.
     pub fn judge(&self, verdict: Verdict) -> Option<()> {
-        if self.has_breach() {
+        if self.has_violation() {
             return None;
         }
-        let unexpected = verdict.err().map(|breach| {
-            self.with(|state| state.has_breach = true);
-            Arc::new(self.with(|state| state.exchanges.unexpected_response(breach, self.subject.clone())))
+        let unexpected = verdict.err().map(|violation| {
+            self.with(|state| state.has_violation = true);
+            Arc::new(self.with(|state| state.exchanges.unexpected_response(violation, self.subject.clone())))
         });
         match self.cluster().env() {
             Env::Os(_) => {
@@ -224,10 +224,10 @@ impl Caller {
             }
             env => env.report(Fact::ResponseJudged(unexpected)),
         }
-        if self.has_breach() { None } else { Some(()) }
+        if self.has_violation() { None } else { Some(()) }
     }
 
-    /// Judges an error code that is the same whatever has happened before.
+    /// Checks an error code that is the same whatever has happened before.
     #[track_caller]
     pub fn expect(&mut self, code: i16, permitted: &[ErrorCode], rule: &Rule) -> Option<()> {
         let named = Some(ErrorCode::from_code(code)).filter(|code| permitted.contains(code));
@@ -235,13 +235,13 @@ impl Caller {
         self.judge(among(code, permitted, rule))
     }
 
-    pub fn has_breach(&self) -> bool {
-        self.with(|state| state.has_breach)
+    pub fn has_violation(&self) -> bool {
+        self.with(|state| state.has_violation)
     }
 
     /// Whether a new model has to begin. If so, its verdicts count again.
-    pub fn take_breach(&self) -> bool {
-        self.with(|state| std::mem::take(&mut state.has_breach))
+    pub fn take_violation(&self) -> bool {
+        self.with(|state| std::mem::take(&mut state.has_violation))
     }
 
     /// The error code of the last response, unless it is a passing one. Then the client looks for its nodes again.
@@ -353,7 +353,7 @@ impl Caller {
         node: NodeId,
         versions: RangeInclusive<i16>,
         request: R,
-    ) -> Option<Pending<R>> {
+    ) -> Option<PendingRequest<R>> {
         let connection = self.connect(node, None).await?;
         let (oldest, newest) = connection.peer_range(R::KEY)?;
         let served = R::KEY.versions().filter(|version| (oldest..=newest).contains(version));
@@ -367,11 +367,14 @@ impl Caller {
             connection.send_within(&request, version, self.cluster().config().request_timeout + self.patience);
         let span = Span { sent: self.now(), heard: Time::ZERO, proven: self.proven };
         let entry = Entry { node, span, api: R::KEY.name(), version, request: Box::new(request), response: None };
-        Some(Pending { entry, response })
+        Some(PendingRequest { entry, response })
     }
 
     /// `None` if no response comes. The request may have had its effect then.
-    pub async fn receive<R: Question>(&mut self, Pending { mut entry, response }: Pending<R>) -> Option<R::Response> {
+    pub async fn receive<R: Question>(
+        &mut self,
+        PendingRequest { mut entry, response }: PendingRequest<R>,
+    ) -> Option<R::Response> {
         let outcome = response.await;
         entry.response = outcome.as_ref().ok().map(|response| Box::new(response.clone()) as _);
         self.note(entry, outcome.as_ref().err());

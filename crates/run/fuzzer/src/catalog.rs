@@ -13,7 +13,7 @@ pub const RULES: &[&[&Rule]] = &[
     crate::admin::replicas::RULES,
     crate::admin::topic::RULES,
     crate::caller::RULES,
-    crate::groups::acts::RULES,
+    crate::groups::operations::RULES,
     crate::groups::admin::RULES,
     crate::groups::classic::RULES,
     crate::groups::consumer::RULES,

@@ -45,12 +45,12 @@ impl RecentExchanges {
     }
 
     /// The last response has broken a rule.
-    pub fn unexpected_response(&self, breach: Breach, subject: Subject) -> Surprise {
+    pub fn unexpected_response(&self, violation: Breach, subject: Subject) -> Surprise {
         let texts = self.last.as_ref().map(|last| {
             let request = format!("{} v{} to node {} {}", last.api, last.version, last.node, shown(&last.request));
             [request, last.response.as_ref().map_or_else(|| "none".to_owned(), |response| shown(response))]
         });
-        Surprise::new(breach, subject, self.exchanges.iter().copied().collect(), texts.unwrap_or_default())
+        Surprise::new(violation, subject, self.exchanges.iter().copied().collect(), texts.unwrap_or_default())
     }
 }
 

@@ -1,10 +1,14 @@
-//! The protocol fuzzer, which scenarios call `unusual` clients. They speak the protocol themselves, in every version,
-//! and do what ordinary clients never do. This is much code that runs rarely, so the crate is not optimized.
+//! The protocol fuzzer: clients that build their own requests, in every API version, and do what ordinary clients never
+//! do. A scenario enables them with the key `unusual`.
 //!
-//! Each works on topics, groups and transactional ids of its own, so nothing of it is in the history. It keeps a model
-//! of what it was acknowledged, judges every response by it, and reports its verdicts to the check C-API. The models
-//! are pure: `records/log`, and the `model` of `offsets`, `groups`, `transactions` and `admin`. After a response
-//! that its model does not permit, a client begins again with a new model.
+//! Start reading at [`start`], which spawns one client. A client keeps a model of what the cluster has acknowledged,
+//! compares every response with that model, and reports the result to the check C-API. For example, after a successful
+//! offset commit, the model expects OffsetFetch to return that offset. After a response that the model does not permit,
+//! the client starts over with a new model. The models do no IO. They are `records/log`, and the `model` modules of
+//! `offsets`, `groups`, `transactions` and `admin`.
+//!
+//! Each client uses its own topics, groups and transactional ids, so its traffic is not in the history. The crate is
+//! compiled without optimization, because it is large and runs rarely.
 
 #![doc(hidden)]
 
@@ -27,19 +31,19 @@ use history::ClientId;
 use load::record::Recorder;
 use rand_chacha::ChaCha8Rng;
 use runtime::Env;
-use scenario::{Scenario, Unusual};
+use scenario::{FuzzerKind, Scenario};
 
 use caller::Caller;
 
 /// Starts a client, if its load is an unusual one.
 pub fn start(env: &Env, scenario: &Scenario, recorder: &Recorder, id: ClientId, config: ClientConfig, rng: ChaCha8Rng) {
-    let scenario::Work::Unusual { kind, rate } = scenario.loads[usize::from(id.load)].work else { return };
+    let scenario::Work::Fuzzer { kind, rate } = scenario.loads[usize::from(id.load)].work else { return };
     let caller = Caller::new(env, scenario, recorder, (id, rate), config, rng);
     match kind {
-        Unusual::Groups => env.spawn_detached("unusual members", groups::run(caller)),
-        Unusual::Records => env.spawn_detached("unusual records", records::run(caller)),
-        Unusual::Transactions => env.spawn_detached("unusual transactions", transactions::run(caller)),
-        Unusual::Access => env.spawn_detached("unusual access", access::run(caller)),
+        FuzzerKind::Groups => env.spawn_detached("unusual members", groups::run(caller)),
+        FuzzerKind::Records => env.spawn_detached("unusual records", records::run(caller)),
+        FuzzerKind::Transactions => env.spawn_detached("unusual transactions", transactions::run(caller)),
+        FuzzerKind::Access => env.spawn_detached("unusual access", access::run(caller)),
         _ => env.spawn_detached("unusual administrator", admin::run(caller)),
     };
 }

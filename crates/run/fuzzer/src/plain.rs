@@ -1,4 +1,4 @@
-//! Shows messages and the values of models in stories, without the names and the punctuation of Rust.
+//! Shows messages and the values of models in failure timelines, without the names and the punctuation of Rust.
 
 use std::fmt::{self, Debug};
 

@@ -1,4 +1,4 @@
-//! The topics that belong to an unusual client.
+//! The topics that belong to a fuzzer client.
 
 use protocol::messages::CreateTopicsRequest;
 use protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};

@@ -1,4 +1,4 @@
-//! The words in which the models judge.
+//! The words in which the models check.
 
 use std::fmt::{Arguments, Debug};
 use std::time::Duration;
@@ -38,9 +38,9 @@ pub fn default<T: Default>() -> T {
 
 #[track_caller]
 fn violation(rule: &Rule, expected: String) -> Breach {
-    let mut breach = Breach::new(rule.message, expected);
-    breach.rule = rule.name;
-    breach
+    let mut violation = Breach::new(rule.message, expected);
+    violation.rule = rule.name;
+    violation
 }
 
 #[track_caller]
@@ -62,26 +62,26 @@ pub fn among(got: ErrorCode, permitted: &[ErrorCode], rule: &Rule) -> Verdict {
     Err(violation(rule, format!("{}, not {}", names.join(" or "), got.name())))
 }
 
-/// Names the events that would explain a breach.
+/// Names the events that would explain a violation.
 pub trait Unless {
     /// They count from this time on.
-    fn unless(self, excuses: &[Excuse], since: Time) -> Self;
+    fn unless(self, exemptions: &[Excuse], since: Time) -> Self;
     /// Further ones, since the same time.
-    fn or_after(self, excuses: &[Excuse]) -> Self;
+    fn or_after(self, exemptions: &[Excuse]) -> Self;
 }
 
 impl Unless for Verdict {
-    fn unless(self, excuses: &[Excuse], since: Time) -> Self {
-        self.or_after(excuses).map_err(|mut breach| {
-            breach.since_ns = since.0;
-            breach
+    fn unless(self, exemptions: &[Excuse], since: Time) -> Self {
+        self.or_after(exemptions).map_err(|mut violation| {
+            violation.since_ns = since.0;
+            violation
         })
     }
 
-    fn or_after(self, excuses: &[Excuse]) -> Self {
-        self.map_err(|mut breach| {
-            breach.excuses.extend(excuses);
-            breach
+    fn or_after(self, exemptions: &[Excuse]) -> Self {
+        self.map_err(|mut violation| {
+            violation.excuses.extend(exemptions);
+            violation
         })
     }
 }
@@ -89,5 +89,5 @@ impl Unless for Verdict {
 /// The name of the rule that a verdict violates.
 #[cfg(test)]
 pub fn violated_rule(verdict: Verdict) -> Option<&'static str> {
-    verdict.err().map(|breach| breach.rule)
+    verdict.err().map(|violation| violation.rule)
 }

@@ -72,7 +72,7 @@ pub async fn carry_out(
                 Err(AdminError::Code { code: ErrorCode::InvalidReplicaAssignment, .. }) => {}
                 Err(error) => return Err(error),
             }
-            admin.cluster().env().sleep(AGAIN).await;
+            admin.cluster().env().sleep(RETRY_INTERVAL).await;
         }
     }
     Ok(())
@@ -114,7 +114,7 @@ async fn alter_brokers(
                 code => return Err(AdminError::Code { code, message: message.unwrap_or_default().to_string() }),
             }
         }
-        cluster.env().sleep(AGAIN).await;
+        cluster.env().sleep(RETRY_INTERVAL).await;
         // A broker that has been fenced is not in the metadata.
         _ = cluster.refresh(&[]).await;
     }
@@ -139,4 +139,4 @@ async fn delete_records(
 }
 
 /// The time before a request is repeated.
-const AGAIN: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);

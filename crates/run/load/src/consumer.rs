@@ -11,14 +11,14 @@ use protocol::run_time::Time;
 use runtime::{Env, lock};
 use scenario::{Conduct, LoadOptions};
 
+use crate::activity_schedule::ActivitySchedule;
 use crate::read_partitions::Place;
 use crate::record::Recorder;
-use crate::rhythm::Rhythm;
 use crate::schedule::PAUSED;
 use crate::worker::Worker;
 
 /// How often a paused consumer looks whether it may go on.
-const PAUSED_LOOK: Duration = Duration::from_millis(10);
+const PAUSED_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Charges the CPU time of the records that a consumer has returned.
 pub(crate) fn charge_for(env: &Env, event: &ConsumerEvent) {
@@ -30,7 +30,7 @@ pub(crate) fn charge_for(env: &Env, event: &ConsumerEvent) {
 
 /// One consuming client.
 #[derive(Clone)]
-pub struct Consuming {
+pub struct ConsumerTask {
     /// The index of the load.
     pub load: u16,
     /// The number of the client.
@@ -41,12 +41,12 @@ pub struct Consuming {
     /// The last number in the history under which a process of this client has read.
     pub last_number: Arc<Mutex<Option<u16>>>,
     pub config: ClientConfig,
-    pub conduct: Conduct,
+    pub compatibility_mode: Conduct,
     pub options: LoadOptions,
     pub worker: Worker,
 }
 
-impl Consuming {
+impl ConsumerTask {
     /// A number that no client of the load has had. The first one is its own.
     fn new_number(&self) -> u16 {
         let mut last = lock(&self.last_number);
@@ -60,11 +60,11 @@ impl Consuming {
         let start = self.partitions.keys().map(|partition| (partition.clone(), Start::Earliest));
         let new = |version| {
             let consumer = Consumer::new(&env, self.config.clone(), start.clone());
-            consumer.like_java(self.conduct.is_kafka()).with_fetch_version(version)
+            consumer.like_java(self.compatibility_mode.is_kafka()).with_fetch_version(version)
         };
         let mut version = self.options.shape.api_version;
         let mut consumer = new(version);
-        let mut rhythm = Rhythm::new(&env, &self.options);
+        let mut rhythm = ActivitySchedule::new(&env, &self.options);
         let is_draining =
             || self.partitions.keys().next().is_none_or(|partition| recorder.is_draining(&partition.topic));
         let mut rng = env.rng(&format!("work {}", self.config.client_id));
@@ -73,8 +73,8 @@ impl Consuming {
         let mut reset: SortedMap<TopicPartition, u16> = SortedMap::new();
         loop {
             if recorder.is_paused(self.load, self.client) {
-                env.sleep(PAUSED_LOOK).await;
-                PAUSED.ran_out(PAUSED_LOOK);
+                env.sleep(PAUSED_POLL_INTERVAL).await;
+                PAUSED.ran_out(PAUSED_POLL_INTERVAL);
                 continue;
             }
             rhythm.keep_silence(&env, is_draining).await;

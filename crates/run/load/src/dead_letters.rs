@@ -22,14 +22,14 @@ pub(crate) fn writer_of(load: &str) -> String {
 pub(crate) struct DeadLetters {
     records: Arc<Mutex<Records>>,
     config: ClientConfig,
-    conduct: Conduct,
+    compatibility_mode: Conduct,
     /// That of the present process, from its first dead letter on.
     producer: Option<Producer>,
 }
 
 impl DeadLetters {
-    pub fn new(records: Records, config: ClientConfig, conduct: Conduct) -> Self {
-        Self { records: Arc::new(Mutex::new(records)), config, conduct, producer: None }
+    pub fn new(records: Records, config: ClientConfig, compatibility_mode: Conduct) -> Self {
+        Self { records: Arc::new(Mutex::new(records)), config, compatibility_mode, producer: None }
     }
 
     /// Sends a record of this size, and returns the id of its send.
@@ -38,7 +38,8 @@ impl DeadLetters {
         let records = &mut *lock(&self.records);
         let producer = self.producer.get_or_insert_with(|| {
             records.begin_process(recorder, now);
-            Producer::with_sink(env, self.config.clone(), records.sink(recorder)).like_java(self.conduct.is_kafka())
+            Producer::with_sink(env, self.config.clone(), records.sink(recorder))
+                .like_java(self.compatibility_mode.is_kafka())
         });
         records.set_size(size);
         let sticky = |topic: &Str, size, count| producer.sticky_partition(topic, size, count);

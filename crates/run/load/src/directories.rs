@@ -9,7 +9,7 @@ use protocol::{ErrorCode, NodeId, TopicPartition};
 
 /// How often a broker is asked that does not respond, and the pause in between.
 const ATTEMPTS: usize = 5;
-const AGAIN: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Which replicas of a broker are to move, and where.
 #[derive(Clone, Debug)]
@@ -44,7 +44,7 @@ impl Moves {
                     None => refused(ErrorCode::ReplicaNotAvailable, "the broker has no replica that could move"),
                 };
             }
-            cluster.env().sleep(AGAIN).await;
+            cluster.env().sleep(RETRY_INTERVAL).await;
         }
         refused(ErrorCode::BrokerNotAvailable, "the broker does not respond")
     }

@@ -47,7 +47,7 @@ pub struct EndsClient {
 }
 
 /// A partition about which its leader is asked.
-struct Asked {
+struct QueriedPartition {
     partition: TopicPartition,
     /// Its index in the history.
     index: u32,
@@ -56,7 +56,7 @@ struct Asked {
 
 /// What a leader was asked in a round, and its response.
 struct Answer {
-    share: Vec<Asked>,
+    share: Vec<QueriedPartition>,
     response: ListOffsetsResponse,
     received: Time,
 }
@@ -97,12 +97,12 @@ impl EndsClient {
     /// Asks one round. Returns whether all leaders answered and were the same as before.
     async fn round(&mut self, window: Vec<(TopicPartition, u32)>) -> bool {
         let metadata = self.cluster.metadata();
-        let mut shares: SortedMap<NodeId, Vec<Asked>> = SortedMap::new();
+        let mut shares: SortedMap<NodeId, Vec<QueriedPartition>> = SortedMap::new();
         let mut calm = true;
         for (partition, index) in window {
             match metadata.leader(&partition.topic, partition.partition) {
                 Some((leader, epoch)) => {
-                    shares.entry(leader).or_default().push(Asked { partition, index, epoch });
+                    shares.entry(leader).or_default().push(QueriedPartition { partition, index, epoch });
                 }
                 None => calm = false,
             }
@@ -119,9 +119,11 @@ impl EndsClient {
             for (topic, listed) in
                 response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)))
             {
-                let Some(Asked { index, .. }) = share.iter().find(|Asked { partition, .. }| {
-                    partition.partition == listed.partition_index && partition.topic == topic.name
-                }) else {
+                let Some(QueriedPartition { index, .. }) =
+                    share.iter().find(|QueriedPartition { partition, .. }| {
+                        partition.partition == listed.partition_index && partition.topic == topic.name
+                    })
+                else {
                     continue;
                 };
                 if !ErrorCode::from_code(listed.error_code).is_ok() {
@@ -140,10 +142,10 @@ impl EndsClient {
     }
 
     /// Asks a leader about its share of the partitions.
-    async fn request(&self, leader: NodeId, share: Vec<Asked>) -> Option<Answer> {
+    async fn request(&self, leader: NodeId, share: Vec<QueriedPartition>) -> Option<Answer> {
         let channel = self.cluster.channel(leader)?;
         let mut request = ListOffsetsRequest { replica_id: NodeId::NONE.0, ..ListOffsetsRequest::default() };
-        for Asked { partition, epoch, .. } in &share {
+        for QueriedPartition { partition, epoch, .. } in &share {
             let part = ListOffsetsPartition {
                 partition_index: partition.partition,
                 current_leader_epoch: epoch.0,

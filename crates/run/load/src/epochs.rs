@@ -9,7 +9,7 @@ use protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartiti
 use protocol::{Monotonic, Str, TopicPartition};
 
 /// The time between two attempts.
-const AGAIN: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// For each partition whose leader responds in time: the offsets at which an epoch followed another, rising.
 pub async fn epoch_starts(
@@ -34,7 +34,7 @@ pub async fn epoch_starts(
                 }
             }
             if known.len() < partitions.len() {
-                env.sleep(AGAIN).await;
+                env.sleep(RETRY_INTERVAL).await;
             }
         }
     };

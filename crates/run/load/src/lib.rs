@@ -1,11 +1,16 @@
-//! The loads of a scenario: clients that send and read by a plan, on a simulated or a real cluster.
+//! The workloads of a scenario: clients that produce and consume on a schedule, on a simulated or a real cluster.
 //!
-//! [`start`] starts them, the [`record::Recorder`] writes their history, and [`read_back`] reads everything in the end.
-//! They know the cluster only through Kafka's protocol.
+//! Start reading at [`start`], which starts the clients of each workload. The clients report their sends and reads to
+//! the shared [`record::Recorder`], which builds the history. At the end of the run, [`read_back`] consumes every
+//! partition, so that the checks can compare the final logs with that history. For high rates, [`generator`] keeps
+//! counts instead of individual records.
+//!
+//! Workloads access the cluster only through the Kafka protocol.
 
 #![doc(hidden)]
 
 pub mod access;
+mod activity_schedule;
 pub mod administrator;
 mod autoscaler;
 pub mod config;
@@ -29,7 +34,6 @@ mod read_partitions;
 pub mod record;
 pub mod records;
 pub mod renaming;
-mod rhythm;
 mod scaling_rule;
 mod schedule;
 mod stamper;

@@ -11,10 +11,10 @@ use protocol::run_time::Time;
 use runtime::{Env, lock};
 use scenario::Conduct;
 
+use crate::activity_schedule::ActivitySchedule;
 use crate::config::limits_of;
 use crate::record::Recorder;
 use crate::records::{Records, code};
-use crate::rhythm::Rhythm;
 use crate::schedule::Schedule;
 
 const ROOM: Timer = Timer::fixed(TimerKind::Repeat, "the next look for room in the producer's buffer");
@@ -46,24 +46,27 @@ impl RunningProducers {
 
 /// One producing client without transactions.
 #[derive(Clone)]
-pub struct Producing {
+pub struct ProducerTask {
     /// Its processes share them.
     pub records: Arc<Mutex<Records>>,
     pub config: ClientConfig,
-    pub conduct: Conduct,
+    pub compatibility_mode: Conduct,
 }
 
-impl Producing {
+impl ProducerTask {
     /// Sends by the schedule until the loads end. The recorder gets the outcomes.
     pub async fn run(self, env: Env, recorder: Recorder, mut schedule: Schedule, producers: RunningProducers) {
-        let Self { records, config, conduct } = self;
+        let Self { records, config, compatibility_mode } = self;
         lock(&records).begin_process(&recorder, Time(env.mono().0));
         let load = lock(&records).load;
-        let mut rhythm = Rhythm::new(&env, &lock(&records).options);
+        let mut rhythm = ActivitySchedule::new(&env, &lock(&records).options);
         let start = |records: &Records| {
             let producer = Producer::with_sink(&env, config.clone(), records.sink(&recorder));
             let shape = &records.options.shape;
-            producer.like_java(conduct.is_kafka()).with_limits(limits_of(shape)).with_produce_version(shape.api_version)
+            producer
+                .like_java(compatibility_mode.is_kafka())
+                .with_limits(limits_of(shape))
+                .with_produce_version(shape.api_version)
         };
         let mut producer = start(&lock(&records));
         let place = producers.add(&producer);

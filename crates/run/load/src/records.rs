@@ -107,9 +107,9 @@ impl Records {
         }
     }
 
-    /// The same with the partitioner of this conduct, unless the load names one.
-    pub fn under(self, conduct: Conduct) -> Self {
-        Self { is_sticky: self.options.shape.is_sticky.unwrap_or(conduct.is_kafka()), ..self }
+    /// The same with the partitioner of this compatibility mode, unless the load names one.
+    pub fn under(self, compatibility_mode: Conduct) -> Self {
+        Self { is_sticky: self.options.shape.is_sticky.unwrap_or(compatibility_mode.is_kafka()), ..self }
     }
 
     /// The same with values that a program can parse, if the scenario has one.

@@ -21,8 +21,8 @@ pub(crate) const PAUSED: Timer = Timer::fixed(TimerKind::Delay, "the end of a pa
 const PAUSE_CHECK: Duration = Duration::from_millis(10);
 
 /// The least and the most time after which a client looks whether its rate has changed.
-const LOOK_MIN: Duration = Duration::from_micros(50);
-const LOOK_MAX: Duration = Duration::from_millis(100);
+const MIN_POLL_INTERVAL: Duration = Duration::from_micros(50);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A client that is behind lets the other tasks of its process run after so many sends, or none of them would leave.
 const IN_A_ROW: u32 = 256;
@@ -116,7 +116,7 @@ impl Schedule {
                 if step.rate == 0 { u64::MAX } else { self.last.saturating_add((*ahead * interval).round() as u64) };
             let next = send.min(burst).min(until);
             if Time(next) > now {
-                let look = Time(curve.planned()).clamp(now + LOOK_MIN, now + LOOK_MAX);
+                let look = Time(curve.planned()).clamp(now + MIN_POLL_INTERVAL, now + MAX_POLL_INTERVAL);
                 return Some(Next::LookAgain(look.min(Time(next))));
             }
             if next == burst {

@@ -15,24 +15,24 @@ use scenario::{Conduct, Effective, Load, Produce, Queue, RateSource, Scenario, W
 use transport::client::{Meters, install_meters};
 
 use crate::autoscaler::Autoscaler;
-use crate::consumer::Consuming;
+use crate::consumer::ConsumerTask;
 use crate::curve::Curve;
 use crate::dead_letters::{self, DeadLetters};
 use crate::member::{self, Member};
-use crate::producer::{Producing, RunningProducers};
+use crate::producer::{ProducerTask, RunningProducers};
 use crate::queue::member::QueueMember;
 use crate::queue::observer::observe;
 use crate::read_partitions::ReadPartitions;
 use crate::record::Recorder;
 use crate::records::{Compression, Records};
-use crate::transactor::Transacting;
+use crate::transactor::TransactorContext;
 use crate::worker::Worker;
 use crate::{config, echo, ends, schedule};
 
 /// The host of the admin client at the beginning and of the consumer that reads everything at the end.
 pub const READER: &str = "reader";
 
-/// The program of a client, which can begin anew.
+/// The program of a client, which can start over.
 pub type ClientProgram = Box<dyn Fn(&Env)>;
 
 /// Where the clients of loads run.
@@ -52,7 +52,7 @@ impl ClientHosts for Env {
     }
 }
 
-/// Gives the meters to each process in which a client begins anew.
+/// Gives the meters to each process in which a client starts over.
 struct MeteredHosts<'a> {
     hosts: &'a mut dyn ClientHosts,
     meters: Arc<dyn Meters>,
@@ -109,7 +109,7 @@ pub fn load_infos(scenario: &Scenario) -> Vec<LoadInfo> {
                     ..info(name, &topic.value, false, 0)
                 },
                 Work::Echo { .. } => info(name, &echo_partition(name).topic, true, 0),
-                Work::Unusual { .. } => info(name, "", false, 0),
+                Work::Fuzzer { .. } => info(name, "", false, 0),
             }
         })
         .chain(core)
@@ -236,14 +236,14 @@ impl Loads<'_> {
                 let records = self.records(&client, &effective);
                 let records = records.map(|records| compressed(records, &mut client.config, &mut compression));
                 match &load.work {
-                    Work::Unusual { .. } => {
+                    Work::Fuzzer { .. } => {
                         let rng = self.rng(&client, "acts");
                         (self.start_fuzzer)(&client.env, scenario, self.recorder, id, client.config, rng);
                     }
                     Work::Produce(produce) => self.start_producer(hosts, client, produce, records),
                     Work::Consume { group: Some(group), .. } => {
                         let mut member = Member::new(id, group, input.clone(), client.config.clone(), worker.clone());
-                        member.conduct = self.conduct_of_fetches(load);
+                        member.compatibility_mode = self.fetch_compatibility_mode(load);
                         member.dead_letters = self.dead_letters(&client, &entries, &effective);
                         self.start_member(hosts, &client, member, records.as_ref());
                     }
@@ -290,8 +290,8 @@ impl Loads<'_> {
         let topic = self.scenario.topic(&load.dead_letter_topic()?.value)?;
         let rng = self.rng(client, "dead letters");
         let records = Records::new(dead_letters_as(load, entries)?, id.client, load, topic, effective, None, rng);
-        let conduct = self.scenario.cluster.conduct();
-        Some(DeadLetters::new(records.under(conduct), client.config.clone(), conduct))
+        let compatibility_mode = self.scenario.cluster.conduct();
+        Some(DeadLetters::new(records.under(compatibility_mode), client.config.clone(), compatibility_mode))
     }
 
     /// One of a client's random streams.
@@ -308,8 +308,8 @@ impl Loads<'_> {
         Some(records.under(self.scenario.cluster.conduct()).beside(&self.scenario.programs))
     }
 
-    /// Consumers have fetch sessions with Kafka's conduct.
-    fn conduct_of_fetches(self, load: &Load) -> Conduct {
+    /// Consumers have fetch sessions in Kafka compatibility mode.
+    fn fetch_compatibility_mode(self, load: &Load) -> Conduct {
         match load.options.shape.has_fetch_session {
             Some(true) => Conduct::Kafka,
             Some(false) => Conduct::default(),
@@ -318,16 +318,16 @@ impl Loads<'_> {
     }
 
     /// `None` if the client writes no transactions.
-    fn transacting(self, client: &Client<'_>, records: Option<&Records>) -> Option<Transacting> {
+    fn transacting(self, client: &Client<'_>, records: Option<&Records>) -> Option<TransactorContext> {
         if !client.load.options.transacts() {
             return None;
         }
-        records.map(|records| Transacting {
+        records.map(|records| TransactorContext {
             load: client.id.load,
             client: client.id.client,
             records: records.clone(),
             config: client.config.clone(),
-            conduct: self.scenario.cluster.conduct(),
+            compatibility_mode: self.scenario.cluster.conduct(),
             recorder: self.recorder.clone(),
             producers: self.producers.clone(),
             id: Arc::new(Mutex::new(client.config.client_id.clone())),
@@ -359,8 +359,9 @@ impl Loads<'_> {
             hosts.run_client(&client.host, Box::new(run));
         } else if let Some(records) = records {
             let first_schedule = Cell::new(Some(schedule(self.origin, self.rng(&client, "arrivals"))));
-            let conduct = self.scenario.cluster.conduct();
-            let producing = Producing { records: Arc::new(Mutex::new(records)), config: client.config, conduct };
+            let compatibility_mode = self.scenario.cluster.conduct();
+            let producing =
+                ProducerTask { records: Arc::new(Mutex::new(records)), config: client.config, compatibility_mode };
             let recorder = self.recorder.clone();
             let producers = self.producers.clone();
             let run = move |env: &Env| {
@@ -421,14 +422,14 @@ impl Loads<'_> {
         let Client { id, load, clients, host, config, worker, .. } = client;
         let mut partitions = input.partitions.clone();
         partitions.retain(|partition, _| partition.partition % i32::from(clients) == i32::from(id.client));
-        let consuming = Consuming {
+        let consuming = ConsumerTask {
             load: id.load,
             client: id.client,
             clients,
             partitions,
             last_number: Arc::default(),
             config,
-            conduct: self.conduct_of_fetches(load),
+            compatibility_mode: self.fetch_compatibility_mode(load),
             options: load.options.clone(),
             worker,
         };

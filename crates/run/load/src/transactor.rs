@@ -1,7 +1,7 @@
 //! A client that writes in transactions, and notes each step in the history before it takes it.
 //!
 //! The transactional id is the name of the client's host. A producer that cannot go on is replaced by a new one with
-//! the same id, as an application would do it. Only behind a border does it take [another id](crate::renaming).
+//! the same id, as an application would do it. Only after a data-loss event does it take [another id](crate::renaming).
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,12 +17,12 @@ use rand_chacha::ChaCha8Rng;
 use runtime::{Env, lock};
 use scenario::Conduct;
 
+use crate::activity_schedule::ActivitySchedule;
 use crate::config::limits_of;
 use crate::producer::RunningProducers;
 use crate::record::Recorder;
 use crate::records::Records;
 use crate::renaming::Renaming;
-use crate::rhythm::Rhythm;
 use crate::schedule::Schedule;
 
 const FILLING: Timer = Timer::of(TimerKind::Delay, "transaction", "the other records of a transaction");
@@ -33,12 +33,12 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 /// What is the same for all processes of a client.
 #[derive(Clone)]
-pub struct Transacting {
+pub struct TransactorContext {
     pub load: u16,
     pub client: u16,
     pub records: Records,
     pub config: ClientConfig,
-    pub conduct: Conduct,
+    pub compatibility_mode: Conduct,
     pub recorder: Recorder,
     pub producers: RunningProducers,
     /// The transactional id with which a process starts.
@@ -47,7 +47,7 @@ pub struct Transacting {
 
 /// One process of a client.
 pub struct Transactor {
-    own: Transacting,
+    own: TransactorContext,
     env: Env,
     producer: Option<TransactionalProducer>,
     /// The id and epoch of the last transaction.
@@ -62,7 +62,7 @@ struct Open {
     index: usize,
 }
 
-impl Transacting {
+impl TransactorContext {
     /// A process starts.
     pub fn start(&self, env: &Env) -> Transactor {
         self.recorder.transactor_started(self.load, self.client, self.records.load, Time(env.mono().0));
@@ -77,7 +77,7 @@ impl Transacting {
         let sink = self.records.sink(&self.recorder);
         let producer = Box::pin(TransactionalProducer::init(env, self.config.clone(), sink)).await.ok()?;
         self.recorder.took_over(Takeover { producer: producer.identity(), at_ns: env.mono().0 });
-        Some(producer.like_java(self.conduct.is_kafka()).with_limits(limits_of(&self.records.options.shape)))
+        Some(producer.like_java(self.compatibility_mode.is_kafka()).with_limits(limits_of(&self.records.options.shape)))
     }
 }
 
@@ -95,7 +95,7 @@ impl Transactor {
         let recorder = self.own.recorder.clone();
         let options = self.own.records.options.clone();
         let admin = (options.offsets > 0).then(|| Admin::new(&env, self.own.config.clone()));
-        let mut rhythm = Rhythm::new(&env, &options);
+        let mut rhythm = ActivitySchedule::new(&env, &options);
         while self.get_ready().await
             && let Some(first) = schedule.due(&env, &recorder, self.own.load).await
         {
@@ -121,7 +121,7 @@ impl Transactor {
             if self.happens(options.abandons) {
                 self.abandon(open).await;
             } else if self.happens(options.twins) {
-                self.meet_twin(open).await;
+                self.meet_zombie(open).await;
             } else if let Some(admin) = &admin
                 && self.happens(options.offsets)
             {
@@ -142,7 +142,7 @@ impl Transactor {
 
     /// Counts as errors the records that were due while the client was stuck in its last transaction.
     fn give_up(&mut self, schedule: &mut Schedule) {
-        let Transacting { records, recorder, load, client, .. } = &mut self.own;
+        let TransactorContext { records, recorder, load, client, .. } = &mut self.own;
         let Some(end) = recorder.ended_at() else { return };
         if recorder.is_paused(*load, *client) {
             return;
@@ -175,7 +175,7 @@ impl Transactor {
         if !self.make_producer().await {
             return false;
         }
-        let Transacting { config, recorder, .. } = &mut self.own;
+        let TransactorContext { config, recorder, .. } = &mut self.own;
         if !config.transactional_id.as_ref().is_some_and(|id| self.renaming.is_due(recorder, id)) {
             return true;
         }
@@ -242,7 +242,7 @@ impl Transactor {
 
     /// Sends a record. Returns whether the transaction can still be committed.
     async fn send(&mut self, open: &mut Open, intended: Time) -> bool {
-        let Transacting { records, recorder, .. } = &mut self.own;
+        let TransactorContext { records, recorder, .. } = &mut self.own;
         let sticky = |topic: &Str, size, count| open.producer.sticky_partition(topic, size, count);
         let (record, id) = records.next(&self.env, recorder, intended, sticky);
         recorder.amend(open.index, |transaction| transaction.sends.push(id));
@@ -294,7 +294,7 @@ impl Transactor {
     }
 
     /// A second producer takes the transactional id. The first one knows nothing of it, and goes on a moment later.
-    async fn meet_twin(&mut self, mut open: Open) {
+    async fn meet_zombie(&mut self, mut open: Open) {
         open.producer.flush().await;
         let twin = self.own.clone();
         let env = self.env.clone();

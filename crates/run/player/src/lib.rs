@@ -1,8 +1,14 @@
-//! Plays the timeline of a scenario on a [`Target`]: its phases one after the other, and its faults at their times.
+//! Executes a scenario's timeline on a [`Target`]: runs the phases in order, and injects each fault at its time.
 //!
-//! The player decides what is due and whom it hits, and records that in the [`Timeline`]. The target has the clock and
-//! the processes. The crate `sim` has the target of the simulated world, and `real-cluster` that of real clusters. Both
-//! ask the [`budget`] before a fault of a random plan.
+//! The player decides which fault is due and which hosts it affects, and records both in the [`Timeline`]. The target
+//! owns the clock and the processes. For example, to kill a partition's leader, the player resolves which broker leads
+//! at that moment, and the target kills that broker's process.
+//!
+//! The crate `sim` implements the target for the simulator, and `real-cluster` implements it for real clusters. Both
+//! consult the fault [`budget`] before they inject a randomly generated fault.
+//!
+//! Start reading at [`phases`]. [`faults`] starts and ends faults, and [`ending`] heals the cluster and reads the logs
+//! back.
 
 #![doc(hidden)]
 

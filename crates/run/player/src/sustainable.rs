@@ -12,8 +12,8 @@ pub(crate) const STEP: Duration = Duration::from_secs(1);
 
 /// In records a second.
 const FIRST_RATE: f64 = 100.0;
-const LEAST_RATE: f64 = 10.0;
-const MOST_RATE: f64 = 1e8;
+const MIN_RATE: f64 = 10.0;
+const MAX_RATE: f64 = 1e8;
 
 /// Batches that linger and fetches that wait make the delay vary by up to so many seconds.
 const SLACK_S: f64 = 0.25;
@@ -24,7 +24,7 @@ const DRAIN_S: f64 = 2.0;
 /// If less than this share of the rate is served, something stands still. That says nothing about the capacity.
 const STALLED: f64 = 0.1;
 /// The first rise after the loads were behind. It doubles after each so many steps, up to the whole rate.
-const LEAST_RISE: f64 = 0.01;
+const MIN_RISE: f64 = 0.01;
 const STEPS_OF_A_RISE: u32 = 3;
 
 pub(crate) struct RateSearch {
@@ -69,7 +69,7 @@ impl RateSearch {
         } else {
             self.go_up()
         };
-        self.rate = rate.clamp(LEAST_RATE, MOST_RATE);
+        self.rate = rate.clamp(MIN_RATE, MAX_RATE);
     }
 
     fn back_off(&mut self, served: f64) -> f64 {
@@ -78,7 +78,7 @@ impl RateSearch {
             self.resumed_rate.get_or_insert(self.rate);
             return least;
         }
-        self.rise = LEAST_RISE;
+        self.rise = MIN_RISE;
         self.steps = 0;
         self.resumed_rate = Some(served * MARGIN);
         let queued = self.backlog as f64 - served * self.shortest_delay_s;

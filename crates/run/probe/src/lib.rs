@@ -1,9 +1,10 @@
-//! The tables of all planted bugs and of all branches worth reaching.
+//! The tables of all injected bugs and of all probes. A probe counts a rare branch that a sweep should reach.
 //!
-//! The code under test uses the macros of the crate `instrument`, which know names only. This crate is for code that
-//! runs it: [`PLANTS`] lists the bugs and [`plant`] chooses one; [`PROBES`] lists the branches, and [`reached`] and
-//! [`never_reached`] say which were reached. [`planted!`] and [`sometimes!`] are those macros, with the name
-//! checked at compile time.
+//! The code under test uses the macros of the crate `instrument`, which identify bugs and probes only by name. This
+//! crate is for the harness that runs that code. Before a run, [`plant`] selects one of the bugs in [`PLANTS`]. After
+//! the run, [`reached`] and [`never_reached`] report which of the [`PROBES`] were hit.
+//!
+//! [`planted!`] and [`sometimes!`] are versions of those macros that check the name at compile time.
 
 #![doc(hidden)]
 

@@ -10,8 +10,8 @@ use crate::profile::Profile;
 /// From this version on, Produce and Fetch name topics by their ids.
 const WITH_TOPIC_IDS: i16 = 13;
 
-/// Whether a program must work again, at least by exiting and being started anew. Kafka gives these errors for a moment
-/// and without anybody's mistake, so no operator would come to restart it.
+/// Whether a program must work again, at least by exiting and being started again. Kafka gives these errors for a
+/// moment and without anybody's mistake, so no operator would come to restart it.
 pub(crate) const fn must_get_over(api: ApiKey, code: ErrorCode) -> bool {
     is_routine(api, code) || matches!(code, UnknownServerError)
 }

@@ -9,7 +9,7 @@ use crate::profile::Profile;
 use crate::script::{AWAIT_RESTART, Step, fault, keys, restarting, seconds, sleep};
 
 /// Longer than the five minutes for which librdkafka tries to deliver a record.
-const LONGEST_OUTAGE: Duration = seconds(310);
+const MAX_OUTAGE: Duration = seconds(310);
 
 /// Lets a fault strike all its messages until it is healed.
 const ALL: &str = r#"for = "10m""#;
@@ -144,7 +144,7 @@ pub(crate) fn script(profile: &Profile, incident: Incident) -> Option<Vec<Step>>
         Incident::LongOutage => {
             // A pipeline gets no inputs during the outage, so it must hold outputs before.
             let mut steps = Vec::from_iter(refuse_writes(profile, ALL));
-            steps.extend([sleep(1), kill_all, Step::AwaitStartWithinPhase(LONGEST_OUTAGE)]);
+            steps.extend([sleep(1), kill_all, Step::AwaitStartWithinPhase(MAX_OUTAGE)]);
             steps
         }
         Incident::RestartAtFailover if profile.input().is_some() => {

@@ -1,7 +1,9 @@
-//! The cases that follow from what a program does, and how one is tried.
+//! Selects and runs test cases for a user's program. A case is a short sequence of faults that targets something the
+//! program does.
 //!
-//! A [`Profile`] is what a calm run has shown. [`fitting`] lists its cases, the likeliest first. A [`Trial`] is a pure
-//! machine that tries one: it asks for faults, and waits until they have struck and the program works again.
+//! A run without faults yields a [`Profile`] of the program. Start reading at [`fitting`], which lists the cases that
+//! apply to that profile, the most promising first. A [`Trial`] is a state machine without IO that runs one case: it
+//! requests faults, then waits until they have taken effect and the program makes progress again.
 
 #![doc(hidden)]
 

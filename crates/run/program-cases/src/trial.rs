@@ -16,9 +16,9 @@ use crate::script::{AWAIT_RESTART, Step, restarting, seconds};
 const SETTLING: Duration = seconds(1);
 /// A request of a program at work comes within this time, apart from its commits and heartbeats.
 const NEXT_REQUEST: Duration = seconds(6);
-/// A program that needs longer to work again gets no further case in its run. The end of the run judges it.
+/// A program that needs longer to work again gets no further case in its run. The end of the run checks it.
 const RECOVERY: Duration = seconds(15);
-/// The cluster's own checks judge a longer time.
+/// The cluster's own checks evaluate a longer time.
 const CLUSTER: Duration = seconds(60);
 /// A case does not wait for rarer commits, unless an error may have ended them.
 const COMMIT_INTERVAL_MAX: Duration = seconds(6);
@@ -45,7 +45,7 @@ pub enum Next {
     Fault(String),
     /// End the faults with these labels.
     Heal(Vec<String>),
-    /// Tell the judge that the program has owed work since this time.
+    /// Tell the checker that the program has owed work since this time.
     Standstill(Time),
     Done(CaseEnd),
 }

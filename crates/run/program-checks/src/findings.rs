@@ -10,7 +10,7 @@ pub(crate) struct Entry {
     pub judged: u64,
     /// The first one.
     pub violation: Option<Violation>,
-    /// Why it had nothing to judge.
+    /// Why it had nothing to check.
     pub why_idle: Option<String>,
 }
 
@@ -23,12 +23,12 @@ pub(crate) struct Findings {
     pub obstacles: Vec<String>,
     /// Whether an obstacle is that the cluster could not keep pace with the wall clock.
     pub was_machine_busy: bool,
-    /// Whether the cluster has lost its records. Then nothing else is judged.
+    /// Whether the cluster has lost its records. Then nothing else is checked.
     pub blames_cluster: bool,
 }
 
 impl Findings {
-    pub fn judged(&mut self, slug: &'static str, items: usize) {
+    pub fn count_checked(&mut self, slug: &'static str, items: usize) {
         self.entries.entry(slug).or_default().judged += items as u64;
     }
 
@@ -39,8 +39,8 @@ impl Findings {
         }
     }
 
-    /// Something that the user may expect to be judged was not.
-    pub fn unjudged(&mut self, slug: &'static str, why: impl Into<String>) {
+    /// Something that the user may expect to be checked was not.
+    pub fn unchecked(&mut self, slug: &'static str, why: impl Into<String>) {
         let why = why.into();
         let text = format!("{slug}: {why}");
         if !self.row.unjudged.contains(&text) {
@@ -49,8 +49,8 @@ impl Findings {
         self.entries.entry(slug).or_default().why_idle.get_or_insert(why);
     }
 
-    /// A promise that the scenario makes could not be judged, so the run cannot pass.
-    pub fn inconclusive(&mut self, slug: &'static str, why: String) {
+    /// A guarantee that the scenario makes could not be checked, so the run cannot pass.
+    pub fn mark_inconclusive(&mut self, slug: &'static str, why: String) {
         self.obstacles.push(why.clone());
         self.entries.entry(slug).or_default().why_idle.get_or_insert(why);
     }

@@ -1,4 +1,5 @@
-//! The lines of a story that tell what a process has last asked for, and which error it gets again and again.
+//! The lines of a failure timeline that tell what a process has last asked for, and which error it gets again and
+//! again.
 
 use check::StoryLine;
 use collections::StableSort;

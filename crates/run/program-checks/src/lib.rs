@@ -1,9 +1,11 @@
-//! The judge of a user's program. It reads the program's requests and responses and what leaders write to their logs,
-//! and names the program's mistakes.
+//! Finds bugs in a user's program from its requests, the responses, and the records that leaders append to their logs.
 //!
-//! [`Traffic`] follows a run and keeps digests of records, never their bytes. [`judge`] may be called at any time. A
-//! violation needs harm that happened and that only the program can have caused. All else is a warning, a count, or
-//! listed as not judged.
+//! [`Traffic`] follows a run and keeps digests of records, never their bytes. Start reading at [`judge`], which runs
+//! all checks on that traffic and may be called at any time.
+//!
+//! A violation requires harm that actually happened and that only the program can have caused. For example, a pipeline
+//! commits an input offset and is killed before it writes the output, so the record is lost. Anything less is reported
+//! as a warning, as a count, or as not checked.
 
 #![doc(hidden)]
 

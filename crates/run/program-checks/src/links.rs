@@ -5,13 +5,13 @@ use report::CopiesSeen;
 use scenario::Identity;
 
 use crate::model::records::Sample;
-use crate::view::{ProgramView, Stored};
+use crate::view::{ProgramView, StoredRecord};
 
 /// Fewer outputs could fit by chance.
 const OUTPUTS_MIN: usize = 5;
 
 /// The first records of a topic, partition by partition.
-type Sampled<'a> = Vec<(Stored<'a>, &'a Sample)>;
+type Sampled<'a> = Vec<(StoredRecord<'a>, &'a Sample)>;
 
 /// Topics that hold the program's own state are no outputs. Of several pairs, one without a filter comes first.
 pub(crate) fn find(view: ProgramView<'_>) -> Option<CopiesSeen> {

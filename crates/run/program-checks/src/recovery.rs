@@ -1,11 +1,11 @@
-//! The objective `recover(PROGRAM) after LABEL`: how long a fault keeps a program from working as before.
+//! The SLO `recover(PROGRAM) after LABEL`: how long a fault keeps a program from working as before.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use collections::{SortedMap, StableSort};
 use protocol::run_time::{Time, nanos};
-use report::objective::ProgramRecovery;
+use report::slo::ProgramRecovery;
 use scenario::{Limit, Metric, Slo, When};
 
 use crate::model::log::Log;
@@ -34,7 +34,7 @@ pub(crate) enum RecoveryError {
     NotWrittenAgain,
 }
 
-/// The value of an objective `recover(PROGRAM)`.
+/// The value of an SLO `recover(PROGRAM)`.
 pub fn recovery(traffic: &Traffic, ending: Ending<'_>, slo: &Slo) -> ProgramRecovery {
     let (Metric::Recover, Some(program), When::After(label)) = (slo.metric, &slo.scope, &slo.when) else {
         return ProgramRecovery::NotAsked;

@@ -1,10 +1,10 @@
-//! A program, as far as the judge must know it.
+//! A program, as far as the checker must know it.
 
 use std::time::Duration;
 
-use scenario::{Identity, Life, Program, Promise, Says};
+use scenario::{Guarantee, Identity, Life, Program, Says};
 
-/// A program and its promises.
+/// A program and its guarantees.
 #[derive(Clone, Debug)]
 pub struct Subject {
     pub(crate) name: String,
@@ -27,13 +27,13 @@ pub(crate) struct Pipeline {
     pub to: String,
     pub by: Identity,
     pub output_by: Identity,
-    pub promises: Vec<Promise>,
+    pub promises: Vec<Guarantee>,
     /// Whether an input may have no output.
     pub filters: bool,
 }
 
 impl Subject {
-    /// A client that the scenario does not name, and that promises nothing. Without a `patience` it may come and go.
+    /// A client that the scenario does not name, and that guarantees nothing. Without a `patience` it may come and go.
     pub fn guest(name: &str, patience: Option<u64>) -> Self {
         Self {
             name: name.to_owned(),
@@ -47,14 +47,14 @@ impl Subject {
         }
     }
 
-    /// Whether it has promised to deal with each record of a topic.
+    /// Whether it has guaranteed to deal with each record of a topic.
     pub(crate) fn must_handle(&self, topic: &str) -> bool {
         self.pipeline.as_ref().map_or(self.says.done.is_some(), |pipeline| pipeline.from == topic)
     }
 
-    /// Whether this topic has its outputs, and it has not promised this for them.
-    pub(crate) fn copies_without(&self, promise: Promise, topic: &str) -> bool {
-        self.pipeline.as_ref().is_some_and(|pipeline| pipeline.to == topic && !pipeline.promises.contains(&promise))
+    /// Whether this topic has its outputs, and it has not guaranteed this for them.
+    pub(crate) fn copies_without(&self, guarantee: Guarantee, topic: &str) -> bool {
+        self.pipeline.as_ref().is_some_and(|pipeline| pipeline.to == topic && !pipeline.promises.contains(&guarantee))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use check::{Finding, Judgement};
 use report::ProgramRow;
-use scenario::{Life, PROGRAM_CHECKS, ProgramCheck, Promise};
+use scenario::{Guarantee, Life, PROGRAM_CHECKS, ProgramCheck};
 
 use crate::checks::copies::Copies;
 use crate::checks::{accepts, acked, commits, crashes, exits, inputs, outputs, positions, reading, retries, said};
@@ -17,10 +17,10 @@ use crate::{activity, links, warnings};
 /// Where a program of `simctl test` finds the brokers.
 const BOOTSTRAP: &str = "$KAFKA_BOOTSTRAP_SERVERS";
 
-const NONE_JUDGED: &str = "no check of programs had anything to judge: that takes an acknowledged record, progress in \
+const NONE_CHECKED: &str = "no check of programs had anything to judge: that takes an acknowledged record, progress in \
                            a group, or an exit code with `once = true`; reading alone is not judged";
 
-/// What the judge says of the programs of a run.
+/// What the checker says of the programs of a run.
 #[derive(Default)]
 #[non_exhaustive]
 pub struct Verdict {
@@ -34,7 +34,7 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    /// Mends the advice for a cluster of `simctl serve`, which starts no program and so sets no variable.
+    /// Fixes the advice for a cluster of `simctl serve`, which starts no program and so sets no variable.
     pub fn advise_for_served(&mut self) {
         for obstacle in &mut self.obstacles {
             *obstacle = obstacle.replace(BOOTSTRAP, "the `bootstrap` that `simctl serve` has printed");
@@ -42,19 +42,20 @@ impl Verdict {
     }
 }
 
-/// `standing`: how far the programs had come when the wait for them ended. `breach`: what the cluster has done wrong.
-/// Any harm may follow from that, so then no program is judged.
-pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>, breach: Option<&str>) -> Verdict {
+/// `standing`: how far the programs had come when the wait for them ended. `violation`: what the cluster has done
+/// wrong. Any harm may follow from that, so then no program is checked.
+pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>, violation: Option<&str>) -> Verdict {
     let outcomes: Vec<_> = traffic.logs.all.iter().map(Log::outcomes).collect();
     let mut by_program = Vec::new();
     for index in 0..traffic.instances.programs.len() {
         let view = ProgramView { traffic, ending, outcomes: &outcomes, index };
-        by_program.push(judge_program(view, standing, breach.is_none()));
+        by_program.push(check_program(view, standing, violation.is_none()));
     }
-    let excuse = breach.map(|breach| format!("the cluster is at fault ({breach}), so no program is judged"));
+    let exemption =
+        violation.map(|violation| format!("the cluster is at fault ({violation}), so no program is judged"));
     let by_check: Vec<_> =
-        PROGRAM_CHECKS.iter().map(|check| finding(check, &mut by_program, excuse.as_deref())).collect();
-    let mut obstacles = Vec::from_iter(excuse);
+        PROGRAM_CHECKS.iter().map(|check| finding(check, &mut by_program, exemption.as_deref())).collect();
+    let mut obstacles = Vec::from_iter(exemption);
     obstacles.extend(unconnected(traffic, ending));
     let mut was_machine_busy = false;
     if obstacles.is_empty() {
@@ -63,11 +64,11 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
             was_machine_busy |= findings.was_machine_busy;
         }
     }
-    let is_none_judged = by_check.iter().all(|it| matches!(it.judgement, Judgement::NothingToJudge { .. }));
+    let is_none_checked = by_check.iter().all(|it| matches!(it.judgement, Judgement::NothingToJudge { .. }));
     let may_all_idle =
         !by_program.is_empty() && by_program.iter().all(|it| ending.may_idle.contains(&it.row.name.as_str()));
-    if obstacles.is_empty() && is_none_judged && !may_all_idle {
-        obstacles.push(NONE_JUDGED.to_owned());
+    if obstacles.is_empty() && is_none_checked && !may_all_idle {
+        obstacles.push(NONE_CHECKED.to_owned());
     }
     if let (Some(last), Some(busy)) = (obstacles.last_mut(), warnings::busy_machine(&traffic.instances)) {
         last.push_str(&format!("; {busy}"));
@@ -92,17 +93,17 @@ fn unconnected(traffic: &Traffic, ending: Ending<'_>) -> Vec<String> {
     obstacles
 }
 
-fn judge_program(view: ProgramView<'_>, standing: Option<&Standing>, is_judged: bool) -> Findings {
+fn check_program(view: ProgramView<'_>, standing: Option<&Standing>, is_checked: bool) -> Findings {
     let mut findings = Findings::default();
     findings.row.name = view.name().to_owned();
     findings.row.hosts = view.instances.of(view.index).map(|instance| instance.host.to_string()).collect();
     findings.row.activity = activity::of(view);
     findings.row.activity.copies = links::find(view);
     findings.row.cases.clone_from(&view.program().cases);
-    if is_judged {
+    if is_checked {
         acked::judge(view, &mut findings);
     }
-    if is_judged && !findings.blames_cluster {
+    if is_checked && !findings.blames_cluster {
         checks(view, &mut findings, standing);
     }
     warnings::add(view, &mut findings);
@@ -119,12 +120,12 @@ fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Stan
     if let Some(copies) = &copies {
         outputs::unfounded(copies, findings);
         outputs::twice(copies, findings);
-        if copies.pipeline.promises.contains(&Promise::Order) {
+        if copies.pipeline.promises.contains(&Guarantee::Order) {
             outputs::order(copies, findings);
         }
     }
     if view.ending.is_cut_short {
-        return findings.unjudged("stalled", "the run ended early, so what was left undone is not judged");
+        return findings.unchecked("stalled", "the run ended early, so what was left undone is not judged");
     }
     match &copies {
         Some(copies) if view.reads_as_queue(&copies.pipeline.from) => accepts::inputs(copies, findings, &accepted),
@@ -141,18 +142,18 @@ fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Stan
     match standing {
         Some(standing) => standing.judge(view, findings),
         None if view.subject().life == Life::Service => {
-            findings.unjudged("stalled", "the cluster was not whole in time")
+            findings.unchecked("stalled", "the cluster was not whole in time")
         }
         None => {}
     }
 }
 
 /// Also writes each program's share of the finding into its row.
-fn finding(check: &ProgramCheck, by_program: &mut [Findings], excuse: Option<&str>) -> Finding {
+fn finding(check: &ProgramCheck, by_program: &mut [Findings], exemption: Option<&str>) -> Finding {
     let ProgramCheck { id, slug, unit, .. } = *check;
-    let mut judged = 0;
+    let mut checked = 0;
     let mut violations = Vec::new();
-    let mut why = excuse.map(str::to_owned);
+    let mut why = exemption.map(str::to_owned);
     for findings in by_program {
         let Some(entry) = findings.entries.remove(slug) else { continue };
         if entry.violation.is_some() && !findings.blames_cluster {
@@ -160,13 +161,13 @@ fn finding(check: &ProgramCheck, by_program: &mut [Findings], excuse: Option<&st
         } else if entry.violation.is_none() && entry.judged > 0 {
             findings.row.held.push((slug.to_owned(), entry.judged));
         }
-        judged += entry.judged;
+        checked += entry.judged;
         violations.extend(entry.violation);
         why = why.or(entry.why_idle);
     }
     let judgement = match violations.into_iter().reduce(|first, other| first.with("also", other.claim)) {
         Some(violation) => Judgement::Violated(Box::new(violation)),
-        None => Judgement::held(judged, &why.unwrap_or_else(|| format!("there were no {unit} that it applies to"))),
+        None => Judgement::held(checked, &why.unwrap_or_else(|| format!("there were no {unit} that it applies to"))),
     };
     Finding { id, slug, unit, judgement }
 }

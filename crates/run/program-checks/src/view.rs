@@ -21,7 +21,7 @@ use crate::model::traffic::Traffic;
 use crate::subject::Subject;
 use crate::words::line;
 
-/// What the judge must know of a run beside its traffic.
+/// What the checker must know of a run beside its traffic.
 #[derive(Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct Ending<'a> {
@@ -37,7 +37,7 @@ pub struct Ending<'a> {
 
 /// A record in a log.
 #[derive(Clone, Copy)]
-pub(crate) struct Stored<'a> {
+pub(crate) struct StoredRecord<'a> {
     pub log: LogId,
     pub offset: i64,
     pub id: RecordId,
@@ -65,11 +65,11 @@ pub(crate) struct ProgramView<'a> {
     pub index: usize,
 }
 
-/// How far an incident is from a story. The least comes first.
+/// How far an incident is from a failure timeline. The least comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     names_no_host: bool,
-    /// Whether it came before the story's first line.
+    /// Whether it came before the failure timeline's first line.
     is_earlier: bool,
     /// From that line.
     distance: Duration,
@@ -141,18 +141,18 @@ impl<'a> ProgramView<'a> {
     }
 
     /// All records that were ever written to a log. Those that it has are in order of their offsets.
-    pub fn written(self, log: LogId) -> impl Iterator<Item = Stored<'a>> {
+    pub fn written(self, log: LogId) -> impl Iterator<Item = StoredRecord<'a>> {
         assert_eq!(self.traffic.logs[log].writes.len(), self.outcomes[log].len(), "each batch has an outcome");
         let mut writes: Vec<_> = self.traffic.logs[log].writes.iter().zip(&self.outcomes[log]).collect();
         writes.stable_sort_by_key(|(write, _)| write.offsets.start);
         writes.into_iter().flat_map(move |(write, outcome)| {
             let records = write.offsets.clone().zip(write.records.clone());
-            records.map(move |(offset, id)| Stored { log, offset, id, write, outcome: *outcome })
+            records.map(move |(offset, id)| StoredRecord { log, offset, id, write, outcome: *outcome })
         })
     }
 
     /// The records that a reader of committed records gets, or would get without retention and compaction.
-    pub fn visible(self, log: LogId) -> impl Iterator<Item = Stored<'a>> {
+    pub fn visible(self, log: LogId) -> impl Iterator<Item = StoredRecord<'a>> {
         self.written(log).filter(|record| record.outcome.is_visible())
     }
 
@@ -194,24 +194,25 @@ impl<'a> ProgramView<'a> {
     }
 
     /// `orders/2 offset 418 (key a-17)`.
-    pub fn place(self, record: &Stored<'_>) -> String {
+    pub fn place(self, record: &StoredRecord<'_>) -> String {
         format!("{} offset {}{}", self.logs[record.log].name(), record.offset, self.records[record.id].key_words())
     }
 
-    /// A line of a story about a process.
+    /// A line of a failure timeline about a process.
     pub fn by(self, at: Time, process: Process, text: impl Into<String>) -> StoryLine {
         line(at, self.instances.host(process), text)
     }
 
-    /// A line of a story about a commit.
+    /// A line of a failure timeline about a commit.
     pub fn commit_line(self, commit: Effective<'_>, log: LogId, more: &str) -> StoryLine {
         let host = commit.committer.map_or(self.name(), |it| self.traffic.instances.host(it.by));
         line(commit.at, host, format!("commits {} for {}{more}", commit.offset, self.logs[log].name()))
     }
 
-    /// Adds to a story the faults and exits that came last before its end, first those that name one of its hosts.
+    /// Adds to a failure timeline the faults and exits that came last before its end, first those that name one of its
+    /// hosts.
     pub fn with_incidents(self, mut story: Vec<StoryLine>) -> Vec<StoryLine> {
-        const MOST: usize = 3;
+        const MAX_INCIDENTS: usize = 3;
         const REACH: Duration = Duration::from_secs(5);
         let times = || story.iter().map(|line| Time(line.at_ns));
         let first_at = times().min().unwrap_or(Time::ZERO);
@@ -237,7 +238,7 @@ impl<'a> ProgramView<'a> {
         near.stable_sort_by_key(|(rank, _)| *rank);
         let mut added = Vec::new();
         for (_, incident) in near {
-            if added.len() < MOST && !story.contains(incident) {
+            if added.len() < MAX_INCIDENTS && !story.contains(incident) {
                 added.push(incident.clone());
             }
         }

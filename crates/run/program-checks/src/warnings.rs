@@ -1,4 +1,5 @@
-//! Dangers that did no harm in a run, with the faults that would prove them, and troubles that are no broken promise.
+//! Dangers that did no harm in a run, with the faults that would prove them, and troubles that are no violated
+//! guarantee.
 
 use std::time::Duration;
 
@@ -6,7 +7,7 @@ use collections::SortedMap;
 use history::{Seconds, counted};
 use protocol::run_time::Time;
 use report::{CaseEnd, TopicWritten};
-use scenario::{Life, Promise};
+use scenario::{Guarantee, Life};
 
 use crate::findings::Findings;
 use crate::model::instances::Instances;
@@ -118,7 +119,7 @@ fn settings(view: ProgramView<'_>, findings: &mut Findings, written: &TopicWritt
     let host = view.instances.of(view.index).next().map_or("", |instance| &instance.host);
     let subject = view.subject();
     let is_output = subject.pipeline.as_ref().is_some_and(|pipeline| pipeline.to == *topic);
-    let may_repeat = subject.copies_without(Promise::ExactlyOnce, topic);
+    let may_repeat = subject.copies_without(Guarantee::ExactlyOnce, topic);
     if *acks != -1 && !findings.is_broken("acked-lost") {
         findings.warn(format!(
             "it writes {topic} with acks={acks}, so a leader that fails takes records along. To prove it: \

@@ -1,4 +1,4 @@
-//! Pieces of the judge's sentences.
+//! Pieces of the checker's sentences.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -60,15 +60,15 @@ pub(crate) struct Evidence {
 }
 
 impl Evidence {
-    /// Sweeps group failures by the caller, so each cure has a call of its own.
+    /// Sweeps group failures by the caller, so each fix has a call of its own.
     #[track_caller]
-    pub fn cure(self, rule: &Rule) -> Violation {
-        self.cure_naming(rule, &[])
+    pub fn fix(self, rule: &Rule) -> Violation {
+        self.fix_naming(rule, &[])
     }
 
-    /// Like [`Self::cure`], with a name for each `{}` in the rule's advice.
+    /// Like [`Self::fix`], with a name for each `{}` in the rule's advice.
     #[track_caller]
-    pub fn cure_naming(self, rule: &Rule, names: &[&dyn Display]) -> Violation {
+    pub fn fix_naming(self, rule: &Rule, names: &[&dyn Display]) -> Violation {
         let mut advice = rule.message.to_owned();
         for name in names {
             advice = advice.replacen("{}", &name.to_string(), 1);

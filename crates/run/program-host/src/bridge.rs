@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use world::{HostId, PortState, Time, World};
 
-use crate::seam::{Exit, Input, Output, Outside, Signal};
+use crate::interface::{Exit, Input, Output, Outside, Signal};
 
 /// The state of a port may be out of date for so many ns.
 const PORTS_EVERY: u64 = 1_000_000;
@@ -24,12 +24,12 @@ pub struct Note {
     pub at: Time,
     /// The host of the instance; empty if it is about none.
     pub host: String,
-    pub what: Happening,
+    pub what: BridgeEvent,
 }
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Happening {
+pub enum BridgeEvent {
     Started,
     Signalled(Signal),
     /// `was_asked`: whether that process had got SIGTERM or SIGKILL.
@@ -47,7 +47,7 @@ pub enum Happening {
 }
 
 /// A real connection that a relay is to carry.
-pub(crate) struct Accepted {
+pub(crate) struct AcceptedConnection {
     pub connection: u64,
     pub server: String,
     pub bytes: UnboundedReceiver<Bytes>,
@@ -69,7 +69,7 @@ pub(crate) struct Guest {
     pub id: HostId,
     pub process: Process,
     /// To the relay, while the host runs.
-    pub accepted: Option<UnboundedSender<Accepted>>,
+    pub accepted: Option<UnboundedSender<AcceptedConnection>>,
     /// Notified when its process ends, or is to end.
     pub changed: Arc<Notify>,
     pub is_to_stop: bool,
@@ -242,7 +242,7 @@ impl State {
         self.guests.get_mut(host).expect("the host of an instance")
     }
 
-    pub fn note(&mut self, host: &str, what: Happening) {
+    pub fn note(&mut self, host: &str, what: BridgeEvent) {
         if let Some(subscriber) = &mut self.subscriber {
             subscriber(Note { at: self.now, host: host.to_owned(), what });
         }
@@ -261,7 +261,7 @@ impl State {
             Signal::Pause | Signal::Resume => process.is_paused = signal == Signal::Pause,
         }
         self.outputs.push(Output::Signal { host: host.to_owned(), start, signal });
-        self.note(host, Happening::Signalled(signal));
+        self.note(host, BridgeEvent::Signalled(signal));
     }
 
     fn follow_pauses(&mut self, world: &World) {
@@ -290,7 +290,7 @@ impl State {
             Input::Connected { connection, host, server } => {
                 let (sender, bytes) = unbounded_channel();
                 let relay = self.guests.get(&host).and_then(|guest| guest.accepted.as_ref());
-                if relay.is_some_and(|relay| relay.send(Accepted { connection, server, bytes }).is_ok()) {
+                if relay.is_some_and(|relay| relay.send(AcceptedConnection { connection, server, bytes }).is_ok()) {
                     self.connections.insert(connection, sender);
                 } else {
                     self.outputs.push(Output::Close { connection, reset: true });
@@ -299,7 +299,7 @@ impl State {
             // The relay may have closed the connection meanwhile.
             Input::Bytes { connection, bytes } => drop(self.connections.get(&connection).map(|it| it.send(bytes))),
             Input::Closed { connection } => drop(self.connections.remove(&connection)),
-            Input::Line { host, text, .. } => self.note(&host, Happening::Said(text)),
+            Input::Line { host, text, .. } => self.note(&host, BridgeEvent::Said(text)),
             Input::Exited { host, start, exit, last_lines } => {
                 let Some(guest) = self.guests.get_mut(&host) else { return };
                 // A process that another one has followed had ended or was killed before.
@@ -308,9 +308,9 @@ impl State {
                     guest.process.exit = Some(exit.clone());
                     guest.changed.notify_one();
                 }
-                self.note(&host, Happening::Exited { exit, was_asked, last_lines });
+                self.note(&host, BridgeEvent::Exited { exit, was_asked, last_lines });
             }
-            Input::Behind { ns } => self.note("", Happening::Behind(ns)),
+            Input::Behind { ns } => self.note("", BridgeEvent::Behind(ns)),
             Input::Command { id, text } => match self.refusal.clone() {
                 Some(text) => self.outputs.push(Output::Reply { id, text, is_last: true }),
                 None => self.commands.push_back((id, text)),

@@ -10,9 +10,9 @@ use tokio::sync::Notify;
 use tokio::sync::mpsc::unbounded_channel;
 use world::{HostId, World};
 
-use crate::bridge::{Bridge, Guest, Happening, Port, Process};
+use crate::bridge::{Bridge, BridgeEvent, Guest, Port, Process};
+use crate::interface::{Exit, Output, Signal};
 use crate::relay;
-use crate::seam::{Exit, Output, Signal};
 
 /// The time between SIGTERM and SIGKILL, as in Kubernetes.
 const GRACE: Duration = Duration::from_secs(30);
@@ -88,7 +88,7 @@ impl Instance {
         let relay = relay::Relay::new(&self.bridge, &self.world, &self.host, accepted);
         env.spawn_detached("accept", relay.accept(env.clone()));
         self.offer(env);
-        let mut running = Running { instance: self.clone(), start: self.start() };
+        let mut running = RunningProcess { instance: self.clone(), start: self.start() };
         let env = env.clone();
         env.clone().spawn_detached("supervise", async move { running.supervise(&env, &changed).await });
     }
@@ -137,18 +137,18 @@ impl Instance {
         let start = process.start + 1;
         *process = Process { start, ..Process::default() };
         state.outputs.push(Output::Start { host: self.host.clone(), start });
-        state.note(&self.host, Happening::Started);
+        state.note(&self.host, BridgeEvent::Started);
         start
     }
 }
 
 /// The present process of an instance. It is killed if its host ends.
-struct Running {
+struct RunningProcess {
     instance: Instance,
     start: u32,
 }
 
-impl Running {
+impl RunningProcess {
     async fn supervise(&mut self, env: &Env, changed: &Notify) {
         let instance = self.instance.clone();
         let exit = || instance.with(|guest| guest.process.exit.clone());
@@ -185,7 +185,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningProcess {
     fn drop(&mut self) {
         // The host may have started again already.
         if self.instance.with(|guest| guest.process.start) == self.start {

@@ -10,7 +10,7 @@ use collections::SortedSet;
 use serde::{Deserialize, Serialize};
 use world::Time;
 
-use crate::seam::{Exit, Input, Output, Outside};
+use crate::interface::{Exit, Input, Output, Outside};
 
 const MAGIC: &[u8] = b"wavetank journal 1\n";
 /// What was written is flushed after this time.

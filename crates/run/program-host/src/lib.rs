@@ -1,26 +1,28 @@
-//! Real programs as hosts of a simulated world.
+//! Connects real programs to a simulated world, in which they appear as hosts.
 //!
-//! Each instance of a program has a host in the world. Its process there is a relay: for each real connection it opens
-//! a simulated one, so faults strike the instance like any other client. The [`Bridge`] joins the relays to an
-//! [`Outside`], which has the real sockets and processes, and holds the world's time to the wall clock.
+//! Each program instance has a simulated host that runs a relay. The relay opens a simulated connection for each real
+//! connection, so faults affect the instance like any other client. Start reading at [`Bridge`], which connects the
+//! relays to an [`Outside`]. The `Outside` owns the real sockets and processes, and paces simulated time by the wall
+//! clock.
 //!
-//! Everything that comes in is an [`Input`] with an instant. The same inputs give the same run. The world never sees a
-//! real port: [`Response::into_frame`] replaces addresses on the way out.
+//! Everything that enters the world is an [`Input`] with a timestamp. The same inputs produce the same run, so a
+//! `journal` of the inputs can replay a run without its programs. The world never sees a real port:
+//! [`Response::into_frame`] replaces the addresses in outgoing responses.
 
 #![doc(hidden)]
 
 mod bridge;
 mod environment;
 mod instance;
+mod interface;
 mod journal;
 mod relay;
 mod response;
-mod seam;
 
-pub use bridge::{Bridge, Happening, Note};
+pub use bridge::{Bridge, BridgeEvent, Note};
 pub use environment::{fill, number};
 pub use instance::{Instance, Status};
+pub use interface::{Exit, Input, Output, Outside, Signal};
 pub use journal::{JournalError, Recording, Replay, check_journal};
 pub use response::Response;
-pub use seam::{Exit, Input, Output, Outside, Signal};
 pub use world::{PortState, Time};

@@ -16,25 +16,25 @@ use transport::frame::SIZE_LEN;
 use transport::{FRAME_BYTES_MAX, FrameDecoder, FrameError, HeaderError, RequestHeader};
 use world::World;
 
-use crate::bridge::{Accepted, Bridge, Happening};
+use crate::bridge::{AcceptedConnection, Bridge, BridgeEvent};
+use crate::interface::Output;
 use crate::response::Response;
-use crate::seam::Output;
 
 /// The connections of one start of an instance's host.
 pub(crate) struct Relay {
     bridge: Bridge,
     world: World,
     host: String,
-    accepted: UnboundedReceiver<Accepted>,
+    accepted: UnboundedReceiver<AcceptedConnection>,
 }
 
 impl Relay {
-    pub fn new(bridge: &Bridge, world: &World, host: &str, accepted: UnboundedReceiver<Accepted>) -> Self {
+    pub fn new(bridge: &Bridge, world: &World, host: &str, accepted: UnboundedReceiver<AcceptedConnection>) -> Self {
         Self { bridge: bridge.clone(), world: world.clone(), host: host.to_owned(), accepted }
     }
 
     pub async fn accept(mut self, env: Env) {
-        while let Some(Accepted { connection, server, bytes }) = self.accepted.recv().await {
+        while let Some(AcceptedConnection { connection, server, bytes }) = self.accepted.recv().await {
             let to = Address::new(server, self.bridge.state().port);
             env.spawn_detached("relay", self.link(connection).carry(env.clone(), to, bytes));
         }
@@ -104,7 +104,7 @@ impl Link {
             Err(why) => {
                 let mut state = self.bridge.state();
                 state.now = self.world.now();
-                state.note(&self.host, Happening::SentNoRequest(why.to_string()));
+                state.note(&self.host, BridgeEvent::SentNoRequest(why.to_string()));
             }
         }
     }

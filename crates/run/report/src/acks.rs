@@ -1,6 +1,7 @@
 //! Counts how many acknowledged records are there at the end.
 //!
-//! Kafka makes no promise about records with acks=0 or acks=1, so no check judges them. But their sender wants to know.
+//! Kafka makes no guarantee about records with acks=0 or acks=1, so no check evaluates them. But their sender wants to
+//! know.
 
 use audit::RunEnd;
 use collections::SortedMap;

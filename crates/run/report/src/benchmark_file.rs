@@ -5,14 +5,14 @@ use std::path::Path;
 use history::counts::Histogram;
 use serde_json::{Map, Value, json};
 
-use crate::measure::benchmark::{BenchmarkFigures, STATISTICS, Sample, statistics_ms};
+use crate::measure::benchmark::{BenchmarkMetrics, STATISTICS, Sample, statistics_ms};
 use crate::result::RunResult;
 
 /// The share of the samples above one quantile that is also above the next one.
 const LEFT_BY_A_QUANTILE: f64 = 0.93;
 
-pub(crate) fn benchmark_file(result: &RunResult, figures: &BenchmarkFigures) -> Vec<u8> {
-    let BenchmarkFigures { layout, samples, .. } = figures;
+pub(crate) fn benchmark_file(result: &RunResult, metrics: &BenchmarkMetrics) -> Vec<u8> {
+    let BenchmarkMetrics { layout, samples, .. } = metrics;
     let rates = |count: fn(&Sample) -> u64| Vec::from_iter(samples.iter().map(|sample| sample.per_s(count(sample))));
     let driver = scenario::driver_of(&result.sets).and_then(|file| Path::new(file).file_stem());
     let mut file = json!({
@@ -27,7 +27,7 @@ pub(crate) fn benchmark_file(result: &RunResult, figures: &BenchmarkFigures) -> 
         "publishRate": rates(|sample| sample.published),
         "publishErrorRate": rates(|sample| sample.errors),
         "consumeRate": rates(|sample| sample.consumed),
-        "backlog": figures.backlogs(),
+        "backlog": metrics.backlogs(),
         // A latency begins when its record is due, so no delay comes before it. The script for charts needs these keys.
         "publishDelayLatency99pct": vec![0; samples.len()],
         "aggregatedPublishDelayLatencyQuantiles": { "0.0": 0, "100.0": 0 },
@@ -35,8 +35,8 @@ pub(crate) fn benchmark_file(result: &RunResult, figures: &BenchmarkFigures) -> 
     let publish: Vec<_> = samples.iter().map(|sample| statistics_ms(&sample.publish)).collect();
     let end_to_end: Vec<_> = samples.iter().map(|sample| statistics_ms(&sample.end_to_end)).collect();
     for (series, whole, by_sample, all) in [
-        ("publishLatency", "aggregatedPublishLatency", publish, &figures.publish),
-        ("endToEndLatency", "aggregatedEndToEndLatency", end_to_end, &figures.end_to_end),
+        ("publishLatency", "aggregatedPublishLatency", publish, &metrics.publish),
+        ("endToEndLatency", "aggregatedEndToEndLatency", end_to_end, &metrics.end_to_end),
     ] {
         let of_all = statistics_ms(all);
         for (index, statistic) in STATISTICS.iter().enumerate() {

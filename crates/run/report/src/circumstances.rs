@@ -1,4 +1,4 @@
-//! Rows that put a run's figures into context: timeouts and hardware, outages and their causes, overload, and what
+//! Rows that put a run's metrics into context: timeouts and hardware, outages and their causes, overload, and what
 //! became of records with acks=0 or acks=1.
 
 use config::Numbers;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::format::{duration, rate};
 use crate::usage::{ResourceRow, Usage};
 
-/// The timeouts and the hardware of a run. Figures of runs with other ones cannot be compared.
+/// The timeouts and the hardware of a run. Metrics of runs with other ones cannot be compared.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Conditions {
     /// `fast` or `kafka`, as in `[cluster]`; `None` without a cluster.
@@ -149,7 +149,7 @@ impl OverloadRow {
         self.link_busy_bp >= Self::FULL_BP || matches!(&self.resource, Some(row) if row.busy_bp >= Self::FULL_BP)
     }
 
-    /// The overload as a sentence with its figures.
+    /// The overload as a sentence with its metrics.
     pub fn sentence(&self) -> String {
         let mut text = format!("overloaded: {}, and no fault", self.rates());
         // The meters are read earlier than the rates.

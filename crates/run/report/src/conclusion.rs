@@ -1,4 +1,4 @@
-//! Turns what a run left behind into its figures and its verdict, on any target.
+//! Turns what a run left behind into its metrics and its verdict, on any target.
 
 use audit::event::Stamped;
 use collections::SortedMap;
@@ -7,27 +7,27 @@ use history::{History, ReadBack, Setup};
 use scenario::{FaultLine, Load, Scenario};
 
 use crate::circumstances::{AcksRow, Conditions, OverloadRow};
+use crate::consistency::{ConsistencyInput, DrainedPhase, SingleRecords, Source};
 use crate::controllers::ActiveControllers;
 use crate::decision::broken;
-use crate::laws::{DrainedPhase, LawInput, SingleRecords, Source};
-use crate::measure::benchmark::BenchmarkFigures;
+use crate::measure::benchmark::BenchmarkMetrics;
 use crate::measure::{
     AbortedSends, Consumption, Delivery, Gaps, Gauge, GroupSize, Input, Logs, Measured, OUTAGE_NS, RampRow, Window,
     counts, from_sources, gaps, groups_of, measure_with,
 };
-use crate::objective::{Kept, ObjectiveInput, ProgramRecovery};
 use crate::outage::{self, OutageFacts, Pipelines, ThrottledWriter};
 use crate::played::{MissedFault, PlayedFault, spans};
 use crate::result::{Build, CheckOutcome, RunResult};
 use crate::shortfall::{Holds, Outcomes, Reason, Shortfall};
+use crate::slo::{Kept, ProgramRecovery, SloInput};
 use crate::stored::read::SCHEMA_VERSION;
 use crate::stored::result::StoredResult;
 use crate::verdict::VerdictReason;
 use crate::work::{self, LoadSource, WorkInput};
-use crate::{acks, laws, symptom};
+use crate::{acks, consistency, symptom};
 
 /// What happened in a run, apart from its records.
-pub struct Course<'a> {
+pub struct RunTimeline<'a> {
     pub scenario: &'a Scenario,
     pub setup: &'a Setup,
     pub windows: &'a [Window],
@@ -58,13 +58,13 @@ pub struct Records<'a> {
     pub ramps: Vec<RampRow>,
     /// By phase: the time just before the player saw that it was over. Empty if the clock stood still until its end.
     pub last_looks: &'a SortedMap<String, u64>,
-    /// One for each objective, or none without programs.
+    /// One for each SLO, or none without programs.
     pub recoveries: Vec<ProgramRecovery>,
-    /// By load: the responses that its unusual clients have judged.
-    pub judged_responses: &'a [u64],
+    /// By load: the responses that its fuzzer clients have checked.
+    pub checked_responses: &'a [u64],
 }
 
-/// What objectives and outages are derived from, beside the figures.
+/// What SLOs and outages are derived from, beside the metrics.
 struct Basis<'a> {
     history: &'a History,
     gaps: &'a Gaps<'a>,
@@ -72,7 +72,8 @@ struct Basis<'a> {
     kept: Kept<'a>,
 }
 
-/// A result that has only the identity of a simulated run. It is inconclusive until [`Course::conclude`] completes it.
+/// A result that has only the identity of a simulated run. It is inconclusive until [`RunTimeline::conclude`] completes
+/// it.
 pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build: &Build) -> RunResult {
     RunResult {
         schema_version: SCHEMA_VERSION,
@@ -91,8 +92,8 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
     }
 }
 
-impl Course<'_> {
-    /// Gives a result that has its checks the figures and the verdict. `misses` make it inconclusive.
+impl RunTimeline<'_> {
+    /// Gives a result that has its checks the metrics and the verdict. `misses` make it inconclusive.
     pub fn conclude(&self, result: &mut RunResult, records: Records<'_>, misses: Vec<String>) {
         let Self { scenario, windows, gauges, end_ns, .. } = *self;
         let faults = &spans(self.faults);
@@ -112,8 +113,8 @@ impl Course<'_> {
         let pipelines = Pipelines::of(records.history, end_ns);
         let basis = Basis { history: &history, gaps: &gaps, pipelines: &pipelines, kept: Kept::Records(&losses) };
         self.judge(result, measured, delivery, basis, records.recoveries);
-        if has_benchmark_figures(result) {
-            result.benchmark = BenchmarkFigures::of_history(scenario, &history, &consumption, windows, end_ns);
+        if has_benchmark_metrics(result) {
+            result.benchmark = BenchmarkMetrics::of_history(scenario, &history, &consumption, windows, end_ns);
         }
 
         let drained = if is_safe(result) { drained(scenario, windows, records.last_looks) } else { Vec::new() };
@@ -126,10 +127,10 @@ impl Course<'_> {
             pending: records.pending,
             is_sound: records.is_sound,
         });
-        let judged_responses = records.judged_responses;
+        let checked_responses = records.checked_responses;
         result.reported.extend(misses.into_iter().map(VerdictReason::Obstacle));
-        self.find_idle(result, LoadSource::Records { history: &history, responses: &responses, judged_responses });
-        self.check_laws_and_decide(result, source);
+        self.find_idle(result, LoadSource::Records { history: &history, responses: &responses, checked_responses });
+        self.check_consistency_and_decide(result, source);
     }
 
     /// Like [`Self::conclude`], for the counts of the load generator.
@@ -145,8 +146,8 @@ impl Course<'_> {
         let kept = Kept::Counts { is_read_back: has_held && misses.is_empty() };
         let basis = Basis { history: &History::default(), gaps: &gaps, pipelines: &Pipelines::default(), kept };
         course.judge(result, counted.measured, counted.delivery, basis, Vec::new());
-        if has_benchmark_figures(result) {
-            result.benchmark = BenchmarkFigures::of_counts(self.scenario, counts, self.windows);
+        if has_benchmark_metrics(result) {
+            result.benchmark = BenchmarkMetrics::of_counts(self.scenario, counts, self.windows);
         }
         if let Some(real) = &mut result.real {
             real.notes.push(("generator".to_owned(), counted.sentence));
@@ -154,7 +155,7 @@ impl Course<'_> {
         result.reported.extend(misses.into_iter().map(VerdictReason::Obstacle));
         result.reported.extend(counted.limited.map(VerdictReason::GeneratorLimited));
         course.find_idle(result, LoadSource::Counts(counts));
-        course.check_laws_and_decide(result, Source::Counts(counts));
+        course.check_consistency_and_decide(result, Source::Counts(counts));
     }
 
     fn find_idle(&self, result: &mut RunResult, loads: LoadSource<'_>) {
@@ -170,9 +171,9 @@ impl Course<'_> {
         self.scenario.loads.iter().filter(is_own).all(|load| self.scenario.pauses(&load.name.value, phase))
     }
 
-    /// Gives a result that has its figures the verdict. A broken law overrides any other.
-    fn check_laws_and_decide(&self, result: &mut RunResult, source: Source<'_>) {
-        let broken_laws = laws::broken(&LawInput {
+    /// Gives a result that has its metrics the verdict. A failed consistency check overrides any other.
+    fn check_consistency_and_decide(&self, result: &mut RunResult, source: Source<'_>) {
+        let inconsistencies = consistency::broken(&ConsistencyInput {
             measured: &result.measured,
             delivery: &result.delivery,
             windows: self.windows,
@@ -191,8 +192,8 @@ impl Course<'_> {
         }
         result.overload = shortfall.as_ref().filter(|it| it.reason == Reason::Overloaded).map(|it| it.rates.clone());
         result.shortfall = shortfall;
-        if !broken_laws.is_empty() {
-            result.reported.push(VerdictReason::InconsistentMetrics(broken_laws));
+        if !inconsistencies.is_empty() {
+            result.reported.push(VerdictReason::InconsistentMetrics(inconsistencies));
         }
         result.decide();
     }
@@ -210,7 +211,7 @@ impl Course<'_> {
         }
     }
 
-    /// Judges the objectives, and explains the outages.
+    /// Evaluates the SLOs, and explains the outages.
     fn judge(
         &self,
         result: &mut RunResult,
@@ -242,7 +243,7 @@ impl Course<'_> {
         result.delivery = delivery;
         result.delivery.group_sizes = GroupSize::of_events(&result.measured.groups, milestones, end_ns);
 
-        let objectives = ObjectiveInput {
+        let slos = SloInput {
             scenario,
             history,
             gaps,
@@ -259,8 +260,8 @@ impl Course<'_> {
             scale: result.scale,
             end_ns,
         };
-        let bound = scenario.needs_cluster().then(|| objectives.bound());
-        (result.slo, result.slo_metrics) = objectives.judge(is_safe(result), &recoveries);
+        let bound = scenario.needs_cluster().then(|| slos.bound());
+        (result.slo, result.slo_metrics) = slos.judge(is_safe(result), &recoveries);
         result.bound = bound;
     }
 }
@@ -296,7 +297,7 @@ fn shortfall(result: &mut RunResult, source: Source<'_>) -> Option<Shortfall> {
 }
 
 /// A ramp has a capacity instead. The mean of its rates says nothing.
-fn has_benchmark_figures(result: &RunResult) -> bool {
+fn has_benchmark_metrics(result: &RunResult) -> bool {
     scenario::is_workload(&result.path) && result.measured.ramps.is_empty()
 }
 

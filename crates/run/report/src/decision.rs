@@ -4,7 +4,7 @@ use history::counted;
 
 use crate::format::{count, duration};
 use crate::measure::Totals;
-use crate::not_judged;
+use crate::not_checked;
 use crate::result::{CheckOutcome, CheckRow, RunResult, SloVerdict};
 use crate::shortfall::Reason;
 use crate::verdict::{Verdict, VerdictReason, VerdictReasons};
@@ -12,7 +12,7 @@ use crate::verdict::{Verdict, VerdictReason, VerdictReasons};
 /// How many loads and faults without work the verdict names. The warnings of the report have the others.
 pub(crate) const MISSING_SHOWN: usize = 3;
 
-/// The number of broken promises that the scenario does not allow.
+/// The number of violated guarantees that the scenario does not allow.
 pub(crate) fn broken(checks: &[CheckRow]) -> usize {
     checks.iter().filter(|check| matches!(&check.outcome, CheckOutcome::Violated(it) if !it.allowed)).count()
 }
@@ -103,7 +103,7 @@ fn missing_evidence(result: &RunResult) -> Vec<VerdictReason> {
 
     let is_obstacle = |it: &&_| matches!(it, VerdictReason::Obstacle(_) | VerdictReason::GeneratorLimited(_));
     let obstacles = result.reported.iter().filter(is_obstacle).cloned().collect();
-    let obstacles = [not_judged::obstacles(&result.not_judged, &result.allowed), obstacles].concat();
+    let obstacles = [not_checked::obstacles(&result.not_judged, &result.allowed), obstacles].concat();
 
     // Causes come first: an obstacle explains missing work, which often explains what could not be checked.
     let work = missing_work(result);

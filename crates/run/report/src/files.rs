@@ -32,8 +32,8 @@ pub fn files(result: &RunResult, resolved: &str) -> Vec<(&'static str, Vec<u8>)>
     if !result.measured.ramps.is_empty() {
         list.push(("ramp.csv", ramps(result)));
     }
-    if let Some(figures) = &result.benchmark {
-        list.push(("openmessaging.json", benchmark_file(result, figures)));
+    if let Some(metrics) = &result.benchmark {
+        list.push(("openmessaging.json", benchmark_file(result, metrics)));
     }
     if result.usage.machine.is_some() {
         list.push(("resources.csv", resources(result)));

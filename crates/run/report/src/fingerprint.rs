@@ -5,12 +5,12 @@ use std::fmt;
 use check::Rule;
 use serde::{Deserialize, Serialize};
 
-/// What had happened to the subject of a wrong step before it. Of several, the first in this order counts.
+/// What had happened to the subject of a first violation before it. Of several, the first in this order counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub enum Mark {
     /// It had lost committed records, as the run allows.
-    Border,
+    LossEvent,
     /// A fault had changed bytes of its files.
     Damaged,
     /// A second process had run under its node's id.
@@ -18,11 +18,11 @@ pub enum Mark {
 }
 
 impl Mark {
-    pub const ALL: [Self; 3] = [Self::Border, Self::Damaged, Self::Twinned];
+    pub const ALL: [Self; 3] = [Self::LossEvent, Self::Damaged, Self::Twinned];
 
     pub const fn word(self) -> &'static str {
         match self {
-            Self::Border => "border",
+            Self::LossEvent => "border",
             Self::Damaged => "damaged",
             Self::Twinned => "twinned",
         }

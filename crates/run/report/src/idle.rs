@@ -1,6 +1,6 @@
 //! The row of a load or program without work, or of a fault without effect.
 
-use scenario::{Owed, Scenario};
+use scenario::{Requirement, Scenario};
 use serde::{Deserialize, Serialize};
 
 /// A load or program that did no work, or a fault that had no effect.
@@ -12,13 +12,13 @@ pub struct IdleRow {
     /// What was missing, as a sentence.
     pub missing: String,
     /// Why the run may pass all the same.
-    pub excuse: Option<IdleExcuse>,
+    pub excuse: Option<IdleExemption>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 #[non_exhaustive]
-pub enum IdleExcuse {
+pub enum IdleExemption {
     /// `allow` names it.
     Intended { why: String },
     /// Faults that the seed drew had an effect, and another load of its kind did its work.
@@ -26,17 +26,17 @@ pub enum IdleExcuse {
 }
 
 impl IdleRow {
-    pub(crate) fn new(scenario: &Scenario, owed: Owed<'_>, missing: String) -> Self {
-        let excuse = scenario.why_not_owed(owed).map(|why| IdleExcuse::Intended { why: why.to_owned() });
+    pub(crate) fn new(scenario: &Scenario, owed: Requirement<'_>, missing: String) -> Self {
+        let excuse = scenario.why_not_owed(owed).map(|why| IdleExemption::Intended { why: why.to_owned() });
         Self { what: owed.to_string(), missing, excuse }
     }
 
-    /// What was missing, with its excuse.
+    /// What was missing, with its exemption.
     pub(crate) fn sentence(&self) -> String {
         match &self.excuse {
             None => self.missing.clone(),
-            Some(IdleExcuse::Intended { why }) => format!("{}, as intended: {why}", self.missing),
-            Some(IdleExcuse::Drawn) => format!("{}; a run with drawn faults may pass without that", self.missing),
+            Some(IdleExemption::Intended { why }) => format!("{}, as intended: {why}", self.missing),
+            Some(IdleExemption::Drawn) => format!("{}; a run with drawn faults may pass without that", self.missing),
         }
     }
 }

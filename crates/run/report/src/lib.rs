@@ -1,5 +1,5 @@
-//! The figures of a run ([`measure`]), its [`objective`]s, the causes of its [`outage`]s, the laws that its figures
-//! must obey, and its results for people (terminal, plots) and for programs (JSON, CSV).
+//! The metrics of a run ([`measure`]), its [`slo`]s, the causes of its [`outage`]s, the consistency checks that its
+//! metrics must obey, and its results for people (terminal, plots) and for programs (JSON, CSV).
 //!
 //! [`RunResult`] holds everything. The same seed and build give the same bytes in every file except `env.json`, which
 //! holds what differs from run to run ([`Cost`]). [`read_result`] reads a `result.json` back.
@@ -8,32 +8,32 @@
 
 pub mod acks;
 mod benchmark_file;
-mod borders;
 mod bound;
 pub mod chart;
 mod circumstances;
 pub mod columns;
 mod command;
 pub mod conclusion;
+mod consistency;
 pub mod controllers;
 mod csv;
 mod decision;
-mod excuse;
+mod exemption;
+mod failure_timeline;
 mod files;
 mod fingerprint;
 mod format;
 pub mod gauges;
 mod headline;
 mod idle;
-mod laws;
+mod loss_events;
 mod lower_bounds;
 mod marks;
 pub mod markup;
 pub mod measure;
 pub mod meters;
 pub mod metrics;
-mod not_judged;
-pub mod objective;
+mod not_checked;
 pub mod outage;
 pub mod played;
 mod plot;
@@ -48,10 +48,11 @@ mod result;
 pub mod rules;
 mod scale;
 mod shortfall;
+mod simulation_mode;
+pub mod slo;
 pub mod smooth;
 mod step_loads;
 mod stored;
-mod story;
 pub mod svg;
 pub mod symptom;
 mod terminal;
@@ -59,21 +60,21 @@ pub mod times;
 mod usage;
 pub mod users;
 mod verdict;
-mod whose;
 mod work;
 
-pub use borders::BorderRow;
 pub use circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 pub use command::{command_options, command_places, options_mark, shell_word};
 pub use csv::{as_text, csv_line};
-pub use excuse::Excuse;
+pub use exemption::Exemption;
+pub use failure_timeline::{check_rows, is_wanted};
 pub use files::{env_json, files, seconds, trace_line};
 pub use fingerprint::{Fingerprint, Mark};
 pub use format::{bytes, count, duration, percent, rate, words_of, wrap};
-pub use headline::{Headline, KeyFigure};
-pub use idle::{IdleExcuse, IdleRow};
+pub use headline::{Headline, KeyMetric};
+pub use idle::{IdleExemption, IdleRow};
+pub use loss_events::LossEventRow;
 pub use lower_bounds::{LowerBounds, PhasesEnd};
-pub use not_judged::NotJudged;
+pub use not_checked::NotChecked;
 pub use programs::{
     Activity, ApiUsed, CaseEnd, CaseRow, Commits, Contention, CopiesSeen, GroupProtocol, GroupUsed, ProcessExit,
     ProgramRow, TopicRead, TopicUsed, TopicWritten,
@@ -85,17 +86,16 @@ pub use result::{
     RunResult, SkippedRow, SloRow, SloVerdict, StoryRow, StuckRow, ViolationRow,
 };
 pub use scale::Scale;
+pub use simulation_mode::SimulationMode;
 pub use step_loads::StepLoad;
 pub use stored::measured::{StoredMeasured, StoredRamp, StoredStep};
 pub use stored::read::{ReadError, read_result};
 pub use stored::result::StoredResult;
 pub use stored::usage::{StoredUsage, StoredWork};
-pub use story::{check_rows, is_wanted};
-pub use terminal::findings::Judged;
+pub use terminal::findings::CheckedHistory;
 pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
 pub use usage::{PredictionError, ResourceRow, Usage, WorkRow};
 pub use verdict::{Verdict, VerdictReason, VerdictReasons};
-pub use whose::Whose;
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Which figures of a run are only lower bounds, because the run ended before what they measure did.
+//! Which metrics of a run are only lower bounds, because the run ended before what they measure did.
 
 use protocol::run_time::Time;
 use scenario::Statistic;

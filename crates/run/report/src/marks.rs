@@ -1,4 +1,4 @@
-//! Finds what had happened to the subject of a violation before its wrong step, in the events of the run.
+//! Finds what had happened to the subject of a violation before its first violation, in the events of the run.
 
 use audit::event::{Stamped, partition_of};
 use history::hosts::{original_of, partition_of_file};
@@ -8,8 +8,8 @@ use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
 use runtime::Observation;
 
-use crate::borders::BorderRow;
 use crate::fingerprint::Mark;
+use crate::loss_events::LossEventRow;
 use crate::result::ViolationRow;
 
 /// What a violation is about. Partitions have the names that clients use.
@@ -17,7 +17,7 @@ struct Subject<'a> {
     partitions: Vec<String>,
     /// Its groups and transactional ids.
     names: Vec<&'a str>,
-    /// The host of the wrong step; for a twin, that of its original.
+    /// The host of the first violation; for a twin, that of its original.
     host: Option<&'a str>,
 }
 
@@ -62,9 +62,9 @@ impl<'a> Subject<'a> {
         self.host == Some(original_of(host).unwrap_or(host))
     }
 
-    fn is_behind(&self, border: &BorderRow) -> bool {
-        let mut crossed = border.groups.iter().chain(&border.transactional_ids);
-        self.partitions.contains(&border.partition) || crossed.any(|name| self.names.contains(&name.as_str()))
+    fn is_behind(&self, loss_event: &LossEventRow) -> bool {
+        let mut crossed = loss_event.groups.iter().chain(&loss_event.transactional_ids);
+        self.partitions.contains(&loss_event.partition) || crossed.any(|name| self.names.contains(&name.as_str()))
     }
 
     /// The log of another partition does not concern a subject that has one.
@@ -82,12 +82,17 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// The mark of a violation whose wrong step was at this time.
-pub(crate) fn mark(violation: &ViolationRow, at: Time, borders: &[BorderRow], milestones: &[Stamped]) -> Option<Mark> {
+/// The mark of a violation whose first violation was at this time.
+pub(crate) fn mark(
+    violation: &ViolationRow,
+    at: Time,
+    loss_events: &[LossEventRow],
+    milestones: &[Stamped],
+) -> Option<Mark> {
     let past = &milestones[..milestones.partition_point(|event| event.at() <= at)];
     let subject = Subject::of(violation, past);
-    if borders.iter().any(|border| Time(border.opened_ns) <= at && subject.is_behind(border)) {
-        Some(Mark::Border)
+    if loss_events.iter().any(|loss_event| Time(loss_event.opened_ns) <= at && subject.is_behind(loss_event)) {
+        Some(Mark::LossEvent)
     } else if past.iter().any(|event| subject.is_damaged_by(event)) {
         Some(Mark::Damaged)
     } else if past.iter().any(|event| subject.is_twinned_by(event)) {
@@ -106,7 +111,7 @@ mod tests {
 
     const AT: Time = Time(10);
 
-    /// A wrong step of b1 in orders/0, for the group `billing`.
+    /// A first violation of b1 in orders/0, for the group `billing`.
     fn violation() -> ViolationRow {
         let host = "b1".to_owned();
         ViolationRow {
@@ -147,11 +152,12 @@ mod tests {
     }
 
     #[test]
-    fn only_an_earlier_border_of_its_partition_or_its_group_marks_it() {
+    fn only_an_earlier_data_loss_event_of_its_partition_or_its_group_marks_it() {
         let behind = |partition: &str, group: &str, opened_ns| {
             let partition = partition.to_owned();
-            let border = BorderRow { partition, groups: vec![group.to_owned()], opened_ns, ..BorderRow::default() };
-            mark(&violation(), AT, &[border], &[]) == Some(Mark::Border)
+            let loss_event =
+                LossEventRow { partition, groups: vec![group.to_owned()], opened_ns, ..LossEventRow::default() };
+            mark(&violation(), AT, &[loss_event], &[]) == Some(Mark::LossEvent)
         };
         assert!(behind("orders/0", "other", 9) && behind("orders/1", "billing", 9));
         assert!(!behind("orders/0", "billing", 11) && !behind("orders/1", "other", 9));

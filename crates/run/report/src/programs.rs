@@ -1,4 +1,4 @@
-//! What the programs of a run did, and what their judge says beside the rows of its checks.
+//! What the programs of a run did, and what their checker says beside the rows of its checks.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ pub struct ProgramRow {
     pub name: String,
     pub hosts: Vec<String>,
     pub activity: Activity,
-    /// The checks that held for it: the slug, and the number of judged items.
+    /// The checks that held for it: the slug, and the number of evaluated items.
     pub held: Vec<(String, u64)>,
     /// The slugs of the checks that it broke.
     pub broken: Vec<String>,
@@ -17,7 +17,7 @@ pub struct ProgramRow {
     pub counts: Vec<(String, u64)>,
     /// Dangers that did no harm in this run, and harm that is not the program's fault.
     pub warnings: Vec<String>,
-    /// What could not be judged, and what would change that.
+    /// What could not be checked, and what would change that.
     pub unjudged: Vec<String>,
     /// The cases that were begun on it, in their order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -2,15 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What a run on real brokers says in place of conduct, timeouts and hardware.
+/// What a run on real brokers says in place of compatibility mode, timeouts and hardware.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RealTarget {
-    /// What the figures depend on, each with a word as its name.
+    /// What the metrics depend on, each with a word as its name.
     pub notes: Vec<(String, String)>,
     /// The options that choose the target, each after a blank.
     pub options: String,
-    /// Whether it is one of several shards, whose objectives are judged together.
+    /// Whether it is one of several shards, whose SLOs are evaluated together.
     pub is_shard: bool,
     /// Whether it is a watch, in which others may have made faults.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -1,6 +1,6 @@
-//! Gives the figures of a scaled run the units of the real cluster.
+//! Gives the metrics of a scaled run the units of the real cluster.
 //!
-//! Checks, stories and the numbers of samples, requests and fsyncs stay those of the simulation.
+//! Checks, failure timelines and the numbers of samples, requests and fsyncs stay those of the simulation.
 
 use scenario::Slo;
 
@@ -20,7 +20,7 @@ impl Scale {
         rows
     }
 
-    /// Turns the simulated figures of a result into real ones. Its SLOs were judged in real units already.
+    /// Turns the simulated metrics of a result into real ones. Its SLOs were evaluated in real units already.
     pub(crate) fn apply(&self, result: &mut RunResult) {
         if self.is_full() {
             return;

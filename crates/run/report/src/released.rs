@@ -10,10 +10,10 @@ use crate::result::{
     self, Build, CheckRow, CoreRow, Cost, Crash, CrashKind, EventCount, LossRow, ProcessCrash, ReachRow, SkippedRow,
     SloRow, StuckRow, ViolationRow, first_violation,
 };
+use crate::simulation_mode::SimulationMode;
 use crate::terminal::{self, Style};
 use crate::usage::{self, ResourceRow, WorkRow};
 use crate::verdict::{Verdict, VerdictReason};
-use crate::whose::Whose;
 
 /// [`crate::RunResult`] describes the fields.
 #[derive(Clone, PartialEq, Debug)]
@@ -91,7 +91,7 @@ impl Usage {
         let scenario = &scenario.current();
         let mut source = Source::default();
         source.0.usage = usage::Usage::of(scenario);
-        source.0.whose = Whose::of(scenario);
+        source.0.whose = SimulationMode::of(scenario);
         source.0.command_places = crate::command::command_places(scenario);
         RunResult::from(*source.0).usage
     }

@@ -37,15 +37,15 @@ impl Removals {
     pub fn observe(&mut self, event: &Stamped) {
         match &event.what {
             Observation::LogOpened { partition, start, .. } => {
-                self.change(event, partition, |replica| *replica = Replica { leads: false, start: start.0 });
+                self.record_change(event, partition, |replica| *replica = Replica { leads: false, start: start.0 });
             }
             Observation::LogStart { partition, to, .. } => {
-                self.change(event, partition, |replica| replica.start = to.0)
+                self.record_change(event, partition, |replica| replica.start = to.0)
             }
             Observation::ReplicaRole { partition, role, leader_epoch, log_end_offset, .. } => {
-                self.change(event, partition, |replica| replica.leads = *role == ReplicaRole::Leader);
+                self.record_change(event, partition, |replica| replica.leads = *role == ReplicaRole::Leader);
                 if *role == ReplicaRole::Leader {
-                    self.elected(partition, *leader_epoch, *log_end_offset, event.at_ns);
+                    self.record_election(partition, *leader_epoch, *log_end_offset, event.at_ns);
                 }
             }
             Observation::Acknowledged { partition, base, last, leader_epoch, .. } => {
@@ -82,7 +82,7 @@ impl Removals {
     }
 
     /// A leader begins with a log that ends at `end`. What was acknowledged behind that is lost.
-    fn elected(&mut self, partition: &TopicPartition, epoch: LeaderEpoch, end: Offset, at_ns: u64) {
+    fn record_election(&mut self, partition: &TopicPartition, epoch: LeaderEpoch, end: Offset, at_ns: u64) {
         let acknowledged = self.acknowledged.entry(partition.clone()).or_default();
         if acknowledged.leaders.last().is_some_and(|(latest, _)| *latest > epoch) {
             return;
@@ -102,7 +102,7 @@ impl Removals {
     }
 
     /// Followers apply retention by themselves, but consumers begin where a leader's log begins.
-    fn change(&mut self, event: &Stamped, partition: &TopicPartition, change: impl FnOnce(&mut Replica)) {
+    fn record_change(&mut self, event: &Stamped, partition: &TopicPartition, change: impl FnOnce(&mut Replica)) {
         let replica = self.replicas.entry((event.node, partition.clone())).or_default();
         change(replica);
         if let Replica { leads: true, start } = *replica {
@@ -155,7 +155,7 @@ mod tests {
         }
         assert!(removals.log(&partition()).cut.iter().eq([&(base..Offset(5))]));
         assert_eq!(removals.surviving_end(&partition()), None);
-        removals.elected(&partition(), LeaderEpoch(1), base, 2);
+        removals.record_election(&partition(), LeaderEpoch(1), base, 2);
         assert_eq!(removals.surviving_end(&partition()), Some(Offset(0)));
     }
 }

@@ -9,24 +9,24 @@ use history::{Loss, Stuck, StuckClass};
 use scenario::timers::Bound;
 use serde::{Deserialize, Serialize};
 
-use crate::borders::BorderRow;
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::command::{command_options, shell_word};
-use crate::excuse::Excuse;
+use crate::exemption::Exemption;
 use crate::fingerprint::Mark;
 use crate::idle::IdleRow;
-use crate::measure::benchmark::BenchmarkFigures;
+use crate::loss_events::LossEventRow;
+use crate::measure::benchmark::BenchmarkMetrics;
 use crate::measure::{Delivery, Measured, PhaseDelivery, PhaseRow, Window};
 use crate::metrics::amount::Amounts;
-use crate::not_judged::NotJudged;
+use crate::not_checked::NotChecked;
 use crate::programs::{Contention, ProgramRow};
 use crate::real_target::RealTarget;
 use crate::scale::Scale;
 use crate::shortfall::Shortfall;
+use crate::simulation_mode::SimulationMode;
 use crate::usage::Usage;
 use crate::users::UserRow;
 use crate::verdict::{Verdict, VerdictReason, VerdictReasons};
-use crate::whose::Whose;
 use check::{Reason, ReasonKind};
 
 /// The program that ran.
@@ -50,7 +50,7 @@ pub struct CheckRow {
 }
 
 impl CheckRow {
-    /// Whether it judges a program, and not the cluster.
+    /// Whether it checks a program, and not the cluster.
     pub fn is_of_programs(&self) -> bool {
         scenario::PROGRAM_CHECKS.iter().any(|check| check.id == self.id)
     }
@@ -59,7 +59,7 @@ impl CheckRow {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "kebab-case")]
 pub enum CheckOutcome {
-    /// The promise held for all judged items.
+    /// The guarantee held for all checked items.
     Held {
         judged: u64,
         /// What the items are.
@@ -69,7 +69,7 @@ pub enum CheckOutcome {
     NothingToJudge {
         why: String,
     },
-    /// The scenario did not ask for the check, or it cannot be judged here.
+    /// The scenario did not ask for the check, or it cannot be evaluated here.
     NotJudged {
         why: String,
     },
@@ -82,7 +82,7 @@ pub struct ViolationRow {
     /// Labelled lines. One of them holds the [name of the rule](Self::rule_name).
     #[serde(flatten, with = "crate::stored::evidence")]
     pub evidence: Vec<(String, String)>,
-    /// How many items broke the promise.
+    /// How many items violated the guarantee.
     pub count: u64,
     /// The id of the first wrong event.
     pub first_wrong: Option<u64>,
@@ -93,9 +93,9 @@ pub struct ViolationRow {
     /// The place of the check's rule in the sources; empty in a result of the first release.
     #[serde(default)]
     pub site: String,
-    /// The partition of the first breach, if it has one.
+    /// The partition of the first violation, if it has one.
     pub partition: Option<String>,
-    /// The time of the first breach, if it is known.
+    /// The time of the first violation, if it is known.
     pub at_ns: Option<u64>,
 }
 
@@ -104,7 +104,7 @@ pub struct StoryRow {
     pub at_ns: u64,
     pub host: String,
     pub text: String,
-    /// Whether this is the first wrong step.
+    /// Whether this is the first violation.
     pub first_wrong: bool,
     /// The id of the event; 0 if the line is not about an event of the trace.
     #[serde(default)]
@@ -127,12 +127,12 @@ pub struct SloRow {
     pub value_raw: Option<f64>,
     /// The limit in the same unit.
     pub limit_raw: Option<f64>,
-    /// The distance to the limit as a share of the limit; positive if the objective is met.
+    /// The distance to the limit as a share of the limit; positive if the SLO is met.
     pub margin: Option<f64>,
     /// The number of samples.
     pub samples: u64,
     pub verdict: SloVerdict,
-    /// Why the objective was missed or not judged; for `outage`, what was seen during the longest one.
+    /// Why the SLO was missed or not evaluated; for `outage`, what was seen during the longest one.
     pub why: Option<String>,
 }
 
@@ -141,11 +141,11 @@ pub struct SloRow {
 pub enum SloVerdict {
     Met,
     Missed,
-    /// The objective was missed, which the scenario allows.
+    /// The SLO was missed, which the scenario allows.
     Allowed,
     /// There was nothing to measure, or only a lower bound below the limit.
     NoSamples,
-    /// A promise was broken, so objectives have no meaning.
+    /// A guarantee was violated, so SLOs have no meaning.
     NotJudged,
 }
 
@@ -323,7 +323,7 @@ pub struct RunResult {
     pub path: String,
     /// The values of `--set`.
     pub sets: Vec<String>,
-    /// The planted bug, if there is one.
+    /// The injected bug, if there is one.
     pub plant: Option<String>,
     pub seed: u64,
     /// `sim`, `local` or `kafka`.
@@ -339,9 +339,9 @@ pub struct RunResult {
     pub allowed: Vec<String>,
     /// Timeouts and hardware.
     pub conditions: Conditions,
-    /// Whose conduct and CPU prices the figures have; `None` without a simulated cluster.
-    pub whose: Option<Whose>,
-    /// What a record, a byte and a broker of the run stand for. The figures are multiplied by it already.
+    /// Whose behaviour and CPU prices the metrics have; `None` without a simulated cluster.
+    pub whose: Option<SimulationMode>,
+    /// What a record, a byte and a broker of the run stand for. The metrics are multiplied by it already.
     pub scale: Scale,
     /// See [`crate::command_places`].
     pub command_places: Option<String>,
@@ -384,7 +384,7 @@ pub struct RunResult {
     /// How the requests of the loads and programs have ended; `None` if that was not recorded.
     pub exchanges: Option<Exchanges>,
     /// Of a workload of the OpenMessaging Benchmark. They have a file of their own.
-    pub(crate) benchmark: Option<BenchmarkFigures>,
+    pub(crate) benchmark: Option<BenchmarkMetrics>,
 
     // Findings.
     pub checks: Vec<CheckRow>,
@@ -392,7 +392,7 @@ pub struct RunResult {
     /// The values that were computed with the SLOs. The stored result adds the metrics that follow from the tables.
     pub(crate) slo_metrics: Amounts,
     pub reached: Vec<ReachRow>,
-    /// By the slug of a broken check: what had happened to the subject of its wrong step.
+    /// By the slug of a broken check: what had happened to the subject of its first violation.
     pub marks: SortedMap<String, Mark>,
     /// Processes that panicked or gave up.
     pub crashes: Vec<ProcessCrash>,
@@ -407,15 +407,15 @@ pub struct RunResult {
     /// Records that were lost in power failures.
     pub losses: Vec<LossRow>,
     /// Where partitions lost committed records, as the run allows; `None` if that was not observed.
-    pub borders: Option<Vec<BorderRow>>,
-    pub excused: Vec<Excuse>,
+    pub borders: Option<Vec<LossEventRow>>,
+    pub excused: Vec<Exemption>,
     /// The items that are gone or differ because Kafka does that on purpose: by compaction, deletion or expiry.
-    pub by_design: Vec<Excuse>,
-    /// The items about which a check cannot know, or for which the target was not seen to make its promise.
-    pub not_judged: Vec<NotJudged>,
+    pub by_design: Vec<Exemption>,
+    /// The items about which a check cannot know, or for which the target was not seen to make its guarantee.
+    pub not_judged: Vec<NotChecked>,
     /// The sentence of each reason in those three lists, by the reason's id.
     pub reasons: BTreeMap<String, String>,
-    /// Whether a bug is planted at a place that the run never came to.
+    /// Whether a bug is injected at a place that the run never came to.
     pub is_plant_unreached: bool,
     /// Whether Ctrl-C stopped a simulated run before its end, at a point that no seed repeats.
     pub was_interrupted: bool,
@@ -438,9 +438,9 @@ impl RunResult {
     pub fn set_aside(&mut self, slug: &str, items: u64, reason: Reason) {
         self.reasons.insert(reason.id.to_owned(), reason.why.to_owned());
         match reason.kind {
-            ReasonKind::ByDesign => Excuse::new(slug, items, reason.why).add_to(&mut self.by_design),
-            ReasonKind::Excuse => Excuse::new(slug, items, reason.why).add_to(&mut self.excused),
-            _ => NotJudged::new(slug, items, reason).add_to(&mut self.not_judged),
+            ReasonKind::ByDesign => Exemption::new(slug, items, reason.why).add_to(&mut self.by_design),
+            ReasonKind::Exemption => Exemption::new(slug, items, reason.why).add_to(&mut self.excused),
+            _ => NotChecked::new(slug, items, reason).add_to(&mut self.not_judged),
         }
     }
 
@@ -476,8 +476,8 @@ impl RunResult {
         self.verdict == Verdict::Safety && !self.blames_program() && !has_panicked
     }
 
-    /// The violation that is reported first. Violations that follow from others come last: a quorum that broke its
-    /// promises leaves disks that disagree, and any breach may leave a cluster that makes no progress.
+    /// The violation that is reported first. Violations that follow from others come last: a quorum that violated its
+    /// guarantees leaves disks that disagree, and any violation may leave a cluster that makes no progress.
     pub fn violation(&self) -> Option<(&CheckRow, &ViolationRow)> {
         first_violation(&self.checks)
     }

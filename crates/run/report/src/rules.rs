@@ -11,10 +11,10 @@ check::rules! {
     pub MISSED = "objective/missed", "an SLO was missed";
     pub NOT_REACHED = "inconclusive/not-reached", "an event of `reach` did not happen";
     pub NO_WORK = "inconclusive/no-work", "a load did no work, or a written fault had no effect";
-    pub NOT_JUDGED = "inconclusive/not-judged", "an invariant or an SLO could not be judged";
+    pub NOT_CHECKED = "inconclusive/not-judged", "an invariant or an SLO could not be judged";
     pub HUNG = "run/hung", "the run did not end";
     pub NONDETERMINISTIC = "run/nondeterministic", "two runs of one seed differ";
-    pub BROKEN_LAW = "run/broken-law", "the figures of the run contradict each other";
+    pub BROKEN_CONSISTENCY_CHECK = "run/broken-law", "the figures of the run contradict each other";
     pub NO_RESULT = "run/no-result", "simctl ended without a result";
 }
 

@@ -245,7 +245,7 @@ mod tests {
     fn reason_with(load: &str, remarks: &Remarks, seconds: u64, link_busy_bp: u64) -> Reason {
         let mut exchanges = Exchanges::new();
         for second in 0..seconds {
-            exchanges.entry(load.to_owned()).or_default().remarked(ApiKey::Produce, Time(second * S), remarks);
+            exchanges.entry(load.to_owned()).or_default().record_remarks(ApiKey::Produce, Time(second * S), remarks);
         }
         let bins = half_of_one_load();
         let rates = OverloadRow { link_busy_bp, ..OverloadRow::of(0, 10 * S, 2_000, 1_500).unwrap() };

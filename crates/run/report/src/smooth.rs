@@ -5,9 +5,9 @@
 
 use collections::StableSort;
 
-/// A curve without steps has so many blocks, unless they would be shorter than [`LEAST_POINTS`].
+/// A curve without steps has so many blocks, unless they would be shorter than [`MIN_POINTS`].
 const BLOCKS: usize = 48;
-const LEAST_POINTS: usize = 4;
+const MIN_POINTS: usize = 4;
 /// Random arrivals hardly ever differ from their mean by more standard deviations.
 const DEVIATIONS: f64 = 4.0;
 /// Beside a point with so many records, one with none is a gap and no chance.
@@ -17,7 +17,7 @@ const BESIDE_GAP: f64 = 6.0;
 pub fn smooth(rates: &[f64], record: f64) -> Vec<f64> {
     let noise = Noise { record, usual_jump: usual_jump(rates) };
     let mut smoothed = rates.to_vec();
-    for block in smoothed.chunks_mut(rates.len().div_ceil(BLOCKS).max(LEAST_POINTS)) {
+    for block in smoothed.chunks_mut(rates.len().div_ceil(BLOCKS).max(MIN_POINTS)) {
         noise.level(block);
     }
     smoothed

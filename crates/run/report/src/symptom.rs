@@ -13,15 +13,15 @@ use crate::verdict::Verdict;
 
 /// The name that stands for a check if a process crashed.
 pub const CRASH: &str = "crash";
-/// The name that stands for a check if an objective was missed.
-pub const OBJECTIVE: &str = "objective";
+/// The name that stands for a check if an SLO was missed.
+pub const SLO: &str = "objective";
 /// The check that finds a lost record.
 pub const LOSS: &str = "acked-durable";
 /// The check that finds a cluster which is stuck.
 pub const PROGRESS: &str = "progress";
 
-/// The checks whose wrong step may be a response to a client, which has a time but no event. Other checks without an
-/// event only know when a record was still there.
+/// The checks whose first violation may be a response to a client, which has a time but no event. Other checks without
+/// an event only know when a record was still there.
 const OF_RESPONSES: &[&str] = &[
     "no-gap-no-step-back",
     "latest-never-back",
@@ -35,17 +35,17 @@ const OF_RESPONSES: &[&str] = &[
 /// The most characters of a message in a fingerprint.
 const DETAIL_MAX: usize = 100;
 
-/// A broken promise, a crash or a missed objective.
+/// A violated guarantee, a crash or a missed SLO.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Symptom {
-    /// The slug of the check, [`CRASH`] or [`OBJECTIVE`].
+    /// The slug of the check, [`CRASH`] or [`SLO`].
     pub check: String,
     /// What distinguishes the wrong steps of one check: the place of the check's rule or of the failed assertion in the
-    /// sources, or the objective.
+    /// sources, or the SLO.
     pub site: String,
     /// For people. Runs are never compared by it.
     pub claim: String,
-    /// The time of the wrong step; `None` if only the end of the run shows it.
+    /// The time of the first violation; `None` if only the end of the run shows it.
     pub at_ns: Option<u64>,
     /// Earlier releases did not record it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -87,7 +87,7 @@ impl Symptom {
     }
 }
 
-/// The symptoms of a run. The first one is nearest to the cause, since a wrong step may lead to any later one.
+/// The symptoms of a run. The first one is nearest to the cause, since a first violation may lead to any later one.
 pub fn symptoms(result: &RunResult) -> Vec<Symptom> {
     let mut list: Vec<Symptom> = result.crashes.first().map(Symptom::of_crash).into_iter().collect();
     // An earlier exit must not hide a panic.
@@ -102,13 +102,13 @@ pub fn symptoms(result: &RunResult) -> Vec<Symptom> {
             list.push(Symptom::of_violation(&check.slug, violation, result.marks.get(&check.slug).copied()));
         }
     }
-    // Any breach may leave a cluster that makes no progress. A wrong truncation loses a record only in some runs,
+    // Any violation may leave a cluster that makes no progress. A wrong truncation loses a record only in some runs,
     // so another check that names the same step says more about the cause.
     list.stable_sort_by_key(|symptom| {
         (symptom.check == PROGRESS, symptom.at_ns.unwrap_or(u64::MAX), symptom.check == LOSS)
     });
     list.extend(result.slo.iter().filter(|row| row.verdict == SloVerdict::Missed).map(|row| Symptom {
-        check: OBJECTIVE.to_owned(),
+        check: SLO.to_owned(),
         site: row.expr.clone(),
         claim: format!("`{}` was missed", row.expr),
         at_ns: None,
@@ -122,29 +122,29 @@ pub fn fingerprint(result: &RunResult) -> Option<Fingerprint> {
     let inconclusive = |rule| Some(Fingerprint::with_detail(rule, &result.scenario));
     match result.verdict {
         Verdict::Pass => None,
-        Verdict::Bug => Some(Fingerprint::of_rule(rules::BROKEN_LAW)),
+        Verdict::Bug => Some(Fingerprint::of_rule(rules::BROKEN_CONSISTENCY_CHECK)),
         Verdict::Nondeterminism => Some(Fingerprint::of_rule(rules::NONDETERMINISTIC)),
         Verdict::Safety | Verdict::Slo => symptoms(result).into_iter().next()?.fingerprint,
         Verdict::Inconclusive if result.why.lacks_only_work() => inconclusive(rules::NO_WORK),
         Verdict::Inconclusive if result.reached.iter().any(|row| row.times == 0) => inconclusive(rules::NOT_REACHED),
-        Verdict::Inconclusive => inconclusive(rules::NOT_JUDGED),
+        Verdict::Inconclusive => inconclusive(rules::NOT_CHECKED),
     }
 }
 
 /// Gives each violation of a result its mark.
 pub(crate) fn add_marks(result: &mut RunResult, milestones: &[Stamped]) {
-    let borders = result.borders.as_deref().unwrap_or_default();
+    let loss_events = result.borders.as_deref().unwrap_or_default();
     for check in &result.checks {
         if let CheckOutcome::Violated(violation) = &check.outcome
             && let Some(mark) =
-                mark(violation, step_of(&check.slug, violation).unwrap_or(Time::NEVER), borders, milestones)
+                mark(violation, step_of(&check.slug, violation).unwrap_or(Time::NEVER), loss_events, milestones)
         {
             result.marks.insert(check.slug.clone(), mark);
         }
     }
 }
 
-/// The time of the wrong step, if the check knows it.
+/// The time of the first violation, if the check knows it.
 fn step_of(slug: &str, violation: &ViolationRow) -> Option<Time> {
     match violation.story.iter().find(|line| line.first_wrong) {
         Some(line) => Some(Time(line.at_ns)),

@@ -5,14 +5,14 @@ use check::{Finding, Judgement, Reason, ReasonKind, Violation};
 use scenario::timers::Bound;
 
 use super::*;
+use crate::failure_timeline::check_rows;
 use crate::measure::{FaultSpan, Gauge, Input, Window, gaps, measure};
 use crate::result::{Build, CheckOutcome, CheckRow, ReachRow, RunResult, SloRow, SloVerdict};
-use crate::story::check_rows;
 use crate::verdict::Verdict;
 
 const S: u64 = 1_000_000_000;
 
-/// A run with an outage of two seconds, whose figures are easy to predict.
+/// A run with an outage of two seconds, whose metrics are easy to predict.
 pub(crate) fn result() -> RunResult {
     let history = crate::measure::tests::history(10 * S..12 * S);
     let windows = vec![
@@ -230,17 +230,17 @@ fn no_loss_is_claimed_if_the_read_back_was_refused() {
 }
 
 #[test]
-fn what_kafka_does_by_design_is_listed_apart_from_excuses() {
+fn what_kafka_does_by_design_is_listed_apart_from_exemptions() {
     let mut result = result();
     result.set_aside("acked-durable", 40, Reason::new("compacted", "it was compacted", ReasonKind::ByDesign));
-    result.set_aside("acked-durable", 2, Reason::new("late", "it was late", ReasonKind::Excuse));
+    result.set_aside("acked-durable", 2, Reason::new("late", "it was late", ReasonKind::Exemption));
     assert!(said(&result, false).contains("exempted 2, by design 40;"), "{}", said(&result, false));
     assert!(said(&result, false).contains("exempted acked-durable 2 of"), "{}", said(&result, false));
     assert!(said(&result, true).contains("design acked-durable: 40, as it was compacted"), "{}", said(&result, true));
 }
 
 #[test]
-fn what_was_not_judged_is_listed_with_its_reason() {
+fn what_was_not_checked_is_listed_with_its_reason() {
     let mut result = result();
     let reason = Reason::without(history::Premise::TimestampType);
     let why = reason.why;
@@ -257,11 +257,13 @@ fn what_was_not_judged_is_listed_with_its_reason() {
 }
 
 #[test]
-fn a_check_that_excused_every_item_has_not_held_and_did_have_items() {
+fn a_check_that_exempted_every_item_has_not_held_and_did_have_items() {
     let mut result = result();
     result.checks[1].outcome = CheckOutcome::NothingToJudge { why: "every item was excused".into() };
-    result.excused =
-        vec![Excuse::new("acked-durable", 24, "of an election"), Excuse::new("one-value-per-offset", 7, "of damage")];
+    result.excused = vec![
+        Exemption::new("acked-durable", 24, "of an election"),
+        Exemption::new("one-value-per-offset", 7, "of damage"),
+    ];
     let short = said(&result, false);
     for words in [
         "checks 2/2 held, items judged 32.3k, exempted 31; 1 exempted every item; 1 had nothing to judge",

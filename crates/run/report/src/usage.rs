@@ -15,7 +15,7 @@ use crate::racks::RackTraffic;
 pub struct Usage {
     /// The machines in a few words; `None` if the hardware has no costs.
     pub machine: Option<String>,
-    /// How far absolute figures can be trusted.
+    /// How far absolute values can be trusted.
     pub trust: String,
     pub errors: Vec<PredictionError>,
     pub requests: u64,
@@ -31,7 +31,7 @@ pub struct Usage {
     pub racks: Option<RackTraffic>,
 }
 
-/// By how many percent real values of a figure were above those that a hardware profile predicted.
+/// By how many percent real values of a metric were above those that a hardware profile predicted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "(String, [i32; 2])", into = "(String, [i32; 2])")]
 #[non_exhaustive]
@@ -76,15 +76,15 @@ impl Usage {
         Self {
             machine: (!costs.are_none()).then(|| parts.join(", ")),
             trust,
-            errors: costs.errors.iter().map(|&(figure, percent)| (figure.to_owned(), percent).into()).collect(),
+            errors: costs.errors.iter().map(|&(metric, percent)| (metric.to_owned(), percent).into()).collect(),
             racks: RackTraffic::of(scenario),
             ..Self::default()
         }
     }
 
     /// Where to expect the real value of `capacity`, `p50` or `p99`, if the profile knows its errors.
-    pub fn expected(&self, figure: &str, predicted: f64) -> Option<[f64; 2]> {
-        let error = self.errors.iter().find(|error| error.figure == figure)?;
+    pub fn expected(&self, metric: &str, predicted: f64) -> Option<[f64; 2]> {
+        let error = self.errors.iter().find(|error| error.figure == metric)?;
         Some([error.least_percent, error.most_percent].map(|percent| predicted * f64::from(100 + percent) / 100.0))
     }
 }

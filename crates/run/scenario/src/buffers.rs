@@ -1,4 +1,5 @@
-//! The socket buffers of nodes and clients. They have Kafka's defaults with its conduct, and else those of the kernel.
+//! The socket buffers of nodes and clients. They have Kafka's defaults with its compatibility mode, and else those of
+//! the kernel.
 
 use std::collections::BTreeMap;
 
@@ -16,20 +17,20 @@ const CONSUMER_RECEIVE: (&str, usize) = ("receive.buffer.bytes", 64 << 10);
 const PRODUCER_RECEIVE: (&str, usize) = ("receive.buffer.bytes", 32 << 10);
 
 /// Linux raises a smaller buffer to about this size.
-const LEAST: usize = 2 << 10;
+const MIN_BUFFER_BYTES: usize = 2 << 10;
 /// `[scale]` leaves room for a simulated record, which would otherwise take several round trips.
-const LEAST_SCALED: usize = 9 << 10;
+const MIN_SCALED: usize = 9 << 10;
 
 /// The size of a buffer by the first of these tables that has its property. -1 leaves it to the kernel.
 fn size(scenario: &Scenario, tables: &[&BTreeMap<String, String>], property: (&str, usize)) -> Option<usize> {
     let (name, of_kafka) = property;
     let real = match tables.iter().find_map(|table| table.get(name)) {
-        Some(text) => text.trim().parse::<usize>().ok()?.max(LEAST),
+        Some(text) => text.trim().parse::<usize>().ok()?.max(MIN_BUFFER_BYTES),
         None => scenario.cluster.conduct().is_kafka().then_some(of_kafka)?,
     };
     let scale = &scenario.scale;
     let scaled = real.saturating_mul(scale.brokers as usize) / scale.applied_bytes.unwrap_or(1) as usize;
-    Some(scaled.max(real.min(LEAST_SCALED)))
+    Some(scaled.max(real.min(MIN_SCALED)))
 }
 
 fn size_on_node(scenario: &Scenario, host: &str, property: (&str, usize)) -> Option<usize> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use runtime::Work;
 use world::{CpuProfile, DiskProfile, DriveProfile, LinkProfile, MachineProfile, Price, Quantiles};
 
-use crate::model::costs::{Figure, Figures, NamedFigure};
+use crate::model::costs::{NamedParameter, Parameter, Parameters};
 use crate::model::rack_links::RackLink;
 use crate::model::scale::Scale;
 use crate::model::{DiskSpec, LinkSpec, Scenario};
@@ -56,10 +56,10 @@ pub fn disk_of(scenario: &Scenario, host: &str) -> DiskProfile {
 fn fsyncs_of(scenario: &Scenario, host: &str) -> Quantiles {
     let hardware = &scenario.hardware;
     let costs = &scenario.hardware.costs;
-    let of = |spec: &DiskSpec, figures: Option<&Figures>| {
+    let of = |spec: &DiskSpec, parameters: Option<&Parameters>| {
         spec.fsync.map(Quantiles::fixed).or_else(|| {
-            figures?.iter().find_map(|figure| {
-                if let NamedFigure { key: "fsync", figure: Figure::Times(times), .. } = figure {
+            parameters?.iter().find_map(|parameter| {
+                if let NamedParameter { key: "fsync", figure: Parameter::Times(times), .. } = parameter {
                     Some(times.clone())
                 } else {
                     None
@@ -72,20 +72,20 @@ fn fsyncs_of(scenario: &Scenario, host: &str) -> Quantiles {
         .unwrap_or_else(|| Quantiles::fixed(DiskProfile::default().sync.as_nanos() as u64))
 }
 
-/// The machine of a host. A part without any figure is missing.
+/// The machine of a host. A part without any parameter is missing.
 pub fn machine_of(scenario: &Scenario, host: &str) -> MachineProfile {
-    let part = |table: &str| Some(scenario.hardware.costs.of(host, table)).filter(|figures| !figures.is_empty());
+    let part = |table: &str| Some(scenario.hardware.costs.of(host, table)).filter(|parameters| !parameters.is_empty());
     let cpu = part("cpu").map(|cpu| {
         let scale = |time: u64| time.saturating_mul(number(&cpu, "scale").unwrap_or(10_000)) / 10_000;
         CpuProfile {
             cores: number(&cpu, "cores").unwrap_or(1) as u32,
-            prices: std::array::from_fn(|index| match figure(&cpu, Work::WORDS[index].0) {
-                Some(Figure::Price(it)) => {
+            prices: std::array::from_fn(|index| match parameter(&cpu, Work::WORDS[index].0) {
+                Some(Parameter::Price(it)) => {
                     Price { each: scale(it.each), per_record: scale(it.per_record), per_kib: scale(it.per_kib) }
                 }
                 _ => Price::default(),
             }),
-            wake_up: if let Some(Figure::Times(times)) = figure(&cpu, "wake_up") {
+            wake_up: if let Some(Parameter::Times(times)) = parameter(&cpu, "wake_up") {
                 times.clone()
             } else {
                 Quantiles::fixed(0)
@@ -153,9 +153,9 @@ pub fn stalls_of(scenario: &Scenario, host: &str) -> Option<(Quantiles, u64)> {
     hiccups(&scenario.hardware.costs.of(host, "disk"), "stall", "stall_every")
 }
 
-fn hiccups(figures: &[(&str, &Figure)], length: &str, every: &str) -> Option<(Quantiles, u64)> {
-    let Figure::Times(length) = figure(figures, length)? else { return None };
-    Some((length.clone(), number(figures, every).unwrap_or(1_000_000_000)))
+fn hiccups(parameters: &[(&str, &Parameter)], length: &str, every: &str) -> Option<(Quantiles, u64)> {
+    let Parameter::Times(length) = parameter(parameters, length)? else { return None };
+    Some((length.clone(), number(parameters, every).unwrap_or(1_000_000_000)))
 }
 
 /// The prices of work on hosts without their own, in the order of [`Work::WORDS`].
@@ -163,13 +163,15 @@ pub fn prices(scenario: &Scenario) -> [Price; Work::WORDS.len()] {
     machine_of(scenario, "").cpu.map(|cpu| cpu.prices).unwrap_or_default()
 }
 
-fn figure<'a>(figures: &[(&str, &'a Figure)], key: &str) -> Option<&'a Figure> {
-    figures.iter().find(|(known, _)| *known == key).map(|(_, figure)| *figure)
+fn parameter<'a>(parameters: &[(&str, &'a Parameter)], key: &str) -> Option<&'a Parameter> {
+    parameters.iter().find(|(known, _)| *known == key).map(|(_, parameter)| *parameter)
 }
 
-fn number(figures: &[(&str, &Figure)], key: &str) -> Option<u64> {
-    match figure(figures, key)? {
-        Figure::Count(number) | Figure::Time(number) | Figure::Size(number) | Figure::Percent(number) => Some(*number),
-        Figure::Times(_) | Figure::Price(_) => None,
+fn number(parameters: &[(&str, &Parameter)], key: &str) -> Option<u64> {
+    match parameter(parameters, key)? {
+        Parameter::Count(number) | Parameter::Time(number) | Parameter::Size(number) | Parameter::Percent(number) => {
+            Some(*number)
+        }
+        Parameter::Times(_) | Parameter::Price(_) => None,
     }
 }

@@ -11,7 +11,7 @@ use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::Address;
 
 use crate::fault::Action;
-use crate::model::shape::Unusual;
+use crate::model::shape::FuzzerKind;
 use crate::model::{Scenario, Timers};
 use crate::property::{OF_DIRECTORIES, OF_SOCKETS, range_in_worlds};
 
@@ -90,10 +90,10 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
         properties.extend(FAST.iter().map(|(name, ms)| ((*name).to_owned(), ms.to_string())));
     }
     let replicas = scenario.cluster.brokers.min(OFFSETS_REPLICAS);
-    let has = |kind| scenario.unusual().any(|unusual| unusual == kind);
+    let has = |kind| scenario.fuzzer().any(|fuzzer| fuzzer == kind);
     let transacts = scenario.transacting().next().is_some()
-        || has(Unusual::Transactions)
-        || has(Unusual::Access)
+        || has(FuzzerKind::Transactions)
+        || has(FuzzerKind::Access)
         || !scenario.programs.is_empty();
     if transacts {
         for (name, value) in
@@ -118,7 +118,7 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
             properties.extend(FAST_OF_SHARE_GROUPS.iter().map(|(name, ms)| ((*name).to_owned(), ms.to_string())));
         }
     }
-    if transacts || shares || scenario.groups().next().is_some() || has(Unusual::Groups) {
+    if transacts || shares || scenario.groups().next().is_some() || has(FuzzerKind::Groups) {
         properties.insert("offsets.topic.num.partitions".to_owned(), OFFSETS_PARTITIONS.to_string());
         properties.insert("offsets.topic.replication.factor".to_owned(), replicas.to_string());
     }

@@ -1,4 +1,4 @@
-//! The hardware profiles that come with the program. All but that of Kafka are typical figures, and no measurement.
+//! The hardware profiles that come with the program. All but that of Kafka are typical values, and no measurement.
 
 /// The profile of a scenario of schema 2 that names none.
 pub(super) const DEFAULT: &str = "nvme-plp";

@@ -182,7 +182,7 @@ impl Scaling {
                 options.shape.config.insert("buffer.memory".to_owned(), self.buffer(buffer).to_string());
             }
             Work::Echo { pace, .. } => pace.rate = self.records(pace.rate),
-            Work::Consume { .. } | Work::Unusual { .. } => return,
+            Work::Consume { .. } | Work::Fuzzer { .. } => return,
         }
         options.burst = self.records(options.burst);
         options.transaction = self.records(options.transaction);

@@ -1,10 +1,10 @@
-//! What the name in an objective's parentheses stands for: a topic, a group, a load or a program.
+//! What the name in an SLO's parentheses stands for: a topic, a group, a load or a program.
 
 use crate::metric::{Metric, ScopeKind};
 use crate::model::{Load, Scenario};
 use crate::slo::Slo;
 
-/// The part of a run that an objective is about. At most one field is set; without any it is about all.
+/// The part of a run that an SLO is about. At most one field is set; without any it is about all.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Scope<'a> {
@@ -16,7 +16,7 @@ pub struct Scope<'a> {
 }
 
 impl<'a> Scope<'a> {
-    /// `None` if the scenario has nothing of that name that has the objective's metric.
+    /// `None` if the scenario has nothing of that name that has the SLO's metric.
     pub fn of(slo: &Slo, scenario: &'a Scenario) -> Option<Self> {
         let Some(name) = &slo.scope else { return Some(Self::default()) };
         Self::named(slo.metric, scenario).into_iter().find(|(known, _)| *known == name.value).map(|(_, scope)| scope)

@@ -1,4 +1,4 @@
-//! What follows from `[security]`: the users, their rights, and the properties of nodes.
+//! What follows from `[security]`: the users, their permissions, and the properties of nodes.
 
 use collections::SortedSet;
 use config::secure::AUTHORIZER;
@@ -7,7 +7,7 @@ use security::acl::Resource::{Cluster, Group, Topic, TransactionalId};
 use security::sasl::Mechanism;
 
 use crate::model::security::{Right, Security};
-use crate::model::shape::Unusual;
+use crate::model::shape::FuzzerKind;
 use crate::model::{Load, Scenario, client_host};
 
 impl Security {
@@ -16,9 +16,9 @@ impl Security {
         scenario.client_names().map(|name| self.user_of(&name.value)).collect()
     }
 
-    /// They have all rights and no quotas. The models of most unusual clients know neither.
+    /// They have all permissions and no quotas. The models of most fuzzer clients know neither.
     pub fn super_users<'a>(&'a self, scenario: &'a Scenario) -> SortedSet<&'a str> {
-        let is_free = |load: &&Load| load.unusual().is_some_and(|kind| kind != Unusual::Access);
+        let is_free = |load: &&Load| load.fuzzer().is_some_and(|kind| kind != FuzzerKind::Access);
         let loads = scenario.loads.iter().filter(is_free).map(|load| self.user_of(&load.name.value));
         loads.chain([Self::NODE, Self::ADMIN]).collect()
     }
@@ -40,30 +40,30 @@ impl Security {
     pub(crate) fn needed_by(&self, load: &Load) -> Vec<Right> {
         let name = &load.name.value;
         let right = |operation, resource, of: &str| Right::new(self.user_of(name), operation, resource, of);
-        if load.unusual() == Some(Unusual::Access) {
+        if load.fuzzer() == Some(FuzzerKind::Access) {
             let own = (0..load.clients).map(|client| right(All, Topic, &format!("{}-*", client_host(name, client))));
             return own.chain([Alter, AlterConfigs].map(|operation| right(operation, Cluster, ""))).collect();
         }
-        let mut rights = Vec::new();
+        let mut permissions = Vec::new();
         if let Some(topic) = load.written().or_else(|| load.dead_letter_topic()) {
-            rights.push(right(Write, Topic, &topic.value));
+            permissions.push(right(Write, Topic, &topic.value));
         }
         for topic in load.consumed_topics() {
-            rights.push(right(Read, Topic, &topic.value));
+            permissions.push(right(Read, Topic, &topic.value));
         }
         if let Some(group) = load.group_name() {
-            rights.push(right(Read, Group, group));
+            permissions.push(right(Read, Group, group));
         }
         if load.options.transacts() {
-            rights.push(right(Write, TransactionalId, &format!("{name}-*")));
+            permissions.push(right(Write, TransactionalId, &format!("{name}-*")));
         }
         if load.options.offsets > 0 {
-            rights.push(right(Read, Group, &format!("{name}-*")));
+            permissions.push(right(Read, Group, &format!("{name}-*")));
             if let Some(topic) = load.written() {
-                rights.push(right(Read, Topic, &topic.value));
+                permissions.push(right(Read, Topic, &topic.value));
             }
         }
-        rights
+        permissions
     }
 
     /// Nodes and the harness log in by PLAIN, since SCRAM needs the metadata.

@@ -18,15 +18,15 @@ pub struct Slo {
     pub value: Limit,
 }
 
-/// A part of an objective with its place in the text.
+/// A part of an SLO with its place in the text.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Placed<T> {
     pub value: T,
-    /// Bytes within the objective's text.
+    /// Bytes within the SLO's text.
     pub at: std::ops::Range<usize>,
 }
 
-/// The time that an objective covers.
+/// The time that an SLO covers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum When {
     /// All measured phases.
@@ -99,7 +99,7 @@ impl<'a> Words<'a> {
     }
 }
 
-/// Reads an objective. The caller sets the span of its [`Slo::text`], which is empty.
+/// Reads an SLO. The caller sets the span of its [`Slo::text`], which is empty.
 pub fn read(text: &str) -> Result<Slo, ParseError> {
     let refuse = |at: std::ops::Range<usize>, title: String| ParseError::new(code::BAD_SLO, at, title);
     let Some((symbol_at, symbol, op)) = OPERATORS
@@ -231,7 +231,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn usual_objectives_are_read() {
+    fn usual_slos_are_read() {
         let slo = read("produce.p99 in steady <= 25ms").unwrap();
         assert_eq!(slo.metric, Metric::Produce(Statistic::Quantile(990)));
         assert_eq!(slo.value, Limit::Duration(25_000_000));
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_figure_has_the_name_of_the_reports_and_keeps_its_other_names() {
+    fn a_metric_has_the_name_of_the_reports_and_keeps_its_other_names() {
         let metric = |text: &str| read(text).unwrap().metric;
         assert_eq!(metric("outage <= bound"), metric("unavailable <= bound"));
         assert_eq!(metric("recovered after kill <= 1s"), metric("recover after kill <= 1s"));
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn losses_and_the_figures_of_groups_are_counts() {
+    fn losses_and_the_metrics_of_groups_are_counts() {
         for name in ["lost", "evicted", "repeated", "rebalances"] {
             let slo = read(&format!("{name}(billing) <= 2")).unwrap();
             assert_eq!(slo.metric.to_string(), name);
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_objective_is_reported_at_its_place() {
+    fn a_wrong_slo_is_reported_at_its_place() {
         assert_eq!(read("produce.p98 <= 1s").unwrap_err().at, 0..11);
         assert_eq!(read("throughput >= fast").unwrap_err().at, 14..18);
         assert_eq!(read("throughput").unwrap_err().code, code::BAD_SLO);

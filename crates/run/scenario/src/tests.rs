@@ -550,7 +550,7 @@ fn typographic_characters_are_explained() {
 }
 
 #[test]
-fn unusual_loads_and_keys_of_the_protocol_read_back() {
+fn fuzzer_loads_and_keys_of_the_protocol_read_back() {
     let keys = "consume = \"orders\"\napi_version = 7\nbackoff = \"5ms\"\nfetch_session = true\nfetch_min = \"2KiB\"";
     let text =
         GOOD.replace("consume = \"orders\"", &format!("{keys}\n[load.odd]\nunusual = \"admin\"\nrate = \"3/s\""));
@@ -558,7 +558,7 @@ fn unusual_loads_and_keys_of_the_protocol_read_back() {
         let shape = &scenario.loads[1].options.shape;
         assert_eq!((shape.api_version, shape.backoff, shape.fetch_min), (Some(7), Some(5_000_000), Some(2_048)));
         assert_eq!((shape.has_fetch_session, shape.fetch_max), (Some(true), None));
-        assert_eq!(scenario.loads[2].work, Work::Unusual { kind: Unusual::Admin, rate: 3_000 });
+        assert_eq!(scenario.loads[2].work, Work::Fuzzer { kind: FuzzerKind::Admin, rate: 3_000 });
     }
     assert_eq!(problems(&text.replace("api_version = 7", "api_version = 7\ngroup = \"g\"")).1, [code::NOT_TOGETHER]);
 }

@@ -9,7 +9,7 @@ use crate::diagnostic::{Problem, Problems, Severity, Source, Suggest, code};
 use crate::document::{self, Entry, Fields, TomlValue};
 use crate::interpret::interpret;
 use crate::model::Scenario;
-use crate::model::swarm::{Choice, Drawn, Kind, SwarmLine};
+use crate::model::swarm::{Choice, GeneratedValue, Kind, SwarmLine};
 use crate::set::{Change, TABLES};
 use crate::{lint, precedence, toml_text, tree, units};
 
@@ -113,7 +113,7 @@ impl Scenario {
         let mut drawn = Vec::new();
         for line in &self.swarm {
             if let Choice::Theme(_, lines) = &line.choice
-                && line.draw(seed) == Drawn::Number(1)
+                && line.draw(seed) == GeneratedValue::Number(1)
             {
                 drawn.push((line.owner(), document::parse_piece(lines, text.len(), &mut Problems::default())));
                 text.push_str(lines);

@@ -82,7 +82,7 @@ pub fn outcome_bound(scenario: &Scenario) -> u64 {
         .map(|load| match &load.work {
             Work::Produce(produce) => produce.timeout,
             Work::Echo { timeout, .. } => *timeout,
-            Work::Consume { .. } | Work::Unusual { .. } => 0,
+            Work::Consume { .. } | Work::Fuzzer { .. } => 0,
         })
         .max()
         .unwrap_or(0);

@@ -56,7 +56,7 @@ impl Brokers {
         Ok(Self { configs, processes: SortedMap::new(), before: 0, failures: Arc::default() })
     }
 
-    /// The configuration of a host. A twin has that of its original, except for the address.
+    /// The configuration of a host. A duplicate broker has that of its original, except for the address.
     fn config_of(&self, host: &str) -> Option<(Config, Properties)> {
         let Some(original) = original_of(host) else { return self.configs.get(host).cloned() };
         let (mut config, properties) = self.configs.get(original)?.clone();

@@ -49,7 +49,7 @@ impl NamedRule {
         self.declaration.tags.contains(&tag)
     }
 
-    /// Whether it judges a user's program or what a scenario asks for, and not the cluster.
+    /// Whether it checks a user's program or what a scenario asks for, and not the cluster.
     pub fn is_of_user(&self) -> bool {
         let check = self.check();
         ["objective", "inconclusive"].contains(&check) || scenario::PROGRAM_CHECKS.iter().any(|it| it.slug == check)
@@ -61,7 +61,7 @@ impl NamedRule {
     }
 }
 
-/// The checks that judge messages, times and progress, whose alarms may be known as a whole.
+/// The checks that evaluate messages, times and progress, whose alarms may be known as a whole.
 pub fn broad_checks() -> impl Iterator<Item = &'static str> {
     let is_broad = |it: &&Check| it.inputs.contains(&Input::Messages) || ["C-API", "C-LIVE", "C-OWED"].contains(&it.id);
     CHECKS.iter().filter(is_broad).filter(|it| !Check::is_of_share_groups(it.id)).map(|check| check.slug)

@@ -33,8 +33,8 @@ pub struct SimulatedCluster {
     world: World,
     /// Hosts of the cluster by name.
     nodes: SortedMap<String, HostId>,
-    /// Hosts of twins by name.
-    twins: SortedMap<String, HostId>,
+    /// Hosts of duplicate brokers by name.
+    duplicates: SortedMap<String, HostId>,
     /// Hosts of clients by name.
     clients: SortedMap<String, HostId>,
     envs: SortedMap<String, Env>,
@@ -127,7 +127,7 @@ impl SimulatedCluster {
         let cluster = Self {
             world: world.clone(),
             nodes,
-            twins: SortedMap::new(),
+            duplicates: SortedMap::new(),
             clients,
             envs: SortedMap::new(),
             program,
@@ -169,7 +169,7 @@ impl SimulatedCluster {
                 buffers::of_listener(scenario, name),
             );
         }
-        for load in scenario.loads.iter().filter(|load| load.unusual().is_none()) {
+        for load in scenario.loads.iter().filter(|load| load.fuzzer().is_none()) {
             let own = buffers::of_load(scenario, load);
             for host in (0..load.clients).filter_map(|client| self.clients.get(&client_host(&load.name.value, client)))
             {
@@ -247,7 +247,7 @@ impl SimulatedCluster {
     /// The world's number of a host.
     pub fn id(&self, host: &str) -> Option<HostId> {
         let clients = || self.clients.get(host);
-        self.nodes.get(host).or_else(|| self.twins.get(host)).or_else(clients).copied()
+        self.nodes.get(host).or_else(|| self.duplicates.get(host)).or_else(clients).copied()
     }
 
     /// The names of the hosts of the cluster.
@@ -264,7 +264,7 @@ impl SimulatedCluster {
             return false;
         }
         self.node_disks.process_starts(id);
-        let serves = self.nodes.contains_key(host) || self.twins.contains_key(host);
+        let serves = self.nodes.contains_key(host) || self.duplicates.contains_key(host);
         if serves {
             let disk = self.disk(host, id);
             (self.before_start)(&disk);
@@ -308,11 +308,11 @@ impl SimulatedCluster {
         self.envs.get(host)
     }
 
-    /// The host of a host's twin. `None` if a process runs there already.
+    /// The host of a host's duplicate broker. `None` if a process runs there already.
     pub fn add_twin(&mut self, host: &str) -> Option<HostId> {
         let name = twin_of(host);
         let world = &self.world;
-        let id = *self.twins.entry(name).or_insert_with_key(|name| world.add_host(name));
+        let id = *self.duplicates.entry(name).or_insert_with_key(|name| world.add_host(name));
         (!self.world.is_running(id)).then_some(id)
     }
 
@@ -347,7 +347,7 @@ impl SimulatedCluster {
 
     /// Ends the processes that cannot go on. A real process would return from its main function.
     pub fn end_failed_processes(&self) {
-        for (host, id) in self.nodes.iter().chain(&self.twins) {
+        for (host, id) in self.nodes.iter().chain(&self.duplicates) {
             if self.world.is_running(*id) && self.program.has_failed(host) {
                 self.world.stop(*id, world::Stop::Exit);
             }

@@ -7,14 +7,14 @@ use runtime::WireMessage;
 use scenario::Content;
 
 /// A partition as a message names it: by the name of its topic or by the id, depending on the version.
-pub struct Named {
+pub struct NamedPartition {
     pub topic: Str,
     pub id: Uuid,
     pub index: i32,
 }
 
 /// Whether two mentions mean the same partition.
-pub fn is_same(one: &Named, other: &Named) -> bool {
+pub fn is_same(one: &NamedPartition, other: &NamedPartition) -> bool {
     let has_same_name = !one.topic.is_empty() && one.topic == other.topic;
     let has_same_id = one.id != Uuid::default() && one.id == other.id;
     one.index == other.index && (has_same_name || has_same_id)
@@ -102,14 +102,14 @@ fn has_error(message: &WireMessage) -> Option<bool> {
 }
 
 /// The partitions that a message of Produce, Fetch, AlterPartition or WriteTxnMarkers names.
-pub fn partitions(message: &WireMessage) -> Vec<Named> {
+pub fn partitions(message: &WireMessage) -> Vec<NamedPartition> {
     named(message).unwrap_or_default()
 }
 
-fn named(message: &WireMessage) -> Option<Vec<Named>> {
+fn named(message: &WireMessage) -> Option<Vec<NamedPartition>> {
     let mut all = Vec::new();
     let mut add = |name: &Str, id: Uuid, indexes: &mut dyn Iterator<Item = i32>| {
-        all.extend(indexes.map(|index| Named { topic: name.clone(), id, index }));
+        all.extend(indexes.map(|index| NamedPartition { topic: name.clone(), id, index }));
     };
     let no_name = Str::default();
     let no_id = Uuid::default();

@@ -1,4 +1,4 @@
-//! Follows which hosts and topics an event has met, for a planted bug that acts only on those.
+//! Follows which hosts and topics an event has met, for an injected bug that acts only on those.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -39,7 +39,7 @@ impl Met {
         let original = || original_of(&hosts.get(&host?.0)?.0);
         match (self.occasion, what) {
             (Occasion::Damage, Observation::DiskFault { error: false, .. }) => self.hosts.extend(host),
-            // The disk of a twin is replaced too, by a copy.
+            // The disk of a duplicate broker is replaced too, by a copy.
             (Occasion::Wipe, Observation::DiskReplaced) if original().is_none() => self.hosts.extend(host),
             (Occasion::Twin, Observation::ProcessStarted) if original().is_some() => {
                 self.hosts.extend(host);
@@ -90,7 +90,7 @@ fn acts(item: Option<&str>) -> bool {
 mod tests {
     use super::*;
 
-    /// The hosts on which a bug acts after these events: b1 has damage, b2 a wipe and b3 a twin.
+    /// The hosts on which a bug acts after these events: b1 has damage, b2 a wipe and b3 a duplicate broker.
     fn hosts_met(occasion: Occasion) -> Vec<&'static str> {
         let names = ["b1", "b2", "b3", "b3-twin", "b4"];
         let hosts: Hosts = (0..).zip(names.map(|name| (Arc::from(name), NodeId::NONE))).collect();

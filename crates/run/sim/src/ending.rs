@@ -20,9 +20,9 @@ use crate::timeline;
 use crate::watch::Watch;
 
 /// The time between two looks at whether a disk may be replaced.
-const DISK_LOOK: Duration = Duration::from_millis(100);
+const DISK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The time between two looks at whether the cluster is whole.
-const WHOLE_LOOK: Duration = Duration::from_millis(200);
+const RECOVERY_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Replaces every disk with damaged data, one after the other, each as soon as the other nodes can do without it.
 /// Otherwise the damage could stay unnoticed, since replicas do not read old data again.
@@ -47,7 +47,7 @@ pub(super) async fn replace_disks(
         match next {
             Some(index) if several && leads(left[index]) => {
                 driver.take_down(&host_of(left[index]));
-                driver.wait_until((now + DISK_LOOK).0).await;
+                driver.wait_until((now + DISK_POLL_INTERVAL).0).await;
             }
             Some(index) => {
                 driver.replace_disk(&host_of(left.remove(index)));
@@ -62,7 +62,7 @@ pub(super) async fn replace_disks(
                 if let Some(node) = unread {
                     driver.take_down(&host_of(*node));
                 }
-                driver.wait_until((now + DISK_LOOK).0).await;
+                driver.wait_until((now + DISK_POLL_INTERVAL).0).await;
             }
         }
     }
@@ -89,7 +89,7 @@ pub(super) async fn await_whole(
             (true, true) => return true,
             (_, is_whole) => was_whole = is_whole,
         }
-        driver.wait_until(due.min(world.now() + WHOLE_LOOK).0).await;
+        driver.wait_until(due.min(world.now() + RECOVERY_POLL_INTERVAL).0).await;
     }
     is_whole()
 }

@@ -32,7 +32,7 @@ pub struct Evidence {
     pub history: History,
 }
 
-/// What is needed beside the [`Evidence`] to say what a figure waited for.
+/// What is needed beside the [`Evidence`] to say what a metric waited for.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct WaitEvidence {

@@ -1,4 +1,4 @@
-//! `fail_fast`: stops a run at the first crash, or at the first event that breaks a promise.
+//! `fail_fast`: stops a run at the first crash, or at the first event that violates a guarantee.
 //!
 //! Until then the run has the events that it has without the key. Ctrl-C stops a run in the same way.
 

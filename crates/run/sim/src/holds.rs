@@ -33,7 +33,7 @@ struct Term {
 }
 
 /// A message that a fault holds.
-pub struct Held {
+pub struct HeldMessage {
     pub label: String,
     pub message: Arc<WireMessage>,
     pub until: Until,
@@ -45,7 +45,7 @@ pub struct Held {
     skips_term: bool,
 }
 
-impl Held {
+impl HeldMessage {
     /// The request of the exchange.
     fn request(&self) -> &WireMessage {
         self.message.request.as_ref().unwrap_or(&self.message)
@@ -73,8 +73,8 @@ pub struct Holds {
     terms: SortedMap<Subject, Term>,
     /// The partition of each group.
     groups: SortedMap<Str, TopicPartition>,
-    waiting: Vec<Held>,
-    due: Vec<Held>,
+    waiting: Vec<HeldMessage>,
+    due: Vec<HeldMessage>,
 }
 
 impl Holds {
@@ -88,23 +88,23 @@ impl Holds {
     }
 
     /// The messages whose state has come since the last call.
-    pub fn take_due(&mut self) -> Vec<Held> {
+    pub fn take_due(&mut self) -> Vec<HeldMessage> {
         std::mem::take(&mut self.due)
     }
 
     /// The messages that still wait.
-    pub fn take_waiting(&mut self) -> Vec<Held> {
+    pub fn take_waiting(&mut self) -> Vec<HeldMessage> {
         std::mem::take(&mut self.waiting)
     }
 
-    pub fn fact(&mut self, fact: &Fact, at: Time) {
+    pub fn observe_fact(&mut self, fact: &Fact, at: Time) {
         match fact {
             Fact::MessageHeld { label, message } => {
                 let Some((until, longest)) = self.faults.get(label).cloned() else { return };
                 let deadline = at + longest;
                 let skips_term = matches!(until.state, Awaited::SecondEpoch(_));
                 let message = Arc::clone(message);
-                let mut held = Held { label: label.clone(), message, until, deadline, term: None, skips_term };
+                let mut held = HeldMessage { label: label.clone(), message, until, deadline, term: None, skips_term };
                 held.term = self.term_of(&held);
                 self.waiting.push(held);
             }
@@ -140,7 +140,7 @@ impl Holds {
                 return self.begins(&Subject::Producer(batch.id), here(batch.epoch.into()), Time(event.at_ns));
             }
             Observation::ProcessStarted => {
-                let is_sender = |held: &Held| held.message.route.from == event.host;
+                let is_sender = |held: &HeldMessage| held.message.route.from == event.host;
                 return self
                     .release(Time(event.at_ns), |held| held.until.state == Awaited::Restarted && is_sender(held));
             }
@@ -174,7 +174,7 @@ impl Holds {
     }
 
     /// The present term of the subject for which a message waits.
-    fn term_of(&self, held: &Held) -> Option<(Subject, Term)> {
+    fn term_of(&self, held: &HeldMessage) -> Option<(Subject, Term)> {
         let subject = match &held.until.state {
             Awaited::NextEpoch(role) | Awaited::SecondEpoch(role) | Awaited::Returned(role) => match role {
                 NodeTerm::Leader(topic, index) => Subject::Partition(TopicPartition::new(topic.as_str(), *index)),
@@ -193,7 +193,7 @@ impl Holds {
         Some((subject, term))
     }
 
-    fn release(&mut self, at: Time, has_come: impl Fn(&Held) -> bool) {
+    fn release(&mut self, at: Time, has_come: impl Fn(&HeldMessage) -> bool) {
         self.waiting.retain(|held| at < held.deadline);
         self.due.extend(self.waiting.extract_if(.., |held| has_come(held)));
     }

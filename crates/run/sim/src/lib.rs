@@ -1,12 +1,16 @@
-//! Carries out a scenario in a world and judges the run.
+//! Runs a scenario on a simulated cluster and checks the result.
 //!
-//! [`run`] is a function of scenario, seed, planted bug and build. The world's time starts at 0. The phases begin at
-//! a whole second, once the cluster has formed; reports call the time before that the phase `setup`. After the last
-//! phase everything is healed, and the cluster gets the time that it may take to recover, which follows from its
-//! timeouts. Then a new consumer reads every partition, the clients are stopped, and logs, groups and disks are judged
-//! in one state.
+//! [`run`] is a deterministic function of the scenario, the seed, the injected bug and the build. With an [`Outside`],
+//! the run also depends on the external inputs. Start reading at `stages`, which takes a run through these steps:
 //!
-//! With an [`Outside`], the run is also a function of its inputs.
+//! 1. The nodes start at simulated time 0 and form a cluster. Reports call this time the phase `setup`.
+//! 2. The scenario's phases begin at a whole second, with their workloads and faults.
+//! 3. After the last phase, all faults are healed. The cluster gets a recovery period that is derived from its
+//!    timeouts.
+//! 4. A new consumer reads every partition, and the clients are stopped.
+//! 5. Logs, groups and disks are all checked in the same final state.
+//!
+//! Throughout the run, `watch` passes every event of the world to the checkers.
 
 #![doc(hidden)]
 
@@ -18,6 +22,7 @@ pub mod control;
 mod core;
 mod delayed_plants;
 mod disks;
+mod duplicate_brokers;
 mod ending;
 mod evidence;
 mod fail_fast;
@@ -35,7 +40,6 @@ mod start;
 mod stuck;
 mod timeline;
 mod triggers;
-mod twins;
 mod watch;
 
 pub use player::budget;
@@ -82,8 +86,8 @@ pub struct Extras<'a> {
     pub outside: Option<&'a mut dyn Outside>,
     /// Gives commands from inside the world. The run lasts until it returns.
     pub function: Option<control::Function<'a>>,
-    /// Whether the correct loads are judged as if they were programs. That tests the judge.
-    pub judges_loads: bool,
+    /// Whether the correct loads are evaluated as if they were programs. That tests the checker.
+    pub checks_loads: bool,
     /// Is asked after each event. Once it returns true, the run stops and reports what has happened so far.
     pub is_interrupted: Option<fn() -> bool>,
 }
@@ -96,7 +100,7 @@ pub fn run(
     extras: Extras<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
-    let Extras { detail, causes, keeps_history, transcript, mut outside, function, judges_loads, is_interrupted } =
+    let Extras { detail, causes, keeps_history, transcript, mut outside, function, checks_loads, is_interrupted } =
         extras;
     if outside.is_none() && !scenario.programs.is_empty() {
         return Err(RunError::NoPrograms);
@@ -123,7 +127,7 @@ pub fn run(
                 world.set_date(date_ms - start::FORM_MAX.as_secs().cast_signed() * 1_000);
             }
             let retain = stages::Retain { detail, causes, history: keeps_history, transcript };
-            let participants = stages::Participants { bridge, commands, function, judges_loads, is_interrupted };
+            let participants = stages::Participants { bridge, commands, function, checks_loads, is_interrupted };
             stages::carry_out(world, scenario, options, retain, participants, progress)
         })
     });

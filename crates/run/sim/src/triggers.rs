@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 use crate::holds::Holds;
 
 /// A fault that waits.
-struct Waiting {
+struct PendingFault {
     /// The index of its line.
     line: usize,
     trigger: Trigger,
@@ -30,7 +30,7 @@ struct Waiting {
 
 #[derive(Default)]
 pub struct Triggers {
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingFault>,
     come: Vec<Cue>,
     pub holds: Holds,
     /// Notified when an event has come.
@@ -54,12 +54,12 @@ impl Triggers {
             },
             TriggerEvent::Struck(_) => None,
         };
-        self.waiting.push(Waiting { line, trigger: trigger.clone(), since: Time(now_ns), seen: 0, probe });
+        self.waiting.push(PendingFault { line, trigger: trigger.clone(), since: Time(now_ns), seen: 0, probe });
     }
 
     /// Something happened on this node, with its partition if it has one.
     pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at: Time) {
-        let is = |waiting: &mut Waiting| match &waiting.trigger.event.value {
+        let is = |waiting: &mut PendingFault| match &waiting.trigger.event.value {
             TriggerEvent::Reached(event) => {
                 event.kind == kind && is_about(event.topic.as_deref(), event.partition, partition)
             }
@@ -77,8 +77,8 @@ impl Triggers {
     }
 
     /// The same for a fact.
-    pub fn fact(&mut self, fact: &Fact, at: Time) {
-        self.holds.fact(fact, at);
+    pub fn observe_fact(&mut self, fact: &Fact, at: Time) {
+        self.holds.observe_fact(fact, at);
         self.wake_for_holds();
     }
 
@@ -89,7 +89,7 @@ impl Triggers {
     }
 
     /// The fault with this label has struck a message.
-    pub fn struck(&mut self, label: &str, at: Time) {
+    pub fn observe_injection(&mut self, label: &str, at: Time) {
         self.come(at, None, |waiting| waiting.trigger.event.value == TriggerEvent::Struck(label.to_owned()));
     }
 
@@ -105,7 +105,7 @@ impl Triggers {
         });
     }
 
-    fn come(&mut self, at: Time, there: Option<String>, mut is: impl FnMut(&mut Waiting) -> bool) {
+    fn come(&mut self, at: Time, there: Option<String>, mut is: impl FnMut(&mut PendingFault) -> bool) {
         for waiting in &mut self.waiting {
             let Trigger { skip, times, wait, .. } = waiting.trigger;
             let is_over = wait.is_some_and(|wait| at > waiting.since + Duration::from_nanos(wait));
@@ -130,7 +130,7 @@ impl Triggers {
         self.come.retain(|cue| !is_meant(cue.line));
         let (over, waiting) = std::mem::take(&mut self.waiting).into_iter().partition(|waiting| is_meant(waiting.line));
         self.waiting = waiting;
-        let over: Vec<Waiting> = over;
+        let over: Vec<PendingFault> = over;
         over.iter().filter(|waiting| waiting.seen <= waiting.trigger.skip).map(|waiting| waiting.line).collect()
     }
 }
@@ -211,9 +211,9 @@ mod tests {
         let mut triggers = Triggers::default();
         let event = Spanned::new(TriggerEvent::Struck("late".to_owned()), 0..0);
         triggers.wait(3, &Trigger { event, ..trigger(0, 1, None) }, 0);
-        triggers.struck("other", Time(1));
+        triggers.observe_injection("other", Time(1));
         assert_eq!(triggers.take(), []);
-        triggers.struck("late", Time(2));
+        triggers.observe_injection("late", Time(2));
         assert_eq!(triggers.take(), [Cue { line: 3, before: 0, at: Time(2), there: None }]);
     }
 }

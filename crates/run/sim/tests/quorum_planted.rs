@@ -1,5 +1,5 @@
-//! The same quorum with the planted bug K02: a leader that restarts goes on leading in its epoch, and a checker finds
-//! that. The test has its own binary, since a planted bug applies to the whole process.
+//! The same quorum with the injected bug K02: a leader that restarts goes on leading in its epoch, and a checker finds
+//! that. The test has its own binary, since an injected bug applies to the whole process.
 
 #[path = "all/quorum_cluster/mod.rs"]
 mod quorum_cluster;

@@ -1,4 +1,4 @@
-//! The server as a program of its own, without the simulator and without planted bugs.
+//! The server as a program of its own, without the simulator and without injected bugs.
 
 use std::process::ExitCode;
 

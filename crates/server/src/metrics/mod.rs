@@ -24,7 +24,7 @@ use network::Windows;
 pub use text::text;
 
 /// The longest time for collecting the metrics.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// The most connections at a time, since each takes a descriptor.
 const SCRAPES_MAX: usize = 8;
 
@@ -39,7 +39,7 @@ pub async fn serve(watcher: Watcher, address: Address) -> io::Result<()> {
 }
 
 async fn collect(watcher: Watcher, windows: Arc<Mutex<Windows>>) -> Option<Lines> {
-    let vitals = watcher.env().timeout(PATIENCE, watcher.look()).await.ok()?;
+    let vitals = watcher.env().timeout(TIMEOUT, watcher.look()).await.ok()?;
     Some(text::lines(&vitals, watcher.offline_directories(), &mut lock(&windows)))
 }
 

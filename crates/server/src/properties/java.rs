@@ -38,9 +38,9 @@ pub fn read(text: &str, source: usize, problems: &mut Problems) -> Vec<Property>
         let place = Place::at(source, begin..end);
         if behind.is_none() && value.is_empty() {
             let is_in_pem = list.last().is_some_and(|last| last.value.starts_with("-----BEGIN"));
-            let cure =
+            let fix =
                 if is_in_pem { "end each line of a PEM but the last with ` \\`" } else { "the form is `name=value`" };
-            problems.error(Some(place), "a property without a value").label(cure);
+            problems.error(Some(place), "a property without a value").label(fix);
             continue;
         }
         let value_at = value_at..value_at + value.trim_end().len();

@@ -8,7 +8,7 @@ mod mounted;
 use std::collections::BTreeSet;
 use std::io::Write as _;
 
-use crate::common::{PATIENCE, Program, create, free_ports, patient_client};
+use crate::common::{Program, TIMEOUT, create, free_ports, patient_client};
 use client::{ClientConfig, Consumer, ConsumerEvent, NewTopic, Outcome, Producer, ProducerRecord, Start};
 use mounted::Mounted;
 use protocol::{Bytes, TopicPartition};
@@ -54,7 +54,7 @@ impl Client {
                 }
             }
         };
-        let waited = self.env.timeout(PATIENCE, producing).await;
+        let waited = self.env.timeout(TIMEOUT, producing).await;
         waited.unwrap_or_else(|_| panic!("no record was {}acknowledged", if acknowledged { "" } else { "not " }));
     }
 
@@ -75,7 +75,7 @@ impl Client {
                 }
             }
         };
-        let waited = self.env.timeout(PATIENCE, reading).await;
+        let waited = self.env.timeout(TIMEOUT, reading).await;
         waited.unwrap_or_else(|_| panic!("acknowledged and gone: {missing:?}"));
     }
 }
@@ -137,7 +137,7 @@ fn a_failing_disk_stops_the_broker_without_losing_records() {
     os::run(dir.path().join("client"), None, async |env| {
         let mut client = Client::new(env, port).await;
         // A record can also time out on a slow machine, before the file has reached the limit.
-        let deadline = client.env.now().mono + PATIENCE;
+        let deadline = client.env.now().mono + TIMEOUT;
         while program.child.try_wait().expect("a status").is_none() {
             assert!(client.env.now().mono < deadline, "the broker has not stopped");
             client.produce_until(false).await;

@@ -21,7 +21,7 @@ use serde_json::Value;
 use transport::client::{Channel, ChannelOptions, ClientOptions};
 
 /// The longest time that any step may take, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A node that continues with a directory of Kafka.
 struct Node {
@@ -94,7 +94,7 @@ impl Reader {
                 self.env.sleep(Duration::from_millis(50)).await;
             }
         };
-        let fetched = self.env.timeout(PATIENCE, fetching).await;
+        let fetched = self.env.timeout(TIMEOUT, fetching).await;
         fetched.unwrap_or_else(|_| panic!("{partition} up to {end}: {last:?}"))
     }
 
@@ -288,7 +288,7 @@ fn consumers_of_committed_records_get_no_others() {
             let (topic, index) = partition.rsplit_once('-').expect("a partition's directory");
             let id = TopicPartition::new(topic, index.parse().expect("a number"));
             let mut consumer = Consumer::new(&env, config, [(id.clone(), Start::Latest)]);
-            let first = env.timeout(PATIENCE, consumer.next()).await.expect("an answer");
+            let first = env.timeout(TIMEOUT, consumer.next()).await.expect("an answer");
             let offset = Offset(stable);
             assert_eq!(first, ConsumerEvent::Positioned { partition: id.clone(), offset }, "{partition}");
             consumer.seek(&id, Start::Earliest);
@@ -303,7 +303,7 @@ fn consumers_of_committed_records_get_no_others() {
                     }
                 }
             };
-            env.timeout(PATIENCE, reading).await.unwrap_or_else(|_| panic!("{partition} up to {stable}"));
+            env.timeout(TIMEOUT, reading).await.unwrap_or_else(|_| panic!("{partition} up to {stable}"));
             assert_eq!(offsets, expected, "{partition}");
             open += usize::from(stable < end);
             passed_over += records.iter().filter(|record| record["control"] == "ABORT").count();

@@ -3,7 +3,7 @@
 use std::io::Read as _;
 use std::time::Duration;
 
-use crate::common::{PATIENCE, Program, create, free_ports, patient_client};
+use crate::common::{Program, TIMEOUT, create, free_ports, patient_client};
 use client::{Consumer, ConsumerEvent, NewTopic, Outcome, Producer, ProducerRecord, Start};
 use protocol::{Bytes, TopicPartition};
 use runtime::{Address, Env, os};
@@ -37,7 +37,7 @@ async fn check(env: &Env, server: &Address, topic: &str, count: u32) {
             }
         }
     };
-    env.timeout(PATIENCE, reading).await.expect("all that was acknowledged is read");
+    env.timeout(TIMEOUT, reading).await.expect("all that was acknowledged is read");
 }
 
 fn metrics(address: (&str, u16), request: &str) -> String {

@@ -32,7 +32,7 @@ fn scenario(folder: &Path) -> String {
     file.to_str().unwrap().to_owned()
 }
 
-/// Runs one seed twice with a planted bug, and returns the output.
+/// Runs one seed twice with an injected bug, and returns the output.
 fn twice(plant: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     let file = scenario(folder.path());

@@ -1,5 +1,5 @@
-//! Each planted bug is found by the check of the guarantee that it breaks, in the scenario for it. Without the bug the
-//! same seed passes. A process can have only one planted bug, so the tests run the program.
+//! Each injected bug is found by the check of the guarantee that it breaks, in the scenario for it. Without the bug the
+//! same seed passes. A process can have only one injected bug, so the tests run the program.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -45,18 +45,18 @@ fn holds(scenario: &str, seed: &str) {
     assert_eq!(right.status.code(), Some(0), "{scenario}: {}", String::from_utf8_lossy(&right.stdout));
 }
 
-/// Like [`finds`], in a scenario that is changed and has no objectives. `breach` is the name of a rule.
-fn finds_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
+/// Like [`finds`], in a scenario that is changed and has no SLOs. `violation` is the name of a rule.
+fn finds_with(plant: &str, scenario: &str, sets: &[&str], violation: &str) {
     let right = run_with(scenario, "1", None, &[sets, &["expect.slo=[]"]].concat());
     assert_eq!(right.status.code(), Some(0), "{scenario}: {}", String::from_utf8_lossy(&right.stdout));
-    breaks_with(plant, scenario, sets, breach);
+    breaks_with(plant, scenario, sets, violation);
 }
 
 /// Like [`finds_with`], without the run that has no bug.
-fn breaks_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
+fn breaks_with(plant: &str, scenario: &str, sets: &[&str], violation: &str) {
     let wrong = run_with(scenario, "1", Some(plant), &[sets, &["expect.slo=[]"]].concat());
     assert!(
-        broken(&wrong).iter().any(|line| *line == headline(breach)),
+        broken(&wrong).iter().any(|line| *line == headline(violation)),
         "{scenario} with {plant} breaks {:?}",
         broken(&wrong)
     );
@@ -65,10 +65,10 @@ fn breaks_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
 #[test]
 fn wrong_epochs_in_the_state_of_share_groups_are_found() {
     let sets = ["load.operators={ unusual = 'admin', rate = '20/s', clients = 2 }"];
-    let breach = "share-replay/leader-epoch";
-    finds_with("share_write_sets_epoch", "queue", &sets, breach);
-    let breach = "share-start/reset";
-    breaks_with("share_reset_same_epoch", "queue", &sets, breach);
+    let violation = "share-replay/leader-epoch";
+    finds_with("share_write_sets_epoch", "queue", &sets, violation);
+    let violation = "share-start/reset";
+    breaks_with("share_reset_same_epoch", "queue", &sets, violation);
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn a_late_end_of_a_transaction_is_a_bug_in_version_2_and_the_protocols_hole_in_v
 }
 
 #[test]
-fn the_excuses_of_groups_and_transactions_hide_no_bug() {
+fn the_exemptions_of_groups_and_transactions_hide_no_bug() {
     for (plant, scenario, check) in [
         ("static_return_rewinds_offsets", "rolling-restart-static-members", "commit-durable"),
         ("shared_epoch_abort_commits", "delayed-endtxn-v1", "txn-atomic"),
@@ -213,7 +213,7 @@ fn the_excuses_of_groups_and_transactions_hide_no_bug() {
 }
 
 #[test]
-fn a_short_rebalance_timeout_excuses_no_second_owner_before_it_is_over() {
+fn a_short_rebalance_timeout_exempts_no_second_owner_before_it_is_over() {
     for (plant, load) in [("join_phase_ends_early", "readers"), ("revocation_ends_early", "clerks")] {
         let timeout = format!("load.{load}.config.max.poll.interval.ms=2000");
         finds_with(plant, "silent-members", &[&timeout], "one-owner/two-owners");
@@ -222,47 +222,52 @@ fn a_short_rebalance_timeout_excuses_no_second_owner_before_it_is_over() {
 
 #[test]
 fn a_follower_that_stays_outside_the_isr_of_an_idle_partition_is_found() {
-    let breach = "answered-in-time/isr-expand";
-    finds_with("idle_follower_never_joins", "fenced-fetcher", &["load.writers.rate=steps(0s: 100/s, 8s: 0/s)"], breach);
+    let violation = "answered-in-time/isr-expand";
+    finds_with(
+        "idle_follower_never_joins",
+        "fenced-fetcher",
+        &["load.writers.rate=steps(0s: 100/s, 8s: 0/s)"],
+        violation,
+    );
 }
 
 #[test]
-fn a_refused_change_of_the_isr_excuses_no_later_lag() {
+fn a_refused_change_of_the_isr_exempts_no_later_lag() {
     let faults = r#"timeline.faults=[
         { at = "steady", cut = "b3 | b1", for = "4s" },
         { at = "cut + 2300ms", cut = "b3 | {c1, c2, c3}", for = "5s" },
         { at = "cut + 900ms", late_message = "AlterPartition requests b1 -> {c1, c2, c3}", by = "3s", for = "3s" },
         { at = "after", cut = "b2 | b1", for = "5s" },
     ]"#;
-    let breach = "answered-in-time/isr-shrink";
+    let violation = "answered-in-time/isr-shrink";
     finds_with(
         "no_shrink_after_refusal",
         "fenced-fetcher",
         &[faults, r#"expect.reach=["isr_change_refused"]"#],
-        breach,
+        violation,
     );
 }
 
 #[test]
-fn the_wait_for_a_new_leader_excuses_no_later_delay_of_a_fetch() {
+fn the_wait_for_a_new_leader_exempts_no_later_delay_of_a_fetch() {
     let sets = [
         "hardware.disk.fsync=8ms",
         "load.writers.rate=20/s",
         "load.readers.fetch_wait=500ms",
         "load.readers.backoff=1ms",
     ];
-    let breach = "answered-in-time/waiting-fetch";
-    finds_with("held_fetch_never_wakes", "clean-bounce-leader", &sets, breach);
+    let violation = "answered-in-time/waiting-fetch";
+    finds_with("held_fetch_never_wakes", "clean-bounce-leader", &sets, violation);
 }
 
 #[test]
-fn the_order_to_name_the_voters_excuses_no_later_epoch() {
+fn the_order_to_name_the_voters_exempts_no_later_epoch() {
     let faults = r#"timeline.faults=[
         { at = "storm", upgrade = "kraft.version", level = 1 },
         { at = "storm + 3s", isolate = "controller", for = "5s" },
     ]"#;
-    let breach = "one-quorum-leader/needless-election";
-    finds_with("no_prevote_after_naming", "votes", &[faults, "expect.reach=[]"], breach);
+    let violation = "one-quorum-leader/needless-election";
+    finds_with("no_prevote_after_naming", "votes", &[faults, "expect.reach=[]"], violation);
 }
 
 #[test]
@@ -288,19 +293,19 @@ fn the_swarm_finds_bugs_of_each_part() {
 
 #[test]
 fn work_of_the_disk_hides_no_fetch_that_sleeps() {
-    let breach = "answered-in-time/waiting-fetch";
+    let violation = "answered-in-time/waiting-fetch";
     for fsync in ["hardware.disk.fsync=9ms", "hardware.disk.fsync=11ms"] {
-        finds_with("fetch_sleeps_after_disk_error", "regressions/full-disk-with-slow-fsyncs", &[fsync], breach);
+        finds_with("fetch_sleeps_after_disk_error", "regressions/full-disk-with-slow-fsyncs", &[fsync], violation);
     }
 }
 
 #[test]
-fn a_throttle_excuses_nothing_for_members_of_the_isr() {
+fn a_throttle_exempts_nothing_for_members_of_the_isr() {
     finds("throttle_holds_isr", "throttled-reassignment", "1", "answered-in-time");
 }
 
 #[test]
-fn the_swarm_finds_bugs_of_rights_logins_and_quotas() {
+fn the_swarm_finds_bugs_of_permissions_logins_and_quotas() {
     let out = tempfile::tempdir().expect("a folder");
     let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
     command.args(["hunt", "--set", "themes.secure.share=100%", "--seeds", "30", "--finds", "1", "--out"]);
@@ -325,21 +330,21 @@ fn a_bug_that_waits_for_damage_acts_only_on_the_damaged_node() {
 }
 
 /// In `dead-disk` with these faults.
-fn finds_among_directories(plant: &str, faults: &[&str], breach: &str) {
+fn finds_among_directories(plant: &str, faults: &[&str], violation: &str) {
     let faults = format!("timeline.faults=[{}]", faults.join(", "));
     let sets =
         [&faults, "expect.reach=[]", "load.writers.rate=20/s", "cluster.config.'log.dir.failure.timeout.ms'=500"];
-    finds_with(plant, "dead-disk", &sets, breach);
+    finds_with(plant, "dead-disk", &sets, violation);
 }
 
 const DEAD_DISK: &str = "{ at = 'moving', fail_disk = 'b2', dir = '/disk2', restart_after = '8s' }";
 const MOVE: &str = "{ at = 'moving', move_replicas = 'b2', dir = '/disk2' }";
 
 #[test]
-fn a_replica_that_is_made_anew_beside_a_dead_disk_is_found() {
+fn a_replica_that_is_made_again_beside_a_dead_disk_is_found() {
     let restart = "{ at = 'dead', stop = 'b2', restart_after = '100ms' }";
-    let breach = "work-done/second-log";
-    finds_among_directories("offline_replica_made_anew", &[DEAD_DISK, restart], breach);
+    let violation = "work-done/second-log";
+    finds_among_directories("offline_replica_made_anew", &[DEAD_DISK, restart], violation);
 }
 
 #[test]
@@ -349,26 +354,26 @@ fn an_empty_leader_on_an_unmounted_disk_is_found() {
 
 #[test]
 fn a_dead_disk_that_stays_unreported_is_found() {
-    let breach = "work-done/directory-unreported";
+    let violation = "work-done/directory-unreported";
     finds_among_directories(
         "unreported_failure_ignored",
         &[DEAD_DISK, "{ at = 'moving', isolate = 'b2', for = '7s' }"],
-        breach,
+        violation,
     );
 }
 
 #[test]
 fn a_failed_move_that_stays_assigned_is_found() {
     let failure = "{ at = 'moving', on = 'move_caught_up', fail_disk = 'b2', dir = '/disk2', restart_after = '8s' }";
-    let breach = "work-done/directory-assignment";
-    finds_among_directories("failed_move_stays_assigned", &[MOVE, failure], breach);
+    let violation = "work-done/directory-assignment";
+    finds_among_directories("failed_move_stays_assigned", &[MOVE, failure], violation);
 }
 
 #[test]
 fn an_abandoned_future_log_that_serves_is_found() {
     let kill = "{ at = 'moving', on = 'move_begun', kill = 'b2', restart_after = '100ms' }";
-    let breach = "recovery-sound/longest-prefix";
-    finds_among_directories("abandoned_future_serves", &[MOVE, kill], breach);
+    let violation = "recovery-sound/longest-prefix";
+    finds_among_directories("abandoned_future_serves", &[MOVE, kill], violation);
 }
 
 #[test]

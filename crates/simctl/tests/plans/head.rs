@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `# uses: ID` | A check sets an item aside for the reason with this id in docs/reasons.md |
 //! | `# reaches: NAME` | It reaches this branch of `simctl list --probes` |
-//! | `# finds: PLANT` | It fails with this planted bug |
+//! | `# finds: PLANT` | It fails with this injected bug |
 //!
 //! A claim is about the seed in the name of the file, unless ` (seed N)` follows it.
 

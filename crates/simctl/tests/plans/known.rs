@@ -1,4 +1,4 @@
-//! Each entry of `scenarios/swarm.known.toml` has a plan that raises its alarm. No test here depends on the date.
+//! Each entry of `scenarios/swarm.known.toml` has a plan that reproduces its failure. No test here depends on the date.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,7 +15,7 @@ fn entries() -> Vec<toml::Value> {
 }
 
 #[test]
-fn the_known_alarms_are_well_formed_on_the_last_of_their_days() {
+fn the_known_failures_are_well_formed_on_the_last_of_their_days() {
     let day = |entry: &toml::Value| Some(entry.get("until")?.to_string().trim_matches('"').to_owned());
     let last = entries().iter().filter_map(day).max().unwrap_or_else(|| "2000-01-01".to_owned());
     let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
@@ -24,7 +24,7 @@ fn the_known_alarms_are_well_formed_on_the_last_of_their_days() {
 }
 
 #[test]
-fn the_plan_of_each_known_alarm_raises_it() {
+fn the_plan_of_each_known_failure_raises_it() {
     for entry in entries() {
         let text = |key: &str| entry.get(key).and_then(toml::Value::as_str);
         let plan = file().with_file_name(text("plan").expect("a plan"));

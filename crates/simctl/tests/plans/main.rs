@@ -133,8 +133,8 @@ fn every_plan_has_an_assertion() {
 }
 
 #[test]
-fn every_excuse_is_used_by_a_kept_plan_or_listed_as_without_one() {
-    let exemptions = reasons().into_iter().filter(|(reason, _)| reason.kind == ReasonKind::Excuse);
+fn every_exemption_is_used_by_a_kept_plan_or_listed_as_without_one() {
+    let exemptions = reasons().into_iter().filter(|(reason, _)| reason.kind == ReasonKind::Exemption);
     let mut unused: BTreeSet<String> = exemptions.map(|(reason, _)| reason.id.to_owned()).collect();
     assert!(!unused.is_empty());
     for claim in plans("tests/plans").iter().flat_map(Plan::claims) {

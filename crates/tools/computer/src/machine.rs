@@ -82,7 +82,7 @@ pub fn cpu_of(process: u32) -> Option<Duration> {
 /// The CPU time of the threads that a process has now, in ns; 0 if the kernel does not report it.
 pub fn cpu_ns_of(process: u32) -> u64 {
     let threads = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
-    threads.filter_map(|thread| figure(&thread.path().join("schedstat").to_string_lossy(), "")).sum()
+    threads.filter_map(|thread| metric(&thread.path().join("schedstat").to_string_lossy(), "")).sum()
 }
 
 /// How long the threads that a process has now were ready and waited for a core, in ns; 0 if the kernel does not report
@@ -122,7 +122,7 @@ pub fn listener_of(port: u16) -> Option<u32> {
 }
 
 /// The first number behind `name` at the beginning of a line in a file of the kernel.
-pub fn figure(path: &str, name: &str) -> Option<u64> {
+pub fn metric(path: &str, name: &str) -> Option<u64> {
     read(path).lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?.parse().ok()
 }
 
@@ -148,7 +148,7 @@ pub fn read(path: &str) -> String {
 /// The CPU time of this process; 0 if the kernel does not report it.
 fn own_cpu() -> Duration {
     // The CPU time of the process's only thread in ns.
-    if let Some(nanos) = figure("/proc/self/schedstat", "") {
+    if let Some(nanos) = metric("/proc/self/schedstat", "") {
         return Duration::from_nanos(nanos);
     }
     // The fields 14 and 15 are user and system time.
@@ -157,12 +157,12 @@ fn own_cpu() -> Duration {
 
 /// The memory that this process holds in bytes; 0 if the kernel does not report it.
 pub fn resident_bytes() -> u64 {
-    figure("/proc/self/status", "VmRSS:").unwrap_or(0) * 1_024
+    metric("/proc/self/status", "VmRSS:").unwrap_or(0) * 1_024
 }
 
 /// The most memory that this process used in bytes; 0 if the kernel does not report it.
 fn peak_bytes() -> u64 {
-    figure("/proc/self/status", "VmHWM:").unwrap_or(0) * 1_024
+    metric("/proc/self/status", "VmHWM:").unwrap_or(0) * 1_024
 }
 
 /// The date and the time: `2026-03-01 02:15 UTC`.

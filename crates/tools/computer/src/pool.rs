@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
-use crate::room::Room;
+use crate::job_limit::JobLimit;
 
 /// The number of jobs at a time: the one that is wanted, or one for each core.
 pub fn jobs(wanted: Option<usize>) -> usize {
@@ -57,7 +57,7 @@ pub fn work_off<J: Jobs>(jobs: &mut J, work: &(dyn Fn(J::Job) -> io::Result<J::D
 
 struct Numbered<'a, T> {
     left: Range<usize>,
-    room: Room,
+    room: JobLimit,
     step: &'a mut dyn FnMut(Option<(usize, T)>) -> bool,
 }
 
@@ -80,7 +80,7 @@ impl<T: Send> Jobs for Numbered<'_, T> {
 /// Once it returns `false`, no more jobs start; it still gets the results of those that have started.
 pub fn run<T: Send>(
     count: usize,
-    at_once: impl Into<Room>,
+    at_once: impl Into<JobLimit>,
     work: &(dyn Fn(usize) -> io::Result<T> + Sync),
     step: &mut dyn FnMut(Option<(usize, T)>) -> bool,
 ) -> io::Result<()> {
@@ -88,8 +88,8 @@ pub fn run<T: Send>(
 }
 
 /// Room for [`sleeping_jobs`]. Unless a number is wanted, a busy machine gets fewer.
-pub fn sleeping_room(wanted: Option<usize>) -> Room {
-    wanted.map_or_else(|| Room::while_idle(sleeping_jobs(None)), Room::from)
+pub fn sleeping_room(wanted: Option<usize>) -> JobLimit {
+    wanted.map_or_else(|| JobLimit::while_idle(sleeping_jobs(None)), JobLimit::from)
 }
 
 /// Like [`run`], but `step` gets the results in the order of their jobs, and none after it has returned `false`. What

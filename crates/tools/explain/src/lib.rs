@@ -1,5 +1,13 @@
-//! Explains a run. `played` makes it with its evidence, `diagnosis` finds the first wrong step and tells its story,
-//! `waits` names what an outage, a record or a rebalance waited for, and `way` lists the steps of one record.
+//! Explains why a run failed, and where its time went.
+//!
+//! Start reading at `played`, which executes a run and keeps its evidence. Three modules analyse that evidence:
+//!
+//! - `diagnosis` finds the first violation and builds the failure timeline that leads to it.
+//! - `waits` breaks an outage, a record's latency or a rebalance down into what it waited for.
+//! - `record_path` lists the steps of one record, from its producer to its acknowledgement or its consumer.
+//!
+//! For example, `waits` may attribute most of an outage to the broker session timeout. `proof` tests such a result: it
+//! runs the seed again with that setting halved, and measures the same outage.
 
 #![doc(hidden)]
 
@@ -9,6 +17,6 @@ pub mod halving;
 pub mod journal;
 pub mod played;
 pub mod proof;
+pub mod record_path;
 pub mod setting;
 pub mod waits;
-pub mod way;

@@ -15,7 +15,7 @@ use crate::journal::{Journal, UnusableJournal};
 /// What a run with a report keeps of its traffic. That is all of most runs, and some megabytes.
 pub const USUAL: Detail = Detail { most: 1 << 16, until_ns: u64::MAX };
 /// The same with the causes from which waits are named: at most 50 MB more.
-pub const WITH_CAUSES: Kept = Kept { detail: USUAL, causes: 1 << 20 };
+pub const WITH_CAUSES: RecordingOptions = RecordingOptions { detail: USUAL, causes: 1 << 20 };
 /// What a run with a transcript keeps.
 pub const WHOLE: Detail = Detail { most: 1 << 18, ..USUAL };
 /// The time before and after an instant that is shown with it, in ns.
@@ -23,19 +23,19 @@ pub const AROUND: u64 = 250 * MILLISECOND;
 
 /// What a run keeps of its traffic, and of how many events it keeps the causes.
 #[derive(Clone, Copy, Debug)]
-pub struct Kept {
+pub struct RecordingOptions {
     pub detail: Detail,
     pub causes: usize,
 }
 
-impl From<Detail> for Kept {
+impl From<Detail> for RecordingOptions {
     fn from(detail: Detail) -> Self {
         Self { detail, causes: 0 }
     }
 }
 
-/// What a run of this plan keeps for its report. One without faults is there for its figures, and keeps no causes.
-pub fn for_report(plan: &Scenario) -> Kept {
+/// What a run of this plan keeps for its report. One without faults is there for its metrics, and keeps no causes.
+pub fn for_report(plan: &Scenario) -> RecordingOptions {
     if plan.faults.is_empty() { USUAL.into() } else { WITH_CAUSES }
 }
 
@@ -50,7 +50,7 @@ pub enum PlayError {
 }
 
 /// A run that has ended.
-pub struct Played {
+pub struct RecordedRun {
     /// The plan that the seed made of the scenario.
     pub plan: Scenario,
     pub result: RunResult,
@@ -69,7 +69,7 @@ pub struct Played {
     detail: Detail,
 }
 
-impl Played {
+impl RecordedRun {
     /// Runs a scenario.
     pub fn run(
         scenario: &Scenario,
@@ -123,7 +123,7 @@ impl Played {
         plan: &Scenario,
         options: Options,
         journal: Option<&Journal>,
-        kept: impl Into<Kept>,
+        kept: impl Into<RecordingOptions>,
         transcribes: bool,
     ) -> Result<Self, PlayError> {
         Self::repeat(plan, options, journal, kept.into(), transcribes, None)
@@ -133,7 +133,7 @@ impl Played {
         plan: &Scenario,
         options: Options,
         journal: Option<&Journal>,
-        Kept { detail, causes }: Kept,
+        RecordingOptions { detail, causes }: RecordingOptions,
         transcribes: bool,
         is_interrupted: Option<fn() -> bool>,
     ) -> Result<Self, PlayError> {
@@ -150,7 +150,7 @@ impl Played {
     }
 
     /// The same run once more, unless it takes another course.
-    fn once_more(&self, kept: Kept, transcribes: bool) -> Option<Self> {
+    fn once_more(&self, kept: RecordingOptions, transcribes: bool) -> Option<Self> {
         if self.result.was_interrupted {
             return None;
         }
@@ -205,7 +205,7 @@ impl Played {
     }
 
     /// Runs it once more for this evidence.
-    pub(crate) fn keep(&mut self, kept: Kept) {
+    pub(crate) fn keep(&mut self, kept: RecordingOptions) {
         if let Some(again) = self.once_more(kept, false) {
             self.evidence = again.evidence;
             self.waits = again.waits;

@@ -1,4 +1,5 @@
-//! Tries the waits of a figure: runs the seed again with each of their settings halved, and measures the same figure.
+//! Tries the waits of an interval: runs the seed again with each of their settings halved, and measures the same
+//! interval.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -10,10 +11,10 @@ use report::measure::Window;
 use sim::Options;
 
 use crate::halving::{Change, Unchangeable, halve};
-use crate::played::{PlayError, Played, WITH_CAUSES};
-use crate::waits::{self, Account, Choice, Figure, Share, Slowest};
+use crate::played::{PlayError, RecordedRun, WITH_CAUSES};
+use crate::waits::{self, Account, Choice, Interval, Share, Slowest};
 
-/// A figure counts as the same if it differs by less than one part in so many.
+/// An interval counts as the same if it differs by less than one part in so many.
 const PARTS: u32 = 50;
 
 /// A run with the setting of one share halved.
@@ -21,11 +22,11 @@ const PARTS: u32 = 50;
 pub struct Trial {
     pub change: Change,
     pub verdict: Verdict,
-    /// `None` if that run has no such figure.
+    /// `None` if that run has no such interval.
     pub after: Option<Measured>,
 }
 
-/// The figure in a changed run.
+/// The interval in a changed run.
 #[derive(Debug)]
 pub struct Measured {
     /// Otherwise the length is a lower bound.
@@ -33,7 +34,7 @@ pub struct Measured {
     pub account: Account,
 }
 
-/// What a change did to the figure.
+/// What a change did to the interval.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Effect {
     Gone,
@@ -55,9 +56,9 @@ pub enum TrialError {
     Play(#[from] PlayError),
 }
 
-/// A figure of a run without programs, and how it was chosen.
+/// An interval of a run without programs, and how it was chosen.
 pub struct Proof<'a> {
-    pub played: &'a Played,
+    pub played: &'a RecordedRun,
     pub choice: &'a Choice,
     pub account: &'a Account,
 }
@@ -82,14 +83,16 @@ impl Proof<'_> {
             build: result.build.clone(),
             record: None,
         };
-        let mut changed = Played::again(&change.plan, options, None, WITH_CAUSES, false)?;
+        let mut changed = RecordedRun::again(&change.plan, options, None, WITH_CAUSES, false)?;
         let mut choice = self.choice.clone();
         if matches!(choice.slowest, Slowest::Outage | Slowest::Rebalance) {
             let start = same_time(self.account.time.start, &result.windows, &changed.result.windows);
             choice.during = Some(start..start + self.account.length());
         }
-        let after = Figure::choose(&changed, &choice)
-            .map(|figure| Measured { has_ended: figure.has_ended, account: waits::account(&mut changed, &figure) });
+        let after = Interval::choose(&changed, &choice).map(|interval| Measured {
+            has_ended: interval.has_ended,
+            account: waits::account(&mut changed, &interval),
+        });
         Ok(Trial { change, verdict: changed.result.verdict, after })
     }
 }
@@ -134,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_figure_that_did_not_end_is_never_shorter() {
+    fn an_interval_that_did_not_end_is_never_shorter() {
         let effect = |ms: u64, has_ended| {
             let account = Account { time: Time(0)..Time(ms * 1_000_000), waits: Vec::new() };
             Effect::of(Duration::from_secs(1), Some(&Measured { has_ended, account }))

@@ -1,7 +1,10 @@
-//! The real side of a world with programs: ports on loopback, processes, and the wall clock.
+//! The operating system side of a simulation with real programs: loopback ports, child processes and the wall clock.
 //!
-//! Everything happens on the world's thread, which sleeps in one `poll` until its next event is due. [`control`] is
-//! the port through which others give commands to the world.
+//! Start reading at [`Gateway`], which implements [`program_host::Outside`]. It turns the programs' connections, bytes,
+//! output lines and exits into inputs for the world, and writes the world's responses to the real sockets. All of this
+//! happens on the world's thread, which sleeps in a single `poll` until its next event is due.
+//!
+//! [`control`] is the port through which other processes, such as `simctl ctl`, send commands to the world.
 
 #![expect(clippy::disallowed_types, reason = "these are the clock, the sockets and the files outside a world")]
 #![doc(hidden)]
@@ -40,9 +43,9 @@ use process::Process;
 pub use secure::Secure;
 
 /// Ctrl-C is noticed within this time.
-const LONGEST_SLEEP: Duration = Duration::from_millis(50);
+const MAX_SLEEP: Duration = Duration::from_millis(50);
 /// While the world has events that are due, sockets are looked at so often.
-const LOOK_EVERY: Duration = Duration::from_micros(200);
+const POLL_INTERVAL: Duration = Duration::from_micros(200);
 /// A world that is so far behind the wall clock is told so.
 const BEHIND: Duration = Duration::from_millis(100);
 
@@ -324,10 +327,10 @@ impl Outside for Gateway {
                 let (_, input) = self.inputs.pop_front()?;
                 return Some((at, input));
             }
-            if next <= clock && clock < self.looked + LOOK_EVERY {
+            if next <= clock && clock < self.looked + POLL_INTERVAL {
                 return None;
             }
-            if let Err(error) = self.look((next - clock).min(LONGEST_SLEEP)) {
+            if let Err(error) = self.look((next - clock).min(MAX_SLEEP)) {
                 self.give_up(&GatewayError::Poll(error));
             }
             if self.inputs.is_empty() && next <= self.looked {

@@ -1,5 +1,9 @@
-//! Reports for a browser: the `page` of a run, a sweep or a live cluster, each `plot` over values, `curves` over time,
-//! and the `sheet` from which a command makes its text, JSON, CSV files and page.
+//! Renders results as HTML pages and SVG plots.
+//!
+//! - `page` writes the self-contained HTML report of a run, a sweep or a live cluster.
+//! - `plot` draws metrics over a list of values, and `curves` draws metrics over time.
+//! - `sheet` holds a command's answer as sentences, tables and plots. A command builds one sheet, from which its text,
+//!   JSON, CSV files and page are all rendered. Start reading there to add output to a command.
 
 #![doc(hidden)]
 

@@ -1,4 +1,4 @@
-//! Figures over a list of values as SVG, for a file or within a page of either colour scheme.
+//! Metrics over a list of values as SVG, for a file or within a page of either colour scheme.
 
 use report::chart::ValueAxis;
 use report::measure::{RampRow, StepRow};
@@ -13,10 +13,10 @@ const LEGEND_TOP: i32 = 30;
 const CURVES: i32 = 270;
 /// The thickness of a bar.
 const BAR: i32 = 14;
-/// The room for the figures of an axis, or for the figure behind a bar.
-const FIGURE: i32 = 72;
+/// The room for the values of an axis, or for the value behind a bar.
+const METRIC: i32 = 72;
 
-/// A name, and a figure for each value.
+/// A name, and a metric for each value.
 type Series<'a> = (&'a str, Vec<Option<f64>>);
 
 /// The values have equal distances.
@@ -39,7 +39,7 @@ impl Axis<'_> {
             } else {
                 ValueAxis::linear(max, 0.0, ends)
             };
-            axis.draw(canvas, FIGURE..RIGHT, &|tick| unit.show(tick));
+            axis.draw(canvas, METRIC..RIGHT, &|tick| unit.show(tick));
             self.draw(canvas, top, ends[0]);
 
             for ((_, values), colour) in series.iter().zip(SERIES) {
@@ -65,7 +65,7 @@ impl Axis<'_> {
                 for (((_, values), colour), number) in series.iter().zip(SERIES).zip(0..) {
                     let Some(value) = values.get(index).copied().flatten() else { continue };
                     let y = top + LINE + BAR * number;
-                    let end = MARGIN + (f64::from(WIDTH - MARGIN - FIGURE) * value.max(0.0) / max).round() as i32;
+                    let end = MARGIN + (f64::from(WIDTH - MARGIN - METRIC) * value.max(0.0) / max).round() as i32;
                     canvas.rectangle(colour, [(MARGIN, y + 1), (end, y + BAR - 1)]);
                     canvas.label(DIM, &unit.show(value), (end + 5, y + BAR / 2), HPos::Left);
                 }
@@ -75,17 +75,17 @@ impl Axis<'_> {
 
     /// Each value lies in the middle of an equal part of the axis.
     fn column(&self, index: usize) -> i32 {
-        FIGURE + (f64::from(RIGHT - FIGURE) * (index as f64 + 0.5) / self.values.len().max(1) as f64) as i32
+        METRIC + (f64::from(RIGHT - METRIC) * (index as f64 + 0.5) / self.values.len().max(1) as f64) as i32
     }
 
     /// Draws as many values as fit below the row `bottom`, the name of the axis, and the mark.
     fn draw(&self, canvas: &Canvas<'_>, top: i32, bottom: i32) {
         let widest = self.values.iter().map(|value| width_of(value) + MARGIN).max().unwrap_or(0);
-        let every = (widest as usize * self.values.len()).div_ceil((RIGHT - FIGURE) as usize).max(1);
+        let every = (widest as usize * self.values.len()).div_ceil((RIGHT - METRIC) as usize).max(1);
         for (index, value) in self.values.iter().enumerate().step_by(every) {
             canvas.label(DIM, value, (self.column(index), bottom + 14), HPos::Center);
         }
-        canvas.label(DIM, self.name, ((FIGURE + WIDTH) / 2, bottom + 34), HPos::Center);
+        canvas.label(DIM, self.name, ((METRIC + WIDTH) / 2, bottom + 34), HPos::Center);
 
         if let Some((index, word)) = self.mark {
             let x = self.column(index);
@@ -164,17 +164,17 @@ mod tests {
     }
 
     #[test]
-    fn bars_begin_at_zero_and_a_missing_figure_has_none() {
+    fn bars_begin_at_zero_and_a_missing_metric_has_none() {
         let svg = axis().bars("Outage", Unit::Micros, &[("before", vec![Some(1e6), None, Some(2e6)])]);
         let [_background, one, two] = attribute(&svg, "rect", "width")[..] else { panic!("{svg}") };
         assert!(one > 50 && two.abs_diff(2 * one) <= 1, "{one} and {two}");
     }
 
     #[test]
-    fn a_plot_without_figures_or_with_zeros_stays_in_its_frame() {
-        for figures in [vec![], vec![None; 3], vec![Some(0.0); 3]] {
+    fn a_plot_without_metrics_or_with_zeros_stays_in_its_frame() {
+        for metrics in [vec![], vec![None; 3], vec![Some(0.0); 3]] {
             for unit in [Unit::Micros, Unit::PerSecond, Unit::Count] {
-                let svg = axis().plot("", unit, &[("p50", figures.clone())]);
+                let svg = axis().plot("", unit, &[("p50", metrics.clone())]);
                 assert!(
                     attribute(&svg, "circle", "cy").iter().all(|y| (0..LEGEND_TOP + LINE + CURVES).contains(y)),
                     "{svg}"

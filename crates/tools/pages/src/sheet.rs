@@ -161,13 +161,13 @@ pub struct Sheet {
     pub tone: &'static str,
     /// The answer in sentences.
     pub answer: Vec<String>,
-    /// What the figures depend on.
+    /// What the metrics depend on.
     pub notes: Vec<String>,
     pub tables: Vec<Table>,
     /// Names and SVG.
     #[serde(skip)]
     pub plots: Vec<(String, String)>,
-    /// The figures that the tables name, with their meanings.
+    /// The metrics that the tables name, with their meanings.
     pub meanings: Vec<(String, String)>,
 }
 
@@ -177,7 +177,7 @@ impl Sheet {
         self.tone = tone;
     }
 
-    /// Adds the meaning of a figure, once.
+    /// Adds the meaning of a metric, once.
     pub fn explain(&mut self, kind: &Kind) {
         if self.meanings.iter().all(|(key, _)| *key != kind.key) {
             self.meanings.push((kind.key.clone(), kind.meaning.clone()));

@@ -2,12 +2,12 @@
 
 use history::hosts::is_broker;
 use history::{Keep, counted};
-use scenario::{FaultKind, Scenario, Support, Unusual};
+use scenario::{FaultKind, FuzzerKind, Scenario, Support};
 
 use crate::run::{Abilities, Survey, UNCLEAN};
 
 /// The plan of a seed, and how it came about.
-pub struct Drawn {
+pub struct GeneratedPlan {
     pub plan: Scenario,
     /// The words of the menu that the target does not have.
     pub lacking: Vec<&'static str>,
@@ -19,7 +19,7 @@ pub struct Drawn {
     pub was_unlimited: bool,
 }
 
-impl Drawn {
+impl GeneratedPlan {
     /// For the report. Empty if there is nothing to say.
     pub fn note(&self) -> String {
         let mut parts = Vec::new();
@@ -39,7 +39,7 @@ impl Drawn {
     }
 }
 
-pub fn draw(scenario: &Scenario, seed: u64, abilities: &Abilities, survey: Option<&Survey>) -> Drawn {
+pub fn draw(scenario: &Scenario, seed: u64, abilities: &Abilities, survey: Option<&Survey>) -> GeneratedPlan {
     let mut lacking = Vec::new();
     let mut lacks_all = false;
     let mut was_unlimited = false;
@@ -48,7 +48,7 @@ pub fn draw(scenario: &Scenario, seed: u64, abilities: &Abilities, survey: Optio
         // A theme may have added these.
         if scenario.security.is_none() {
             plan.security = None;
-            plan.loads.retain(|load| load.unusual() != Some(Unusual::Access));
+            plan.loads.retain(|load| load.fuzzer() != Some(FuzzerKind::Access));
         }
         let Some(chaos) = &mut plan.chaos else { return };
         lacking.extend(chaos.menu.iter().filter(|(word, _)| !has(abilities, *word)).map(|(word, _)| word.word()));
@@ -88,7 +88,7 @@ pub fn draw(scenario: &Scenario, seed: u64, abilities: &Abilities, survey: Optio
     });
     let dropped = drawn - faults.len();
     plan.faults = faults;
-    Drawn { plan, lacking, lacks_all, dropped, was_unlimited }
+    GeneratedPlan { plan, lacking, lacks_all, dropped, was_unlimited }
 }
 
 /// Whether a target can inject this kind of fault into its nodes.
@@ -117,7 +117,7 @@ chaos = { window = "work", every = "1s", menu = { kill = 1, cut = 1, bit_rot = 2
 expect = {}"#;
 
     #[test]
-    fn no_loss_is_planned_that_clients_could_not_excuse() {
+    fn no_loss_is_planned_that_clients_could_not_exempt() {
         let lossy = r#"expect.keep = "nothing"
 cluster.config."unclean.leader.election.enable" = true"#;
         let scenario = scenario::good(&SCENARIO.replace("expect = {}", lossy));

@@ -21,7 +21,7 @@ use crate::manifest::{Entries, Manifest, ManifestError};
 
 /// How long brokers may take to forget what they have deleted, and the time between two looks at that.
 const FORGETTING: Duration = Duration::from_secs(20);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The first version of DeleteTopics with the ids of topics.
 const DELETES_BY_ID: i16 = 6;
@@ -65,7 +65,7 @@ pub enum CleanError {
 }
 
 /// What a clean-up has done.
-pub(crate) struct Cleaned {
+pub(crate) struct CleanupResult {
     pub words: String,
     /// Whether groups stay that the user cannot delete. They expire, and a later clean-up finds that.
     has_kept_groups: bool,
@@ -83,16 +83,16 @@ pub async fn finish(env: &Env, mut manifest: Manifest) -> Result<String, CleanEr
             return Err(first.into());
         }
     }
-    let Cleaned { words, has_kept_groups } = delete(env, manifest).await?;
+    let CleanupResult { words, has_kept_groups } = delete(env, manifest).await?;
     let words = format!("{} ended, {words}", counted(faults, "fault"));
     if has_kept_groups { Err(CleanError::GroupsKept { words }) } else { Ok(words) }
 }
 
 /// Deletes the topics, groups and data of a run.
-pub(crate) async fn delete(env: &Env, manifest: Manifest) -> Result<Cleaned, CleanError> {
+pub(crate) async fn delete(env: &Env, manifest: Manifest) -> Result<CleanupResult, CleanError> {
     let Entries { scratch, faults, .. } = &manifest.entries;
     let cleaned = match scratch {
-        Some(path) => Cleaned { words: remove_data(path)?, has_kept_groups: false },
+        Some(path) => CleanupResult { words: remove_data(path)?, has_kept_groups: false },
         None => delete_on_cluster(env, &manifest.entries).await?,
     };
     if let Some(fault) = faults.first() {
@@ -116,7 +116,7 @@ fn remove_data(path: &Path) -> Result<String, CleanError> {
     }
 }
 
-async fn delete_on_cluster(env: &Env, entries: &Entries) -> Result<Cleaned, CleanError> {
+async fn delete_on_cluster(env: &Env, entries: &Entries) -> Result<CleanupResult, CleanError> {
     let Entries { prefix, cluster_id, .. } = entries;
     if !prefix.rsplit_once(PREFIX).is_some_and(|(_, id)| id.len() > 1 && id.ends_with('-')) {
         return Err(CleanError::ForeignPrefix { prefix: prefix.clone() });
@@ -171,7 +171,7 @@ async fn delete_on_cluster(env: &Env, entries: &Entries) -> Result<Cleaned, Clea
     if !kept.is_empty() {
         words += &format!("; {} left to expire ({why_kept})", counted(kept.len(), "group"));
     }
-    Ok(Cleaned { words, has_kept_groups: !kept.is_empty() })
+    Ok(CleanupResult { words, has_kept_groups: !kept.is_empty() })
 }
 
 /// Looks again, until the cluster has no topic of the run, and of its groups only those that are `kept`.
@@ -184,7 +184,7 @@ async fn await_gone(admin: &Admin, entries: &Entries, kept: &BTreeSet<Str>) -> R
         match topics.chain(groups.difference(kept).cloned()).next() {
             None => return Ok(()),
             Some(name) if env.mono() >= due => return Err(CleanError::Left { name }),
-            Some(_) => env.sleep(LOOK_EVERY).await,
+            Some(_) => env.sleep(POLL_INTERVAL).await,
         }
     }
 }

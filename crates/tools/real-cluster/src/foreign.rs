@@ -10,7 +10,7 @@ use collections::SortedMap;
 use computer::machine;
 use protocol::Uuid;
 
-use crate::hooks::{HookError, Hooks, Running, call_of};
+use crate::hooks::{HookError, Hooks, RunningHook, call_of};
 use crate::manifest::{Call, Manifest, ManifestError};
 use crate::warm::WarmMemory;
 
@@ -31,7 +31,7 @@ struct QueuedCall {
 }
 
 impl QueuedCall {
-    fn start(&self, hooks: &Hooks, manifest: &mut Manifest, log: &Path) -> Result<Running, CallError> {
+    fn start(&self, hooks: &Hooks, manifest: &mut Manifest, log: &Path) -> Result<RunningHook, CallError> {
         // A `begin` that fails may have done a part of its work, so it gets its `end`, too.
         if !self.is_end {
             manifest.entries.faults.push(self.call.clone());
@@ -58,7 +58,7 @@ impl QueuedCall {
 struct Queue {
     calls: VecDeque<QueuedCall>,
     /// The first of them, once it has begun.
-    running: Option<Running>,
+    running: Option<RunningHook>,
 }
 
 pub struct Foreign<'a> {

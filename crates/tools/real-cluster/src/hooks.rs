@@ -139,7 +139,7 @@ impl Hooks {
     }
 
     /// Starts a command. What it prints goes to the end of `log`.
-    pub fn start(&self, call: &Call, is_end: bool, log: &Path) -> Result<Running, HookError> {
+    pub fn start(&self, call: &Call, is_end: bool, log: &Path) -> Result<RunningHook, HookError> {
         let hook = HookName { word: call.word.clone(), host: call.host.clone(), is_end };
         let Some(commands) = self.commands.get(&call.word) else { return Err(HookError::Missing { hook }) };
         let line = if is_end { &commands.end } else { &commands.begin };
@@ -153,7 +153,7 @@ impl Hooks {
             Err(error) => return Err(HookError::Start { hook, error }),
         };
         let timeout = self.timeout.unwrap_or(TIMEOUT);
-        Ok(Running { child, hook, log: log.to_owned(), watch: Stopwatch::start(), timeout })
+        Ok(RunningHook { child, hook, log: log.to_owned(), watch: Stopwatch::start(), timeout })
     }
 
     /// The sum of the seconds that the command `cpu` prints.
@@ -171,7 +171,7 @@ impl Hooks {
 }
 
 /// A command that has begun.
-pub struct Running {
+pub struct RunningHook {
     child: Child,
     hook: HookName,
     log: PathBuf,
@@ -179,7 +179,7 @@ pub struct Running {
     timeout: Duration,
 }
 
-impl Running {
+impl RunningHook {
     /// Whether it has ended, and how. One that has had its time is killed.
     pub fn poll(&mut self) -> Poll<Result<(), HookError>> {
         let result = match self.child.try_wait() {

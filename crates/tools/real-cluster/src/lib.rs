@@ -1,8 +1,13 @@
-//! Runs on real brokers: `processes` of this program or of a `broker_file`, or a cluster that others run (`foreign`).
+//! Runs scenarios on real brokers. The brokers are either local `processes`, of this program or of the one that a
+//! `broker_file` describes, or an externally managed cluster (`foreign`).
 //!
-//! An `order` decides what will be done, after a `probe` of what the cluster allows. `play` does it under a `manifest`,
-//! and `clean` undoes what that lists. The stages of the run itself are those of `run`.
-//! `describe` runs nothing: it watches a cluster, and writes its scenario.
+//! 1. `probe` asks the cluster what it allows, and `order` decides what the run will do. An impossible run is rejected
+//!    here, before anything starts.
+//! 2. `play` executes that decision, through the stages in `run`. Start reading there.
+//! 3. Each external change, such as a new topic, is written to the `manifest` before it is made.
+//! 4. `clean` undoes the changes in the manifest, at the end of the run or after a crash.
+//!
+//! `describe` runs no scenario: it observes a cluster and writes a scenario that models it.
 
 #![doc(hidden)]
 

@@ -50,7 +50,7 @@ pub struct Entries {
 
 /// A manifest as it is written.
 #[derive(Serialize)]
-struct Stored<'a> {
+struct StoredManifest<'a> {
     version: u64,
     #[serde(flatten)]
     entries: &'a Entries,
@@ -94,7 +94,7 @@ impl Entries {
     }
 
     fn to_json(&self) -> serde_json::Result<Vec<u8>> {
-        serde_json::to_vec_pretty(&Stored { version: VERSION, entries: self })
+        serde_json::to_vec_pretty(&StoredManifest { version: VERSION, entries: self })
     }
 }
 

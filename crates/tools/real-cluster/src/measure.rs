@@ -1,4 +1,4 @@
-//! The figures of a plan on real brokers, for the commands that compare them with a prediction.
+//! The metrics of a plan on real brokers, for the commands that compare them with a prediction.
 
 use std::ops::Range;
 use std::path::Path;
@@ -15,10 +15,10 @@ use server::ClientFileError;
 use crate::login::log_in;
 use crate::options::{Cluster, Generator, Options};
 use crate::order::{Order, OrderError};
-use crate::play::{CleanUpIncomplete, How, Outcome, PlayError, play};
-use crate::run::{self, Abilities, Finished, Means, SurveyError, survey};
+use crate::play::{CleanUpIncomplete, Outcome, PlayError, PlayOptions, play};
+use crate::run::{self, Abilities, FaultMechanism, Finished, SurveyError, survey};
 
-/// The figures of a run against real brokers.
+/// The metrics of a run against real brokers.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct RealRun {
@@ -31,7 +31,7 @@ pub struct RealRun {
     pub gaps: Vec<Range<u64>>,
 }
 
-/// Why there are no figures.
+/// Why there are no metrics.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MeasureError {
@@ -65,7 +65,7 @@ pub enum NotMeasurable {
 }
 
 impl RealRun {
-    /// The figures of a run, and what its checks found.
+    /// The metrics of a run, and what its checks found.
     pub(crate) fn of(finished: Finished, plan: &Scenario) -> Result<(Self, Findings), MeasureError> {
         let build = Build { version: String::new(), commit: String::new(), profile: String::new() };
         let mut result = blank(plan, "", &[], 0, &build);
@@ -73,18 +73,18 @@ impl RealRun {
         if let Some(reason) = evidence.inconclusive_reasons.pop() {
             return Err(MeasureError::Inconclusive { reason });
         }
-        let (judged, findings) = evidence.judged.unwrap_or_default();
+        let (checked, findings) = evidence.judged.unwrap_or_default();
         // The time before the first phase is none of them.
         result.windows.remove(0);
         result.measured.phases.retain(|row| row.start_ns > 0);
-        let figures = Self {
+        let metrics = Self {
             windows: result.windows,
             measured: result.measured,
             outages: result.outages,
             cpu_ns: [nanos(evidence.cpu_time.nodes), nanos(evidence.cpu_time.clients)],
-            gaps: run::gaps(&judged.history),
+            gaps: run::gaps(&checked.history),
         };
-        Ok((figures, findings))
+        Ok((metrics, findings))
     }
 }
 
@@ -94,8 +94,8 @@ pub fn check_measurable(plan: &Scenario) -> Result<(), NotMeasurable> {
     let mut labels = Vec::new();
     for fault in &plan.faults {
         let is_possible = match abilities.means(plan, fault) {
-            Ok(Means::Player) => true,
-            Ok(Means::Machines) => fault.action.downs().iter().all(|term| can_find(plan, &term.value)),
+            Ok(FaultMechanism::Player) => true,
+            Ok(FaultMechanism::Machines) => fault.action.downs().iter().all(|term| can_find(plan, &term.value)),
             _ => false,
         };
         if !is_possible {
@@ -123,22 +123,23 @@ fn can_find(plan: &Scenario, term: &NodeTerm) -> bool {
 
 /// Plays a plan without checks. A local cluster first uses `warm` bytes of memory, and has its data below `out`.
 pub fn measure(target: &Cluster, plan: &Scenario, seed: u64, warm: u64, out: &Path) -> Result<RealRun, MeasureError> {
-    let (run, _) = figures(target, plan, &How { seed, is_judged: false, warm, start_at: None, out, watch: None })?;
+    let (run, _) =
+        metrics(target, plan, &PlayOptions { seed, is_checked: false, warm, start_at: None, out, watch: None })?;
     Ok(run)
 }
 
 /// Like [`measure`], with the black-box checks.
-pub fn measure_and_judge(
+pub fn measure_and_check(
     target: &Cluster,
     plan: &Scenario,
     seed: u64,
     warm: u64,
     out: &Path,
 ) -> Result<(RealRun, Findings), MeasureError> {
-    figures(target, plan, &How { seed, is_judged: true, warm, start_at: None, out, watch: None })
+    metrics(target, plan, &PlayOptions { seed, is_checked: true, warm, start_at: None, out, watch: None })
 }
 
-fn figures(target: &Cluster, plan: &Scenario, how: &How<'_>) -> Result<(RealRun, Findings), MeasureError> {
+fn metrics(target: &Cluster, plan: &Scenario, how: &PlayOptions<'_>) -> Result<(RealRun, Findings), MeasureError> {
     // A prediction has the prices of clients that keep each record.
     let options = Options { target: target.clone(), generator: Generator::Off, ..Options::default() };
     runtime::os::run(".", None, async |env| {

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use crate::run::{
-    self, Abilities, Means, Names, Node, PREFIX, ShareError, Survey, SurveyError, UnsupportedFault, UnsupportedPlan,
-    VISIBLE_GOALS,
+    self, Abilities, FaultMechanism, Names, Node, PREFIX, ShareError, Survey, SurveyError, UnsupportedFault,
+    UnsupportedPlan, VISIBLE_GOALS,
 };
 use client::{Admin, AdminError};
 use collections::{SortedSet, StableSort};
@@ -24,7 +24,7 @@ use crate::command_file::CommandFileError;
 use crate::hooks::Hooks;
 use crate::login::log_in;
 use crate::options::{Generator, Options};
-use crate::probe::{self, ProbeError, Probed, TopicDefaults};
+use crate::probe::{self, ProbeError, ProbeResult, TopicDefaults};
 use crate::{local, processes};
 
 /// The most that a run writes to a cluster of others unless `--max-bytes` allows more.
@@ -155,7 +155,7 @@ pub fn impossible(plan: &Scenario, abilities: &Abilities, options: &Options) -> 
     let mut impossible = Vec::new();
     for (index, fault) in plan.faults.iter().enumerate() {
         match abilities.means(plan, fault) {
-            Ok(Means::Machines | Means::Player) => {}
+            Ok(FaultMechanism::Machines | FaultMechanism::Player) => {}
             Ok(_) if options.shard.is_some() => impossible.push((index, UnsupportedFault::InShard)),
             Ok(_) => {}
             Err(why) => impossible.push((index, why)),
@@ -290,10 +290,10 @@ impl Order {
         line("clients", if self.is_generated { "the generator" } else { "keep each record" }.to_owned());
         for fault in &plan.faults {
             let by = match self.abilities.means(plan, fault) {
-                Ok(Means::Machines) if self.survey.is_some() => "a hook",
-                Ok(Means::Machines) => "signals",
-                Ok(Means::Proxy) => "the proxy",
-                Ok(Means::Administrator) => "a request",
+                Ok(FaultMechanism::Machines) if self.survey.is_some() => "a hook",
+                Ok(FaultMechanism::Machines) => "signals",
+                Ok(FaultMechanism::Proxy) => "the proxy",
+                Ok(FaultMechanism::Administrator) => "a request",
                 _ => "simctl",
             };
             let whom = match fault.action.target() {
@@ -341,7 +341,7 @@ async fn fit(
     survey: &Survey,
     names: &Names,
     notes: &mut Notes,
-) -> Result<(Scenario, Probed), OrderError> {
+) -> Result<(Scenario, ProbeResult), OrderError> {
     let bootstrap = options.target.foreign().unwrap_or_default();
     let prefix = names.prefix();
     probe::check_versions(plan, &survey.versions)?;
@@ -400,7 +400,7 @@ fn keep_one_producer(plan: &mut Scenario) -> Result<String, OrderError> {
     Ok(changed.join("; "))
 }
 
-fn outlook_of(Probed { limits, topics, keeps_groups }: Probed) -> Notes {
+fn outlook_of(ProbeResult { limits, topics, keeps_groups }: ProbeResult) -> Notes {
     let mut outlook = Notes::default();
     outlook.add("topics", topics);
     outlook
@@ -463,7 +463,7 @@ fn is_generated(options: &Options, plan: &Scenario) -> Result<bool, OrderError> 
     }
 }
 
-/// Takes the faults out of a plan that are not possible, if that is allowed, and the objectives about them.
+/// Takes the faults out of a plan that are not possible, if that is allowed, and the SLOs about them.
 fn leave_out(plan: &mut Scenario, abilities: &Abilities, options: &Options) -> Result<Vec<String>, OrderError> {
     let mut left_out = Vec::new();
     for (index, why) in impossible(plan, abilities, options).into_iter().rev() {

@@ -21,10 +21,10 @@ use crate::order::Order;
 use crate::processes::Processes;
 
 /// How an order is carried out.
-pub struct How<'a> {
+pub struct PlayOptions<'a> {
     pub seed: u64,
-    /// Whether everything is read back and judged.
-    pub is_judged: bool,
+    /// Whether everything is read back and checked.
+    pub is_checked: bool,
     /// The bytes of memory that are used once before a run whose brokers are on this machine.
     pub warm: u64,
     pub start_at: Option<Timestamp>,
@@ -81,7 +81,7 @@ pub struct Outcome {
     pub cleaned: Result<String, CleanUpIncomplete>,
 }
 
-pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> Outcome {
+pub async fn play(env: &Env, order: &Order, how: &PlayOptions<'_>) -> Outcome {
     let mut manifest = match prepare(env, order, how.out) {
         Ok(manifest) => manifest,
         Err(error) => return Outcome { finished: Err(error), cleaned: Ok(String::new()) },
@@ -132,7 +132,7 @@ fn shown_properties(order: &Order) -> Option<BTreeMap<String, String>> {
 }
 
 /// The plan of an order, with an endless last phase if it is a watch.
-fn played_plan(order: &Order, how: &How<'_>) -> Scenario {
+fn played_plan(order: &Order, how: &PlayOptions<'_>) -> Scenario {
     let mut plan = order.plan.clone();
     if how.watch.is_some()
         && let Some(last) = plan.phases.last_mut()
@@ -162,14 +162,14 @@ fn prepare(env: &Env, order: &Order, out: &Path) -> Result<Manifest, PlayError> 
 async fn on_processes(
     env: &Env,
     order: &Order,
-    how: &How<'_>,
+    how: &PlayOptions<'_>,
     mut site: Site,
     dir: &Path,
 ) -> Result<Finished, PlayError> {
     let processes = Processes::new(&order.plan, order.broker.as_ref(), how.warm, dir, site.proxy.as_ref()).await;
     let mut processes = processes.map_err(PlayError::Processes)?;
     site.nodes = processes.nodes();
-    let played = run::play(env, &played_plan(order, how), how.seed, &site, &mut processes, how.is_judged).await;
+    let played = run::play(env, &played_plan(order, how), how.seed, &site, &mut processes, how.is_checked).await;
     played.map_err(|error| {
         // The run has no folder, and the data of the nodes are about to be removed.
         let logs = processes.logs();
@@ -183,12 +183,12 @@ async fn on_processes(
 async fn on_foreign(
     env: &Env,
     order: &Order,
-    how: &How<'_>,
+    how: &PlayOptions<'_>,
     site: &mut Site,
     machines: &mut Foreign<'_>,
 ) -> Result<Finished, PlayError> {
     route(site).await.map_err(PlayError::Proxy)?;
-    Ok(run::play(env, &played_plan(order, how), how.seed, site, machines, how.is_judged).await?)
+    Ok(run::play(env, &played_plan(order, how), how.seed, site, machines, how.is_checked).await?)
 }
 
 /// Leads the connections of the clients through the proxy, if there is one.

@@ -41,8 +41,8 @@ pub async fn play(
     }
     let mut machines = NodesAsMachines { nodes, failed_start: None };
     let finished = run::play(env, plan, seed, &site, &mut machines, false).await.map_err(|error| error.to_string())?;
-    let (figures, _) = RealRun::of(finished, plan).map_err(|error| error.to_string())?;
-    Ok(figures)
+    let (metrics, _) = RealRun::of(finished, plan).map_err(|error| error.to_string())?;
+    Ok(metrics)
 }
 
 /// Nodes whose only fault is `kill`.

@@ -29,7 +29,7 @@ pub struct WarmMemory {
 }
 
 fn memory(name: &str) -> u64 {
-    machine::figure("/proc/meminfo", name).unwrap_or(0) * 1_024
+    machine::metric("/proc/meminfo", name).unwrap_or(0) * 1_024
 }
 
 /// The memory of files and processes. The free memory would also fall while pages are being given back.

@@ -2,7 +2,7 @@
 //! no other run if it crashes.
 //!
 //! [`ChildRun`] describes a run and carries it out, and [`ChildOutcome`] has the result. The process is `simctl run`
-//! or `simctl test` with `--one-of-many`, which prints one [`Line`].
+//! or `simctl test` with `--one-of-many`, which prints one [`RunSummary`].
 
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
@@ -20,7 +20,7 @@ use report::{Verdict, command_options, shell_word};
 use rustix::process::{Pid, Signal, kill_process};
 use scenario::Scenario;
 
-use crate::line::Line;
+use crate::run_summary::RunSummary;
 
 /// When a run writes its folder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,7 +66,7 @@ pub struct ChildOutcome {
     /// Its exit code; 70 if it had none.
     pub code: u8,
     /// The line that it printed.
-    pub line: Option<Line>,
+    pub line: Option<RunSummary>,
     /// The last other line that it printed, or the way in which it ended.
     pub last_line: String,
     /// Whether it was killed because it took too long.
@@ -227,7 +227,7 @@ impl ChildRun {
         }
 
         let printed = String::from_utf8_lossy(&bytes);
-        let line = Line::parse(&printed);
+        let line = RunSummary::parse(&printed);
         let last = printed.lines().rev().find(|line| !line.trim().is_empty() && !line.starts_with('{'));
         Ok(ChildOutcome {
             code: code(status),

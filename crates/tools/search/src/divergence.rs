@@ -14,7 +14,7 @@ use report::times::exact_time;
 use sim::Recorded;
 
 use crate::child::ChildRun;
-use crate::line::Line;
+use crate::run_summary::RunSummary;
 
 /// How two runs with one seed differ.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -51,7 +51,7 @@ const BEFORE: u64 = 40;
 const KEPT: u64 = 4_000;
 
 /// Searches for the first difference. `one` and `two` are runs that differ, with their checkpoints.
-pub fn find(child: &ChildRun, one: &Line, two: &Line) -> io::Result<Divergence> {
+pub fn find(child: &ChildRun, one: &RunSummary, two: &RunSummary) -> io::Result<Divergence> {
     let mut window = window(one, two);
     for pairs in 1..=PAIRS {
         if interrupt::is_requested() {
@@ -98,7 +98,7 @@ pub fn between(runs: [(&ChildRun, &str); 2]) -> io::Result<Result<Option<Diverge
 }
 
 /// The events to record for two runs with these checkpoints.
-fn window(one: &Line, two: &Line) -> Range<u64> {
+fn window(one: &RunSummary, two: &RunSummary) -> Range<u64> {
     let same = one.checkpoints.iter().zip(&two.checkpoints).take_while(|(one, two)| one == two).count() as u64;
     let from = same * sim::CHECKPOINT_EVERY + 1;
     from.saturating_sub(BEFORE).max(1)..from + KEPT
@@ -240,9 +240,9 @@ mod tests {
 
     #[test]
     fn checkpoints_bracket_the_place() {
-        let line = |hashes: &[&str]| Line {
+        let line = |hashes: &[&str]| RunSummary {
             checkpoints: hashes.iter().map(|hash| (*hash).to_owned()).collect(),
-            ..Line::default()
+            ..RunSummary::default()
         };
         assert_eq!(window(&line(&["a", "b", "c"]), &line(&["a", "b", "d"])), 1_961..6_001);
         assert_eq!(window(&line(&["a"]), &line(&["b"])), 1..4_001);

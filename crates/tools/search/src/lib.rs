@@ -1,17 +1,20 @@
-//! Looks for failures in many runs, and for the smallest plan that has one.
+//! Searches many runs for failures, and for the smallest scenario that reproduces a failure.
 //!
-//! A `child` is a run in a process of its own, and a `line` is its result. A `sweep` makes and groups such runs,
-//! `night` judges them against known alarms, `shrink` makes them for the crate of that name, and `divergence` finds
-//! where two runs of one seed differ.
+//! Start reading at `sweep`, which starts the runs and groups their results. Each run executes in a `child` process, so
+//! a crash or a hang affects no other run. The child prints its result as one line of JSON (`run_summary`).
+//!
+//! - `nightly` compares a sweep's failures with a file of known failures.
+//! - `shrink` runs candidates for the crate of the same name.
+//! - `divergence` finds the first event at which two runs of one seed differ.
 
 #![doc(hidden)]
 
+mod checked_items;
 pub mod child;
 pub mod divergence;
-mod judged;
-pub mod line;
-pub mod night;
+pub mod nightly;
 pub mod plan;
+pub mod run_summary;
 pub mod seeds;
 pub mod shrink;
 pub mod sweep;

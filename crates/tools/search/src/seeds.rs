@@ -6,7 +6,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 /// The most seeds at a time. More would take years.
-const MOST: u64 = 10_000_000;
+const MAX_SEEDS: u64 = 10_000_000;
 
 const FORMS: &str = "`1..101` (without the 101), or a list like `5,9,12..20`";
 
@@ -18,7 +18,7 @@ pub enum SeedsError {
     NoSeed { text: String },
     #[error("the range is empty: A..B is from A up to, and without, B")]
     EmptyRange,
-    #[error("{count} seeds are too many; one command runs at most {MOST}")]
+    #[error("{count} seeds are too many; one command runs at most {MAX_SEEDS}")]
     TooMany { count: u64 },
     #[error("0 seeds: there is nothing to run")]
     ZeroCount,
@@ -27,7 +27,7 @@ pub enum SeedsError {
     NoCount { cause: Box<SeedsError> },
 }
 
-/// Sorted seeds without repetition. Invariant: there is at least one seed, and at most [`MOST`].
+/// Sorted seeds without repetition. Invariant: there is at least one seed, and at most [`MAX_SEEDS`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Seeds(Vec<Range<u64>>);
@@ -70,7 +70,7 @@ impl Seeds {
         }
         // The ranges do not overlap, so the sum does not overflow.
         let count = merged.iter().map(|range| range.end - range.start).sum();
-        if count > MOST {
+        if count > MAX_SEEDS {
             return Err(SeedsError::TooMany { count });
         }
         Ok(Self(merged))

@@ -18,7 +18,7 @@ impl Budget {
         }
     }
 
-    pub(crate) fn is_used_up(self, spent: Spent) -> bool {
+    pub(crate) fn is_used_up(self, spent: SearchCost) -> bool {
         match self {
             Self::Cpu(cpu) => spent.cpu >= cpu,
             Self::Runs(runs) => spent.runs >= runs,
@@ -28,12 +28,12 @@ impl Budget {
 
 /// Some runs, and their CPU time.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Spent {
+pub struct SearchCost {
     pub runs: usize,
     pub cpu: Duration,
 }
 
-impl Spent {
+impl SearchCost {
     pub(crate) const fn one_run(cpu: Duration) -> Self {
         Self { runs: 1, cpu }
     }

@@ -29,7 +29,7 @@ impl Case {
         plan.name = format!("{}-{seed}-shrunk", plan.name.chars().take(32).collect::<String>());
         plan.tags.clear();
         plan.expect.reach.clear();
-        if failure.is_of_objective() {
+        if failure.is_of_slo() {
             plan.expect.slo.retain(|slo| slo.text.value == symptom.site);
         } else {
             plan.expect.slo.clear();
@@ -37,7 +37,7 @@ impl Case {
         Self { plan, failure }
     }
 
-    /// The figures that shrinking reduces, with their names.
+    /// The metrics that shrinking reduces, with their names.
     pub fn sizes(&self) -> [(&'static str, String); 8] {
         let plan = &self.plan;
         [
@@ -76,12 +76,12 @@ impl Case {
         nanos(at - self.failure.origin)
     }
 
-    /// The time of the first wrong step in the plan, if it is known.
+    /// The time of the first violation in the plan, if it is known.
     pub(crate) fn wrong_at(&self) -> Option<u64> {
         self.failure.symptom.at_ns.map(|at_ns| self.in_plan(Time(at_ns)))
     }
 
-    /// When and where a fault first began before the first wrong step.
+    /// When and where a fault first began before the first violation.
     pub(crate) fn start_of(&self, fault: &FaultLine) -> Option<&StartedFault> {
         self.failure.faults.iter().find(|started| started.label == fault.label)
     }

@@ -156,7 +156,7 @@ pub(crate) fn less_load(case: &Case, least: u64) -> Vec<Scenario> {
 
 /// A load has no bursts, silences, new processes or transactions.
 pub(crate) fn steady_loads(case: &Case) -> Vec<Scenario> {
-    let usual = (0..case.plan.loads.len()).filter(|index| case.plan.loads[*index].unusual().is_none());
+    let usual = (0..case.plan.loads.len()).filter(|index| case.plan.loads[*index].fuzzer().is_none());
     usual.map(|index| case.with(|plan| plan.loads[index].options = Default::default())).collect()
 }
 
@@ -165,7 +165,7 @@ pub(crate) fn properties(case: &Case) -> usize {
     case.plan.cluster.config.len() + case.plan.topics.iter().map(|topic| topic.config.len()).sum::<usize>()
 }
 
-/// `size` properties have their defaults. `min.insync.replicas` stays, since it decides what is promised.
+/// `size` properties have their defaults. `min.insync.replicas` stays, since it decides what is guaranteed.
 pub(crate) fn without_properties(case: &Case, size: usize) -> Vec<Scenario> {
     let mut plans = Vec::new();
     for from in (0..properties(case)).step_by(size) {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use protocol::run_time::Time;
 use report::RunResult;
-use report::symptom::{OBJECTIVE, Symptom, symptoms};
+use report::symptom::{SLO, Symptom, symptoms};
 
-/// A run that broke a promise, crashed or missed an objective.
+/// A run that violated a guarantee, crashed or missed an SLO.
 #[derive(Clone, Debug)]
 pub struct Failure {
     pub seed: u64,
@@ -56,7 +56,7 @@ impl Failure {
         })
     }
 
-    /// Whether both have the same first wrong step.
+    /// Whether both have the same first violation.
     pub fn is_like(&self, other: &Self) -> bool {
         let rule = |failure: &Self| failure.symptom.fingerprint.as_ref().map(|it| it.rule.clone());
         self.symptom.key() == other.symptom.key() && rule(self) == rule(other)
@@ -67,7 +67,7 @@ impl Failure {
         self.is_like(other) && self.trace_hash == other.trace_hash
     }
 
-    pub(crate) fn is_of_objective(&self) -> bool {
-        self.symptom.check == OBJECTIVE
+    pub(crate) fn is_of_slo(&self) -> bool {
+        self.symptom.check == SLO
     }
 }

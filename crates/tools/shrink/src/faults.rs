@@ -15,7 +15,7 @@ pub(crate) fn within_budget(case: &Case) -> Vec<Scenario> {
     vec![plan]
 }
 
-/// Without the faults that did not begin before the first wrong step, and also without those that had no effect.
+/// Without the faults that did not begin before the first violation, and also without those that had no effect.
 pub(crate) fn without_idle(case: &Case) -> Vec<Scenario> {
     let with_hits = |least: u64| {
         let mut plan = case.plan.clone();

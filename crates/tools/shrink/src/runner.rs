@@ -10,7 +10,7 @@ pub struct Candidate<'a> {
     /// The text of the plan.
     pub text: &'a str,
     pub seed: u64,
-    /// Whether the planted bug is left out, to see if the plan passes without it.
+    /// Whether the injected bug is left out, to see if the plan passes without it.
     pub is_control: bool,
 }
 
@@ -50,7 +50,7 @@ pub trait Runner: Sync {
     /// Whether a user's programs take part.
     fn has_programs(&self) -> bool;
 
-    /// Whether the runs have a planted bug.
+    /// Whether the runs have an injected bug.
     fn has_planted_bug(&self) -> bool {
         false
     }

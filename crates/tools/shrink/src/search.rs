@@ -8,7 +8,7 @@ use std::time::Duration;
 use collections::{SortedMap, SortedSet};
 use scenario::Scenario;
 
-use crate::budget::{Budget, Spent};
+use crate::budget::{Budget, SearchCost};
 use crate::case::Case;
 use crate::runner::{Candidate, Runner};
 use crate::text::parse;
@@ -32,7 +32,7 @@ pub struct Found {
     /// The smallest case.
     pub best: Case,
     /// With the run of the first case.
-    pub spent: Spent,
+    pub spent: SearchCost,
     /// Whether the budget or an interrupt ended the search.
     pub has_stopped_early: bool,
 }
@@ -49,7 +49,7 @@ pub fn search<R: Runner>(
     let mut search = Search {
         short: first.failure.simulated / 5,
         best: first,
-        spent: Spent::one_run(first_cpu),
+        spent: SearchCost::one_run(first_cpu),
         limit: budget,
         runner,
         seeds: 1,
@@ -63,7 +63,7 @@ pub fn search<R: Runner>(
 struct Search<'a, R> {
     /// The smallest case so far.
     best: Case,
-    spent: Spent,
+    spent: SearchCost,
     /// The part of the budget that the present steps may use.
     limit: Budget,
     /// The simulated time that a case may take to count as small: a fifth of that of the first one.
@@ -87,7 +87,7 @@ struct Job<'a> {
 /// The result of a [`Job`].
 #[derive(Default)]
 struct Attempt {
-    spent: Spent,
+    spent: SearchCost,
     /// `None` unless it failed like the case before.
     case: Option<Case>,
 }
@@ -97,8 +97,8 @@ impl<R: Runner> Search<'_, R> {
         if self.runner.has_programs() {
             return self.with_programs();
         }
-        // Less load, less time or another cluster would miss an objective for other reasons.
-        if self.best.failure.is_of_objective() {
+        // Less load, less time or another cluster would miss an SLO for other reasons.
+        if self.best.failure.is_of_slo() {
             self.fewer_faults()?;
             return self.apply(&faults::shorter);
         }
@@ -125,7 +125,7 @@ impl<R: Runner> Search<'_, R> {
         self.apply(&crate::program_cases::fewer)?;
         // The times of a run are not those of its plan if a phase has waited for the program.
         let has_fixed_times = !self.best.plan.phases.iter().any(|phase| phase.pacing.follows_program());
-        if has_fixed_times && !self.best.failure.is_of_objective() {
+        if has_fixed_times && !self.best.failure.is_of_slo() {
             self.apply(&time::earlier_end)?;
             self.apply(&|case| time::closer(case).into_iter().take(2).collect())?;
         }
@@ -147,13 +147,13 @@ impl<R: Runner> Search<'_, R> {
         plan.faults.len() <= 3 && plan.cluster.brokers <= 3 && self.best.failure.simulated <= self.short
     }
 
-    /// Whether the cluster may change. In a smaller one the same faults may break a promise without any bug, unless the
-    /// fault budget prevents that or a run without the planted bug shows it.
+    /// Whether the cluster may change. In a smaller one the same faults may violate a guarantee without any bug, unless
+    /// the fault budget prevents that or a run without the injected bug shows it.
     fn may_change_cluster(&self) -> bool {
         self.runner.has_planted_bug() || self.best.plan.faults.iter().all(|fault| fault.within_budget)
     }
 
-    /// Reduces what makes a story long: faults, brokers, loads and time.
+    /// Reduces what makes a failure timeline long: faults, brokers, loads and time.
     fn outline(&mut self) -> Result<(), R::Error> {
         self.apply(&time::earlier_end)?;
         self.apply(&time::failing_fast)?;
@@ -282,12 +282,12 @@ impl<R: Runner> Search<'_, R> {
     }
 }
 
-/// Runs a plan. If its failure may have another cause than the planted bug, it is also run without that.
+/// Runs a plan. If its failure may have another cause than the injected bug, it is also run without that.
 fn attempt<R: Runner>(runner: &R, before: &Case, job: &Job<'_>) -> Result<Attempt, R::Error> {
     let Some(plan) = parse(job.text) else { return Ok(Attempt::default()) };
     let candidate = Candidate { text: job.text, seed: job.seed, is_control: false };
     let trial = runner.run(candidate)?;
-    let mut spent = Spent::one_run(trial.cpu);
+    let mut spent = SearchCost::one_run(trial.cpu);
     let Some(failure) = trial.failure.filter(|failure| failure.is_like(&before.failure)) else {
         return Ok(Attempt { spent, case: None });
     };
@@ -296,7 +296,7 @@ fn attempt<R: Runner>(runner: &R, before: &Case, job: &Job<'_>) -> Result<Attemp
         && plan.faults.iter().all(|fault| fault.within_budget);
     if runner.has_planted_bug() && !is_guarded {
         let control = runner.run(Candidate { is_control: true, ..candidate })?;
-        spent.add(Spent::one_run(control.cpu));
+        spent.add(SearchCost::one_run(control.cpu));
         if !control.has_passed {
             return Ok(Attempt { spent, case: None });
         }

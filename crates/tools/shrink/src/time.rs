@@ -57,7 +57,7 @@ fn merge_phases(plan: &mut Scenario) {
     }
 }
 
-/// The run ends soon after the first wrong step or the last fault, and in one step.
+/// The run ends soon after the first violation or the last fault, and in one step.
 pub(crate) fn earlier_end(case: &Case) -> Vec<Scenario> {
     let end = length(&case.plan);
     let last_fault = case.failure.faults.last().map_or(0, |fault| case.in_plan(fault.at));

@@ -1,7 +1,7 @@
 //! A scenario whose programs are async functions of a Rust test.
 //!
-//! The functions take the place of the real processes of `simctl test`, behind the same seam. So faults and the judge
-//! of programs treat both alike.
+//! The functions take the place of the real processes of `simctl test`, behind the same runtime interface. So faults
+//! and the checker of programs treat both alike.
 
 mod commands;
 mod in_world;

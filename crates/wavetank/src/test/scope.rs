@@ -153,7 +153,7 @@ impl Host for Scope {
         self.host.serial(&format!("{}/{purpose}", self.life.start))
     }
 
-    /// A program is judged by its traffic alone.
+    /// A program is evaluated by its traffic alone.
     fn observe(&self, _what: Observation) {}
 
     fn observed(&self) -> bool {

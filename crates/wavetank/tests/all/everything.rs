@@ -64,7 +64,7 @@ fn every_fault_of_the_manual_begins() {
 
 #[test]
 #[ignore = "it takes minutes"]
-fn every_check_judges_a_seed_of_the_swarm() {
+fn every_check_evaluates_a_seed_of_the_swarm() {
     let swarm = include_str!("../../../../scenarios/swarm.toml");
     let scenario = Scenario::parse(&format!("{swarm}\n[topics.invoices]\nreplicas = 3\n[program.app]"), &[]).unwrap();
     let test = Test::new(scenario).program("app", write_on).under_madsim();

@@ -32,7 +32,7 @@ fn faults_in(text: &str) -> Vec<&str> {
 }
 
 #[test]
-fn a_lost_record_has_a_story_with_its_fault_and_its_first_wrong_step() {
+fn a_lost_record_has_a_failure_timeline_with_its_fault_and_its_first_violation() {
     let explanation = one_replica(&[SHORT_PAUSE, POWER_CUT]).explain(1).unwrap();
     assert_eq!(explanation.check(), "acked-durable");
     assert!(explanation.to_string().contains(explanation.claim()), "{explanation}");
@@ -75,7 +75,7 @@ fn a_search_makes_no_more_runs_than_it_may_and_has_one_result() {
 }
 
 #[test]
-fn a_missed_objective_is_shrunk_but_has_no_story() {
+fn a_missed_slo_is_shrunk_but_has_no_failure_timeline() {
     let scenario = one_replica(&[SHORT_PAUSE, LONG_PAUSE]);
     let shrunk = scenario.shrink(1, 20).unwrap();
     assert_eq!(shrunk.check(), "objective");

@@ -1,4 +1,4 @@
-//! Functions live, end and are judged like the processes of a program.
+//! Functions live, end and are checked like the processes of a program.
 
 use std::future::pending;
 use std::time::Duration;
@@ -145,7 +145,7 @@ async fn commit_first(mut process: Process) -> Exit {
 }
 
 #[test]
-fn the_judge_finds_a_commit_before_its_output() {
+fn the_checker_finds_a_commit_before_its_output() {
     let program = r#"group = "billing", copies = { from = "orders", to = "invoices", match = "value" }"#;
     let report =
         test(program, r#"{ at = "5s", kill = "app-1", restart_after = "500ms" }"#, commit_first).run(1).unwrap();

@@ -1,4 +1,5 @@
-//! The checks of share groups judge the cluster under a program: it alters offsets, and writes a state without a read.
+//! The checks of share groups evaluate the cluster under a program: it alters offsets, and writes a state without a
+//! read.
 
 use std::time::Duration;
 

@@ -35,15 +35,15 @@ check::reasons! {
     /// | `leader-epoch-checkpoint` | when the log is opened | Nothing. But the ends of former epochs are unjudged at this replica, until its log begins behind them |
     /// | a checkpoint of offsets | when the process starts | The offset that the file has for a partition may appear in that checkpoint, and as a high watermark |
     /// | a snapshot of producers, or any other file | at any time | Nothing |
-    pub(crate) DAMAGED: Excuse = "corrupt-file-read", "a fault had damaged a file that was read";
+    pub(crate) DAMAGED: Exemption = "corrupt-file-read", "a fault had damaged a file that was read";
     /// | check | item | when the operation must have failed |
     /// |---|---|---|
     /// | C-VALID | One log that the cleaner gives up. One fenced producer. NOT_LEADER_OR_FOLLOWER in a version of the API that lacks KAFKA_STORAGE_ERROR | Meanwhile, or in the second before |
     /// | C-OWED | One file or directory that is out of use, and stays until the next start. One segment that is not flushed after its roll | Since the second before the item was first seen, in that directory or beside the logs. A full disk counts too |
-    pub(crate) DISK_FAILED: Excuse = "disk-operation-failed", "an operation of the disk had failed";
+    pub(crate) DISK_FAILED: Exemption = "disk-operation-failed", "an operation of the disk had failed";
     /// Used by C-DISK, C-EPOCH, C-OWED. Covers one log, as `corrupt-file-read` does. A follower that has reached its
     /// last segment need not reach its end before it appends again. Tested by `producers_lost_with_cut`.
-    pub(crate) CUT_IN_GAP: Excuse = "truncated-in-compaction-gap", "the log was cut where compaction had left a gap";
+    pub(crate) CUT_IN_GAP: Exemption = "truncated-in-compaction-gap", "the log was cut where compaction had left a gap";
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

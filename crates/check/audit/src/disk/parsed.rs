@@ -27,7 +27,7 @@ impl Logs {
     }
 }
 
-/// By host: the logs of a disk that is being judged, before a start or at the end.
+/// By host: the logs of a disk that is being checked, before a start or at the end.
 #[derive(Default)]
 pub(crate) struct ParsedDisks(RefCell<SortedMap<Arc<str>, Arc<Logs>>>);
 

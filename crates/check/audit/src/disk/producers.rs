@@ -69,7 +69,7 @@ pub struct Producers {
     markers: SortedMap<i64, Offset>,
     /// The end of the last batch.
     end: Offset0,
-    /// How many batches an expiry has excused.
+    /// How many batches an expiry has exempted.
     pub(crate) excused: usize,
     /// The first batch that does not follow its producer's batch before.
     pub wrong: Option<String>,
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn only_an_expiry_between_two_batches_excuses_their_numbers() {
+    fn only_an_expiry_between_two_batches_exempts_their_numbers() {
         let twice = |id, last, next| {
             let mut producers = Producers::default().after(Arc::new([(id, vec![(Offset(last), Offset(next))])].into()));
             let batch = Numbered { id: 7, epoch: 0, first: 0 };

@@ -1,4 +1,4 @@
-//! Each checker finds a breach that is made for it, and reports nothing where there is none.
+//! Each checker finds a violation that is made for it, and reports nothing where there is none.
 
 pub(crate) mod rig;
 
@@ -202,8 +202,8 @@ impl StreamFixture {
 /// Finishes a run. Returns the result of one check, and its exempted items.
 pub(super) fn finish(auditor: &mut Auditor, run: &RunEnd, id: &str) -> (Judgement, SortedMap<Reason, u64>) {
     let finding = auditor.finish(run).into_iter().find(|finding| finding.id == id).expect("a check with this id");
-    let excused = auditor.excused().into_iter().filter(|it| it.slug == finding.slug);
-    (finding.judgement, excused.map(|it| (it.reason, it.items)).collect())
+    let exempted = auditor.exempted().into_iter().filter(|it| it.slug == finding.slug);
+    (finding.judgement, exempted.map(|it| (it.reason, it.items)).collect())
 }
 
 pub(super) fn violated(judgement: &Judgement) -> bool {
@@ -236,7 +236,7 @@ fn scenarios_may_name_every_checker() {
 }
 
 #[test]
-fn an_empty_run_has_nothing_to_judge() {
+fn an_empty_run_has_nothing_to_check() {
     for (id, _) in NAMES.iter().filter(|(id, _)| *id != "C-LIVE") {
         let judgement = StreamFixture::new(Keep::Committed).judge(id);
         assert!(matches!(judgement, Judgement::NothingToJudge { .. }), "{id}: {judgement:?}");
@@ -263,7 +263,7 @@ fn with_elr_a_single_crash_loses_nothing() {
 }
 
 #[test]
-fn a_clean_run_holds_every_promise() {
+fn a_clean_run_holds_every_guarantee() {
     for id in ["C-HWSAFE", "C-LOGMATCH", "C-LEADERCOMP"] {
         let mut fixture = committed(Keep::Committed);
         fixture.high_watermark(2, ReplicaRole::Follower, 1, 1, &[]);
@@ -378,7 +378,7 @@ fn a_leader_without_a_committed_record_breaks_c_leadercomp() {
 #[test]
 fn a_late_full_isr_breaks_c_live() {
     // Everything is healed at time 0, and the bound is 1.
-    let judged = |states: &[(i32, &[i32])]| {
+    let checked = |states: &[(i32, &[i32])]| {
         let mut fixture = StreamFixture::new(Keep::Committed);
         fixture.run.progress_bound_ns = 1;
         fixture.read_back(&[]);
@@ -387,16 +387,16 @@ fn a_late_full_isr_breaks_c_live() {
         }
         fixture.judge("C-LIVE")
     };
-    assert!(!violated(&judged(&[(1, &[1, 2, 3]), (2, &[1, 2, 3])])));
-    assert!(violated(&judged(&[(1, &[1, 2]), (2, &[1, 2, 3])])));
+    assert!(!violated(&checked(&[(1, &[1, 2, 3]), (2, &[1, 2, 3])])));
+    assert!(violated(&checked(&[(1, &[1, 2]), (2, &[1, 2, 3])])));
     // A break counts, however well the partition was before.
-    assert!(violated(&judged(&[(1, &[1, 2, 3]), (2, &[2, 3]), (2, &[1, 2, 3])])));
-    assert!(violated(&judged(&[(1, &[1, 2, 3]), (1, &[1, 2])])));
+    assert!(violated(&checked(&[(1, &[1, 2, 3]), (2, &[2, 3]), (2, &[1, 2, 3])])));
+    assert!(violated(&checked(&[(1, &[1, 2, 3]), (1, &[1, 2])])));
 }
 
 #[test]
 fn a_late_acknowledgement_breaks_a_kept_service() {
-    let judged = |keep, outcome, done_ns, ended_ns| {
+    let checked = |keep, outcome, done_ns, ended_ns| {
         let mut fixture = StreamFixture::new(keep);
         fixture.read_back(&[]);
         fixture.commit(1, 0, &[1, 2, 3]);
@@ -408,13 +408,13 @@ fn a_late_acknowledgement_breaks_a_kept_service() {
         violated(&fixture.judge("C-LIVE"))
     };
     let ok = SendOutcome::Ok(Offset(0));
-    assert!(!judged(Keep::Service, ok, 51, 100));
-    assert!(judged(Keep::Service, ok, 52, 100));
-    assert!(judged(Keep::Service, SendOutcome::Unknown(7), 20, 100));
-    assert!(judged(Keep::Service, SendOutcome::Failed(19), 20, 100));
-    assert!(!judged(Keep::Service, SendOutcome::NOT_TAKEN, 20, 100), "it is a transactional load's");
-    assert!(!judged(Keep::Service, ok, 52, 50), "the loads ended before");
-    assert!(!judged(Keep::Committed, ok, 52, 100));
+    assert!(!checked(Keep::Service, ok, 51, 100));
+    assert!(checked(Keep::Service, ok, 52, 100));
+    assert!(checked(Keep::Service, SendOutcome::Unknown(7), 20, 100));
+    assert!(checked(Keep::Service, SendOutcome::Failed(19), 20, 100));
+    assert!(!checked(Keep::Service, SendOutcome::NOT_TAKEN, 20, 100), "it is a transactional load's");
+    assert!(!checked(Keep::Service, ok, 52, 50), "the loads ended before");
+    assert!(!checked(Keep::Committed, ok, 52, 100));
 }
 
 #[test]

@@ -1,10 +1,10 @@
 //! Tells topics apart that had one name after each other.
 //!
-//! A topic that is created again under its name is another topic with another id, and no promise about the old one
-//! holds for the new one. Checkers, histories and stories identify partitions by topic names. Therefore [`Topics`]
-//! renames the second topic of a name to `orders~2` before a checker sees an event of it (Kafka allows no `~` in
-//! names), so checkers need not know ids. [`name_of`] gives the name that clients, controllers and directories use.
-//! The runner uses those names, too, and asks [`Topics::present`] which topic has the name at present.
+//! A topic that is created again under its name is another topic with another id, and no guarantee about the old one
+//! holds for the new one. Checkers, histories and failure timelines identify partitions by topic names. Therefore
+//! [`Topics`] renames the second topic of a name to `orders~2` before a checker sees an event of it (Kafka allows no
+//! `~` in names), so checkers need not know ids. [`name_of`] gives the name that clients, controllers and directories
+//! use. The runner uses those names, too, and asks [`Topics::present`] which topic has the name at present.
 
 pub(crate) mod renamed;
 #[cfg(test)]
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use collections::SortedMap;
 use history::hosts::partition_of_file;
-use history::topics::{AGAIN, name_of};
+use history::topics::{GENERATION_SEPARATOR, name_of};
 use protocol::{Offset, Str, TopicPartition, Uuid};
 use runtime::{Observation, SpinGuard, SpinLock};
 
@@ -64,7 +64,7 @@ impl TopicNames {
             return name.clone();
         }
         self.moved = true;
-        Str::from(format!("{name}{AGAIN}{}", place + 1))
+        Str::from(format!("{name}{GENERATION_SEPARATOR}{}", place + 1))
     }
 
     /// Applies a metadata record that gives a name to a topic, or takes it away. Returns the name if that replaced an

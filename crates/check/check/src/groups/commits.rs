@@ -173,8 +173,8 @@ fn judge(run: &Run<'_>, group: &str, partition: &TopicPartition, register: Regis
         // After an unclean election the former coordinator may go on with what it has.
         let mut rollbacks = facts_of(run, group).rollbacks.iter();
         let is_former = rollbacks.any(|it| Time(it.elected_ns) <= response.at && response.asked_at <= Time(it.lost_ns));
-        let excuse = is_expired(last).then_some(EXPIRED).or(doubt.map(|(_, why)| why));
-        tally.count_breach(excuse.or(is_former.then_some(GROUP_CROSSED)), || {
+        let exemption = is_expired(last).then_some(EXPIRED).or(doubt.map(|(_, why)| why));
+        tally.count_violation(exemption.or(is_former.then_some(GROUP_CROSSED)), || {
             let mut violation = if response.offset > last.map(|last| last.offset) {
                 Violation::of(NEVER_COMMITTED)
             } else {

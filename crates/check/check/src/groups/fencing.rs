@@ -24,7 +24,7 @@ reasons! {
     GROUP_EXPIRED: ByDesign = "group-expired", "the group had expired";
     /// Used by C-GRP-FENCE. Covers a commit in a history file whose line has no generation. No injected bug tests it,
     /// since a simulated run records every generation.
-    COMMIT_WITHOUT_GENERATION: Unjudged = "commit-without-generation", "the commit was recorded without its generation";
+    COMMIT_WITHOUT_GENERATION: Unchecked = "commit-without-generation", "the commit was recorded without its generation";
 }
 
 /// The generations of a group. They begin again when it expires or loses its records.
@@ -65,7 +65,7 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
             beginnings.push((at, GROUP_EXPIRED));
         }
         for rollback in &facts_of(run, group).rollbacks {
-            // The new coordinator counts anew at once, and the former one may go on until the border closes.
+            // The new coordinator counts again at once, and the former one may go on until the data-loss event closes.
             beginnings.push((Time(rollback.elected_ns), GROUP_CROSSED));
             beginnings.push((Time(rollback.lost_ns.max(rollback.elected_ns)), GROUP_CROSSED));
         }
@@ -79,17 +79,17 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
             match &step.what {
                 GroupAct::Assigned { .. } => generations.assign(step),
                 GroupAct::Committed { outcome: CommitOutcome::Done, .. } if step.epoch == GroupStep::NO_EPOCH => {
-                    tally.excuse(1, COMMIT_WITHOUT_GENERATION);
+                    tally.exempt(1, COMMIT_WITHOUT_GENERATION);
                 }
                 GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => {
                     let commit = Commit { step, offsets, sent_at: Time(*sent_ns) };
                     let mut later = generations.assigned.iter().rev().take_while(|(_, highest)| *highest > step.epoch);
                     if let Some((newer, _)) = later.find(|(newer, _)| commit.is_fenced_by(history, newer)) {
-                        tally.count_breach(None, || commit.violation(history, group, newer));
+                        tally.count_violation(None, || commit.violation(history, group, newer));
                     } else if let Some((_, why)) = generations.began
                         && generations.former > Some(step.epoch)
                     {
-                        tally.excuse(1, why);
+                        tally.exempt(1, why);
                     } else {
                         tally.judged += 1;
                     }

@@ -35,7 +35,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let is_heard = step.heard_ns + group.session_ns >= run.groups_ended_ns;
         let is_back = is_heard && failed_ns.get(&client).is_some_and(|failed_ns| *failed_ns < step.heard_ns);
         if !is_back && let Some(Some(why)) = refused.get(&client) {
-            tally.excuse(1, *why);
+            tally.exempt(1, *why);
             continue;
         }
         let why = match step.what {
@@ -47,7 +47,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             _ => format!("it was a member for certain at {}", Seconds(step.heard_ns)),
         };
         let has_left = (step.what == GroupAct::Left).then_some(MEMBER_LEFT);
-        tally.count_breach(has_left.or_else(|| obstacle_of(run, &group.name)), || {
+        tally.count_violation(has_left.or_else(|| obstacle_of(run, &group.name)), || {
             let mut violation =
                 Violation::of(CLIENT_WITHOUT_PLACE).with("member", history.host(client)).with("last", why);
             violation.at_ns = Some(step.heard_ns);

@@ -1,6 +1,6 @@
 //! Checks of consumer groups and their committed offsets.
 //!
-//! | file | judges |
+//! | file | evaluates |
 //! |---|---|
 //! | `owners` | who owns a partition when: C-GRP-EXCL, C-GRP-COVER |
 //! | `commits` | what becomes of committed offsets: C-GRP-OFF |
@@ -9,7 +9,7 @@
 //! | `members` | whether every client has its place in the end: C-GRP-LIVE |
 //! | `expiry` | nothing: it says when offsets and groups have expired |
 //! | `ownership` | nothing: it says when a member owned a partition for certain |
-//! | `refusals` | nothing: it says which members the rights or settings of a cluster have kept out |
+//! | `refusals` | nothing: it says which members the permissions or settings of a cluster have kept out |
 //! | `steps` | what the others share |
 
 pub(crate) mod commits;

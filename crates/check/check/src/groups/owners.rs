@@ -28,7 +28,7 @@ rules! {
 reasons! {
     /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. Only
     /// with KIP-848. A broker must have read the two heartbeats in that order. Tested by `full_heartbeat_releases`.
-    HEARTBEATS_REORDERED: Excuse = "heartbeats-reordered", "a heartbeat of the first owner arrived behind a later one";
+    HEARTBEATS_REORDERED: Exemption = "heartbeats-reordered", "a heartbeat of the first owner arrived behind a later one";
     /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. Only
     /// with KIP-848, and although the first owner's heartbeats arrive. The coordinator must have written the member's
     /// tombstone a rebalance timeout, by its own clock, after the record that took partitions from the member. Tested
@@ -37,7 +37,7 @@ reasons! {
     /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. The
     /// assignment may be early by as much as the coordinator's monotonic clock gained in this session. Tested by
     /// `sessions_end_early`.
-    COORDINATOR_CLOCK_FAST: Excuse = "coordinator-clock-fast", "the coordinator's clock had gained the rest of the session";
+    COORDINATOR_CLOCK_FAST: Exemption = "coordinator-clock-fast", "the coordinator's clock had gained the rest of the session";
     /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. The
     /// assignment may come before the session has ended, if a member joined with a shorter `max.poll.interval.ms`.
     /// Tested by `join_phase_ends_early`.
@@ -46,10 +46,10 @@ reasons! {
     /// first owner's heartbeats must have fallen into a time with two coordinators, or with a coordinator that was
     /// loading. A coordinator that lacked a record of the group, other than an offset, counts too, until a coordinator
     /// began that has the record. Tested by `successor_hears_anybody`.
-    STALE_COORDINATOR: Excuse = "stale-coordinator", "a former or a loading coordinator may have answered the heartbeats";
+    STALE_COORDINATOR: Exemption = "stale-coordinator", "a former or a loading coordinator may have answered the heartbeats";
     /// Used by C-GRP-COVER. Covers one partition that nobody was left to take. Only real clusters and histories need
     /// this reason.
-    REVOKED_AFTER_END: Unjudged = "revoked-after-end", "its owner gave it up only after the groups had ended";
+    REVOKED_AFTER_END: Unchecked = "revoked-after-end", "its owner gave it up only after the groups had ended";
 }
 
 /// The session on which a member of a group can rely.
@@ -73,7 +73,7 @@ fn was_confirmed(steps: &[&GroupStep], ownership: &Ownership, since: Time) -> bo
 }
 
 /// Why the group may have given `two` a partition that `one` still owned.
-fn excuse(
+fn exemption(
     facts: &GroupFacts,
     steps: &[&GroupStep],
     session: Duration,
@@ -139,16 +139,16 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         // By the assignment that made the second owner.
         let second = |overlap: &Overlap| (overlap.second.owner, overlap.second.from);
         let former = STALE_COORDINATOR;
-        let mut excused: SortedMap<_, _> =
+        let mut exempted: SortedMap<_, _> =
             overlaps(&GroupFacts::default()).iter().map(|it| (second(it), former)).collect();
         for overlap in &certain {
             let Overlap { partition, first: one, second: two } = overlap;
-            if let Some(why) = excuse(facts, &steps, session, one, two) {
-                excused.insert(second(overlap), why);
+            if let Some(why) = exemption(facts, &steps, session, one, two) {
+                exempted.insert(second(overlap), why);
                 continue;
             }
-            excused.remove(&second(overlap));
-            tally.breach(|| {
+            exempted.remove(&second(overlap));
+            tally.record_violation(|| {
                 let partition = run.history.partitions[*partition as usize].clone();
                 let mut violation = Violation::of(TWO_OWNERS)
                     .with("partition", format!("{partition} of group {group}"))
@@ -160,9 +160,9 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             });
         }
         let assignments = steps.iter().filter(|step| matches!(step.what, GroupAct::Assigned { .. })).count();
-        tally.judged += (assignments - excused.len()) as u64;
-        for why in excused.values() {
-            tally.excuse(1, *why);
+        tally.judged += (assignments - exempted.len()) as u64;
+        for why in exempted.values() {
+            tally.exempt(1, *why);
         }
         reads_have_owners(&run.history, group, &steps, tally);
     }
@@ -213,7 +213,7 @@ fn reads_have_owners(history: &History, group: &str, steps: &[&GroupStep], tally
         }
         let (owners, ended_at) = &owners[read.partition as usize];
         if owners.is_empty() && *ended_at != Some(Time(read.at_ns)) {
-            tally.breach(|| {
+            tally.record_violation(|| {
                 let violation = Violation::of(READ_WITHOUT_OWNER)
                     .with_place("read", (history.partition_of(read), read.offset))
                     .with("reader", format!("{} of group {group}", history.host(read.client_id())));
@@ -256,11 +256,11 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             if owned.contains(&index) && kept.contains(&index) {
                 tally.judged += 1;
             } else if owned.contains(&index) {
-                tally.excuse(1, REVOKED_AFTER_END);
+                tally.exempt(1, REVOKED_AFTER_END);
             } else if let Some(why) = refusals::of_readers(run, &refused, group, &partition.topic) {
-                tally.excuse(1, why);
+                tally.exempt(1, why);
             } else {
-                tally.count_breach(obstacle.or(undecided.contains(&index).then_some(ID_CROSSED)), || {
+                tally.count_violation(obstacle.or(undecided.contains(&index).then_some(ID_CROSSED)), || {
                     let members = ownerships.present.keys().map(|(_, owner)| *owner).collect::<SortedSet<_>>().len();
                     let mut violation =
                         Violation::of(NO_OWNER).with("partition", format!("{partition} of group {group}")).with(

@@ -26,7 +26,7 @@ reasons! {
     /// Used by C-GRP-LOSS, C-EOS. Covers a record that nobody got or copied, and a commit beyond the end of a log. An
     /// election must have lost that offset. C-TXN-ISO prints the reason of that election instead. Tested by the
     /// injected bugs of `unclean-election` and `elected-after-disk-loss`.
-    pub(crate) REPLACED: Excuse = "offset-reused-after-loss", "the log had lost the records at this offset";
+    pub(crate) REPLACED: Exemption = "offset-reused-after-loss", "the log had lost the records at this offset";
     /// Used by C-GRP-LOSS. Covers an unread record between the position that was out of range, or 0 after any other
     /// reset, and the end of the log at which a member went on. The member must have reported that reset. This check
     /// does not judge whether the broker was right to cause it. Tested by
@@ -120,7 +120,7 @@ fn unread_of_deleted(run: &Run<'_>, all: &SortedMap<u32, Progress>) -> usize {
     unread
 }
 
-/// Excuses an offset that a log's start passed while the group had neither read nor committed anything behind it.
+/// Exempts an offset that a log's start passed while the group had neither read nor committed anything behind it.
 pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl Fn(Offset) -> Option<Reason> {
     let history = &*run.history;
     let facts = run.log_facts.of(&history.partitions[partition as usize]);
@@ -156,7 +156,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let is_of_group = |load: u16| history.group_of(load).is_some_and(|info| info.name == group);
         let reads_committed = history.reading_committed.iter().any(|load| is_of_group(*load));
         let all = progress(run, &steps, is_of_group);
-        tally.excuse(unread_of_deleted(run, &all), TOPIC_DELETED);
+        tally.exempt(unread_of_deleted(run, &all), TOPIC_DELETED);
         let unread = Progress { read: Vec::new(), end: Offset::ZERO };
         for (index, partition) in (0..).zip(&history.partitions) {
             if history.gone[index as usize] {
@@ -183,14 +183,14 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 } else {
                     None
                 };
-                let excuse = (*offset < inherited)
+                let exemption = (*offset < inherited)
                     .then_some(OFFSET_FROM_EARLIER_TOPIC)
                     .or_else(|| resets.iter().any(|reset| reset.passed.contains(offset)).then_some(RESET))
                     .or_else(|| keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                     .or_else(|| legally_lost(run, partition, *offset, history.sent_ns(*value)).then_some(REPLACED))
                     .or(upset.map(upset_reason))
                     .or_else(|| deleted_first(*offset));
-                tally.count_breach(excuse, || {
+                tally.count_violation(exemption, || {
                     let end = progress.end.0;
                     let mut violation = Violation::of(PASSED_OVER)
                         .with("record", format!("{partition} offset {}, group {group}", offset.0))
@@ -214,7 +214,7 @@ fn within_logs(run: &Run<'_>, group: &str, steps: &[&GroupStep], tally: &mut Tal
         if run.history.gone[index as usize] || back.incomplete.is_some() || offset <= back.end {
             continue;
         }
-        tally.count_breach(legally_lost(run, partition, offset.plus(-1), 0).then_some(REPLACED), || {
+        tally.count_violation(legally_lost(run, partition, offset.plus(-1), 0).then_some(REPLACED), || {
             let violation = Violation::of(COMMIT_BEYOND_END)
                 .with_place("committed", (partition, offset))
                 .with("group", format!("{group}, at {}", Seconds(sent_at.0)))

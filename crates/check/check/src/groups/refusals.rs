@@ -1,4 +1,4 @@
-//! The members that a cluster has kept out of their groups until the end, because of its rights or settings.
+//! The members that a cluster has kept out of their groups until the end, because of its permissions or settings.
 
 use collections::SortedMap;
 use history::{ClientId, GroupAct, GroupStep, Run};
@@ -51,7 +51,7 @@ fn is_over(run: &Run<'_>, refusal: &Refusal, later: &GroupStep) -> bool {
 }
 
 fn reason(run: &Run<'_>, member: ClientId, refusal: &Refusal) -> Option<Reason> {
-    // In a simulated run the settings fit the members, C-ACL judges each denial, and a refused member asks again.
+    // In a simulated run the settings fit the members, C-ACL checks each denial, and a refused member asks again.
     if run.log_facts.are_complete {
         let is_denial =
             matches!(refusal.error, ErrorCode::GroupAuthorizationFailed | ErrorCode::TopicAuthorizationFailed);

@@ -9,7 +9,7 @@ use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::obstacle::{may_be_home, obstacle};
 use crate::reason::Reason;
 
-/// Why there is nothing to judge in a run without groups.
+/// Why there is nothing to check in a run without groups.
 pub const NO_GROUP: &str = "no load is in a group";
 
 /// The same for the checks of the end of a run.

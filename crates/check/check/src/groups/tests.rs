@@ -1,4 +1,4 @@
-//! The checks of groups find what breaks their promises, and excuse only what an event explains.
+//! The checks of groups find what violates their guarantees, and exempt only what an event explains.
 
 use history::sample::{self, assigned, committed, orders};
 use history::{
@@ -18,10 +18,10 @@ fn group(steps: Vec<(u64, u16, GroupAct)>) -> Fixture {
     fixture
 }
 
-/// The number of items that a check excuses after some facts about the group. `None` if the promise is broken.
-fn excused(id: &str, mut fixture: Fixture, change: impl FnOnce(&mut GroupFacts)) -> Option<u64> {
+/// The number of items that a check exempts after some facts about the group. `None` if the guarantee is violated.
+fn exempted(id: &str, mut fixture: Fixture, change: impl FnOnce(&mut GroupFacts)) -> Option<u64> {
     change(fixture.run.group_facts.entry("billing".to_owned()).or_default());
-    fixture.excused(id)
+    fixture.exempted(id)
 }
 
 fn rollback(written_ns: u64, at_ns: u64) -> Rollback {
@@ -88,7 +88,7 @@ fn in_the_end_a_partition_has_an_owner_that_is_heard() {
 fn the_owners_are_those_at_the_end_of_the_groups() {
     let revoked = |at_ns| group(vec![(1, 0, assigned(None, 1)), (at_ns, 0, GroupAct::Revoked(vec![0]))]);
     assert!(!holds("C-GRP-COVER", revoked(1_000)));
-    assert_eq!(revoked(1_001).excused("C-GRP-COVER"), Some(1));
+    assert_eq!(revoked(1_001).exempted("C-GRP-COVER"), Some(1));
     let given = |at_ns| group(vec![(at_ns, 0, assigned(None, 1))]);
     assert!(holds("C-GRP-COVER", given(1_000)));
     assert!(!holds("C-GRP-COVER", given(1_001)));
@@ -99,15 +99,15 @@ fn a_member_that_has_left_owns_nothing_and_needs_no_place_until_it_tries_again()
     let left = vec![(1, 0, assigned(None, 1)), (20, 0, GroupAct::Left), (21, 1, assigned(None, 21))];
     let with = |more: &[(u64, u16, GroupAct)]| group([&left, more, &[(900, 1, GroupAct::Heard)]].concat());
     assert!(holds("C-GRP-EXCL", with(&[(30, 0, GroupAct::Lost(vec![0]))])));
-    assert_eq!(with(&[]).excused("C-GRP-LIVE"), Some(1));
-    assert_eq!(with(&[(30, 0, GroupAct::Heard)]).excused("C-GRP-LIVE"), None);
+    assert_eq!(with(&[]).exempted("C-GRP-LIVE"), Some(1));
+    assert_eq!(with(&[(30, 0, GroupAct::Heard)]).exempted("C-GRP-LIVE"), None);
 }
 
 #[test]
-fn only_the_commit_that_lacks_its_generation_is_unjudged() {
+fn only_the_commit_that_lacks_its_generation_is_unchecked() {
     let no_epoch = history::GroupStep::NO_EPOCH;
     // Two commits after another member was assigned partitions in generation 9.
-    let judged = |generations: [i32; 2]| {
+    let checked = |generations: [i32; 2]| {
         let mut fixture = group(vec![(10, 1, assigned(None, 9)), (30, 0, committed(7, 25)), (40, 0, committed(8, 35))]);
         let steps = &mut fixture.run.history.to_mut().groups;
         steps[0].epoch = 9;
@@ -116,9 +116,9 @@ fn only_the_commit_that_lacks_its_generation_is_unjudged() {
         let aside = crate::judge(&fixture.run).set_aside.into_iter().find(|it| it.slug == "zombie-commit-rejected");
         (fixture.judge("C-GRP-FENCE"), aside.map(|it| it.items))
     };
-    assert!(matches!(judged([no_epoch, no_epoch]), (Judgement::NothingToJudge { .. }, Some(2))));
-    assert!(matches!(judged([no_epoch, 9]), (Judgement::Held { .. }, Some(1))));
-    assert!(matches!(judged([no_epoch, 8]), (Judgement::Violated(_), Some(1))));
+    assert!(matches!(checked([no_epoch, no_epoch]), (Judgement::NothingToJudge { .. }, Some(2))));
+    assert!(matches!(checked([no_epoch, 9]), (Judgement::Held { .. }, Some(1))));
+    assert!(matches!(checked([no_epoch, 8]), (Judgement::Violated(_), Some(1))));
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn two_commits(returned: Option<i64>) -> Fixture {
 #[test]
 fn an_offset_is_gone_only_after_its_own_expiry() {
     let judge = |returned, partition, at_ns| {
-        excused("C-GRP-OFF", two_commits(returned), |facts| {
+        exempted("C-GRP-OFF", two_commits(returned), |facts| {
             facts.expired.insert(TopicPartition::new("orders", partition), vec![(at_ns, Offset(9))]);
         })
     };
@@ -158,7 +158,7 @@ fn without_expiries_a_group_must_be_away_for_the_retention() {
         fixture.run.ended_ns = 1_000 * MS;
         fixture.run.history.to_mut().loads[0].group.as_mut().expect("a group").is_modern = is_modern;
         fixture.run.setup.kept.insert(OFFSETS_TOPIC.to_owned(), Retention { ms: Some(100), bytes: None });
-        excused("C-GRP-OFF", fixture, |facts| facts.sizes = vec![(0, 1), (50 * MS, 0), (back_ms * MS, 1)])
+        exempted("C-GRP-OFF", fixture, |facts| facts.sizes = vec![(0, 1), (50 * MS, 0), (back_ms * MS, 1)])
     };
     assert_eq!((judge(false, 150), judge(false, 148)), (Some(1), None));
     assert_eq!((judge(true, 110), judge(true, 108)), (Some(1), None), "with KIP-848 it counts from the commit");
@@ -166,7 +166,7 @@ fn without_expiries_a_group_must_be_away_for_the_retention() {
 
 #[test]
 fn a_rollback_takes_only_the_commits_of_its_time() {
-    let judge = |returned, it| excused("C-GRP-OFF", two_commits(returned), |facts| facts.rollbacks.push(it));
+    let judge = |returned, it| exempted("C-GRP-OFF", two_commits(returned), |facts| facts.rollbacks.push(it));
     assert_eq!(judge(Some(7), rollback(35, 50)), Some(1));
     assert_eq!(judge(None, rollback(15, 50)), Some(1));
     assert_eq!(judge(None, rollback(35, 50)), None, "the first commit was not lost");
@@ -182,7 +182,7 @@ fn the_commit_of_an_upset_transaction_may_not_count() {
         let transactions = [10, 30].map(|began_ns| Transaction { producer: (4, 0), began_ns, ..Default::default() });
         fixture.run.history.to_mut().transactions = transactions.into();
         fixture.run.log_facts.to_mut().upsets.push(Upset::new((4, 0), upset_ns, UpsetBy::Loss));
-        fixture.excused("C-GRP-OFF")
+        fixture.exempted("C-GRP-OFF")
     };
     assert_eq!((judge(30, Some(7)), judge(30, None), judge(29, None)), (Some(1), None, None));
 }
@@ -193,7 +193,7 @@ fn generations_begin_again_only_after_an_expiry_or_a_rollback() {
         let steps = vec![(10, 1, assigned(None, 9)), (20, 0, assigned(None, 19)), (30, 0, committed(7, sent_ns))];
         let mut fixture = group([vec![(5, 1, committed(1, 4))], steps].concat());
         fixture.run.history.to_mut().groups[1].epoch = 2;
-        excused("C-GRP-FENCE", fixture, change)
+        exempted("C-GRP-FENCE", fixture, change)
     };
     assert_eq!(judge(25, &|_| {}), None);
     assert_eq!(judge(10, &|_| {}), Some(0), "the commit was on its way");
@@ -208,7 +208,7 @@ fn generations_begin_again_only_after_an_expiry_or_a_rollback() {
 /// The second member gets the partition at 90, within the session of the first.
 fn two_owners(change: impl FnOnce(&mut GroupFacts)) -> Option<u64> {
     let steps = vec![(10, 0, assigned(None, 9)), (90, 1, assigned(None, 89)), (200, 0, GroupAct::Lost(vec![0]))];
-    excused("C-GRP-EXCL", group(steps), change)
+    exempted("C-GRP-EXCL", group(steps), change)
 }
 
 #[test]
@@ -223,25 +223,25 @@ fn two_owners_need_a_late_heartbeat_a_fast_clock_a_short_timeout_or_a_rollback()
     let back = |it| two_owners(|facts| facts.rollbacks.push(it));
     assert_eq!((back(rollback(8, 50)), back(rollback(11, 50)), back(rollback(8, 91))), (Some(1), None, None));
     let steps = vec![(10, 0, assigned(None, 9)), (60, 0, committed(1, 55)), (90, 1, assigned(None, 89))];
-    let known = excused("C-GRP-EXCL", group(steps), |facts| facts.rollbacks.push(rollback(8, 50)));
+    let known = exempted("C-GRP-EXCL", group(steps), |facts| facts.rollbacks.push(rollback(8, 50)));
     assert_eq!(known, None, "the new coordinator knew the member");
 }
 
 #[test]
-fn a_missed_revocation_excuses_only_what_that_member_owned_then() {
+fn a_missed_revocation_exempts_only_what_that_member_owned_then() {
     let missed = |at_ns, client| two_owners(|facts| facts.missed_revocations.push((at_ns, ClientId::new(0, client))));
     assert_eq!([missed(50, 0), missed(8, 0), missed(91, 0), missed(50, 1)], [Some(1), None, None, None]);
 }
 
 #[test]
-fn a_group_is_excused_only_by_the_overload_of_a_partition_that_it_needs() {
+fn a_group_is_exempted_only_by_the_overload_of_a_partition_that_it_needs() {
     let judge = |topic: &str| {
         let mut fixture = group(vec![(1, 0, GroupAct::Started)]);
         fixture.run.overloaded = true;
         let facts = fixture.run.log_facts.to_mut();
         facts.are_complete = true;
         facts.overloaded.insert(TopicPartition::new(topic, 0));
-        fixture.excused("C-GRP-LIVE")
+        fixture.exempted("C-GRP-LIVE")
     };
     assert_eq!([judge(OFFSETS_TOPIC), judge("orders")], [Some(1), None]);
 }
@@ -250,7 +250,7 @@ fn a_group_is_excused_only_by_the_overload_of_a_partition_that_it_needs() {
 fn a_heartbeat_after_a_failover_proves_something_only_at_the_sole_coordinator() {
     let judge = |sole_ns: u64, proof: GroupAct| {
         let steps = vec![(1, 0, assigned(None, 1)), (150, 0, proof), (210, 1, assigned(None, 209))];
-        excused("C-GRP-EXCL", group(steps), |facts| {
+        exempted("C-GRP-EXCL", group(steps), |facts| {
             facts.new_coordinators.push(100);
             facts.sole_coordinator.push(sole_ns..u64::MAX);
         })
@@ -274,7 +274,7 @@ fn a_group_need_not_recover_only_without_its_own_partitions() {
     let judge = |id, halted: &str| {
         let mut fixture = group(vec![(1, 0, GroupAct::Started)]);
         fixture.run.halted.push(TopicPartition::new(halted, 0));
-        fixture.excused(id)
+        fixture.exempted(id)
     };
     for id in ["C-GRP-COVER", "C-GRP-LIVE"] {
         assert_eq!((judge(id, OFFSETS_TOPIC), judge(id, "__transaction_state")), (Some(1), None));
@@ -292,7 +292,7 @@ fn a_group_passes_over_records_only_up_to_its_offset_in_a_former_topic() {
         history.gone = vec![true, false];
         let read = |(partition, offset)| history::Read { load: 0, partition, ..sample::read(offset, 0) };
         history.reads = [(0, former), (1, 0), (1, 3)].into_iter().map(read).collect();
-        fixture.excused("C-GRP-LOSS")
+        fixture.exempted("C-GRP-LOSS")
     };
     assert_eq!((judge(2), judge(1)), (Some(2), None));
 }
@@ -322,7 +322,7 @@ fn a_group_passes_over_a_record_only_after_the_start_of_the_log() {
         fixture.run.history.to_mut().reads.push(history::Read { load: 0, at_ns: read_ns, ..sample::read(2, 2) });
         let passed = history::LogStart::new(NodeId(1), Offset(start), 20);
         fixture.run.log_facts.to_mut().of_mut(&orders()).starts.push(passed);
-        fixture.excused("C-GRP-LOSS")
+        fixture.exempted("C-GRP-LOSS")
     };
     assert_eq!(judge(2, 20, 20), Some(2));
     assert_eq!((judge(1, 20, 20), judge(2, 19, 20), judge(2, 20, 19)), (None, None, None));
@@ -337,7 +337,7 @@ fn a_reset_covers_only_the_offsets_that_it_passed() {
         history.reads.push(history::Read { load: 0, ..sample::read(2, 2) });
         let passed = Offset(from)..Offset(to);
         history.resets.push(history::Reset { member: ClientId::new(0, 0), partition: 0, passed, at_ns: 2 });
-        fixture.excused("C-GRP-LOSS")
+        fixture.exempted("C-GRP-LOSS")
     };
     assert_eq!((judge(0, 2), judge(0, 1), judge(1, 2)), (Some(2), None, None));
 }
@@ -350,7 +350,7 @@ fn a_commit_beyond_the_end_needs_a_loss_there() {
         fixture.run.setup.keep = Keep::Nothing;
         let loss = Loss { node: NodeId(1), partition: orders(), from: Offset(0), to: Offset(lost_to), at_ns: 30 };
         fixture.run.losses.push(loss);
-        fixture.excused("C-GRP-LOSS")
+        fixture.exempted("C-GRP-LOSS")
     };
     assert_eq!((judge(0, 0), judge(3, 3), judge(4, 3)), (Some(0), Some(1), None));
 }
@@ -362,7 +362,7 @@ fn a_group_needs_no_partition_of_other_groups() {
         let name = fixture.run.history.group_of(0).unwrap().name.clone();
         fixture.run.homes.push((name, TopicPartition::new(OFFSETS_TOPIC, 1)));
         fixture.run.halted.push(TopicPartition::new(OFFSETS_TOPIC, halted));
-        fixture.excused("C-GRP-LIVE")
+        fixture.exempted("C-GRP-LIVE")
     };
     assert_eq!([judge(1), judge(0)], [Some(1), None]);
 }

@@ -14,12 +14,12 @@ use crate::reason::reasons;
 
 reasons! {
     /// Used by C-ACK1. Covers counted records that are missing from the read-back.
-    ELECTED: Excuse = "acks-one-lost-in-election", "a later leader epoch began at or below the record's offset";
+    ELECTED: Exemption = "acks-one-lost-in-election", "a later leader epoch began at or below the record's offset";
 }
 
 const NO_ACKS_ONE: &str = "no record that was acknowledged with acks=1 was read back";
 
-/// Adds both checks. Returns how many records are lost, even if no promise covers them.
+/// Adds both checks. Returns how many records are lost, even if no guarantee covers them.
 pub(super) fn judge(seen: &Observed, findings: &mut Findings) -> u64 {
     let mut all = Count::default();
     let mut one = Count::default();
@@ -41,8 +41,8 @@ pub(super) fn judge(seen: &Observed, findings: &mut Findings) -> u64 {
 }
 
 /// Adds C-ACK1 to the findings of a history, for which the leaders have said where their epochs began. A leader that
-/// has not said it gives no excuse for a loss.
-pub fn judge_acks_one(
+/// has not said it gives no exemption for a loss.
+pub fn check_acks_one(
     run: &history::Run<'_>,
     epoch_starts: &SortedMap<TopicPartition, Vec<u64>>,
     findings: &mut Findings,
@@ -62,7 +62,7 @@ pub fn judge_acks_one(
             let SendOutcome::Ok(offset) = send.outcome else { return None };
             let outcome = match fates.of(send, offset) {
                 fate::RecordOutcome::There => RunOutcome::There,
-                fate::RecordOutcome::Excused(why) => RunOutcome::Excused(why),
+                fate::RecordOutcome::Exempted(why) => RunOutcome::Exempted(why),
                 fate::RecordOutcome::DeletedEarly(_) => RunOutcome::DeletedEarly,
                 fate::RecordOutcome::Gone(_) => RunOutcome::Missing,
             };
@@ -74,10 +74,10 @@ pub fn judge_acks_one(
     count.add_to(findings, "C-ACK1", NO_ACKS_ONE);
 }
 
-/// Judges the records of one producer in one partition, in the order of their acknowledgements, and returns the number
+/// Checks the records of one producer in one partition, in the order of their acknowledgements, and returns the number
 /// of the lost ones.
 ///
-/// A new leader takes only the end of the former one's log. So the start of an epoch excuses a loss if it is not above
+/// A new leader takes only the end of the former one's log. So the start of an epoch exempts a loss if it is not above
 /// the record, and no earlier record of this producer is in that epoch or a later one.
 fn of_writer(
     count: &mut Count,
@@ -96,23 +96,23 @@ fn of_writer(
                 count.tally.judged += run.count;
                 kept.push(run);
             }
-            RunOutcome::Excused(why) => {
+            RunOutcome::Exempted(why) => {
                 // Without its premise a record is gone all the same.
                 if why.prevents_pass() {
                     lost += run.count;
                 }
-                count.tally.excuse(run.count as usize, why);
+                count.tally.exempt(run.count as usize, why);
             }
             RunOutcome::DeletedEarly => {
                 lost += run.count;
-                count.add_breach(run.count, DELETED_EARLY, (log, run.offset), who);
+                count.add_violation(run.count, DELETED_EARLY, (log, run.offset), who);
             }
             RunOutcome::Replaced | RunOutcome::Missing => {
                 lost += run.count;
                 let began = epochs.iter().copied().filter(|start| *start >= kept_end).min();
-                let excused = began.map_or(0, |start| run.end().saturating_sub(start).min(run.count));
-                count.tally.excuse(excused as usize, ELECTED);
-                count.add_breach(run.count - excused, GONE, (log, run.offset), who);
+                let exempted = began.map_or(0, |start| run.end().saturating_sub(start).min(run.count));
+                count.tally.exempt(exempted as usize, ELECTED);
+                count.add_violation(run.count - exempted, GONE, (log, run.offset), who);
             }
         }
     }

@@ -17,7 +17,7 @@ pub(super) struct Count {
 impl Count {
     /// `who` is the label and the name of the client that is concerned.
     #[track_caller]
-    pub(super) fn add_breach(
+    pub(super) fn add_violation(
         &mut self,
         records: u64,
         rule: &Rule,
@@ -27,12 +27,13 @@ impl Count {
         if records > 0 {
             self.broken += records;
             let violation = Violation::of(rule);
-            self.tally
-                .breach(|| violation.with_place("record", (&log.partition, Offset(offset as i64))).with(who.0, who.1));
+            self.tally.record_violation(|| {
+                violation.with_place("record", (&log.partition, Offset(offset as i64))).with(who.0, who.1)
+            });
         }
     }
 
-    /// Adds the judgement of a check. `nothing` says why there may have been nothing to judge.
+    /// Adds the judgement of a check. `nothing` says why there may have been nothing to check.
     pub(super) fn add_to(mut self, findings: &mut Findings, id: &str, nothing: &str) {
         let mut judgement = self.tally.verdict(nothing);
         if let Judgement::Violated(violation) = &mut judgement {

@@ -1,4 +1,4 @@
-//! The black-box checks for the load generator. They judge runs of records, so that a record takes no memory.
+//! The black-box checks for the load generator. They check runs of records, so that a record takes no memory.
 
 pub(crate) mod acknowledged;
 mod count;
@@ -21,7 +21,7 @@ use count::Count;
 use numbers::Numbers;
 use outcome::{RunOutcome, outcomes};
 
-pub use acknowledged::judge_acks_one;
+pub use acknowledged::check_acks_one;
 pub use model::{FOREIGN, Log, Observed, Reading, Run, Writer};
 
 rules! {
@@ -36,12 +36,12 @@ rules! {
 
 reasons! {
     /// Used by C-READ-HW. Covers counted records that were read above the high watermark of a response.
-    NEW_LEADER: Excuse = "read-before-leader-change", "a leader epoch began at or above the offset, and its high watermark may have been behind";
+    NEW_LEADER: Exemption = "read-before-leader-change", "a leader epoch began at or above the offset, and its high watermark may have been behind";
     /// Used by C-DUP, C-ORD. Covers counted records that are duplicated or out of order.
-    REPEATED: Excuse = "retried-without-idempotence", "a producer without idempotence has sent the record again";
+    REPEATED: Exemption = "retried-without-idempotence", "a producer without idempotence has sent the record again";
 }
 
-/// Runs the checks. Also returns how many acknowledged records are lost, even if no promise covers them.
+/// Runs the checks. Also returns how many acknowledged records are lost, even if no guarantee covers them.
 pub fn judge(seen: &Observed) -> (Findings, u64) {
     let mut findings = Findings::default();
     let lost = acknowledged::judge(seen, &mut findings);
@@ -75,23 +75,23 @@ fn reads(seen: &Observed) -> (Count, Count) {
             committed.tally.judged += count;
             match outcome {
                 RunOutcome::There => one_value.tally.judged += count,
-                RunOutcome::Excused(why) => one_value.tally.excuse(count as usize, why),
-                RunOutcome::Replaced => one_value.add_breach(count, TWO_COUNTED_RECORDS, (log, offset), who),
+                RunOutcome::Exempted(why) => one_value.tally.exempt(count as usize, why),
+                RunOutcome::Replaced => one_value.add_violation(count, TWO_COUNTED_RECORDS, (log, offset), who),
                 RunOutcome::Missing | RunOutcome::DeletedEarly => {
-                    committed.add_breach(count, READ_RECORD_GONE, (log, offset), who);
+                    committed.add_violation(count, READ_RECORD_GONE, (log, offset), who);
                 }
             }
         }
-        // Each new leader excuses one response, if the log can have reached its epoch by then.
+        // Each new leader exempts one response, if the log can have reached its epoch by then.
         let mut epochs = log.epoch_starts.iter().peekable();
         for (early, sent) in &reading.above_high_watermark {
             let count = early.end - early.start;
             while epochs.next_if(|start| **start < early.end).is_some() {}
             if epochs.next_if(|start| *start <= sent).is_some() {
                 committed.tally.judged = committed.tally.judged.saturating_sub(count);
-                committed.tally.excuse(count as usize, NEW_LEADER);
+                committed.tally.exempt(count as usize, NEW_LEADER);
             } else {
-                committed.add_breach(count, READ_ABOVE, (log, early.start), who);
+                committed.add_violation(count, READ_ABOVE, (log, early.start), who);
             }
         }
     }
@@ -125,11 +125,11 @@ fn no_gap_no_step_back(seen: &Observed) -> Count {
             if pair[1].offset < pair[0].end()
                 && let Some(why) = seen.logs[log].why_lost(pair[1].offset)
             {
-                count.tally.excuse_judged(why);
+                count.tally.exempt_checked(why);
                 continue;
             }
             let rule = if pair[0].end() < pair[1].offset { SKIPPED_OFFSETS } else { STEP_BACK };
-            count.add_breach(1, rule, (&seen.logs[log], pair[1].offset), ("read by", name));
+            count.add_violation(1, rule, (&seen.logs[log], pair[1].offset), ("read by", name));
         }
     }
     count
@@ -145,10 +145,10 @@ fn no_phantom(seen: &Observed) -> Count {
             let sent = writer.map_or(0, |writer| writer.sent.saturating_sub(run.sequence).min(run.count));
             let log = &seen.logs[log];
             let who = ("read by", name);
-            count.add_breach(run.count - sent, NEVER_SENT, (log, run.offset + sent), who);
+            count.add_violation(run.count - sent, NEVER_SENT, (log, run.offset + sent), who);
             if let Some((refused, first)) = writer.and_then(|_| failed[run.writer as usize].among(run.sequences())) {
                 let offset = run.offset + (first - run.sequence);
-                count.add_breach(refused, FAILED_SEND, (log, offset), who);
+                count.add_violation(refused, FAILED_SEND, (log, offset), who);
             }
         }
     }
@@ -170,19 +170,19 @@ fn copies_and_order(seen: &Observed) -> (Count, Count) {
         for again in found[index].parts(run.sequences()) {
             let records = again.end - again.start;
             let offset = run.offset + (again.start - run.sequence);
-            let excused = match repeated[index].among(again) {
+            let exempted = match repeated[index].among(again) {
                 Some((records, _)) if !writer.is_idempotent => records,
                 _ => 0,
             };
             copies += records;
-            once.tally.judged -= excused;
-            once.tally.excuse(excused as usize, REPEATED);
-            once.add_breach(records - excused, THERE_TWICE, (log, offset), who);
+            once.tally.judged -= exempted;
+            once.tally.exempt(exempted as usize, REPEATED);
+            once.add_violation(records - exempted, THERE_TWICE, (log, offset), who);
         }
         if writer.is_idempotent {
             let early = found[index].end().saturating_sub(run.sequence).min(run.count);
             in_order.tally.judged += run.count;
-            in_order.add_breach(early - copies, BEHIND_LATER_RECORD, (log, run.offset), who);
+            in_order.add_violation(early - copies, BEHIND_LATER_RECORD, (log, run.offset), who);
         }
         found[index].insert(run.sequences());
     }
@@ -196,13 +196,13 @@ fn copies_and_order(seen: &Observed) -> (Count, Count) {
         let mut newest = 0;
         for run in there {
             let late = if run.sequence < newest { run.count } else { 0 };
-            let excused = match repeated.among(run.sequences()) {
+            let exempted = match repeated.among(run.sequences()) {
                 Some((records, _)) if late > 0 && !writer.is_one_by_one => records,
                 _ => 0,
             };
-            in_order.tally.judged += run.count - excused;
-            in_order.tally.excuse(excused as usize, REPEATED);
-            in_order.add_breach(late - excused, BEHIND_LATER_RECORD, (log, run.offset), ("sent by", &writer.name));
+            in_order.tally.judged += run.count - exempted;
+            in_order.tally.exempt(exempted as usize, REPEATED);
+            in_order.add_violation(late - exempted, BEHIND_LATER_RECORD, (log, run.offset), ("sent by", &writer.name));
             newest = newest.max(run.sequence);
         }
     }

@@ -178,7 +178,7 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Adds the records of a Fetch response. Its high watermark judges only the earlier ones, since Kafka takes it
+    /// Adds the records of a Fetch response. Its high watermark checks only the earlier ones, since Kafka takes it
     /// before it reads the log. The log has got at most `sent` records so far.
     pub fn add(&mut self, runs: &[Run], high_watermark: u64, sent: u64) {
         let end = self.runs.last().map_or(0, Run::end);

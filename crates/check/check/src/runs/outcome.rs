@@ -16,7 +16,7 @@ reasons! {
 pub(super) enum RunOutcome {
     There,
     /// It need not be there, for this reason.
-    Excused(Reason),
+    Exempted(Reason),
     DeletedEarly,
     /// The log has another record at its offset.
     Replaced,
@@ -36,10 +36,10 @@ pub(super) fn outcomes(run: &Run, log: &Log) -> Vec<(Run, RunOutcome)> {
     };
     let early = &log.deleted_early[log.deleted_early.partition_point(|early| early.end <= run.offset)..];
     for early in early.iter().take_while(|early| early.start < end) {
-        up_to(early.start.min(log.read.start), RunOutcome::Excused(EXPIRED));
+        up_to(early.start.min(log.read.start), RunOutcome::Exempted(EXPIRED));
         up_to(early.end.min(log.read.start), RunOutcome::DeletedEarly);
     }
-    up_to(log.seen_start.min(log.read.start), RunOutcome::Excused(EXPIRED));
+    up_to(log.seen_start.min(log.read.start), RunOutcome::Exempted(EXPIRED));
     let later = &log.runs[log.runs.partition_point(|there| there.end() <= run.offset)..];
     for there in later.iter().take_while(|there| there.offset < end) {
         up_to(there.offset, RunOutcome::Missing);
@@ -50,23 +50,23 @@ pub(super) fn outcomes(run: &Run, log: &Log) -> Vec<(Run, RunOutcome)> {
         let unpromised = match outcome {
             RunOutcome::DeletedEarly => log.why_deleted(),
             RunOutcome::Replaced | RunOutcome::Missing => log.why_lost(part.offset),
-            RunOutcome::There | RunOutcome::Excused(_) => None,
+            RunOutcome::There | RunOutcome::Exempted(_) => None,
         };
         if let Some(why) = unpromised {
-            *outcome = RunOutcome::Excused(why);
+            *outcome = RunOutcome::Exempted(why);
         }
     }
     parts
 }
 
 impl Log {
-    /// Why an early deletion is not judged.
+    /// Why an early deletion is not checked.
     fn why_deleted(&self) -> Option<Reason> {
         let missing = self.missing_premises.iter().find(|it| it.premise == Premise::Retention)?;
         Some(Reason::without(missing.premise))
     }
 
-    /// Why a loss from this offset on is not judged.
+    /// Why a loss from this offset on is not checked.
     pub(super) fn why_lost(&self, offset: u64) -> Option<Reason> {
         let offset = Offset(offset.cast_signed());
         let mut all = self.missing_premises.iter();
@@ -74,7 +74,7 @@ impl Log {
         Some(Reason::without(missing.premise))
     }
 
-    /// Judges a log start that a response has shown by `now_ns`. The log has got at most `sent_bytes` so far.
+    /// Checks a log start that a response has shown by `now_ns`. The log has got at most `sent_bytes` so far.
     pub fn note_start(&mut self, start: u64, now_ns: u64, sent_bytes: u64) {
         let deleted = self.seen_start..start;
         if deleted.is_empty() {

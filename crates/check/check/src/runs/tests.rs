@@ -1,4 +1,4 @@
-//! Each check finds its breach, and nothing just beside it.
+//! Each check finds its violation, and nothing just beside it.
 
 use std::ops::Range;
 
@@ -16,7 +16,7 @@ fn sound() -> Observed {
     Observed { writers: vec![writer], logs: vec![log], readings: vec![Reading { runs, ..Reading::default() }] }
 }
 
-/// The broken checks with their counts, and the sum of the excused records.
+/// The broken checks with their counts, and the sum of the exempted records.
 fn found(change: impl FnOnce(&mut Observed)) -> (Vec<(&'static str, u64)>, u64) {
     let mut seen = sound();
     change(&mut seen);
@@ -34,7 +34,7 @@ fn keep(seen: &mut Observed, offsets: Range<u64>) {
 }
 
 #[test]
-fn every_check_judges_a_sound_log() {
+fn every_check_evaluates_a_sound_log() {
     let (findings, lost) = judge(&sound());
     assert!(findings.passed() && lost == 0);
     assert!(findings.checks.iter().all(|check| matches!(check.judgement, Judgement::Held { .. })), "{findings:?}");
@@ -51,7 +51,7 @@ fn a_missing_end_is_lost_unless_it_was_not_read() {
 }
 
 #[test]
-fn only_a_later_epoch_excuses_a_loss_and_only_with_acks_one() {
+fn only_a_later_epoch_exempts_a_loss_and_only_with_acks_one() {
     let lost = |is_durable, epoch_starts: &[u64]| {
         found(|seen| {
             keep(seen, 0..97);
@@ -68,7 +68,7 @@ fn only_a_later_epoch_excuses_a_loss_and_only_with_acks_one() {
 }
 
 #[test]
-fn a_loss_without_its_premise_is_not_judged_and_does_not_pass() {
+fn a_loss_without_its_premise_is_not_checked_and_does_not_pass() {
     let outcome = |premise, from: i64, left: Range<u64>| {
         let mut seen = sound();
         seen.logs[0].note_start(left.start, 0, 0);
@@ -89,7 +89,7 @@ fn a_loss_without_its_premise_is_not_judged_and_does_not_pass() {
 }
 
 #[test]
-fn retention_excuses_only_what_was_due_when_the_start_had_passed_it() {
+fn retention_exempts_only_what_was_due_when_the_start_had_passed_it() {
     use protocol::run_time::SECOND;
     // Ten records of 100 bytes a second. After 10 s the first 30 are gone.
     let deleted = |ms, bytes, start| {
@@ -132,7 +132,7 @@ fn a_later_response_shows_a_read_above_the_high_watermark() {
 }
 
 #[test]
-fn a_copy_is_excused_only_if_it_was_repeated_without_idempotence() {
+fn a_copy_is_exempted_only_if_it_was_repeated_without_idempotence() {
     let copied = |is_idempotent, repeated: Range<u64>| {
         found(|seen| {
             seen.logs[0].runs.push(Run::new(100, 5, 0, 95));
@@ -189,8 +189,8 @@ fn a_reader_sees_each_offset_once_with_its_one_value() {
 }
 
 #[test]
-fn a_history_with_epochs_has_its_losses_with_acks_one_judged() {
-    let judged = |starts: Option<Vec<u64>>| {
+fn a_history_with_epochs_has_its_losses_with_acks_one_checked() {
+    let checked = |starts: Option<Vec<u64>>| {
         let mut fixture = crate::tests::Fixture::new(history::Keep::Committed);
         for id in 0..3 {
             fixture.sent(id, 1, history::SendOutcome::Ok(protocol::Offset(id as i64)));
@@ -198,12 +198,12 @@ fn a_history_with_epochs_has_its_losses_with_acks_one_judged() {
         fixture.read_back(&[0, 1]);
         let mut findings = crate::judge(&fixture.run);
         let starts = starts.map(|starts| (history::sample::orders(), starts)).into_iter().collect();
-        judge_acks_one(&fixture.run, &starts, &mut findings);
+        check_acks_one(&fixture.run, &starts, &mut findings);
         (findings.passed(), findings.broken().count(), findings.excused.len())
     };
-    assert_eq!(judged(Some(vec![2])), (true, 0, 1));
-    assert_eq!(judged(Some(vec![1])), (false, 1, 0));
-    assert_eq!(judged(None), (false, 1, 0), "its leader has not named its epochs");
+    assert_eq!(checked(Some(vec![2])), (true, 0, 1));
+    assert_eq!(checked(Some(vec![1])), (false, 1, 0));
+    assert_eq!(checked(None), (false, 1, 0), "its leader has not named its epochs");
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn a_record_with_acks_one_must_not_be_deleted_before_it_is_due() {
     let behind = history::PartitionRead::new(protocol::Offset(1), protocol::Offset(1));
     fixture.run.read_back.to_mut().partitions.insert(history::sample::orders(), behind);
     let mut findings = Findings::default();
-    judge_acks_one(&fixture.run, &[(history::sample::orders(), vec![0])].into(), &mut findings);
+    check_acks_one(&fixture.run, &[(history::sample::orders(), vec![0])].into(), &mut findings);
     assert_eq!(findings.broken().count(), 1);
 }
 

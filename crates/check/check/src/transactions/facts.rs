@@ -113,16 +113,16 @@ impl<'a> Facts<'a> {
     }
 
     /// Counts an item that the transaction with the index `by` has broken, unless something has upset that transaction.
-    /// In version 1 of the protocol a late request does so in any broker, and then the breach counts for C-TXN-V1.
-    pub fn breach(&self, tallies: &mut Tallies, check: Check, by: usize, violation: Violation) {
+    /// In version 1 of the protocol a late request does so in any broker, and then the violation counts for C-TXN-V1.
+    pub fn record_violation(&self, tallies: &mut Tallies, check: Check, by: usize, violation: Violation) {
         let upset = self.upsets[by];
         let violation = described(&self.run.history.transactions[by], violation);
         if upset == Some(UpsetBy::LateRequest) {
             let cause =
                 "allows this in version 1: a late request reached this transaction. Version 2 does not (KIP-890)";
-            tallies.of(Check::Hole).breach(|| violation.clone().with("the protocol", cause));
+            tallies.of(Check::Hole).record_violation(|| violation.clone().with("the protocol", cause));
         }
-        tallies.of(check).count_breach(upset.map(upset_reason), || violation);
+        tallies.of(check).count_violation(upset.map(upset_reason), || violation);
     }
 
     /// Counts a transaction that is open in a partition in the end. `may_be` tells the transactions that it may be.
@@ -142,8 +142,8 @@ impl<'a> Facts<'a> {
         let obstacle = obstacle(run, |it| it == partition || is_home(it));
         let mut transactions = self.run.history.transactions.iter().zip(&self.upsets);
         match transactions.position(|(it, upset)| upset.is_some() && may_be(it)) {
-            Some(by) if obstacle.is_none() => self.breach(tallies, Check::Stable, by, violation),
-            _ => tallies.of(Check::Stable).count_breach(obstacle, || violation),
+            Some(by) if obstacle.is_none() => self.record_violation(tallies, Check::Stable, by, violation),
+            _ => tallies.of(Check::Stable).count_violation(obstacle, || violation),
         }
     }
 

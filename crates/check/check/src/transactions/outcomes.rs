@@ -55,16 +55,16 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
         let fenced = fenced.map(|(violation, by)| (violation, (forgotten.get(&id) >= Some(&by)).then_some(ID_CROSSED)));
         for (check, wrong) in [(Check::Atomic, atomic), (Check::Fence, fenced)] {
             match wrong {
-                None if facts.upsets[index] == Some(UpsetBy::Loss) => tallies.of(check).excuse(1, ID_CROSSED),
+                None if facts.upsets[index] == Some(UpsetBy::Loss) => tallies.of(check).exempt(1, ID_CROSSED),
                 None => tallies.of(check).judged += 1,
-                Some((_, Some(why))) => tallies.of(check).excuse(1, why),
-                Some((violation, None)) => facts.breach(tallies, check, index, violation),
+                Some((_, Some(why))) => tallies.of(check).exempt(1, why),
+                Some((violation, None)) => facts.record_violation(tallies, check, index, violation),
             }
         }
     }
 }
 
-pub(crate) fn judge_stable(facts: &Facts<'_>, tallies: &mut Tallies) {
+pub(crate) fn check_stable(facts: &Facts<'_>, tallies: &mut Tallies) {
     let run = facts.run;
     for (partition, view) in &run.read_back.committed {
         let all = run.read_back.partitions.get(partition);
@@ -86,7 +86,7 @@ pub(crate) fn judge_stable(facts: &Facts<'_>, tallies: &mut Tallies) {
 }
 
 fn records(transaction: &Transaction, seen: Visibility<'_>) -> Option<Violation> {
-    // The wrong step is the read: a transaction may abort.
+    // The first violation is the read: a transaction may abort.
     let (shown, shown_ns) = seen.shown.unzip();
     let when_shown = |violation: Violation| Some(Violation { at_ns: shown_ns.flatten(), ..violation });
     match (shown, seen.hidden) {
@@ -106,7 +106,7 @@ fn records(transaction: &Transaction, seen: Visibility<'_>) -> Option<Violation>
     }
 }
 
-/// The offset of the later record counts, whenever the transaction ends. A wrong one is returned with its excuse.
+/// The offset of the later record counts, whenever the transaction ends. A wrong one is returned with its exemption.
 fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> Option<(Violation, Option<Reason>)> {
     let history = &facts.run.history;
     let bookmark = transaction.bookmark.as_ref()?;
@@ -122,12 +122,12 @@ fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> O
             .with("found", format!("{} instead of {}", shown(found), shown(right)));
         let mut partitions = history.partitions.iter().zip(&history.gone);
         let is_deleted = found.is_none() && partitions.any(|(it, gone)| *gone && *it == bookmark.partition);
-        let excuse = is_deleted.then_some(OFFSET_DELETED_WITH_TOPIC);
-        (violation, excuse.or((!group.rollbacks.is_empty()).then_some(GROUP_CROSSED)))
+        let exemption = is_deleted.then_some(OFFSET_DELETED_WITH_TOPIC);
+        (violation, exemption.or((!group.rollbacks.is_empty()).then_some(GROUP_CROSSED)))
     })
 }
 
-/// `next` is the first producer with a later epoch. Returns a breach with the epoch that should have prevented it.
+/// `next` is the first producer with a later epoch. Returns a violation with the epoch that should have prevented it.
 fn fence(
     facts: &Facts<'_>,
     transaction: &Transaction,

@@ -1,5 +1,5 @@
 //! C-EOS: a pipeline copies each record below its group's offset in exactly one committed transaction, and none beyond
-//! it. C-TXN-ATOM judges whether the copies are visible. A group whose offset has expired begins again, and copies its
+//! it. C-TXN-ATOM checks whether the copies are visible. A group whose offset has expired begins again, and copies its
 //! records once more.
 
 use collections::{SortedMap, SortedSet};
@@ -40,7 +40,7 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
         let pipeline = Pipeline { facts, group, named_until: named_until(facts.run) };
         let copied = pipeline.copies(tallies);
         for (index, copied) in &copied {
-            pipeline.judge_end(*index as usize, copied, tallies);
+            pipeline.check_end(*index as usize, copied, tallies);
         }
     }
 }
@@ -65,7 +65,7 @@ struct Pipeline<'a> {
 }
 
 impl Pipeline<'_> {
-    /// Judges each copy by those before it. Returns what was copied, by partition.
+    /// Checks each copy by those before it. Returns what was copied, by partition.
     fn copies(&self, tallies: &mut Tallies) -> SortedMap<u32, Copied> {
         let facts = self.facts;
         let history = &facts.run.history;
@@ -90,7 +90,7 @@ impl Pipeline<'_> {
     }
 
     /// Why the offset behind a record may have been gone by `until`, although a transaction committed it.
-    fn excuse(&self, place: (&TopicPartition, Offset), by: usize, until: Time) -> Option<Reason> {
+    fn exemption(&self, place: (&TopicPartition, Offset), by: usize, until: Time) -> Option<Reason> {
         let run = self.facts.run;
         let by = &run.history.transactions[by];
         let name = self.group;
@@ -111,19 +111,19 @@ impl Pipeline<'_> {
         // Offsets are deleted with their topic, and a coordinator may do that after the next topic has begun.
         let is_deleted =
             history.gone[index] && self.named_until[index] < again.began_ns || !is_first_of_its_name(&place.0.topic);
-        let excuse = self.excuse(place, first, Time(again.began_ns));
-        if let Some(why) = excuse.or(is_deleted.then_some(INPUT_TOPIC_RECREATED)) {
-            return tallies.of(Check::Once).excuse(1, why);
+        let exemption = self.exemption(place, first, Time(again.began_ns));
+        if let Some(why) = exemption.or(is_deleted.then_some(INPUT_TOPIC_RECREATED)) {
+            return tallies.of(Check::Once).exempt(1, why);
         }
         let violation = Violation::of(COPIED_TWICE)
             .with_place("record", place)
             .with("again", format!("by {} at {}", again.id, Seconds(again.began_ns)));
         let by = if self.facts.upsets[second].is_some() { second } else { first };
-        self.facts.breach(tallies, Check::Once, by, violation);
+        self.facts.record_violation(tallies, Check::Once, by, violation);
     }
 
     /// Compares the copies with the group's offset in the end. That of a name which several topics had may be of any.
-    fn judge_end(&self, index: usize, copied: &Copied, tallies: &mut Tallies) {
+    fn check_end(&self, index: usize, copied: &Copied, tallies: &mut Tallies) {
         let facts = self.facts;
         let run = facts.run;
         let partition = &run.history.partitions[index];
@@ -135,11 +135,11 @@ impl Pipeline<'_> {
         let end = offsets.get(partition).map_or(Offset::ZERO, |(offset, _)| *offset);
         let place = format!("{} is at offset {end}", self.group);
         for (offset, by) in copied.range(end..).filter_map(|(offset, by)| Some((*offset, (*by)?))) {
-            if let Some(why) = self.excuse((partition, offset), by, Time::NEVER) {
-                tallies.of(Check::Once).excuse(1, why);
+            if let Some(why) = self.exemption((partition, offset), by, Time::NEVER) {
+                tallies.of(Check::Once).exempt(1, why);
             } else {
                 let violation = Violation::of(COPY_WITHOUT_OFFSET).with_place("record", (partition, offset));
-                facts.breach(tallies, Check::Once, by, violation.with("group", &place));
+                facts.record_violation(tallies, Check::Once, by, violation.with("group", &place));
             }
         }
         let views =
@@ -147,11 +147,11 @@ impl Pipeline<'_> {
         let deleted_first = deleted_first(run, self.group, index as u32);
         let records = views.get(partition).into_iter().flat_map(|view| &view.records);
         for (offset, value) in records.filter(|(offset, _)| *offset < end && !copied.contains_key(offset)) {
-            let excuse = (facts.keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
+            let exemption = (facts.keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                 .or_else(|| legally_lost(run, partition, *offset, run.history.sent_ns(*value)).then_some(REPLACED))
                 .or_else(|| facts.upsets[facts.writer(*value)?.0].map(upset_reason))
                 .or_else(|| deleted_first(*offset));
-            tallies.of(Check::Once).count_breach(excuse, || {
+            tallies.of(Check::Once).count_violation(exemption, || {
                 Violation::of(OFFSET_WITHOUT_COPY).with_place("record", (partition, *offset)).with("group", &place)
             });
         }

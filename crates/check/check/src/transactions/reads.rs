@@ -44,11 +44,11 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
             violation.with_place("read", (history.partition_of(read), read.offset)).with("reader", reader);
         violation.at_ns = Some(read.at_ns);
         match blame {
-            Blame::Transaction(writer) => facts.breach(tallies, Check::Isolation, writer, violation),
-            Blame::Log(excuse) => tallies.of(Check::Isolation).count_breach(excuse, || violation),
+            Blame::Transaction(writer) => facts.record_violation(tallies, Check::Isolation, writer, violation),
+            Blame::Log(exemption) => tallies.of(Check::Isolation).count_violation(exemption, || violation),
         }
     }
-    tallies.of(Check::Isolation).excuse(facts.keyed.mistaken.len(), ID_CROSSED);
+    tallies.of(Check::Isolation).exempt(facts.keyed.mistaken.len(), ID_CROSSED);
     plain_records(facts, tallies);
     cycles(facts, tallies);
 }
@@ -64,8 +64,8 @@ fn plain_records(facts: &Facts<'_>, tallies: &mut Tallies) {
         for (offset, send) in sends.iter().filter(|(_, send)| facts.writer(Value::Of(send.id)).is_none()) {
             let is_there = later.at(*offset) == Some(Value::Of(send.id));
             if is_there && view.lacks(*offset) {
-                let excuse = facts.keyed.may_be_gone(*send, *offset, Time(run.ended_ns)).then_some(COMPACTED);
-                tallies.of(Check::Isolation).count_breach(excuse, || {
+                let exemption = facts.keyed.may_be_gone(*send, *offset, Time(run.ended_ns)).then_some(COMPACTED);
+                tallies.of(Check::Isolation).count_violation(exemption, || {
                     Violation::of(PLAIN_RECORD_HIDDEN).with_place("hidden", (partition, *offset))
                 });
             }
@@ -77,7 +77,7 @@ fn plain_records(facts: &Facts<'_>, tallies: &mut Tallies) {
 enum Blame {
     /// The transaction with this index.
     Transaction(usize),
-    /// A record by itself, which may have an excuse.
+    /// A record by itself, which may have an exemption.
     Log(Option<Reason>),
 }
 
@@ -105,18 +105,18 @@ fn skipped(facts: &Facts<'_>, before: Offset, read: Read) -> Option<(Blame, Viol
         let writer = if reads_committed { facts.writer(Value::Of(send.id)).map(|(index, _)| index) } else { None };
         let is_owed = writer.is_none_or(|index| facts.is_committed(index) == Some(true));
         is_owed.then(|| {
-            let excuse = (facts.keyed.may_be_gone(*send, *offset, Time(read.at_ns)).then_some(COMPACTED))
+            let exemption = (facts.keyed.may_be_gone(*send, *offset, Time(read.at_ns)).then_some(COMPACTED))
                 .or_else(|| facts.keyed.lost(*send, *offset))
                 .or_else(|| legally_lost(facts.run, partition, *offset, send.sent_ns).then_some(REPLACED));
             match writer {
-                Some(index) if excuse.is_none() => (*offset, Blame::Transaction(index)),
-                _ => (*offset, Blame::Log(excuse)),
+                Some(index) if exemption.is_none() => (*offset, Blame::Transaction(index)),
+                _ => (*offset, Blame::Log(exemption)),
             }
         })
     });
     let (offset, blame) = owed.min_by_key(|(_, blame)| match blame {
         Blame::Transaction(index) => u8::from(facts.upsets[*index].is_some()),
-        Blame::Log(excuse) => 2 * u8::from(excuse.is_some()),
+        Blame::Log(exemption) => 2 * u8::from(exemption.is_some()),
     })?;
     let violation = Violation::of(SKIPPED);
     Some((blame, violation.with_place("skipped", (partition, offset))))
@@ -145,7 +145,7 @@ fn cycles(facts: &Facts<'_>, tallies: &mut Tallies) {
                     let cycle: Vec<String> =
                         cycle.take(8).map(|it| format!("{} of {}", it.id, Seconds(it.began_ns))).collect();
                     let violation = Violation::of(CYCLE).with("cycle", cycle.join(", "));
-                    return facts.breach(tallies, Check::Cycle, next, violation);
+                    return facts.record_violation(tallies, Check::Cycle, next, violation);
                 }
                 Some(next) => path.push(next),
                 None => {

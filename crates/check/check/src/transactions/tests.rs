@@ -1,4 +1,4 @@
-//! Histories that break one promise each.
+//! Histories that violate one guarantee each.
 
 use history::sample::orders;
 use history::{
@@ -9,7 +9,7 @@ use protocol::run_time::MILLISECOND as MS;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 
-use super::{Check, Judged};
+use super::{Check, TransactionResults};
 use crate::judgement::Judgement;
 use crate::tests::Fixture;
 
@@ -138,7 +138,7 @@ fn a_pipeline_copies_each_record_below_its_offset_once() {
 #[test]
 fn a_pipeline_may_copy_again_only_after_its_group_was_away_for_the_retention() {
     // The first transaction copies offset 0. The group is empty from 50 ms on, and its offsets are kept for 100 ms.
-    let excused = |back_ms: u64, second: u64, end: i64| {
+    let exempted = |back_ms: u64, second: u64, end: i64| {
         let mut run = fixture(ALL).run;
         let name = "copiers".to_owned();
         run.ended_ns = 1_000 * MS;
@@ -152,19 +152,19 @@ fn a_pipeline_may_copy_again_only_after_its_group_was_away_for_the_retention() {
         let mut facts = GroupFacts::default();
         facts.sizes = vec![(0, 1), (50 * MS, 0), (back_ms * MS, 1)];
         run.group_facts.insert("copiers".to_owned(), facts);
-        let (judgement, excused) = Judged::new(&run, |_, _| {}).take((Check::Once, "C-EOS"));
-        matches!(judgement, Judgement::Held { .. }).then(|| excused.values().sum::<u64>())
+        let (judgement, exempted) = TransactionResults::new(&run, |_, _| {}).take((Check::Once, "C-EOS"));
+        matches!(judgement, Judgement::Held { .. }).then(|| exempted.values().sum::<u64>())
     };
-    assert_eq!(excused(150, 1, 2), Some(0));
-    assert_eq!(excused(150, 0, 1), Some(1), "a second copy");
-    assert_eq!(excused(148, 0, 1), None);
-    assert_eq!(excused(150, 4, 0), Some(1), "a copy whose offset is gone");
-    assert_eq!(excused(148, 4, 0), None);
-    assert_eq!(excused(150, 1, 1), None, "a copy after the return needs its offset");
+    assert_eq!(exempted(150, 1, 2), Some(0));
+    assert_eq!(exempted(150, 0, 1), Some(1), "a second copy");
+    assert_eq!(exempted(148, 0, 1), None);
+    assert_eq!(exempted(150, 4, 0), Some(1), "a copy whose offset is gone");
+    assert_eq!(exempted(148, 4, 0), None);
+    assert_eq!(exempted(150, 1, 1), None, "a copy after the return needs its offset");
 }
 
 #[test]
-fn the_reading_with_read_committed_is_judged_like_the_other() {
+fn the_reading_with_read_committed_is_checked_like_the_other() {
     let changed = |change: fn(&mut history::PartitionRead)| {
         let mut fixture = fixture(ALL);
         change(fixture.run.read_back.to_mut().committed.get_mut(&orders()).unwrap());
@@ -202,7 +202,7 @@ fn a_torn_transaction_needs_its_own_late_request_or_loss() {
         fixture.run.setup.keep = Keep::Nothing;
         let elsewhere = TopicPartition::new("audit", 0);
         fixture.run.losses.push(Loss { node: NodeId(1), partition: elsewhere, from: Offset(0), to: Offset(9), at_ns });
-        (fixture.excused("C-TXN-ATOM"), fixture.violated_rule("C-TXN-V1").is_some())
+        (fixture.exempted("C-TXN-ATOM"), fixture.violated_rule("C-TXN-V1").is_some())
     };
     assert_eq!(judge(50, UpsetBy::LateRequest, false), (Some(1), true));
     assert_eq!(judge(49, UpsetBy::LateRequest, false), (None, false), "it reached the first transaction");
@@ -219,7 +219,7 @@ fn a_transaction_hangs_only_for_its_own_loss_or_partitions() {
         fixture.run.unbootable.push(NodeId(1));
         fixture.run.halted.push(TopicPartition::new(halted, 0));
         fixture.run.log_facts.to_mut().upsets.push(Upset::new((7, upset), 0, UpsetBy::Loss));
-        fixture.excused("C-TXN-LSO")
+        fixture.exempted("C-TXN-LSO")
     };
     assert_eq!((judge(TRANSACTIONS_TOPIC, 0), judge("audit", 1), judge("audit", 0)), (Some(1), Some(1), None));
 }
@@ -232,13 +232,13 @@ fn a_replaced_producer_commits_only_if_the_next_epoch_was_lost() {
         history.takeovers.push(Takeover { producer: (7, 3), at_ns: 50 });
         history.transactions[1].asked_ns = Some(51);
         fixture.run.log_facts.to_mut().upsets.push(Upset::new((7, lost), 49, UpsetBy::Loss));
-        fixture.excused("C-TXN-FENCE")
+        fixture.exempted("C-TXN-FENCE")
     };
     assert_eq!((judge(3), judge(2)), (Some(1), None));
 }
 
 #[test]
-fn an_offset_that_expired_is_judged_by_what_it_was() {
+fn an_offset_that_expired_is_evaluated_by_what_it_was() {
     let judge = |expired: Option<i64>, is_gone: bool| {
         let mut fixture = fixture(ALL);
         fixture.run.setup.clocks_lie = true;
@@ -254,7 +254,7 @@ fn an_offset_that_expired_is_judged_by_what_it_was() {
             found: Some(None),
         };
         history.transactions[1].bookmark = Some(bookmark);
-        fixture.excused("C-TXN-ATOM")
+        fixture.exempted("C-TXN-ATOM")
     };
     assert_eq!((judge(Some(1), false), judge(Some(2), false), judge(None, false)), (Some(0), None, None));
     assert_eq!(judge(None, true), Some(1));

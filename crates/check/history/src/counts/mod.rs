@@ -34,7 +34,7 @@ pub struct Counts {
     pub spans: Vec<Span>,
     /// Of each partition that was written to.
     pub gaps: Vec<PartitionGaps>,
-    /// Acknowledged records that are not there at the end, even if no promise covers them.
+    /// Acknowledged records that are not there at the end, even if no guarantee covers them.
     pub lost: u64,
     /// The CPU time of the generator's threads until the loads ended; 0 if it is not known.
     pub cpu_ns: u64,

@@ -50,14 +50,14 @@ fn a_ramp_has_only_the_steps_that_all_shards_ran() {
 }
 
 #[test]
-fn a_histogram_that_was_read_has_the_figures_of_the_one_that_was_written() {
+fn a_histogram_that_was_read_has_the_metrics_of_the_one_that_was_written() {
     let mut written = Histogram::<2>::default();
     for micros in [3, 900, 901, 70_000] {
         written.record(micros * 1_000, micros, false);
     }
     let mut read: Histogram<2> = serde_json::from_str(&serde_json::to_string(&written).unwrap()).unwrap();
-    let figures = |it: &Histogram<2>| [it.samples(), it.mean_us(), it.quantile_us(0.01), it.above(1_000), it.max_us()];
-    assert_eq!(figures(&read), figures(&written));
+    let metrics = |it: &Histogram<2>| [it.samples(), it.mean_us(), it.quantile_us(0.01), it.above(1_000), it.max_us()];
+    assert_eq!(metrics(&read), metrics(&written));
     read.record(5_000, 1, false);
     written.record(5_000, 1, false);
     assert_eq!(read, written);

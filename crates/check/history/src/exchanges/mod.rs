@@ -105,8 +105,8 @@ impl Timed {
 
 impl LoadExchanges {
     /// Counts a response of a broker.
-    pub fn responded(&mut self, broker: &str, api: ApiKey, at: Time, took: Duration, remarks: &Remarks) {
-        self.remarked(api, at, remarks);
+    pub fn record_response(&mut self, broker: &str, api: ApiKey, at: Time, took: Duration, remarks: &Remarks) {
+        self.record_remarks(api, at, remarks);
         if let Some(timed) = self.timed(broker, api) {
             timed.latency.record(nanos(took), 1, false);
             timed.with_error += u64::from(!remarks.errors.is_empty());
@@ -114,7 +114,7 @@ impl LoadExchanges {
     }
 
     /// Counts the errors and the throttle time of a response.
-    pub fn remarked(&mut self, api: ApiKey, at: Time, remarks: &Remarks) {
+    pub fn record_remarks(&mut self, api: ApiKey, at: Time, remarks: &Remarks) {
         for &code in &remarks.errors {
             self.troubled(Some(api), at, Trouble::Code(code));
             // A broker that is too slow responds with REQUEST_TIMED_OUT, which is no refusal.

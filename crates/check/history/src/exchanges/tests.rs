@@ -30,9 +30,9 @@ fn shards_that_were_written_and_read_add_up_to_one_meter() {
         let remarks = Remarks { errors, throttle: ms(number % 3 * 8) };
         let broker = ["b1", "b2", "b3"][number as usize % 3];
         let shard = number % 2;
-        whole.responded(broker, ApiKey::Produce, at(10 * number), ms(number), &remarks);
+        whole.record_response(broker, ApiKey::Produce, at(10 * number), ms(number), &remarks);
         // The clock of the second shard is a second ahead.
-        shards[shard as usize].responded(
+        shards[shard as usize].record_response(
             broker,
             ApiKey::Produce,
             at(10 * number + 1_000 * shard),
@@ -51,9 +51,13 @@ fn shards_that_were_written_and_read_add_up_to_one_meter() {
 #[test]
 fn a_long_poll_is_not_timed_and_a_slow_broker_has_not_refused() {
     let mut load = LoadExchanges::default();
-    load.responded("b1", ApiKey::Fetch, at(0), ms(500), &Remarks { errors: vec![6], ..Remarks::default() });
+    load.record_response("b1", ApiKey::Fetch, at(0), ms(500), &Remarks { errors: vec![6], ..Remarks::default() });
     assert!(load.brokers.is_empty() && load.errors.len() == 1);
     let errors = [ErrorCode::RequestTimedOut, ErrorCode::MessageTooLarge, ErrorCode::NotEnoughReplicas];
-    load.remarked(ApiKey::Produce, at(0), &Remarks { errors: errors.map(i16::from).to_vec(), ..Remarks::default() });
+    load.record_remarks(
+        ApiKey::Produce,
+        at(0),
+        &Remarks { errors: errors.map(i16::from).to_vec(), ..Remarks::default() },
+    );
     assert_eq!(Vec::from_iter(load.retrying.into_keys()), [ErrorCode::NotEnoughReplicas.code()]);
 }

@@ -12,7 +12,7 @@ use real_cluster::order::OrderError;
 use report::{Usage, Verdict};
 use scenario::{Reading, Rejection, Scenario};
 use search::child::ChildRun;
-use search::line::Line;
+use search::run_summary::RunSummary;
 use server::paths::typed;
 
 use crate::arguments::values::{at_least_one, time};
@@ -96,7 +96,7 @@ pub fn explain(result: Result<u8, CommandError>, terminal: &mut Terminal) -> io:
 
 /// A run that has ended.
 pub struct FinishedRun {
-    pub line: Line,
+    pub line: RunSummary,
     /// Its exit code.
     pub code: u8,
     pub child: ChildRun,
@@ -117,7 +117,7 @@ impl FinishedRun {
     }
 }
 
-/// Publishes the sheet of these runs, and returns the exit code. A broken promise replaces its verdict.
+/// Publishes the sheet of these runs, and returns the exit code. A violated guarantee replaces its verdict.
 pub fn publish(
     mut sheet: Sheet,
     runs: &[FinishedRun],
@@ -158,13 +158,13 @@ pub fn warned(reading: Reading, terminal: &mut Terminal) -> Scenario {
     reading.scenario
 }
 
-/// What the figures of a scenario depend on.
+/// What the metrics of a scenario depend on.
 pub fn conditions(scenario: &Scenario) -> String {
     let timers = scenario.cluster.timers.word();
     let hardware = scenario.hardware.costs.title();
     let usage = Usage::of(scenario);
-    let whose =
-        report::Whose::of(scenario).map_or(String::new(), |whose| format!("compatibility mode: {}; ", whose.sentence));
+    let whose = report::SimulationMode::of(scenario)
+        .map_or(String::new(), |whose| format!("compatibility mode: {}; ", whose.sentence));
     let scale = report::Scale::of(scenario).sentence().map_or(String::new(), |scale| format!("; {scale}"));
     format!("{whose}timeouts {timers}, hardware {hardware}; {}{scale}", usage.trust)
 }
@@ -187,7 +187,7 @@ impl BatchArguments {
                 terminal.progress(&format!("  {} of {} runs", index + 1, children.len()));
                 why = if outcome.hung { "it took longer than --timeout".to_owned() } else { outcome.last_line };
                 let mut line = outcome.line;
-                // Figures that break a law are no result.
+                // Metrics that fail a consistency check are no result.
                 if outcome.code == Verdict::Bug.exit_code()
                     && let Some(broken) = line.take()
                 {
@@ -209,7 +209,7 @@ impl BatchArguments {
             ));
             return Err(CommandError::Failed(io::ErrorKind::Interrupted.into()));
         }
-        let command = FinishedRun { line: Line::default(), code: 0, child }.keep()?;
+        let command = FinishedRun { line: RunSummary::default(), code: 0, child }.keep()?;
         Err(io::Error::other(format!("a run has no result: {why}\n  {command}")).into())
     }
 }

@@ -82,7 +82,7 @@ pub fn refuse_staged(sets: &[String], also: impl Fn(&str) -> bool) -> Result<(),
 }
 
 impl ClusterArguments {
-    /// Reads the cluster with these `--set`. It has Kafka's conduct unless one is named.
+    /// Reads the cluster with these `--set`. It has Kafka compatibility mode unless one is named.
     pub fn read(&self, changes: &[String]) -> Result<Reading, CommandError> {
         let sets = [&self.options.sets(), changes].concat();
         let read = |sets: &[String]| match &self.file {
@@ -90,7 +90,7 @@ impl ClusterArguments {
             None => usual(sets, self.options.config.is_some()),
         };
         let mut reading = read(&sets)?;
-        if reading.scenario.cluster.named_conduct().is_none() {
+        if reading.scenario.cluster.named_compatibility_mode().is_none() {
             reading = read(&[sets, vec!["cluster.conduct=kafka".to_owned()]].concat())?;
         }
         if !reading.scenario.swarm.is_empty() || reading.scenario.topics.is_empty() {

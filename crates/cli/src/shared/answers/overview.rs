@@ -7,10 +7,10 @@ use report::metrics::{Amount, NotRecovered, Unit};
 use super::pairs::{Call, Difference, Pair};
 
 /// A case of `whatif`, or a scenario of `compare`.
-pub struct Compared {
+pub struct ComparedCase {
     pub name: String,
     pub differences: Vec<Difference>,
-    /// The figures that are shown even if they are the same.
+    /// The metrics that are shown even if they are the same.
     pub main: Vec<String>,
     /// For each difference: the command of its worst seed, if a seed got worse.
     pub worst: Vec<Option<String>>,
@@ -28,7 +28,7 @@ pub struct Words {
     pub when: [&'static str; 2],
 }
 
-impl Compared {
+impl ComparedCase {
     fn lost(&self) -> Option<&Difference> {
         self.differences.iter().find(|it| it.is_loss_of_records())
     }
@@ -50,15 +50,15 @@ pub fn not_recovered_sentence(name: &str, counts: [NotRecovered; 2], when: [&str
     Some(format!("Runs of \"{name}\" that did not recover: {a} and {b}."))
 }
 
-/// Whether a figure has this call anywhere.
-pub fn has(all: &[Compared], call: Call) -> bool {
+/// Whether a metric has this call anywhere.
+pub fn has(all: &[ComparedCase], call: Call) -> bool {
     all.iter().flat_map(|it| &it.differences).any(|it| it.call == call)
 }
 
 /// Adds the sentences, those about lost records first, and the table.
-pub fn add(sheet: &mut Sheet, all: &[Compared], words: &Words) {
+pub fn add(sheet: &mut Sheet, all: &[ComparedCase], words: &Words) {
     let losses: Vec<String> = all.iter().filter_map(|it| Some(loss(&it.name, it.lost()?, words))).collect();
-    let is_counted = |it: &Compared| it.differences.iter().any(|it| it.kind.key == "lost");
+    let is_counted = |it: &ComparedCase| it.differences.iter().any(|it| it.kind.key == "lost");
     if losses.is_empty() && all.iter().all(is_counted) {
         sheet.answer.push("No acknowledged record is lost on either side; compacted topics do not count.".to_owned());
     }
@@ -67,7 +67,7 @@ pub fn add(sheet: &mut Sheet, all: &[Compared], words: &Words) {
     let unknown = "Unknown, since runs ended with only lower bounds";
     for (call, word) in [(Call::Worse, "Worse"), (Call::Better, "Better"), (Call::Unknown, unknown)] {
         let mut called = Vec::new();
-        for Compared { name, differences, .. } in all {
+        for ComparedCase { name, differences, .. } in all {
             let keys: Vec<&str> =
                 differences.iter().filter(|it| it.call == call).map(|it| it.kind.key.as_str()).collect();
             if !keys.is_empty() {
@@ -97,7 +97,7 @@ fn loss(name: &str, lost: &Difference, words: &Words) -> String {
     format!("Acknowledged records are lost{whose} in \"{name}\": {a} and {b}{mean}.")
 }
 
-fn table(sheet: &mut Sheet, all: &[Compared], words: &Words) -> Table {
+fn table(sheet: &mut Sheet, all: &[ComparedCase], words: &Words) -> Table {
     let [a, b] = words.sides;
     let columns = [
         (words.subject, "Those that lose records come first"),
@@ -118,7 +118,7 @@ fn table(sheet: &mut Sheet, all: &[Compared], words: &Words) -> Table {
     ];
     let title = format!("Each {} by figure", words.subject);
     let mut table = Table { hidden: 4, is_grouped: true, ..Table::new("all.figures", &title, 2, &columns) };
-    let mut all: Vec<&Compared> = all.iter().collect();
+    let mut all: Vec<&ComparedCase> = all.iter().collect();
     all.stable_sort_by_key(|it| it.lost().is_none());
     for compared in all {
         let mut shown: Vec<_> = compared.differences.iter().zip(&compared.worst).collect();
@@ -181,7 +181,7 @@ mod tests {
             let kind = Kind::parse(key).unwrap();
             let differences = Vec::from_iter(Difference::of(kind, &[[&a, &b]], 0.05, 0.05));
             let not_recovered = not_recovered(&[[&a, &b]]);
-            Compared { name: name.to_owned(), differences, main: Vec::new(), worst: vec![None], not_recovered }
+            ComparedCase { name: name.to_owned(), differences, main: Vec::new(), worst: vec![None], not_recovered }
         };
         let mut sheet = Sheet::default();
         let words = Words { subject: "case", sides: ["before", "after"], when: ["before", "after"] };

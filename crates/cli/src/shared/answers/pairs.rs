@@ -1,6 +1,6 @@
-//! What pairs of runs with one seed say about a figure.
+//! What pairs of runs with one seed say about a metric.
 //!
-//! Each pair is exact. But any change moves all later events, so a figure also differs by chance, from seed to seed in
+//! Each pair is exact. But any change moves all later events, so a metric also differs by chance, from seed to seed in
 //! either direction. A difference therefore counts only if all seeds have it, or if their mean is beyond such chance.
 //! A loss that rises from zero is no matter of chance. A lower bound decides only what every larger value would.
 
@@ -11,7 +11,7 @@ use scenario::Statistic::Quantile;
 use scenario::metric::{Metric, View};
 use statrs::distribution::StudentsT;
 
-/// The figures of a seed before and after a change.
+/// The metrics of a seed before and after a change.
 pub type Pair<'a> = [&'a Amounts; 2];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,10 +68,10 @@ pub struct Difference {
     pub call: Call,
 }
 
-/// The figures that count records which did not reach their readers.
+/// The metrics that count records which did not reach their readers.
 pub const LOSSES: [Metric; 3] = [Metric::Lost, Metric::Expired, Metric::Errors];
 
-/// The two-sided 99.9 % quantile of Student's t. It is so high because a comparison looks at dozens of figures. The
+/// The two-sided 99.9 % quantile of Student's t. It is so high because a comparison looks at dozens of metrics. The
 /// mean of fewer than five values decides nothing.
 fn t(values: usize) -> f64 {
     if values < 5 {
@@ -82,7 +82,7 @@ fn t(values: usize) -> f64 {
     odds::quantile(&distribution, 0.9995, 10.0)
 }
 
-/// The share by which chance often moves a figure of one seed. A tail depends on a few records, and events on whether a
+/// The share by which chance often moves a metric of one seed. A tail depends on a few records, and events on whether a
 /// thread has just gone to sleep.
 pub fn chance(kind: &Kind, pairs: &[Pair<'_>]) -> f64 {
     let syncs_seldom = |[a, _]: &Pair<'_>| {
@@ -111,8 +111,8 @@ fn resolution(kind: &Kind) -> f64 {
 }
 
 impl Difference {
-    /// `allowed` is the share by which a figure may differ and count as the same. Seeds that agree decide by themselves
-    /// if each differs by more than `chance`, too. `None` if no pair has the figure.
+    /// `allowed` is the share by which a metric may differ and count as the same. Seeds that agree decide by themselves
+    /// if each differs by more than `chance`, too. `None` if no pair has the metric.
     pub fn of(kind: Kind, pairs: &[Pair<'_>], allowed: f64, chance: f64) -> Option<Self> {
         let of_pair = |(index, [a, b]): (usize, &Pair<'_>)| Some((index, [*a.get(&kind.key)?, *b.get(&kind.key)?]));
         let values: Vec<(usize, [Amount; 2])> = pairs.iter().enumerate().filter_map(of_pair).collect();

@@ -63,7 +63,7 @@ pub struct Estimate {
 struct Limit {
     option: &'static str,
     most: f64,
-    /// The figure that it limits.
+    /// The metric that it limits.
     of: fn(&Estimate) -> f64,
 }
 
@@ -176,7 +176,7 @@ fn of_load(plan: &Scenario, load: &Load, schedule: &Schedule<'_>) -> Estimate {
     let (pace, produce) = match &load.work {
         Work::Produce(produce) => (produce.pace, Some(produce)),
         Work::Echo { pace, .. } => (*pace, None),
-        Work::Consume { .. } | Work::Unusual { .. } => return Estimate::default(),
+        Work::Consume { .. } | Work::Fuzzer { .. } => return Estimate::default(),
     };
     let shape = &load.options.shape;
     let topic = produce.map(|produce| produce.topic.value.as_str());

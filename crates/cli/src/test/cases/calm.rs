@@ -13,7 +13,7 @@ use search::sweep::record::Record;
 use super::description::{self, Description};
 use crate::shared::terminal::Terminal;
 use crate::test::arguments::TestArguments;
-use crate::test::one::{Test, Tested};
+use crate::test::one::{Test, TestRun};
 use crate::test::prepare::prepare;
 
 /// A calm run may show what the program lacks, and the next one that it lacks something else.
@@ -123,7 +123,7 @@ pub fn describe(arguments: &TestArguments, terminal: &mut Terminal) -> io::Resul
     }
 }
 
-fn run(test: &Test<'_>, terminal: &mut Terminal) -> io::Result<Tested> {
+fn run(test: &Test<'_>, terminal: &mut Terminal) -> io::Result<TestRun> {
     let mut scenario = test.scenario.clone();
     "calm".clone_into(&mut scenario.name);
     "Nothing goes wrong".clone_into(&mut scenario.about);
@@ -139,7 +139,7 @@ fn run(test: &Test<'_>, terminal: &mut Terminal) -> io::Result<Tested> {
     Test { arguments, file, scenario, commands: test.commands.clone() }.run(terminal)
 }
 
-fn activity(test: &Test<'_>, tested: &Tested) -> Activity {
+fn activity(test: &Test<'_>, tested: &TestRun) -> Activity {
     let name = &tested_program(&test.scenario).name.value;
     let row = tested.played.result.programs.iter().find(|row| row.name == *name);
     row.map(|row| row.activity.clone()).unwrap_or_default()
@@ -152,7 +152,7 @@ fn failed_preparation<'a>(scenario: &Scenario, rows: &'a [ProgramRow]) -> Option
     rows.iter().filter(prepares).flat_map(|row| &row.activity.exits).find(|exit| !exit.is_success)
 }
 
-fn judge(test: &Test<'_>, tested: Tested, terminal: &mut Terminal) -> Watched {
+fn judge(test: &Test<'_>, tested: TestRun, terminal: &mut Terminal) -> Watched {
     let activity = activity(test, &tested);
     let result = &tested.played.result;
     let edit = format!("change {0} and run: simctl test {0} -- COMMAND", test.file.display());

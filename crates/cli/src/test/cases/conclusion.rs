@@ -174,11 +174,11 @@ fn notes(calm: &Calm, queue: &Queue) -> Vec<String> {
     for allowed in &calm.scenario.expect.allow {
         lines.push(format!("note   `{}` is allowed, and fails no case", allowed.what));
     }
-    lines.extend(not_judged(calm).map(|what| format!("note   not judged: {what}")));
+    lines.extend(not_checked(calm).map(|what| format!("note   not judged: {what}")));
     lines
 }
 
-fn not_judged(calm: &Calm) -> Option<&'static str> {
+fn not_checked(calm: &Calm) -> Option<&'static str> {
     let program = calm.program();
     let has_check = calm.scenario.programs.iter().any(|it| it.life == Life::AtEnd);
     if has_check || program.says.done.is_some() || program.says.accepted.is_some() {

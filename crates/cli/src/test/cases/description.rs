@@ -4,7 +4,7 @@ use collections::{SortedMap, SortedSet};
 use protocol::run_time::{MILLISECOND, SECOND};
 use report::measure::Window;
 use report::{Activity, Commits, CopiesSeen, TopicUsed, duration};
-use scenario::{Program, Promise, quoted, toml_key};
+use scenario::{Guarantee, Program, quoted, toml_key};
 
 /// Of more topics only so many get a load.
 const LOADS_MAX: usize = 16;
@@ -32,7 +32,7 @@ struct Needs {
     /// The topics that it has asked for, and that did not exist.
     missed: SortedSet<String>,
     is_job: bool,
-    /// Whether it reads without a group. Nothing is judged of that unless the file says so.
+    /// Whether it reads without a group. Nothing is checked of that unless the file says so.
     has_no_group: bool,
 }
 
@@ -140,15 +140,15 @@ value   = '{{"id": {{id}}}}'  # any text, or "file:records.jsonl" with a value i
     }
 }
 
-/// The lines of `[program.app]` about what it was seen to copy. Offsets in transactions promise exactly-once.
+/// The lines of `[program.app]` about what it was seen to copy. Offsets in transactions guarantee exactly-once.
 pub fn copies(activity: &Activity) -> Vec<String> {
     let Some(CopiesSeen { from, to, in_input, in_output, filters, .. }) = &activity.copies else { return Vec::new() };
     let moved = if in_input == in_output { String::new() } else { format!(", as = {}", quoted(in_output)) };
     let is_exact = activity.groups.iter().any(|group| group.commits == Commits::InTransactions);
-    let promise = if is_exact { Promise::ExactlyOnce } else { Promise::AtLeastOnce };
+    let guarantee = if is_exact { Guarantee::ExactlyOnce } else { Guarantee::AtLeastOnce };
     vec![
         format!(r#"copies  = {{ from = "{from}", to = "{to}", match = {}{moved} }}"#, quoted(in_input)),
-        format!(r#"promise = ["{}"]"#, promise.word()),
+        format!(r#"promise = ["{}"]"#, guarantee.word()),
         format!("filters = {filters}"),
     ]
 }
@@ -219,7 +219,7 @@ pub fn sentences(program: &Program, activity: &Activity) -> String {
         lines.push(format!("is in the group {}: {commits}{session}", it.name.escape_debug()));
     }
     if let Some(copies) = &program.copies {
-        let promises: Vec<&str> = program.promises.iter().map(|promise| promise.word()).collect();
+        let guarantees: Vec<&str> = program.promises.iter().map(|guarantee| guarantee.word()).collect();
         let some = if program.filters { "some of " } else { "" };
         let by = copies.by.to_string();
         lines.push(format!(
@@ -227,7 +227,7 @@ pub fn sentences(program: &Program, activity: &Activity) -> String {
             copies.from.value,
             copies.to.value,
             by.escape_debug(),
-            promises.join(", ")
+            guarantees.join(", ")
         ));
     }
     if activity.is_job() {

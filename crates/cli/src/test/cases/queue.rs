@@ -20,7 +20,7 @@ const ATTEMPTS: u32 = 2;
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     Failed,
-    /// A promise was broken during this case, in a run that had others too.
+    /// A guarantee was violated during this case, in a run that had others too.
     Unconfirmed,
     NoVerdict,
     Passed,
@@ -70,7 +70,7 @@ impl Run {
         self.record.line.as_ref().map_or(&[], |line| &line.cases)
     }
 
-    /// The row of the case during which the promise was broken. A check at the end does not tell that.
+    /// The row of the case during which the guarantee was violated. A check at the end does not tell that.
     fn suspect(&self) -> Option<usize> {
         let line = self.record.line.as_ref()?;
         let last = line.cases.len().checked_sub(1)?;
@@ -79,8 +79,8 @@ impl Run {
         } else if line.signature == "stalled" && line.cases[last].end == CaseEnd::NotRecovered {
             Some(last)
         } else {
-            let breach_ns = line.program_breach_ns?;
-            Some(line.cases.iter().rposition(|row| row.start_ns <= breach_ns).unwrap_or(0))
+            let violation_ns = line.program_breach_ns?;
+            Some(line.cases.iter().rposition(|row| row.start_ns <= violation_ns).unwrap_or(0))
         }
     }
 }
@@ -219,7 +219,7 @@ fn outcome_of(run: &Run, place: usize) -> Outcome {
             _ if rows.len() == 1 => Outcome::Failed,
             None => Outcome::Unconfirmed,
             Some(suspect) if place == suspect => Outcome::Unconfirmed,
-            // A breach may come a little after its cause, and it hides those of later cases.
+            // A violation may come a little after its cause, and it hides those of later cases.
             Some(suspect) if place + 1 < suspect => harmless,
             Some(_) => Outcome::NotTried,
         };

@@ -4,13 +4,13 @@ use std::io;
 use std::time::Duration;
 
 use computer::interrupt;
+use computer::job_limit::JobLimit;
 use computer::machine::Stopwatch;
 use computer::pool::{self, Jobs};
-use computer::room::Room;
 use history::counted;
 use program_cases::{Needs, needs};
 use protocol::run_time::nanos;
-use scenario::{Allow, Case, Cases, Promise, Scenario, Work};
+use scenario::{Allow, Case, Cases, Guarantee, Scenario, Work};
 use search::child::{ChildRun, Report, limit_with_programs};
 use search::sweep::record;
 
@@ -29,7 +29,7 @@ struct Runs<'a> {
     arguments: &'a TestArguments,
     calm: &'a Calm,
     queue: Queue,
-    room: Room,
+    room: JobLimit,
     clock: Stopwatch,
     time: Duration,
     started: usize,
@@ -142,7 +142,7 @@ impl Runs<'_> {
                     load.options.aborts = 300_000;
                 }
                 let reads_all = self.calm.activity.reads.iter().any(|read| !read.is_read_committed);
-                if reads_all && !program.promises.contains(&Promise::ExactlyOnce) {
+                if reads_all && !program.promises.contains(&Guarantee::ExactlyOnce) {
                     let why = "it reads uncommitted records, and its real inputs may have no transactions".to_owned();
                     scenario.expect.allow.push(Allow { what: "output-unfounded".to_owned(), why });
                 }

@@ -3,7 +3,7 @@
 use report::symptom::Symptom;
 use report::{Activity, Fingerprint};
 use scenario::Case;
-use search::line::Line;
+use search::run_summary::RunSummary;
 use search::sweep::record::Record;
 use search::sweep::verdict::SweepVerdict;
 use serde_json::json;
@@ -19,7 +19,7 @@ fn worked_off(at_once: usize, result: impl Fn(usize, &Queue) -> &'static str) ->
     let mut runs = Vec::new();
     while let Some(pack) = queue.next(0, true) {
         let begun: Vec<usize> = pack.entries.iter().copied().take(3).collect();
-        let mut line = Line::default();
+        let mut line = RunSummary::default();
         let mut verdict = SweepVerdict::Pass;
         for (start_ns, index) in (0..).step_by(10).zip(&begun) {
             line.cases

@@ -1,6 +1,6 @@
-//! A client that changes its own ACLs and quotas all the time, and tries everything with whatever rights it has.
+//! A client that changes its own ACLs and quotas all the time, and tries everything with whatever permissions it has.
 //!
-//! It needs no model: C-ACL, C-LOGIN and C-QUOTA judge its responses by the metadata of the node that gave them.
+//! It needs no model: C-ACL, C-LOGIN and C-QUOTA check its responses by the metadata of the node that gave them.
 
 pub(crate) mod logins;
 mod requests;
@@ -30,7 +30,7 @@ pub async fn run(mut caller: Caller) {
     let mut logins = security.sasl().map(|mechanism| Logins::new(caller, mechanism, user));
     while !caller.is_ended() {
         caller.pace().await;
-        caller.take_breach();
+        caller.take_violation();
         match (caller.rng.random_range(0..30), &mut logins) {
             (0..5, _) => change_acls(caller, user, &mut acls).await,
             (5, _) => change_quota(caller, user).await,

@@ -1,6 +1,6 @@
 //! A request of each API for a topic, a group and a transactional id of the same name.
 //!
-//! Rights are checked first, so any broker will do, and so will a member or a producer that does not exist.
+//! Permissions are checked first, so any broker will do, and so will a member or a producer that does not exist.
 
 use protocol::{NodeId, Str};
 use rand::RngExt;

@@ -11,7 +11,7 @@ use rand::RngExt;
 
 use super::invalid::{INVALID_OF_BROKERS, INVALID_OF_GROUPS, INVALID_OF_TOPICS};
 use super::model::{APPEND, Change, Configs, DELETE, SET, SUBTRACT};
-use super::topic::{Managed, NO_BROKER, decided};
+use super::topic::{ManagedTopic, NO_BROKER, decided};
 use crate::caller::{Caller, To};
 use crate::topics::Topic;
 use crate::verdict::{among, default, demand};
@@ -142,7 +142,7 @@ fn set((name, value): (&'static str, &str)) -> Change {
     Change { name, operation: SET, value: value.to_owned() }
 }
 
-impl Managed {
+impl ManagedTopic {
     /// Changes the configuration beside that of an unknown topic. `None` if the topic has to be given up.
     pub async fn alter(&mut self, caller: &mut Caller) -> Option<()> {
         let replace = caller.one_in(5);
@@ -196,7 +196,7 @@ impl Managed {
 }
 
 /// Changes a number that does no harm, for a group, a broker or all brokers. Values that are refused or only validated
-/// are larger than the others, so any description can be judged.
+/// are larger than the others, so any description can be checked.
 pub async fn alter_others(caller: &mut Caller) -> Option<()> {
     const NEVER: u32 = 1_000;
     let node = caller.route(To::Anybody).await?;

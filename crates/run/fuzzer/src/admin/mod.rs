@@ -13,10 +13,10 @@ use protocol::TopicPartition;
 use protocol::topics::METADATA_TOPIC;
 
 use super::caller::Caller;
-use topic::Managed;
+use topic::ManagedTopic;
 
 #[derive(Clone, Copy)]
-enum Act {
+enum Operation {
     Describe,
     Alter,
     Grow,
@@ -35,24 +35,24 @@ enum Act {
     Garbage,
 }
 
-const ACTS: &[Act] = &[
-    Act::Alter,
-    Act::Alter,
-    Act::Grow,
-    Act::Reassign,
-    Act::Reassign,
-    Act::Elect,
-    Act::CreateAgain,
-    Act::Validate,
-    Act::Delete,
-    Act::LogDirs,
-    Act::AlterOthers,
-    Act::Resources,
-    Act::Cluster,
-    Act::Features,
-    Act::InVain,
-    Act::Unknown,
-    Act::Garbage,
+const ACTS: &[Operation] = &[
+    Operation::Alter,
+    Operation::Alter,
+    Operation::Grow,
+    Operation::Reassign,
+    Operation::Reassign,
+    Operation::Elect,
+    Operation::CreateAgain,
+    Operation::Validate,
+    Operation::Delete,
+    Operation::LogDirs,
+    Operation::AlterOthers,
+    Operation::Resources,
+    Operation::Cluster,
+    Operation::Features,
+    Operation::InVain,
+    Operation::Unknown,
+    Operation::Garbage,
 ];
 
 pub async fn run(mut caller: Caller) {
@@ -60,7 +60,7 @@ pub async fn run(mut caller: Caller) {
         return rare::run(caller).await;
     }
     caller.subject.partitions = vec![TopicPartition::new(METADATA_TOPIC, 0)];
-    let acts = caller.acts(&[Act::Describe], ACTS);
+    let acts = caller.acts(&[Operation::Describe], ACTS);
     let mut managed = None;
     while !caller.is_ended() {
         caller.pace().await;
@@ -72,13 +72,13 @@ pub async fn run(mut caller: Caller) {
             None if clear(&mut caller).await.is_some() => topic::create(&mut caller, false).await,
             None => None,
         };
-        if caller.take_breach() {
+        if caller.take_violation() {
             managed = None;
         }
     }
     // No reassignment goes on in the end.
     while clear(&mut caller).await.is_none() {
-        caller.take_breach();
+        caller.take_violation();
         caller.pace().await;
     }
 }
@@ -92,27 +92,27 @@ async fn clear(caller: &mut Caller) -> Option<()> {
 }
 
 /// Returns the topic if it is still known what it is like.
-async fn carry_out(caller: &mut Caller, mut managed: Managed, act: Act) -> Option<Managed> {
+async fn carry_out(caller: &mut Caller, mut managed: ManagedTopic, act: Operation) -> Option<ManagedTopic> {
     match act {
-        Act::Alter => managed.alter(caller).await?,
-        Act::Grow => managed.grow(caller).await?,
-        Act::Reassign => managed.reassign(caller).await?,
-        Act::Delete if caller.one_in(3) => return managed.delete(caller).await.and(None),
-        Act::Describe | Act::Delete => _ = managed.describe(caller).await,
-        Act::Elect => _ = managed.elect(caller).await,
-        Act::CreateAgain => _ = managed.create_again(caller).await,
-        Act::LogDirs => _ = managed.log_dirs(caller).await,
-        Act::Validate => {
+        Operation::Alter => managed.alter(caller).await?,
+        Operation::Grow => managed.grow(caller).await?,
+        Operation::Reassign => managed.reassign(caller).await?,
+        Operation::Delete if caller.one_in(3) => return managed.delete(caller).await.and(None),
+        Operation::Describe | Operation::Delete => _ = managed.describe(caller).await,
+        Operation::Elect => _ = managed.elect(caller).await,
+        Operation::CreateAgain => _ = managed.create_again(caller).await,
+        Operation::LogDirs => _ = managed.log_dirs(caller).await,
+        Operation::Validate => {
             topic::create(caller, true).await;
             topic::listed(caller).await;
         }
-        Act::AlterOthers => _ = configs::alter_others(caller).await,
-        Act::Resources => _ = configs::ask_for_resources(caller).await,
-        Act::Cluster => _ = cluster::describe(caller).await,
-        Act::Features => _ = cluster::update_features(caller).await,
-        Act::InVain => _ = cluster::ask_in_vain(caller).await,
-        Act::Unknown => _ = cluster::ask_for_unknown(caller).await,
-        Act::Garbage => _ = cluster::send_garbage(caller).await,
+        Operation::AlterOthers => _ = configs::alter_others(caller).await,
+        Operation::Resources => _ = configs::ask_for_resources(caller).await,
+        Operation::Cluster => _ = cluster::describe(caller).await,
+        Operation::Features => _ = cluster::update_features(caller).await,
+        Operation::InVain => _ = cluster::ask_in_vain(caller).await,
+        Operation::Unknown => _ = cluster::ask_for_unknown(caller).await,
+        Operation::Garbage => _ = cluster::send_garbage(caller).await,
     }
     Some(managed)
 }

@@ -81,13 +81,13 @@ impl Model {
         self.history.get(shown.get(STAMP)?.parse::<usize>().ok()?.checked_sub(FIRST_STAMP)?)
     }
 
-    /// Judges the configuration that a broker shows.
+    /// Checks the configuration that a broker shows.
     pub fn shows(&self, shown: &Configs) -> Verdict {
         let expected = self.stamped(shown).or(self.history.last()).map(|(configs, _)| configs);
         same(&Some(shown), &expected, TOPIC_CONFIG).unless(DECIDED, self.since)
     }
 
-    /// Judges the number of partitions at a broker that has shown this configuration before.
+    /// Checks the number of partitions at a broker that has shown this configuration before.
     pub fn counts(&self, shown: &Configs, count: i32) -> Verdict {
         let range = self.stamped(shown).map_or(0, |(_, least)| *least)..=self.partitions;
         demand(range.contains(&count), PARTITION_COUNT, format_args!("from {} to {}", range.start(), range.end()))

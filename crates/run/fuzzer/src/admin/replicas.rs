@@ -12,7 +12,7 @@ use protocol::messages::{
 };
 use rand::RngExt;
 
-use super::topic::{Managed, NO_BROKER, decided};
+use super::topic::{ManagedTopic, NO_BROKER, decided};
 use crate::caller::{Caller, To, UNKNOWN};
 use crate::topics::{NO_PARTITION, TIMEOUT_MS, placement};
 use crate::verdict::{among, default, demand, same};
@@ -30,7 +30,7 @@ check::rules! {
     LOG_DIR_MOVE_ERROR = "api-conduct/log-dir-move-error", "a move to a log directory does not get its error";
 }
 
-impl Managed {
+impl ManagedTopic {
     /// Reassigns a partition, or cancels that, and lists what goes on. `None` if the topic has to be given up.
     pub async fn reassign(&self, caller: &mut Caller) -> Option<()> {
         use ErrorCode as E;

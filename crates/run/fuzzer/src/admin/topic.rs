@@ -43,7 +43,7 @@ pub const OWN: &str = "managed";
 const NEVER: &str = "never";
 
 /// A topic that exists. It has no records. After any change with an unknown outcome it is given up.
-pub struct Managed {
+pub struct ManagedTopic {
     pub topic: Topic,
     pub model: Model,
 }
@@ -71,7 +71,7 @@ pub fn decided(caller: &mut Caller, code: i16) -> Option<ErrorCode> {
 }
 
 /// Creates a topic beside invalid ones. With `validate_only` it must not exist afterwards.
-pub async fn create(caller: &mut Caller, validate_only: bool) -> Option<Managed> {
+pub async fn create(caller: &mut Caller, validate_only: bool) -> Option<ManagedTopic> {
     let name = caller.new_name(if validate_only { NEVER } else { OWN });
     let mut model = Model::new(1, caller.now());
     let stamp = model.stamp();
@@ -100,7 +100,7 @@ pub async fn create(caller: &mut Caller, validate_only: bool) -> Option<Managed>
         }
     }
     model.alter(&[stamp], true);
-    (code.is_ok() && !validate_only).then_some(Managed { topic: Topic { name, id: own.topic_id }, model })
+    (code.is_ok() && !validate_only).then_some(ManagedTopic { topic: Topic { name, id: own.topic_id }, model })
 }
 
 /// Deletes a topic, by its id if that is known. Returns its code.
@@ -137,7 +137,7 @@ pub async fn listed(caller: &mut Caller) -> Option<Vec<Topic>> {
     Some(topics.into_iter().filter(|it| it.name.starts_with(&*caller.name(OWN))).collect())
 }
 
-impl Managed {
+impl ManagedTopic {
     /// Adds what may let a controller say something else of this topic.
     pub fn unless_repeated(&self, verdict: Verdict) -> Verdict {
         verdict.unless(DECIDED, self.model.since)

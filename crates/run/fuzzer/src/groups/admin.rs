@@ -32,7 +32,7 @@ check::rules! {
 const GROWN: i32 = 3;
 
 #[derive(Clone, Copy)]
-pub enum Act {
+pub enum Operation {
     Fetch,
     Commit,
     DeleteOffset,
@@ -43,16 +43,23 @@ pub enum Act {
     Invalid,
 }
 
-pub const ACTS: &[Act] =
-    &[Act::Commit, Act::Commit, Act::DeleteOffset, Act::DeleteGroup, Act::List, Act::Grow, Act::Invalid];
+pub const ACTS: &[Operation] = &[
+    Operation::Commit,
+    Operation::Commit,
+    Operation::DeleteOffset,
+    Operation::DeleteGroup,
+    Operation::List,
+    Operation::Grow,
+    Operation::Invalid,
+];
 
-pub async fn act(caller: &mut Caller, group: &std::sync::Arc<Group>, act: Act) -> Option<()> {
+pub async fn act(caller: &mut Caller, group: &std::sync::Arc<Group>, act: Operation) -> Option<()> {
     match act {
-        Act::Describe => describe(caller, group).await,
-        Act::List => list(caller, group).await,
-        Act::Grow => grow(caller, group).await,
-        Act::Invalid => invalid::send(caller, group).await,
-        Act::Fetch | Act::Commit | Act::DeleteOffset | Act::DeleteGroup => {
+        Operation::Describe => describe(caller, group).await,
+        Operation::List => list(caller, group).await,
+        Operation::Grow => grow(caller, group).await,
+        Operation::Invalid => invalid::send(caller, group).await,
+        Operation::Fetch | Operation::Commit | Operation::DeleteOffset | Operation::DeleteGroup => {
             let mut offsets = group.take_offsets()?;
             let done = use_offsets(caller, group, &mut offsets, act).await;
             group.put_offsets(offsets);
@@ -61,20 +68,20 @@ pub async fn act(caller: &mut Caller, group: &std::sync::Arc<Group>, act: Act) -
     }
 }
 
-async fn use_offsets(caller: &mut Caller, group: &Group, offsets: &mut Offsets, act: Act) -> Option<()> {
+async fn use_offsets(caller: &mut Caller, group: &Group, offsets: &mut Offsets, act: Operation) -> Option<()> {
     use ErrorCode as E;
     let is_empty = match act {
-        Act::Commit => {
+        Operation::Commit => {
             let code = offsets.commit(caller, 0, default()).await?;
             caller.judge(among(code, &[E::None, E::UnknownMemberId], GROUP_OFFSETS_ERROR))?;
             code.is_ok()
         }
-        Act::DeleteGroup => {
+        Operation::DeleteGroup => {
             let code = offsets.delete_group(caller).await?;
             caller.judge(among(code, &[E::None, E::GroupIdNotFound, E::NonEmptyGroup], GROUP_OFFSETS_ERROR))?;
             code != E::NonEmptyGroup
         }
-        Act::DeleteOffset => {
+        Operation::DeleteOffset => {
             let (topic, count) = caller.pick(&offsets.topics);
             let partition = topic.partition(caller.rng.random_range(0..count));
             let code = offsets.delete(caller, &partition).await?;

@@ -108,8 +108,8 @@ impl Member {
             });
             self.life.is_synced = false;
         }
-        self.judge_join(&joined)?;
-        self.subscribed();
+        self.check_join(&joined)?;
+        self.confirm_subscription();
         if is_new && self.life.omission == Omission::Syncing {
             self.stall(self.group.longest(), Some(MEMBER_WITHOUT_SYNC));
             return None;
@@ -117,7 +117,7 @@ impl Member {
         self.sync(&joined).await
     }
 
-    fn judge_join(&self, joined: &JoinGroupResponse) -> Option<()> {
+    fn check_join(&self, joined: &JoinGroupResponse) -> Option<()> {
         let protocols = &self.life.protocols;
         let protocol = protocols.iter().find(|name| joined.protocol_name.as_deref() == Some(**name));
         let verdict = demand(protocol.is_some(), GROUP_PROTOCOL, format_args!("one of {}", Plain(protocols)));

@@ -114,7 +114,7 @@ impl Member {
         }
         self.judge(|model, id, span| model.accepted(id, span))?;
         self.membership(|membership| membership.renewed = span.sent);
-        self.subscribed();
+        self.confirm_subscription();
         let assigned = response.assignment.map_or_else(|| self.life.owned.clone(), |it| self.listed(&it));
         self.reconcile(assigned)
     }

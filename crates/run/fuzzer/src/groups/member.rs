@@ -148,7 +148,7 @@ impl Member {
         self.group.model(|model| model.members.get_mut(&self.life.who.id).map(change));
     }
 
-    /// Judges the last response by the model.
+    /// Checks the last response by the model.
     pub fn judge(&self, rule: impl FnOnce(&mut GroupModel, &Str, Span) -> Verdict) -> Option<()> {
         self.caller.judge(self.group.model(|model| rule(model, &self.life.who.id, self.caller.span)))
     }
@@ -189,7 +189,7 @@ impl Member {
     }
 
     /// The coordinator has acknowledged the subscription.
-    pub fn subscribed(&mut self) {
+    pub fn confirm_subscription(&mut self) {
         let Subscription { topics, pattern, .. } = &self.life.subscription;
         let is_by_name = pattern.as_ref().is_none_or(|it| it.is_empty());
         self.membership(|membership| {

@@ -187,7 +187,7 @@ impl GroupModel {
     }
 
     /// A member's request to leave was acknowledged. A classic group writes that only with its next assignment.
-    pub fn left(&mut self, id: &Str, span: Span) {
+    pub fn record_leave(&mut self, id: &Str, span: Span) {
         let membership = self.members.remove(id);
         self.unwritten.extend(
             membership
@@ -255,7 +255,7 @@ impl GroupModel {
         })
     }
 
-    /// Judges a response that says whether the group has members.
+    /// Checks a response that says whether the group has members.
     pub fn found_empty(&mut self, is_empty: bool, span: Span) -> Verdict {
         if let Some((id, membership)) = self.certain_members(span).next() {
             let verdict = demand(!is_empty, GROUP_TAKEN_FOR_EMPTY, format_args!("a refusal: {id} is a member"));
@@ -287,7 +287,7 @@ impl GroupModel {
         Ok(())
     }
 
-    /// Judges a response which says that no member is subscribed to a topic.
+    /// Checks a response which says that no member is subscribed to a topic.
     pub fn found_unsubscribed(&self, topic: &Str, span: Span) -> Verdict {
         for (id, membership) in self.certain_members(span) {
             let is_subscribed =
@@ -307,7 +307,7 @@ impl GroupModel {
         Ok(())
     }
 
-    /// Judges the members that the description of one protocol has. The other one has none.
+    /// Checks the members that the description of one protocol has. The other one has none.
     pub fn described(&self, is_classic: bool, members: &[Str], span: Span) -> Verdict {
         for id in members {
             self.is_present(id, span)?;

@@ -1,4 +1,4 @@
-//! The model of a group, each rule on both sides of its border.
+//! The model of a group, each rule on both sides of its data-loss event.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use protocol::{Str, TopicPartition};
 use runtime::surprise::Excuse;
 
 use super::model::{GroupModel, Membership, Partitions, ROUNDS, Removal};
-use crate::groups::acts::SILENT_MEMBER;
+use crate::groups::operations::SILENT_MEMBER;
 use crate::verdict::{Span, default, violated_rule};
 
 fn at(ms: u64) -> Span {
@@ -43,8 +43,8 @@ fn a_member_keeps_its_place_and_its_partitions_for_a_session() {
         assert_eq!(model.grant(&b, &partitions(&[1]), at(ms).heard).is_err(), is_certain);
         assert_eq!(model.found_empty(true, at(ms)).is_err(), is_certain);
         assert_eq!(model.refused(&a, at(ms)).is_err(), is_certain);
-        let twin = Membership { instance: Some(b), admitted: at(ms), ..default() };
-        assert_eq!(model.admit(&"c".into(), twin).is_err(), is_certain);
+        let zombie = Membership { instance: Some(b), admitted: at(ms), ..default() };
+        assert_eq!(model.admit(&"c".into(), zombie).is_err(), is_certain);
     }
 }
 
@@ -61,7 +61,7 @@ fn a_static_member_inherits_from_an_id_that_does_not_show_its_instance() {
 #[test]
 fn a_member_that_is_gone_or_due_is_not_accepted() {
     let (mut model, [a, b]) = two();
-    model.left(&a, at(500));
+    model.record_leave(&a, at(500));
     assert!(model.is_present(&a, at(499)).is_ok());
     assert!(model.is_present(&a, at(500)).is_err());
     let removal = Removal { due: Time(SECOND), since: Time::ZERO, rule: SILENT_MEMBER, is_of_session: true };
@@ -71,7 +71,7 @@ fn a_member_that_is_gone_or_due_is_not_accepted() {
 }
 
 #[test]
-fn a_group_is_judged_once_all_members_have_had_their_rounds() {
+fn a_group_is_checked_once_all_members_have_had_their_rounds() {
     let settled = |of_a: &[i32], of_b: &[i32], hold: Duration| {
         let (mut model, [a, b]) = two();
         model.grant(&a, &partitions(of_a), Time::ZERO).unwrap();
@@ -89,20 +89,20 @@ fn a_group_is_judged_once_all_members_have_had_their_rounds() {
 #[test]
 fn only_its_own_refusal_by_a_full_group_explains_the_loss_of_a_member() {
     let (mut model, [a, b]) = two();
-    let excuses = model.refused(&a, at(1)).unwrap_err().excuses;
-    assert!(excuses.contains(&Excuse::turned_away(&a)) && !excuses.contains(&Excuse::turned_away(&b)));
+    let exemptions = model.refused(&a, at(1)).unwrap_err().excuses;
+    assert!(exemptions.contains(&Excuse::turned_away(&a)) && !exemptions.contains(&Excuse::turned_away(&b)));
 }
 
 #[test]
-fn a_loss_excuses_only_an_assignment_that_the_coordinator_may_have_made() {
+fn a_loss_exempts_only_an_assignment_that_the_coordinator_may_have_made() {
     for (is_classic, has_given) in [(false, false), (true, false), (false, true)] {
         let (mut model, [a, _]) = two();
         model.enter(is_classic, Time(SECOND));
         if has_given {
             model.give(7, &a, "given".into());
         }
-        let breach = model.synced(7, &a, &"other".into()).unwrap_err();
-        assert_eq!(breach.excuses.contains(&Excuse::Loss), !is_classic && !has_given);
+        let violation = model.synced(7, &a, &"other".into()).unwrap_err();
+        assert_eq!(violation.excuses.contains(&Excuse::Loss), !is_classic && !has_given);
     }
 }
 
@@ -114,6 +114,8 @@ fn a_session_is_timed_from_its_last_renewal() {
     let membership = model.members.get_mut(&a).unwrap();
     membership.renewed = renewed;
     membership.due = Some(removal);
-    let breach = model.accepted(&a, at(2_000)).unwrap_err();
-    assert!(breach.excuses.iter().any(|it| matches!(it, Excuse::SlowSession { from_ns, .. } if *from_ns == renewed.0)));
+    let violation = model.accepted(&a, at(2_000)).unwrap_err();
+    assert!(
+        violation.excuses.iter().any(|it| matches!(it, Excuse::SlowSession { from_ns, .. } if *from_ns == renewed.0))
+    );
 }

@@ -135,7 +135,7 @@ impl Offsets {
         code
     }
 
-    /// Fetches the offsets of a topic and judges them. Returns it with the partitions that wait for a transaction.
+    /// Fetches the offsets of a topic and checks them. Returns it with the partitions that wait for a transaction.
     pub async fn fetch(&mut self, caller: &mut Caller, require_stable: bool) -> Option<(Str, Vec<TopicPartition>)> {
         let (topic, count) = caller.pick(&self.topics);
         // A request for all offsets does not name those that only a transaction has.

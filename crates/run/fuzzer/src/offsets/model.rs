@@ -107,8 +107,8 @@ mod tests {
         model.write(&partition, stored(2), true, Time::ZERO);
         model.write(&partition, None, false, Time::ZERO);
         model.read_unstable(&partition, None, Time(7)).unwrap();
-        let excuses = [1, 2].map(|got| model.read(&partition, stored(got).as_ref()).unwrap_err().excuses);
-        assert_eq!(excuses.map(|it| it.contains(&Excuse::NewLeaderEarlier { sent_ns: 7 })), [false, true]);
+        let exemptions = [1, 2].map(|got| model.read(&partition, stored(got).as_ref()).unwrap_err().excuses);
+        assert_eq!(exemptions.map(|it| it.contains(&Excuse::NewLeaderEarlier { sent_ns: 7 })), [false, true]);
     }
 
     #[test]

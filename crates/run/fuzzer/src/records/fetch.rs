@@ -37,7 +37,7 @@ const FAR: i32 = 1 << 30;
 
 /// What was asked of a partition, and whether a broker that accepts its epoch leads.
 #[derive(Clone)]
-struct Wanted {
+struct RequestedPartition {
     asked: FetchPartition,
     is_of_leader: bool,
 }
@@ -47,7 +47,7 @@ pub struct Session {
     id: i32,
     epoch: i32,
     uses_ids: bool,
-    wanted: SortedMap<i32, Wanted>,
+    wanted: SortedMap<i32, RequestedPartition>,
 }
 
 fn request(caller: &mut Caller, topic: &Topic, partitions: Vec<FetchPartition>) -> FetchRequest {
@@ -76,7 +76,7 @@ fn has_records(response: &FetchResponse) -> bool {
 
 impl Partition {
     /// A position near the end of the log, or anywhere in it.
-    fn wanted(&self, caller: &mut Caller, node: NodeId) -> Wanted {
+    fn wanted(&self, caller: &mut Caller, node: NodeId) -> RequestedPartition {
         let back = caller.pick(&[0, 0, 1, 3, 10, self.log.end]);
         let fetch_offset = (self.log.end - caller.rng.random_range(0..=back)).max(0);
         let leader = caller.cluster().metadata().leader(&self.topic.name, self.index);
@@ -87,11 +87,17 @@ impl Partition {
             partition_max_bytes: caller.pick(&[0, 90, 300, 2_000]),
             ..default()
         };
-        Wanted { asked, is_of_leader: leader.is_some_and(|(leader, _)| leader == node) }
+        RequestedPartition { asked, is_of_leader: leader.is_some_and(|(leader, _)| leader == node) }
     }
 
-    /// Judges the response for this partition. `has_records` says whether any partition got some.
-    fn fetched(&mut self, caller: &mut Caller, wanted: &Wanted, data: &PartitionData, has_records: bool) -> Option<()> {
+    /// Checks the response for this partition. `has_records` says whether any partition got some.
+    fn fetched(
+        &mut self,
+        caller: &mut Caller,
+        wanted: &RequestedPartition,
+        data: &PartitionData,
+        has_records: bool,
+    ) -> Option<()> {
         caller.subject.partitions = vec![self.topic.partition(self.index)];
         let offset = wanted.asked.fetch_offset;
         let since = self.log.since;
@@ -214,7 +220,7 @@ impl Session {
                 listed.push(wanted.asked.clone());
                 self.wanted.insert(
                     partition.index,
-                    Wanted { is_of_leader: wanted.is_of_leader && *versions.start() >= 9, ..wanted },
+                    RequestedPartition { is_of_leader: wanted.is_of_leader && *versions.start() >= 9, ..wanted },
                 );
             } else if caller.one_in(4) && self.wanted.remove(&partition.index).is_some() {
                 forgotten.push(ForgottenTopic {
@@ -275,7 +281,7 @@ impl Session {
 
 impl Partition {
     /// An incremental response lacks this partition, so it has no records for it unless others have taken the room.
-    fn omitted(&self, caller: &mut Caller, wanted: &Wanted, has_records: bool) -> Option<()> {
+    fn omitted(&self, caller: &mut Caller, wanted: &RequestedPartition, has_records: bool) -> Option<()> {
         caller.subject.partitions = vec![self.topic.partition(self.index)];
         let offset = wanted.asked.fetch_offset;
         let is_owed = wanted.is_of_leader && !has_records && offset < self.log.end;

@@ -35,7 +35,7 @@ struct Known {
     epoch: Option<i32>,
 }
 
-/// The form in which a breach names a record.
+/// The form in which a violation names a record.
 impl fmt::Debug for Known {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "offset {} with {} in epoch {}", self.offset, Plain(self.written), Plain(self.epoch))
@@ -88,16 +88,16 @@ impl Log {
         Ok(())
     }
 
-    /// Judges the end that a leader has named.
+    /// Checks the end that a leader has named.
     pub fn ends_at(&self, end: i64) -> Verdict {
         demand(end >= self.end, LOG_END_BELOW_COMMIT, format_args!("{} or more", self.end)).unless(TAKEN, self.since)
     }
 
-    pub fn deleted(&mut self, below: i64, sent: Time) {
+    pub fn record_deletion(&mut self, below: i64, sent: Time) {
         self.start = self.start.max((below, sent));
     }
 
-    /// Judges the start that a leader has named. A replica that was away may not have heard of a deletion.
+    /// Checks the start that a leader has named. A replica that was away may not have heard of a deletion.
     pub fn starts_at(&self, start: i64) -> Verdict {
         let (least, sent) = self.start;
         let most = self.deleted_below;
@@ -122,7 +122,7 @@ impl Log {
         Some(self.known.get(&offset)?.written.timestamp)
     }
 
-    /// Judges the offset and the timestamp of the first record at or after a time; the offset is -1 if there is none.
+    /// Checks the offset and the timestamp of the first record at or after a time; the offset is -1 if there is none.
     pub fn found(&self, time: i64, (offset, timestamp): (i64, i64)) -> Verdict {
         let first = self.present().find(|known| known.written.timestamp >= time);
         let is_first = first.is_none_or(|first| (0..=first.offset).contains(&offset));
@@ -138,13 +138,13 @@ impl Log {
         .or_after(&[Excuse::DamagedSegment])
     }
 
-    /// Judges the record with the largest timestamp. One above the high watermark hides it.
+    /// Checks the record with the largest timestamp. One above the high watermark hides it.
     pub fn found_newest(&self, (offset, timestamp): (i64, i64)) -> Verdict {
         let newest = self.present().map(|known| known.written.timestamp).max().unwrap_or(-1);
         if offset < 0 { Ok(()) } else { self.found(newest.max(timestamp), (offset, timestamp)) }
     }
 
-    /// Judges where a leader epoch is said to end.
+    /// Checks where a leader epoch is said to end.
     pub fn epoch_ends(&self, epoch: i32, end: i64) -> Verdict {
         let stray = self.present().find(|known| known.epoch.is_some_and(|of| (of <= epoch) != (known.offset < end)));
         demand(stray.is_none(), EPOCH_END, format_args!("an end that agrees with {}", Plain(stray)))
@@ -173,7 +173,7 @@ mod tests {
         assert!(log.learn(1, Written { number: 8, timestamp: 30 }, None).is_err());
         assert_eq!([3, 4, 5].map(|end| log.ends_at(end).is_ok()), [false, true, true]);
         log.deleted_below = 2;
-        log.deleted(1, Time::ZERO);
+        log.record_deletion(1, Time::ZERO);
         assert_eq!([0, 1, 2, 3].map(|start| log.starts_at(start).is_ok()), [false, true, true, false]);
     }
 

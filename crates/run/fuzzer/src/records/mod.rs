@@ -25,7 +25,7 @@ const RETRIES: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Copy)]
-enum Act {
+enum Operation {
     Produce,
     ProduceBesideInvalid,
     ProduceOddly,
@@ -46,26 +46,26 @@ enum Act {
     RetryListOffsets,
 }
 
-const ACTS: &[Act] = &[
-    Act::Produce,
-    Act::ProduceBesideInvalid,
-    Act::ProduceOddly,
-    Act::Pipeline,
-    Act::Repeat,
-    Act::Repeat,
-    Act::OutOfOrder,
-    Act::NewEpoch,
-    Act::FetchOddly,
-    Act::Session,
-    Act::Session,
-    Act::Session,
-    Act::MisuseSession,
-    Act::ListOffsets,
-    Act::ListOffsets,
-    Act::EndOfEpoch,
-    Act::DeleteRecords,
-    Act::DescribeProducer,
-    Act::RetryListOffsets,
+const ACTS: &[Operation] = &[
+    Operation::Produce,
+    Operation::ProduceBesideInvalid,
+    Operation::ProduceOddly,
+    Operation::Pipeline,
+    Operation::Repeat,
+    Operation::Repeat,
+    Operation::OutOfOrder,
+    Operation::NewEpoch,
+    Operation::FetchOddly,
+    Operation::Session,
+    Operation::Session,
+    Operation::Session,
+    Operation::MisuseSession,
+    Operation::ListOffsets,
+    Operation::ListOffsets,
+    Operation::EndOfEpoch,
+    Operation::DeleteRecords,
+    Operation::DescribeProducer,
+    Operation::RetryListOffsets,
 ];
 
 pub async fn run(mut caller: Caller) {
@@ -87,8 +87,8 @@ pub async fn run(mut caller: Caller) {
         writer: None,
         numbered: 0,
     });
-    let acts = caller.acts(&[Act::InOrder, Act::Fetch], ACTS);
-    let retries = acts.iter().any(|act| matches!(act, Act::RetryListOffsets));
+    let acts = caller.acts(&[Operation::InOrder, Operation::Fetch], ACTS);
+    let retries = acts.iter().any(|act| matches!(act, Operation::RetryListOffsets));
     let mut session = None;
     while !caller.is_ended() {
         caller.pace().await;
@@ -101,7 +101,7 @@ pub async fn run(mut caller: Caller) {
             partitions[0].list_offsets(&mut caller, false).await;
             caller.sleep(RETRY_PAUSE).await;
         }
-        if caller.take_breach() {
+        if caller.take_violation() {
             for partition in &mut partitions {
                 partition.log = partition.log.anew(caller.now());
                 partition.writer = None;
@@ -115,29 +115,29 @@ async fn carry_out(
     caller: &mut Caller,
     partitions: &mut [Partition; 2],
     session: &mut Option<Session>,
-    act: Act,
+    act: Operation,
 ) -> Option<()> {
     let [partition, other] = partitions;
     match act {
-        Act::Produce => partition.produce_beside(caller, None).await,
-        Act::ProduceBesideInvalid => partition.produce_beside(caller, Some(other)).await,
-        Act::ProduceOddly => partition.produce_oddly(caller).await,
-        Act::InOrder => partition.produce_in_order(caller, 1).await,
-        Act::Pipeline => {
+        Operation::Produce => partition.produce_beside(caller, None).await,
+        Operation::ProduceBesideInvalid => partition.produce_beside(caller, Some(other)).await,
+        Operation::ProduceOddly => partition.produce_oddly(caller).await,
+        Operation::InOrder => partition.produce_in_order(caller, 1).await,
+        Operation::Pipeline => {
             let depth = caller.rng.random_range(2..=8);
             partition.produce_in_order(caller, depth).await
         }
-        Act::Repeat => partition.repeat(caller).await,
-        Act::OutOfOrder => partition.produce_out_of_order(caller).await,
-        Act::NewEpoch => caller.one_in(3).then(|| partition.renew_writer(caller)),
-        Act::Fetch => partition.fetch(caller, false).await,
-        Act::FetchOddly => partition.fetch(caller, true).await,
-        Act::MisuseSession if session.is_some() => {
+        Operation::Repeat => partition.repeat(caller).await,
+        Operation::OutOfOrder => partition.produce_out_of_order(caller).await,
+        Operation::NewEpoch => caller.one_in(3).then(|| partition.renew_writer(caller)),
+        Operation::Fetch => partition.fetch(caller, false).await,
+        Operation::FetchOddly => partition.fetch(caller, true).await,
+        Operation::MisuseSession if session.is_some() => {
             let open = session.take()?;
             *session = open.misuse(caller).await.map(|()| open);
             Some(())
         }
-        Act::Session | Act::MisuseSession => {
+        Operation::Session | Operation::MisuseSession => {
             let mut open = match session.take() {
                 Some(open) => open,
                 None => Session::new(caller, partition).await?,
@@ -145,9 +145,9 @@ async fn carry_out(
             *session = open.fetch(caller, partitions).await.map(|()| open);
             Some(())
         }
-        Act::ListOffsets | Act::RetryListOffsets => partition.list_offsets(caller, true).await,
-        Act::EndOfEpoch => partition.end_of_epoch(caller).await,
-        Act::DeleteRecords => partition.delete_records(caller).await,
-        Act::DescribeProducer => partition.describe_producer(caller).await,
+        Operation::ListOffsets | Operation::RetryListOffsets => partition.list_offsets(caller, true).await,
+        Operation::EndOfEpoch => partition.end_of_epoch(caller).await,
+        Operation::DeleteRecords => partition.delete_records(caller).await,
+        Operation::DescribeProducer => partition.describe_producer(caller).await,
     }
 }

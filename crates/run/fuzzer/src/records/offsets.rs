@@ -134,7 +134,7 @@ impl Partition {
         }
         let verdict = among(caller.definite(own.error_code)?, &[ErrorCode::None], DELETION_REFUSED);
         caller.judge(verdict.unless(TAKEN, self.log.since).or_after(&[Excuse::NewLeader]))?;
-        self.log.deleted(offset, caller.span.sent);
+        self.log.record_deletion(offset, caller.span.sent);
         Some(())
     }
 

@@ -70,7 +70,7 @@ impl Transactor {
         level("wavetank.transaction.version") >= 2 && level("wavetank.metadata.version") >= FIRST_METADATA_OF_VERSION_2
     }
 
-    /// Judges the code of a request that is right. `None` if the transaction cannot go on.
+    /// Checks the code of a request that is right. `None` if the transaction cannot go on.
     fn goes_on(&self, open: &Open, code: ErrorCode) -> Option<()> {
         let verdict = among(code, &[ErrorCode::None], TRANSACTION_REQUEST_REFUSED);
         self.caller.judge(if FENCED.contains(&code) {
@@ -156,7 +156,7 @@ impl Transactor {
             self.goes_on(open, code)?;
             let verdict = self.positions[usize::try_from(partition).ok()?].written(result.base_offset);
             self.caller.judge(verdict)?;
-            self.model.acknowledged(partition, result.base_offset, number);
+            self.model.record_acknowledgement(partition, result.base_offset, number);
             open.written.insert(partition);
         }
         if has_gap { None } else { Some(()) }
@@ -205,7 +205,7 @@ impl Transactor {
             () => next.0 != before.0 && next.1 == 0,
         };
         let verdict = demand(is_next, END_TXN_EPOCH, format_args!("the one after {}", Plain(before)));
-        // Below version 2 a cluster has no new id after a timeout or a failover. The producer then begins anew.
+        // Below version 2 a cluster has no new id after a timeout or a failover. The producer then starts over.
         if next == (before.0, i16::MAX) && !self.has_cluster_version_2() {
             instrument::sometimes!("last_epoch_without_new_id");
             return None;

@@ -26,7 +26,7 @@ check::rules! {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Act {
+enum Operation {
     Write,
     Pipeline,
     WriteOffsets,
@@ -44,26 +44,26 @@ enum Act {
     AskInVain,
 }
 
-const ACTS: &[Act] = &[
-    Act::Pipeline,
-    Act::WriteOffsets,
-    Act::WriteOffsets,
-    Act::OverwriteOffset,
-    Act::Impersonate,
-    Act::WriteWrongly,
-    Act::ReadOffsets,
-    Act::Describe,
-    Act::Abandon,
-    Act::Twin,
-    Act::EndAgain,
-    Act::AskInVain,
+const ACTS: &[Operation] = &[
+    Operation::Pipeline,
+    Operation::WriteOffsets,
+    Operation::WriteOffsets,
+    Operation::OverwriteOffset,
+    Operation::Impersonate,
+    Operation::WriteWrongly,
+    Operation::ReadOffsets,
+    Operation::Describe,
+    Operation::Abandon,
+    Operation::Twin,
+    Operation::EndAgain,
+    Operation::AskInVain,
 ];
 
 pub async fn run(mut caller: Caller) {
     let Some(topic) = topics::create(&mut caller, "transactions", 2, &[]).await else { return };
     let (recorder, id) = caller.recorder();
     recorder.transactor_started(id.load, id.client, id.load, Time(caller.now().0));
-    let acts = caller.acts(&[Act::Write, Act::Read], ACTS);
+    let acts = caller.acts(&[Operation::Write, Operation::Read], ACTS);
     caller.subject.partitions = vec![topic.partition(0), topic.partition(1)];
     let mut transactor = Transactor {
         id: caller.new_name("transaction"),
@@ -105,7 +105,7 @@ impl Transactor {
 
     /// Takes a new epoch, with a new protocol and timeout. After an unexpected response it forgets what it knew.
     async fn renew(&mut self, is_known: bool) -> Option<()> {
-        if self.caller.take_breach() {
+        if self.caller.take_violation() {
             self.forget();
         }
         self.caller.subject.group = Some(self.offsets.group.clone());
@@ -119,7 +119,7 @@ impl Transactor {
     }
 
     /// Takes a new epoch, and writes transactions. `Some` if the last one has ended as it was to.
-    async fn live(&mut self, acts: &[Act], is_known: bool) -> Option<()> {
+    async fn live(&mut self, acts: &[Operation], is_known: bool) -> Option<()> {
         self.renew(is_known).await?;
         if self.renaming.is_due(self.caller.recorder().0, &self.id) {
             self.former_ids.fill(Some(self.id.clone()));
@@ -129,10 +129,10 @@ impl Transactor {
         }
         self.read(true).await;
         self.read_offsets(None, true).await;
-        if acts.contains(&Act::AskInVain) {
+        if acts.contains(&Operation::AskInVain) {
             self.ask_in_vain().await?;
         }
-        if acts.contains(&Act::Impersonate) && self.caller.one_in(2) {
+        if acts.contains(&Operation::Impersonate) && self.caller.one_in(2) {
             self.impersonate(None).await?;
         }
         loop {
@@ -143,7 +143,7 @@ impl Transactor {
         }
     }
 
-    async fn transact(&mut self, acts: &[Act]) -> Option<()> {
+    async fn transact(&mut self, acts: &[Operation]) -> Option<()> {
         let began = self.caller.now();
         let mut open = Open { number: self.model.begin(began), began, ..default() };
         for _ in 0..self.caller.rng.random_range(1..=6) {
@@ -158,12 +158,12 @@ impl Transactor {
         let is_empty = open.joined.is_empty() && !open.has_offsets;
         let before = self.identity;
         match self.caller.pick(acts) {
-            Act::Abandon if self.caller.one_in(3) => self.abandon(&open).await,
-            Act::Twin => None,
+            Operation::Abandon if self.caller.one_in(3) => self.abandon(&open).await,
+            Operation::Twin => None,
             _ => {
                 let commits = !is_empty && !self.caller.one_in(3);
                 self.end(&open, commits).await?;
-                if acts.contains(&Act::EndAgain) && self.caller.one_in(2) {
+                if acts.contains(&Operation::EndAgain) && self.caller.one_in(2) {
                     self.end_again(before, commits).await?;
                 }
                 Some(())
@@ -172,22 +172,22 @@ impl Transactor {
     }
 
     /// `None` if the transaction has to be given up.
-    async fn act(&mut self, open: &mut Open, act: Act) -> Option<()> {
+    async fn act(&mut self, open: &mut Open, act: Operation) -> Option<()> {
         match act {
-            Act::Pipeline => {
+            Operation::Pipeline => {
                 let depth = self.caller.rng.random_range(2..=5);
                 return self.write(open, depth).await;
             }
-            Act::WriteOffsets => return self.write_offsets(open).await,
-            Act::OverwriteOffset => return self.overwrite_offset(open).await,
-            Act::WriteWrongly => return self.write_wrongly(open).await,
-            Act::Impersonate => self.impersonate(Some(open)).await,
-            Act::Read => self.read(false).await,
-            Act::ReadOffsets => self.read_offsets(Some(open), false).await,
-            Act::Describe => self.describe(open).await,
+            Operation::WriteOffsets => return self.write_offsets(open).await,
+            Operation::OverwriteOffset => return self.overwrite_offset(open).await,
+            Operation::WriteWrongly => return self.write_wrongly(open).await,
+            Operation::Impersonate => self.impersonate(Some(open)).await,
+            Operation::Read => self.read(false).await,
+            Operation::ReadOffsets => self.read_offsets(Some(open), false).await,
+            Operation::Describe => self.describe(open).await,
             _ => return self.write(open, 1).await,
         };
-        if self.caller.has_breach() { None } else { Some(()) }
+        if self.caller.has_violation() { None } else { Some(()) }
     }
 
     /// Of two offsets the one with the later record counts, whenever its transaction ends.

@@ -79,7 +79,7 @@ impl TransactionModel {
         ((transaction as u64) << WITHIN) | (self.numbered % (1 << WITHIN))
     }
 
-    pub fn acknowledged(&mut self, partition: i32, offset: i64, number: u64) {
+    pub fn record_acknowledgement(&mut self, partition: i32, offset: i64, number: u64) {
         self.unread.insert((partition, offset), number);
     }
 
@@ -146,7 +146,7 @@ mod tests {
         position.advance(8, Time(100));
         position.advance(8, Time(200));
         assert!(position.written(8).is_ok());
-        assert_eq!(position.written(7).err().map(|breach| breach.since_ns), Some(100));
+        assert_eq!(position.written(7).err().map(|violation| violation.since_ns), Some(100));
         assert_eq!(position.next, 7);
     }
 
@@ -155,7 +155,7 @@ mod tests {
         let mut model = TransactionModel::default();
         let transaction = model.begin(Time(1));
         let number = model.number(transaction);
-        model.acknowledged(0, 5, number);
+        model.record_acknowledgement(0, 5, number);
         assert_eq!([5, 6].map(|end| model.has_read(0, end).is_ok()), [true, false]);
         model.read(0, 5, number, false).unwrap();
         assert!(model.has_read(0, 6).is_ok());

@@ -41,7 +41,7 @@ struct Description<'a> {
     partitions: SortedSet<i32>,
 }
 
-/// The short form in which the evidence of a breach shows it.
+/// The short form in which the evidence of a violation shows it.
 impl fmt::Debug for Description<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         (self.state, self.producer, self.timeout_ms, &self.partitions).fmt(f)
@@ -75,7 +75,7 @@ impl Transactor {
             return None;
         }
         if is_settled && self.is_alone() {
-            self.judge_stable(index, data.last_stable_offset, data.high_watermark)?;
+            self.check_stable(index, data.last_stable_offset, data.high_watermark)?;
         }
         let mut listed = data.aborted_transactions.unwrap_or_default();
         let mut aborted = SortedSet::new();
@@ -98,8 +98,8 @@ impl Transactor {
         self.caller.judge(self.model.has_read(partition, self.positions[index].next))
     }
 
-    /// No transaction is open in a partition. A breach is about the id that may have left one.
-    fn judge_stable(&mut self, index: usize, last_stable: i64, high_watermark: i64) -> Option<()> {
+    /// No transaction is open in a partition. A violation is about the id that may have left one.
+    fn check_stable(&mut self, index: usize, last_stable: i64, high_watermark: i64) -> Option<()> {
         let verdict = same(&last_stable, &high_watermark, HANGING_TRANSACTION)
             .unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::NewLeader], Time::ZERO);
         if last_stable == high_watermark {

@@ -14,12 +14,12 @@ use runtime::{Env, inbox};
 use scenario::{Arrivals, Keys, Load, Phase, Produce, RateSource, RateStep, Scenario, Values, Work, setup};
 
 use super::pacing::{Pacing, Rules};
-use super::reader::Consuming;
+use super::reader::ConsumerTask;
 use super::shared::{Shared, Source};
 use super::stream::{Rate, Stream};
 use super::tally::Tally;
 use super::values::{ALL_RANDOM, Pool, size_of};
-use super::writer::{Handle, Writing};
+use super::writer::{Handle, ProducerTask};
 use crate::config::{config_of_client, limits_of};
 use crate::curve::Curve;
 use crate::member::{classic_assignor, in_group};
@@ -50,15 +50,15 @@ struct Maker<'a> {
     counts: Counts,
     sources: Vec<Source>,
     writers: Vec<Writer>,
-    producers: Vec<Writing>,
-    consumers: Vec<Consuming>,
+    producers: Vec<ProducerTask>,
+    consumers: Vec<ConsumerTask>,
 }
 
 /// The clients of a generator, and what they share.
 pub(super) struct Clients {
     pub shared: Shared,
-    pub producers: Vec<Writing>,
-    pub consumers: Vec<Consuming>,
+    pub producers: Vec<ProducerTask>,
+    pub consumers: Vec<ConsumerTask>,
 }
 
 pub(super) fn make(env: &Env, loads: Loads<'_>) -> Clients {
@@ -78,7 +78,7 @@ pub(super) fn make(env: &Env, loads: Loads<'_>) -> Clients {
         match &load.work {
             Work::Produce(produce) => maker.add_producers(index, load, produce),
             Work::Consume { topic, .. } => maker.add_consumers(index, load, &topic.value),
-            Work::Echo { .. } | Work::Unusual { .. } => {}
+            Work::Echo { .. } | Work::Fuzzer { .. } => {}
         }
     }
     let Maker { partitions, pool, mut counts, sources, writers, producers, consumers, .. } = maker;
@@ -197,7 +197,7 @@ impl Maker<'_> {
             self.writers.extend(logs.iter().map(|log| writer(&config, *log)));
             let (wake, woken) = inbox(usize::MAX);
             let follows_phases = shape.rate == RateSource::Phases;
-            self.producers.push(Writing {
+            self.producers.push(ProducerTask {
                 handle: Handle {
                     load: (index, self.counts.loads.len()),
                     follows_phases,
@@ -240,7 +240,7 @@ impl Maker<'_> {
                 Some(group) => config = in_group(config, group),
                 None => logs.retain(|partition, _| partition.partition as u32 % load.clients == client),
             }
-            self.consumers.push(Consuming {
+            self.consumers.push(ConsumerTask {
                 id: ClientId::new(index, client as u16),
                 reader,
                 topic: topic.into(),

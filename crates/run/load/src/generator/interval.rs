@@ -1,4 +1,4 @@
-//! The figures of a running generator since they were last taken. Times count from the origin.
+//! The metrics of a running generator since they were last taken. Times count from the origin.
 
 use std::ops::Range;
 
@@ -12,7 +12,7 @@ use super::tally::Tally;
 pub struct Interval {
     pub end_ns: u64,
     /// The loads that write.
-    pub loads: Vec<LoadFigures>,
+    pub loads: Vec<LoadMetrics>,
     pub readers: Vec<ReaderLag>,
     /// Those that have ended.
     pub outages: Vec<Outage>,
@@ -25,7 +25,7 @@ pub struct Interval {
 /// The records of a load that got their outcome, or arrived at a reader, in the interval.
 #[derive(Clone, Default)]
 #[non_exhaustive]
-pub struct LoadFigures {
+pub struct LoadMetrics {
     pub topic: String,
     pub acked: u64,
     pub errors: u64,
@@ -64,7 +64,7 @@ impl Interval {
         let mut loads = Vec::new();
         for (index, load) in tally.counts.loads.iter().enumerate() {
             let own = series.of(index);
-            loads.push(LoadFigures {
+            loads.push(LoadMetrics {
                 topic: load.topic.clone(),
                 acked: own.bins.values().map(|bin| bin.acked).sum(),
                 errors: own.bins.values().map(|bin| bin.errors).sum(),

@@ -38,7 +38,7 @@ use crate::start::Loads;
 use shared::Shared;
 use writer::Handle;
 
-pub use interval::{Interval, LoadFigures, Outage, ReaderLag};
+pub use interval::{Interval, LoadMetrics, Outage, ReaderLag};
 pub use obstacle::obstacle;
 pub use read_back::ReadAlong;
 pub use series::Series;
@@ -50,7 +50,7 @@ const LAST_SENDS: Duration = Duration::from_millis(500);
 /// For so long readers may then catch up.
 const LAST_READS: Duration = Duration::from_secs(2);
 /// The time between two looks in the end.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The running loads of a scenario. Clones share them, and they end when the last one is dropped.
 #[derive(Clone)]
@@ -169,7 +169,7 @@ impl Generator {
         (span, busiest)
     }
 
-    /// The figures since the last call. Their series must be given back with [`Self::restore`] before the end.
+    /// The metrics since the last call. Their series must be given back with [`Self::restore`] before the end.
     pub fn take_interval(&self) -> Interval {
         Interval::take(&mut self.0.shared.tally(), self.0.shared.now())
     }
@@ -229,7 +229,7 @@ impl Generator {
     }
 
     /// Ends the loads, waits for the last outcomes for at most `timeout`, and reads everything back for at most
-    /// `timeout` again. `check::runs` judges the result.
+    /// `timeout` again. `check::runs` checks the result.
     pub async fn finish(&self, timeout: Duration) -> (Counts, Observed) {
         let Running { shared, threads, config, .. } = &*self.0;
         self.send_last(timeout).await;
@@ -270,7 +270,7 @@ impl Generator {
         let env = &self.0.shared.env;
         let deadline = env.mono() + most;
         while !is_done() && env.mono() < deadline {
-            env.sleep(LOOK).await;
+            env.sleep(POLL_INTERVAL).await;
         }
     }
 

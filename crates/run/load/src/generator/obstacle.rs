@@ -28,7 +28,7 @@ fn key_of(load: &Load) -> Option<&'static str> {
     let shape = &load.options.shape;
     let keys = [
         (matches!(load.work, Work::Echo { .. }), "echo"),
-        (load.unusual().is_some(), "unusual"),
+        (load.fuzzer().is_some(), "unusual"),
         (load.queue().is_some(), "protocol"),
         (options.copies_to.is_some(), "transact"),
         (options.transaction > 0, "transaction"),

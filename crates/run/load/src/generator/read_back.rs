@@ -16,7 +16,7 @@ use crate::epochs::epoch_starts;
 use crate::read_back::ends;
 
 /// The time between two requests for the starts or the ends.
-const AGAIN: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long leaders may take to know their high watermarks, and to name their epochs.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -48,7 +48,7 @@ impl Reading {
     }
 }
 
-/// Notes the starts of the logs whose retention may act, so that a record is judged by its age when it was deleted.
+/// Notes the starts of the logs whose retention may act, so that a record is evaluated by its age when it was deleted.
 pub(super) async fn follow_starts(env: Env, shared: Arc<Shared>, config: ClientConfig) {
     let shrinking = |(index, log): (usize, &Log)| log.retention.may_act().then(|| (log.partition.clone(), index));
     let logs: SortedMap<_, _> = shared.tally().seen.logs.iter().enumerate().filter_map(shrinking).collect();
@@ -60,7 +60,7 @@ pub(super) async fn follow_starts(env: Env, shared: Arc<Shared>, config: ClientC
                 shared.tally().note_start(*log, start.offset.0.max(0) as u64, shared.now());
             }
         }
-        env.sleep(AGAIN).await;
+        env.sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -83,7 +83,7 @@ pub(super) async fn read_back(
         for (reader, position) in tally.positions(index).collect::<Vec<_>>() {
             let unread = &records[records.partition_point(|record| (record.offset.0 as u64) < position)..];
             for (load, records) in shared.intended(unread) {
-                tally.arrived(reader, load, records, closed_at, true);
+                tally.record_arrival(reader, load, records, closed_at, true);
             }
         }
     };
@@ -107,7 +107,7 @@ impl ReadAlong {
         Self { admin: Admin::new(&shared.env, config), shared, logs: Vec::new() }
     }
 
-    /// Reads what is new, and returns what the checks can judge so far. Records with acks=1 are left out, since they
+    /// Reads what is new, and returns what the checks can evaluate so far. Records with acks=1 are left out, since they
     /// need not be committed yet.
     pub async fn read(&mut self) -> Observed {
         let mut logs = Logs::new();
@@ -165,7 +165,7 @@ async fn bounds(
             add_vanished(admin, &partitions, &mut known).await;
             return known;
         }
-        env.sleep(AGAIN).await;
+        env.sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -217,7 +217,7 @@ async fn read_on(
     let partitions: Vec<TopicPartition> = logs.keys().cloned().collect();
     let mut epochs = epoch_starts(admin, &partitions, deadline.min(env.mono() + TIMEOUT)).await;
     for (partition, reading) in logs.iter_mut() {
-        // A leader that does not name its epochs gives no excuse for a loss.
+        // A leader that does not name its epochs gives no exemption for a loss.
         reading.log.epoch_starts = epochs.remove(partition).unwrap_or_default();
     }
     let mut consumer = Consumer::new(env, admin.cluster().config().clone(), starts);
@@ -233,7 +233,7 @@ async fn read_on(
                 reading.log.read.end = next.0 as u64;
                 each(reading.index, records);
             }
-            // The log has changed under the reader, which begins anew at its start.
+            // The log has changed under the reader, which starts over at its start.
             ConsumerEvent::Truncated { .. } => consumer.seek(partition, Start::Earliest),
             ConsumerEvent::Positioned { offset, .. } if offset.0 as u64 != reading.log.read.end => {
                 reading.begin_at(offset.0 as u64, false, shared);

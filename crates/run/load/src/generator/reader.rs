@@ -15,9 +15,9 @@ use super::shared::Shared;
 use crate::consumer::charge_for;
 
 /// How often a consumer without records looks whether it has to pause, and one that pauses whether it may go on.
-const LOOK: (Duration, Duration) = (Duration::from_millis(250), Duration::from_millis(10));
+const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(250), Duration::from_millis(10));
 
-pub(super) struct Consuming {
+pub(super) struct ConsumerTask {
     pub id: ClientId,
     /// The index among the readers of the counts.
     pub reader: usize,
@@ -33,7 +33,7 @@ pub(super) struct Consuming {
     pub readings: SortedMap<usize, usize>,
 }
 
-impl Consuming {
+impl ConsumerTask {
     pub(super) async fn run(self, env: Env, shared: Arc<Shared>) {
         if self.config.group_id.is_empty() {
             self.read_alone(&env, &shared).await
@@ -49,7 +49,7 @@ impl Consuming {
 
     async fn wait_out_pause(&self, env: &Env, shared: &Shared) {
         while self.pauses(shared) {
-            env.sleep(LOOK.1).await;
+            env.sleep(POLL_INTERVAL.1).await;
         }
     }
 
@@ -74,7 +74,7 @@ impl Consuming {
             let mut leaves = false;
             self.note(GroupAct::Started, 0, shared);
             loop {
-                match env.timeout_at(env.mono() + LOOK.0, member.next()).await {
+                match env.timeout_at(env.mono() + POLL_INTERVAL.0, member.next()).await {
                     Ok(GroupEvent::Read(event)) => self.take(&event, env, shared),
                     Ok(GroupEvent::Assigned { partitions, epoch, asked }) => {
                         self.note(GroupAct::Assigned { partitions: Vec::new(), asked_ns: asked.0 }, epoch, shared);
@@ -93,7 +93,7 @@ impl Consuming {
                     member.leave();
                 }
             }
-            env.sleep(LOOK.0).await;
+            env.sleep(POLL_INTERVAL.0).await;
         }
     }
 
@@ -135,7 +135,7 @@ impl Consuming {
                 tally.counts.readers[self.reader].repeated += repeated as u64;
                 tally.advance(self.reader, log, end, now);
                 for (load, records) in arrivals {
-                    tally.arrived(self.reader, load, records, now, false);
+                    tally.record_arrival(self.reader, load, records, now, false);
                 }
             }
             ConsumerEvent::Positioned { offset, .. } => {

@@ -45,7 +45,7 @@ pub(super) struct Rate {
 }
 
 /// A stretch of time with one rate and one size of values.
-struct Stretch {
+struct RatePeriod {
     /// Records per ns.
     per_ns: f64,
     size: usize,
@@ -54,14 +54,14 @@ struct Stretch {
 }
 
 impl Rate {
-    fn at(&self, time: u64) -> Stretch {
+    fn at(&self, time: u64) -> RatePeriod {
         let (step, until) = self.curve.at(self.origin + time);
         let size = size_of(step.record.unwrap_or(self.record));
         match self.pauses.iter().find(|pause| time < pause.end) {
-            Some(pause) if pause.start <= time => Stretch { per_ns: 0.0, size, until: pause.end },
+            Some(pause) if pause.start <= time => RatePeriod { per_ns: 0.0, size, until: pause.end },
             next => {
                 let next_pause = next.map_or(u64::MAX, |pause| pause.start);
-                Stretch { per_ns: mean_ns(1, step.rate).recip(), size, until: (until - self.origin).min(next_pause) }
+                RatePeriod { per_ns: mean_ns(1, step.rate).recip(), size, until: (until - self.origin).min(next_pause) }
             }
         }
     }
@@ -117,7 +117,7 @@ impl Stream {
     /// Adds the records that have arrived to the open ones, up to `most` of their size.
     pub(super) fn fill(&mut self, now: u64, rate: &Rate, most: impl Fn(usize) -> u64, rng: &mut ChaCha8Rng) -> Filled {
         loop {
-            let Stretch { per_ns, size, until } = rate.at(self.decided);
+            let RatePeriod { per_ns, size, until } = rate.at(self.decided);
             let room = most(size).saturating_sub(self.open.count);
             if room == 0 || self.open.count > 0 && self.open.size != size {
                 return Filled::Full;
@@ -184,7 +184,7 @@ impl Stream {
             if rest.decided >= now {
                 return;
             }
-            let Stretch { per_ns, size, until } = rate.at(rest.decided);
+            let RatePeriod { per_ns, size, until } = rate.at(rest.decided);
             if per_ns * rest.share > 0.0 {
                 rest.arrive(until.min(now), per_ns * rest.share, size, u64::MAX, rng);
             }

@@ -26,7 +26,7 @@ pub(super) struct Batch {
 
 /// A batch without an outcome. The one whose first record was intended first is the least.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Waiting {
+struct PendingBatch {
     first: u64,
     writer: u32,
     sequence: u64,
@@ -50,7 +50,7 @@ struct Partition {
     /// The [`Batch::bytes`] of all attempts, and of the acknowledged batches.
     sent_bytes: u64,
     acked_bytes: u64,
-    waiting: SortedSet<Waiting>,
+    waiting: SortedSet<PendingBatch>,
     /// Since the last acknowledgement: the first intended time of a record that has failed, and the last failure.
     failures: Option<(u64, u64)>,
     gaps: Vec<(u64, u64)>,
@@ -120,11 +120,11 @@ impl Tally {
         &mut self.partitions[self.seen.writers[writer as usize].log]
     }
 
-    pub(super) fn sent(&mut self, load: usize, batch: &Batch) {
+    pub(super) fn record_send(&mut self, load: usize, batch: &Batch) {
         let Records { first, count, size, .. } = batch.records;
         self.bytes += count * size as u64;
         self.seen.writers[batch.writer as usize].sent += count;
-        self.partition_of(batch.writer).waiting.insert(Waiting {
+        self.partition_of(batch.writer).waiting.insert(PendingBatch {
             first,
             writer: batch.writer,
             sequence: batch.sequence,
@@ -194,7 +194,7 @@ impl Tally {
             Some(Outcome::Failed { .. }) => known.failed.push(sequence..sequence + count),
             _ => {}
         }
-        self.partition_of(writer).waiting.remove(&Waiting { first: records.first, writer, sequence });
+        self.partition_of(writer).waiting.remove(&PendingBatch { first: records.first, writer, sequence });
         self.in_bin(load, now).ended += count;
         for (intended, count) in records.slices_by_span(&self.counts) {
             let service = now.saturating_sub(first_sent.unwrap_or(batch.made));
@@ -280,7 +280,7 @@ impl Tally {
     }
 
     /// Records of a load have arrived at a reader for the first time, or had not by `now` if they are censored.
-    pub(super) fn arrived(&mut self, reader: usize, load: usize, records: Records, now: u64, is_censored: bool) {
+    pub(super) fn record_arrival(&mut self, reader: usize, load: usize, records: Records, now: u64, is_censored: bool) {
         let read = if is_censored { 0 } else { records.count };
         self.in_bin(load, now).consumed += read;
         self.counts.readers[reader].read += read;
@@ -303,7 +303,7 @@ impl Tally {
                     let mut arrivals = Vec::new();
                     add_by_bin(&mut arrivals, &self.series.of(load).arrivals.remove(&reader).unwrap_or_default());
                     for records in never_read(&self.counts.loads[load].bins, &arrivals) {
-                        self.arrived(reader, load, records, self.closed_at.unwrap_or(0), true);
+                        self.record_arrival(reader, load, records, self.closed_at.unwrap_or(0), true);
                     }
                 }
             }

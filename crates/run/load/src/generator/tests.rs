@@ -44,7 +44,7 @@ fn run(rules: Rules, is_poisson: bool, answers: fn(u64) -> u64, runs: fn(u64) ->
         }
         match pacing.next(now) {
             Next::Send(batch, tag, _) => {
-                tally.sent(0, &batch);
+                tally.record_send(0, &batch);
                 sent.push_back((answers(now + MILLISECOND), tag));
             }
             Next::Expire(writer, records) => {

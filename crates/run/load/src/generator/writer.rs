@@ -32,7 +32,7 @@ pub(super) struct Handle {
     pub wake: Post<()>,
 }
 
-pub(super) struct Writing {
+pub(super) struct ProducerTask {
     pub handle: Handle,
     pub woken: Inbox<()>,
     pub topic: Str,
@@ -45,7 +45,7 @@ pub(super) struct Writing {
     pub version: Option<i16>,
 }
 
-impl Writing {
+impl ProducerTask {
     pub(super) async fn run(mut self, env: Env, shared: Arc<Shared>) {
         let producer = Producer::with_sink(&env, self.config.clone(), sink(self.handle.clone(), shared.clone()));
         let producer =
@@ -85,7 +85,7 @@ impl Writing {
         let next = pacing.next(now);
         let load = self.handle.load.1;
         match &next {
-            Next::Send(batch, ..) => shared.tally().sent(load, batch),
+            Next::Send(batch, ..) => shared.tally().record_send(load, batch),
             Next::Expire(writer, records) => {
                 let outcome = Outcome::Failed { error: SendError::TimedOut };
                 shared.tally().count(load, *writer, *records, Some(&outcome), now);

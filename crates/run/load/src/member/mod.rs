@@ -28,14 +28,14 @@ const NEXT_COPY: Timer = Timer::of(TimerKind::Repeat, "commit", "a pipeline's ne
 const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "a member to look whether it is to join or leave");
 
 /// How often a client that is no member looks whether it is to join.
-pub(crate) const ABSENT_LOOK: Duration = Duration::from_millis(10);
+pub(crate) const ABSENT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// How often a member looks whether its load pauses.
-pub(crate) const LOOK: Duration = Duration::from_millis(250);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A record that a member of a pipeline has read and not yet copied.
 #[derive(Clone)]
-struct Uncopied {
+struct UncopiedRecord {
     partition: TopicPartition,
     input: Input,
     read_at: Time,
@@ -87,17 +87,17 @@ pub struct Member {
     config: ClientConfig,
     assignor: ClassicAssignor,
     /// That of its fetches.
-    pub conduct: Conduct,
+    pub compatibility_mode: Conduct,
     worker: Worker,
     pub dead_letters: Option<DeadLetters>,
     is_pipeline: bool,
     /// When the history last got the time at which the member was heard.
     noted: Monotonic,
-    /// The number in the history under which each partition is read. It changes whenever reading begins anew, so that
+    /// The number in the history under which each partition is read. It changes whenever reading starts over, so that
     /// what is read again after a rebalance is no step back.
     reads_as: SortedMap<TopicPartition, u16>,
     /// In a pipeline: the records that are not copied yet.
-    uncopied: Vec<Uncopied>,
+    uncopied: Vec<UncopiedRecord>,
     /// The positions that were out of range. A broker that has forgotten the start of its log resets a pipeline to
     /// records that are copied already.
     reset_at: SortedMap<TopicPartition, Offset>,
@@ -113,7 +113,7 @@ impl Member {
             input,
             config: in_group(config, group),
             assignor: classic_assignor(group),
-            conduct: Conduct::default(),
+            compatibility_mode: Conduct::default(),
             worker,
             dead_letters: None,
             is_pipeline: false,
@@ -146,8 +146,8 @@ impl Member {
                 {
                     pipeline.finish();
                 }
-                env.sleep(ABSENT_LOOK).await;
-                PAUSED.ran_out(ABSENT_LOOK);
+                env.sleep(ABSENT_POLL_INTERVAL).await;
+                PAUSED.ran_out(ABSENT_POLL_INTERVAL);
             }
             // A new producer ends the transaction of the last one, for which the new member would have to wait.
             if let Some(pipeline) = &mut pipeline {
@@ -165,7 +165,7 @@ impl Member {
                 {
                     pipeline.finish();
                 }
-                let mut until = env.mono() + LOOK;
+                let mut until = env.mono() + POLL_INTERVAL;
                 if let Some(pipeline) = &mut pipeline
                     && !leaves
                     && !self.uncopied.is_empty()
@@ -178,7 +178,7 @@ impl Member {
                         }
                         copy_at = env.mono() + self.config.auto_commit_interval;
                     }
-                    until = copy_at.min(env.mono() + LOOK);
+                    until = copy_at.min(env.mono() + POLL_INTERVAL);
                 }
                 let works = self.worker.handling.works();
                 if works && recorder.is_work_stopped() {
@@ -209,7 +209,7 @@ impl Member {
                         }
                     }
                     Err(_) if until == copy_at => NEXT_COPY.ran_out(self.config.auto_commit_interval),
-                    Err(_) => NEXT_LOOK.ran_out(LOOK),
+                    Err(_) => NEXT_LOOK.ran_out(POLL_INTERVAL),
                 }
                 self.note_heard(&member, &env, &recorder);
                 if recorder.are_groups_ended() {
@@ -232,7 +232,7 @@ impl Member {
     }
 
     fn note_heard(&mut self, member: &GroupConsumer, env: &Env, recorder: &Recorder) {
-        if env.mono().since(self.noted) >= LOOK || recorder.are_groups_ended() {
+        if env.mono().since(self.noted) >= POLL_INTERVAL || recorder.are_groups_ended() {
             self.noted = env.mono();
             self.note(GroupAct::Heard, 0, member.heard(), self.noted, recorder);
         }
@@ -243,7 +243,7 @@ impl Member {
         let recorder = recorder.clone();
         GroupConsumer::new(env, self.config.clone(), self.input.topics.clone())
             .with_assignor(self.assignor)
-            .like_java(self.conduct.is_kafka())
+            .like_java(self.compatibility_mode.is_kafka())
             .with_max_poll_records(self.worker.poll_records)
             .with_commit_sink(move |commit| {
                 own.committing(&commit.offsets, Time(commit.sent.0), commit.epoch, &recorder)
@@ -352,7 +352,7 @@ impl Member {
         recorder.step(GroupStep { load, client, at_ns: now.0, heard_ns: heard.0, epoch, what });
     }
 
-    /// Reading of a partition begins anew.
+    /// Reading of a partition starts over.
     fn begin(&mut self, partition: TopicPartition, recorder: &Recorder) {
         self.reads_as.insert(partition, recorder.new_reader(self.load));
     }
@@ -369,7 +369,7 @@ impl Member {
             if self.is_pipeline && copied_below <= Some(record.offset) {
                 let value = recorder.value_of_record(record);
                 let input = Input { partition: index, offset: record.offset, value };
-                self.uncopied.push(Uncopied { partition: partition.clone(), input, read_at: Time(now.0) });
+                self.uncopied.push(UncopiedRecord { partition: partition.clone(), input, read_at: Time(now.0) });
             } else if self.is_pipeline {
                 instrument::sometimes!("pipeline_skipped_copied_record");
             }

@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::Env;
 use scenario::{CommitAt, GiveUp, Threads};
 
-use super::{Crash, LOOK, Member, Restarts};
+use super::{Crash, Member, POLL_INTERVAL, Restarts};
 use crate::consumer::charge_for;
 use crate::record::Recorder;
 use crate::threads::{Task, done_after};
@@ -23,7 +23,7 @@ const RESTART: Timer = Timer::fixed(TimerKind::Delay, "the restart of a member t
 
 /// Kubernetes waits so long before it starts a container again, and twice as long after each further crash.
 const FIRST_BACK_OFF: Duration = Duration::from_secs(10);
-const LONGEST_BACK_OFF: Duration = Duration::from_secs(300);
+const MAX_BACK_OFF: Duration = Duration::from_secs(300);
 /// It forgets the crashes of a container that has run for so long.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 
@@ -140,7 +140,7 @@ impl Working<'_> {
             let id = letters.send(size, self.env, self.recorder);
             loop {
                 self.stay_until(self.env.mono() + pause, job.partition).await;
-                pause = (pause * 5 / 4).min(LOOK);
+                pause = (pause * 5 / 4).min(POLL_INTERVAL);
                 match self.recorder.outcome(id) {
                     SendOutcome::Ok(_) => return,
                     SendOutcome::Unresolved if !self.recorder.is_work_stopped() => {}
@@ -153,7 +153,7 @@ impl Working<'_> {
     /// Keeps the session while the member works on a partition.
     async fn stay_until(&mut self, until: Monotonic, partition: &TopicPartition) {
         while self.env.mono() < until && !self.recorder.is_work_stopped() {
-            let stays = self.consumer.keep_alive(until.min(self.env.mono() + LOOK)).await;
+            let stays = self.consumer.keep_alive(until.min(self.env.mono() + POLL_INTERVAL)).await;
             if !stays {
                 let load = self.member.load;
                 let partition = self.member.index_of(partition);
@@ -170,7 +170,7 @@ impl Working<'_> {
         if self.member.worker.handling.commit == Some(at) {
             self.consumer.commit();
             while self.consumer.is_committing() && !self.recorder.is_work_stopped() {
-                let stays = self.consumer.await_commit(self.env.mono() + LOOK).await;
+                let stays = self.consumer.await_commit(self.env.mono() + POLL_INTERVAL).await;
                 self.note_stays(stays);
             }
         }
@@ -208,14 +208,14 @@ impl Member {
         if now.since(restarts.started_at) >= FORGOTTEN_AFTER {
             restarts.back_off = Duration::ZERO;
         }
-        restarts.back_off = (restarts.back_off * 2).clamp(FIRST_BACK_OFF, LONGEST_BACK_OFF);
+        restarts.back_off = (restarts.back_off * 2).clamp(FIRST_BACK_OFF, MAX_BACK_OFF);
         let fixed = handling.poison.as_ref().and_then(|poison| poison.restart_after);
         restarts.started_at = now + fixed.map_or(restarts.back_off, Duration::from_nanos);
         let ready_at = restarts.started_at + Duration::from_nanos(handling.startup_time());
         let is_over = || if handling.works() { recorder.is_work_stopped() } else { recorder.is_ended() };
         recorder.set_absent(ClientId::new(self.load, self.client), true);
         while env.mono() < ready_at && !is_over() {
-            let pause = ready_at.since(env.mono()).min(LOOK);
+            let pause = ready_at.since(env.mono()).min(POLL_INTERVAL);
             env.sleep(pause).await;
             RESTART.ran_out(pause);
         }

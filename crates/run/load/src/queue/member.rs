@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::Env;
 use scenario::{Queue, Shape, ThreadOrder};
 
-use crate::member::{ABSENT_LOOK, LOOK};
+use crate::member::{ABSENT_POLL_INTERVAL, POLL_INTERVAL};
 use crate::read_partitions::ReadPartitions;
 use crate::record::Recorder;
 use crate::schedule::PAUSED;
@@ -46,12 +46,12 @@ impl QueueMember {
         loop {
             self.recorder.set_in_group(self.id, false);
             while self.is_away(&env) {
-                env.sleep(ABSENT_LOOK).await;
-                PAUSED.ran_out(ABSENT_LOOK);
+                env.sleep(ABSENT_POLL_INTERVAL).await;
+                PAUSED.ran_out(ABSENT_POLL_INTERVAL);
             }
             let mut consumer = self.new_consumer(&env);
             while !self.is_away(&env) {
-                let Ok(polled) = consumer.poll(env.mono() + LOOK).await else {
+                let Ok(polled) = consumer.poll(env.mono() + POLL_INTERVAL).await else {
                     // The group is likely to refuse the next member, too.
                     env.sleep(self.config.retry_backoff_max).await;
                     break;
@@ -85,7 +85,7 @@ impl QueueMember {
         for (index, job) in jobs.iter().enumerate() {
             let began = env.mono();
             while env.mono() < job.done_at && !self.recorder.is_work_stopped() {
-                let mut until = job.done_at.min(env.mono() + LOOK);
+                let mut until = job.done_at.min(env.mono() + POLL_INTERVAL);
                 if let Some(lock) = consumer.lock_duration()
                     && self.queue.renews
                 {

@@ -14,7 +14,7 @@ use transport::client::{Meter, Meters, Reason};
 use crate::record::state::Recorder;
 
 impl Recorder {
-    /// Those of the loads that write and read. Unusual clients have none, since they provoke errors on purpose.
+    /// Those of the loads that write and read. Fuzzer clients have none, since they provoke errors on purpose.
     pub(crate) fn meters(&self, scenario: &Scenario) -> Arc<dyn Meters> {
         let mut by_client = SortedMap::new();
         for load in &scenario.loads {
@@ -65,11 +65,11 @@ struct ConnectionMeter {
 
 impl Meter for ConnectionMeter {
     fn responded(&self, api: ApiKey, at: Monotonic, took: Duration, remarks: &Remarks) {
-        lock(&self.counts).responded(&self.address, api, Time(at.0), took, remarks);
+        lock(&self.counts).record_response(&self.address, api, Time(at.0), took, remarks);
     }
 
     fn login_responded(&self, api: ApiKey, at: Monotonic, remarks: &Remarks) {
-        lock(&self.counts).remarked(api, Time(at.0), remarks);
+        lock(&self.counts).record_remarks(api, Time(at.0), remarks);
     }
 
     fn unanswered(&self, api: ApiKey) {

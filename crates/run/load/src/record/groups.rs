@@ -72,7 +72,8 @@ impl Recorder {
         self.are_groups_whole_without(Time(now_ns), &SortedMap::new())
     }
 
-    /// The same without the members that the rights or settings of the cluster keep out. Waiting does not help them.
+    /// The same without the members that the permissions or settings of the cluster keep out. Waiting does not help
+    /// them.
     pub fn are_admitted_groups_whole(&self, now: Time) -> bool {
         let refused = self.with(|state| state.refused.clone());
         self.are_groups_whole_without(now, &refused)
@@ -135,7 +136,7 @@ impl Recorder {
         })
     }
 
-    /// A number that no client of the load has had, for a client that begins anew.
+    /// A number that no client of the load has had, for a client that starts over.
     pub(crate) fn new_reader(&self, load: u16) -> u16 {
         self.with(|state| {
             let readers = &mut state.readers[usize::from(load)];

@@ -14,5 +14,5 @@ mod topics;
 mod transactions;
 
 pub use records::Outcome;
-pub use responses::JudgedResponses;
+pub use responses::CheckedResponses;
 pub use state::Recorder;

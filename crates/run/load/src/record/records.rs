@@ -63,7 +63,7 @@ impl Recorder {
             });
             state.pending -= 1;
             if !state.in_transactions.contains(&load) {
-                state.readable(id);
+                state.mark_readable(id);
             }
         });
     }

@@ -1,4 +1,4 @@
-//! The verdicts of unusual clients on the operating system, which takes no facts.
+//! The verdicts of fuzzer clients on the operating system, which takes no facts.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use crate::record::state::Recorder;
 
 #[derive(Default)]
 #[non_exhaustive]
-pub struct JudgedResponses {
-    /// By load: how many responses its clients have judged, with those that they did not permit.
+pub struct CheckedResponses {
+    /// By load: how many responses its clients have checked, with those that they did not permit.
     pub counts: Vec<u64>,
     /// Those that they did not permit, each with the name of its client.
     pub surprises: Vec<(Str, Arc<Surprise>)>,
@@ -19,7 +19,7 @@ pub struct JudgedResponses {
 impl Recorder {
     pub fn note_response(&self, load: u16, client: &Str, surprise: Option<Arc<Surprise>>) {
         self.with(|state| {
-            *state.judged_responses.entry(load).or_default() += 1;
+            *state.checked_responses.entry(load).or_default() += 1;
             if let Some(surprise) = surprise {
                 state.surprises.push((client.clone(), surprise));
             }
@@ -37,13 +37,13 @@ impl Recorder {
     }
 
     /// The verdicts so far. Empty if there are none.
-    pub fn judged_responses(&self) -> JudgedResponses {
+    pub fn checked_responses(&self) -> CheckedResponses {
         self.with(|state| {
             let mut counts = Vec::new();
-            for (load, count) in &state.judged_responses {
+            for (load, count) in &state.checked_responses {
                 *history::counts::slot(&mut counts, usize::from(*load)) = *count;
             }
-            JudgedResponses { counts, surprises: state.surprises.clone() }
+            CheckedResponses { counts, surprises: state.surprises.clone() }
         })
     }
 }

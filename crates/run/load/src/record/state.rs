@@ -66,12 +66,12 @@ pub(super) struct RecorderState {
     pub in_transactions: Vec<u16>,
     /// The transactional clients that have not finished.
     pub transacting: SortedSet<ClientId>,
-    pub borders: Option<Borders>,
+    pub borders: Option<LossEventQuery>,
     /// The members of groups stop without a word.
     pub groups_ended: bool,
     /// When each member was last certainly in its group.
     pub heard: SortedMap<ClientId, Time>,
-    /// When the rights or settings of the cluster last kept each member out, if it has got no assignment since.
+    /// When the permissions or settings of the cluster last kept each member out, if it has got no assignment since.
     pub refused: SortedMap<ClientId, Time>,
     /// By member: the commit that has no outcome yet, with its generation.
     pub committing: SortedMap<ClientId, (i32, GroupAct)>,
@@ -79,19 +79,19 @@ pub(super) struct RecorderState {
     pub owned: SortedSet<Ownership>,
     /// By the name of the load. Its brokers are known by their addresses.
     pub exchanges: SortedMap<String, Arc<Mutex<LoadExchanges>>>,
-    /// By load: how many responses its unusual clients have judged on the operating system.
-    pub judged_responses: SortedMap<u16, u64>,
-    /// Whether the brokers are not ours, so that no unusual client expects a limit that only ours have.
+    /// By load: how many responses its fuzzer clients have checked on the operating system.
+    pub checked_responses: SortedMap<u16, u64>,
+    /// Whether the brokers are not ours, so that no fuzzer client expects a limit that only ours have.
     pub has_other_brokers: bool,
     /// The responses that their models did not permit, each with the name of its client.
     pub surprises: Vec<(Str, Arc<Surprise>)>,
 }
 
-/// Tells whether a transactional id has crossed a border, and none is open.
+/// Tells whether a transactional id has been through a data-loss event, and none is open.
 #[derive(Clone)]
-pub(super) struct Borders(pub Arc<dyn Fn(&Str) -> bool + Send + Sync>);
+pub(super) struct LossEventQuery(pub Arc<dyn Fn(&Str) -> bool + Send + Sync>);
 
-impl fmt::Debug for Borders {
+impl fmt::Debug for LossEventQuery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Borders")
     }
@@ -124,7 +124,7 @@ impl RecorderState {
     }
 
     /// Readers have a send's record to read, if it was acknowledged.
-    pub(super) fn readable(&mut self, id: u64) {
+    pub(super) fn mark_readable(&mut self, id: u64) {
         let send = self.history.sends.at(id as usize);
         if let SendOutcome::Ok(offset) = send.outcome
             && let Some(index) = self.history.partitions.iter().position(|known| known == send.partition)

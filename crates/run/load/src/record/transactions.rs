@@ -6,7 +6,7 @@ use history::{Bookmark, ClientId, History, SendOutcome, Takeover, Transaction};
 use protocol::Str;
 use protocol::run_time::Time;
 
-use crate::record::state::{Borders, Recorder};
+use crate::record::state::{LossEventQuery, Recorder};
 
 impl Recorder {
     /// A load reads only what is committed.
@@ -46,13 +46,13 @@ impl Recorder {
         self.with(|state| !state.transacting.is_empty())
     }
 
-    /// `is_past` tells whether a transactional id has crossed a border, and none is open.
-    pub fn follow_borders(&self, is_past: impl Fn(&Str) -> bool + Send + Sync + 'static) {
-        self.with(|state| state.borders = Some(Borders(Arc::new(is_past))));
+    /// `is_past` tells whether a transactional id has been through a data-loss event, and none is open.
+    pub fn follow_loss_events(&self, is_past: impl Fn(&Str) -> bool + Send + Sync + 'static) {
+        self.with(|state| state.borders = Some(LossEventQuery(Arc::new(is_past))));
     }
 
-    pub(crate) fn is_past_border(&self, id: &Str) -> bool {
-        self.with(|state| state.borders.clone()).is_some_and(|Borders(is_past)| is_past(id))
+    pub(crate) fn is_past_loss_event(&self, id: &Str) -> bool {
+        self.with(|state| state.borders.clone()).is_some_and(|LossEventQuery(is_past)| is_past(id))
     }
 
     pub(crate) fn took_over(&self, takeover: Takeover) {
@@ -101,7 +101,7 @@ impl Recorder {
             let transaction = &mut state.history.transactions[transaction];
             transaction.committed_ns = Some(at.0);
             for id in transaction.sends.clone() {
-                state.readable(id);
+                state.mark_readable(id);
             }
         });
     }

@@ -15,7 +15,7 @@ impl Budget {
     /// Takes an event. This is called for every event of the run, in order of time.
     pub fn observe(&mut self, event: &Stamped) {
         let node = event.node;
-        // A twin's observations do not count.
+        // A duplicate broker's observations do not count.
         if node_id(&event.host) != node {
             return;
         }
@@ -119,7 +119,7 @@ impl Budget {
             }
             _ => return,
         }
-        self.recalm(Time(event.at_ns));
+        self.update_calm_times(Time(event.at_ns));
     }
 
     fn partition_committed(&mut self, event: &Stamped) {
@@ -172,7 +172,7 @@ impl Budget {
         known.elr = elr.iter().copied().collect();
         known.last_known = last_known_elr.iter().copied().collect();
         known.replicas.clone_from(replicas);
-        known.moved();
+        known.finish_move();
         let isr = &known.isr;
         known.joining.retain(|id| !isr.contains(id));
         for id in newcomers.into_iter().chain(elected.then_some(*leader)) {
@@ -199,7 +199,7 @@ impl Budget {
             }
             self.led_since = None;
             if !lost {
-                self.recalm(at);
+                self.update_calm_times(at);
             }
         }
     }

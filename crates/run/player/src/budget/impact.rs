@@ -16,7 +16,7 @@ use scenario::{Action, BudgetEffect, Cluster, Target, TargetKind};
 pub struct Impact {
     /// Nodes that may be unreachable while the fault lasts: stopped, cut off or paused.
     pub away: BTreeSet<NodeId>,
-    /// Those of them whose process ends. The next leader of the quorum begins all broker sessions anew.
+    /// Those of them whose process ends. The next leader of the quorum begins all broker sessions again.
     pub ended: BTreeSet<NodeId>,
     /// Nodes whose process may end at an unpredictable time while the fault lasts.
     pub later: BTreeSet<NodeId>,

@@ -15,7 +15,7 @@
 //! - *A controller that runs but receives nothing* (paused, cut off) finds every session expired when it can receive
 //!   again. It fences all brokers in some order, and the last one stays in the ISR, damaged or not. So there is no
 //!   anchor while it is deaf, and shortly after. A controller that ends is harmless: its successor, or the node
-//!   itself after a restart, begins all sessions anew.
+//!   itself after a restart, begins all sessions again.
 //! - *A replica is whole again* once it has **newly** joined the ISR in an incarnation that registered after the
 //!   damage. An ISR that still lists it proves nothing, and neither does an expansion that had already begun.
 //! - *Damaged bytes stay damaged*: a replica that joins again does not copy a sector that has changed on its disk.
@@ -25,7 +25,7 @@
 //!   may have acknowledged, and follow the leader of one epoch. It is whole again once it has durably caught up with
 //!   the high watermark of that moment. A voter with damaged bytes forgets them when its process ends, so that must
 //!   not happen at an unpredictable time. A power failure does not harm a voter, whose log and vote are fsynced before
-//!   it promises anything, unless its disk has lied.
+//!   it guarantees anything, unless its disk has lied.
 //!
 //! With eligible leader replicas (KIP-966) a partition has more replicas to rely on, and one more danger:
 //!

@@ -15,7 +15,7 @@ impl BudgetPartition {
     }
 
     /// Ends the move if only the replicas of the target have a copy.
-    pub(super) fn moved(&mut self) {
+    pub(super) fn finish_move(&mut self) {
         if self.replicas.iter().copied().collect::<BTreeSet<_>>() == self.target {
             self.target.clear();
         }
@@ -72,7 +72,7 @@ impl Budget {
     pub fn moves(&mut self, partition: &TopicPartition, target: &[NodeId]) {
         if let Some(known) = self.partitions.get_mut(partition) {
             known.target = target.iter().copied().collect();
-            known.moved();
+            known.finish_move();
         }
     }
 }

@@ -282,7 +282,7 @@ impl Budget {
                 }
             }
         }
-        self.recalm(now);
+        self.update_calm_times(now);
     }
 
     /// A fault is over. If it did not matter, because it had no effect, it has harmed nothing.
@@ -313,7 +313,7 @@ impl Budget {
                 partition.damaged.retain(forgive);
             }
         }
-        self.recalm(now);
+        self.update_calm_times(now);
     }
 
     /// Forgets a deleted topic with its damage.
@@ -338,7 +338,7 @@ impl Budget {
         self.partitions.get(partition).is_some_and(|known| known.damaged.contains_key(&node))
     }
 
-    /// Whether this voter may have forgotten what it promised.
+    /// Whether this voter may have forgotten what it guaranteed.
     pub fn is_forgetful(&self, node: NodeId) -> bool {
         self.forgetful.contains_key(&node)
     }
@@ -364,7 +364,7 @@ impl Budget {
     }
 
     /// Updates since when each node and the controller are undisturbed, as far as processes report.
-    pub(super) fn recalm(&mut self, now: Time) {
+    pub(super) fn update_calm_times(&mut self, now: Time) {
         for node in self.nodes.values_mut() {
             let calm = node.reachable() && node.disturbed.is_empty();
             if !calm {

@@ -98,7 +98,7 @@ impl ChangingVoters {
     }
 
     /// The removal of the voter with this directory is asked for.
-    pub fn leaves(&mut self, directory: Uuid) {
+    pub fn record_removal(&mut self, directory: Uuid) {
         self.leaving.insert(directory);
     }
 }

@@ -1,6 +1,6 @@
 //! The names of bugs that act only on what an event has met, such as `trunc_to_hw_after_damage`.
 //!
-//! A check that finds such a bug has judged the very node or item that the event may excuse.
+//! A check that finds such a bug has evaluated the very node or item that the event may exempt.
 
 use instrument::plants::Confinement;
 

@@ -1,5 +1,5 @@
-//! Bugs that begin with the event which an excuse needs, and act only on what it has met. The name says which bug and
-//! which event (`confined.rs`), so no code names these rows.
+//! Bugs that begin with the event which an exemption needs, and act only on what it has met. The name says which bug
+//! and which event (`confined.rs`), so no code names these rows.
 
 use crate::plants::row::Plant;
 

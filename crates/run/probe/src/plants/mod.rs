@@ -1,12 +1,12 @@
-//! Planted bugs: historical mistakes that a build with the feature `planted` can repeat, to prove that a check finds
+//! Injected bugs: historical mistakes that a build with the feature `planted` can repeat, to prove that a check finds
 //! them. A `planted!` without a row, and a row that no `planted!` names, fail a test of the crate `tidy`.
 
 mod confined;
 mod controllers;
 mod delayed;
 mod directories;
-mod excused_groups;
-mod excused_records;
+mod exempt_groups;
+mod exempt_records;
 mod groups;
 mod logs;
 mod nondeterminism;
@@ -28,7 +28,7 @@ pub use row::Plant;
 pub use table::PLANTS;
 use table::row_named;
 
-/// Why a bug cannot be planted.
+/// Why a bug cannot be injected.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PlantError {
@@ -43,7 +43,7 @@ pub fn plant(name: &str) -> Result<(), String> {
     choose_plant(name).map_err(|error| error.to_string())
 }
 
-/// Chooses the planted bug of this process: a row of [`PLANTS`], or a row with the suffix of an [`Occasion`].
+/// Chooses the injected bug of this process: a row of [`PLANTS`], or a row with the suffix of an [`Occasion`].
 pub fn choose_plant(name: &str) -> Result<(), PlantError> {
     if !instrument::CAN_PLANT {
         return Err(PlantError::FeatureOff);
@@ -88,7 +88,7 @@ pub fn is_row_planted(row: usize) -> bool {
     PLANTS.get(row).is_some_and(|plant| is_planted(plant.name))
 }
 
-/// `true` if the bug of this name is planted in this run: `if planted!(trunc_to_hw) { wrong } else { right }`. A name
+/// `true` if the bug of this name is injected in this run: `if planted!(trunc_to_hw) { wrong } else { right }`. A name
 /// that is not a row of [`PLANTS`] does not compile.
 #[macro_export]
 macro_rules! planted {

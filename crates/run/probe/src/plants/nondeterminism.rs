@@ -1,4 +1,4 @@
-//! Bugs that break no promise, and make two runs of one seed differ.
+//! Bugs that violate no guarantee, and make two runs of one seed differ.
 
 use crate::plants::row::Plant;
 

@@ -1,6 +1,6 @@
-//! The description of a planted bug.
+//! The description of an injected bug.
 
-/// A historical bug that can be planted. `simctl list --plants` lists the names.
+/// A historical bug that can be injected. `simctl list --plants` lists the names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Plant {
     /// The switch, as typed after `--plant`.

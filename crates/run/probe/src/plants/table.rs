@@ -2,7 +2,7 @@
 
 use crate::plants::row::Plant;
 use crate::plants::{
-    controllers, delayed, directories, excused_groups, excused_records, groups, logs, nondeterminism, own, replication,
+    controllers, delayed, directories, exempt_groups, exempt_records, groups, logs, nondeterminism, own, replication,
     security, share_partitions, transactions, undone, unseen, unseen_again,
 };
 
@@ -16,8 +16,8 @@ const PARTS: &[&[Plant]] = &[
     unseen::PLANTS,
     unseen_again::PLANTS,
     own::PLANTS,
-    excused_groups::PLANTS,
-    excused_records::PLANTS,
+    exempt_groups::PLANTS,
+    exempt_records::PLANTS,
     delayed::PLANTS,
     security::PLANTS,
     share_partitions::PLANTS,
@@ -35,7 +35,7 @@ const COUNT: usize = {
     count
 };
 
-/// All bugs that can be planted.
+/// All bugs that can be injected.
 pub const PLANTS: &[Plant] = &{
     let mut all = [PARTS[0][0]; COUNT];
     let mut part = 0;

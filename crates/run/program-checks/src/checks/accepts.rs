@@ -4,11 +4,11 @@ use check::{StoryLine, Violation};
 use history::counted;
 
 use crate::checks::copies::{Copies, visible};
-use crate::checks::inputs::{ACKS, output_story};
+use crate::checks::inputs::{ACKS, output_timeline};
 use crate::findings::Findings;
 use crate::model::log::BatchOutcome;
 use crate::model::queues::Acknowledgement;
-use crate::view::{ProgramView, Stored};
+use crate::view::{ProgramView, StoredRecord};
 use crate::words::{Evidence, duration, share, shown};
 
 check::rules! {
@@ -24,7 +24,7 @@ const SLUG: &str = "input-lost";
 /// A record that nobody will get again, because the program has accepted it.
 pub(crate) struct Accepted<'a> {
     pub group: &'a str,
-    pub record: Stored<'a>,
+    pub record: StoredRecord<'a>,
     pub acknowledgement: Acknowledgement,
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn accepted<'a>(view: ProgramView<'a>, findings: &mut Findings) -> Ve
         let mut given_up = Vec::new();
         for (log, partition) in &queue.partitions {
             if view.has_lost(*log) {
-                findings.unjudged("skipped", format!("{} has lost committed records", view.logs[*log].name()));
+                findings.unchecked("skipped", format!("{} has lost committed records", view.logs[*log].name()));
                 continue;
             }
             for record in view.visible(*log) {
@@ -80,7 +80,7 @@ pub(crate) fn accepted<'a>(view: ProgramView<'a>, findings: &mut Findings) -> Ve
 
 pub(crate) fn inputs(copies: &Copies<'_>, findings: &mut Findings, accepted: &[Accepted<'_>]) {
     let Copies { view, pipeline, .. } = *copies;
-    let mut judged = 0;
+    let mut checked = 0;
     let mut nameless = 0;
     let mut alike = 0;
     let mut lost = Vec::new();
@@ -90,7 +90,7 @@ pub(crate) fn inputs(copies: &Copies<'_>, findings: &mut Findings, accepted: &[A
             nameless += 1;
             continue;
         };
-        judged += 1;
+        checked += 1;
         let outputs = copies.outputs.with(identity);
         if !outputs.iter().any(|(_, it)| matches!(it.outcome, BatchOutcome::Visible(_) | BatchOutcome::Open)) {
             lost.push(input);
@@ -105,11 +105,14 @@ pub(crate) fn inputs(copies: &Copies<'_>, findings: &mut Findings, accepted: &[A
     if pipeline.filters {
         return findings.count("inputs without an output", lost.len());
     }
-    findings.judged(SLUG, judged);
-    if judged == 0 {
-        findings.inconclusive(SLUG, format!("{} has accepted no record of {} with a {by}", view.name(), pipeline.from));
+    findings.count_checked(SLUG, checked);
+    if checked == 0 {
+        findings.mark_inconclusive(
+            SLUG,
+            format!("{} has accepted no record of {} with a {by}", view.name(), pipeline.from),
+        );
     } else if let Some(first) = lost.iter().min_by_key(|it| it.acknowledgement.at) {
-        let inputs = share(lost.len(), judged, "input");
+        let inputs = share(lost.len(), checked, "input");
         let claim = format!("{} lost {inputs}, the first is {}", view.name(), view.place(&first.record));
         findings.report(SLUG, violation(copies, claim, lost.len(), first));
     } else if let Some(longest) = early.iter().max() {
@@ -126,13 +129,13 @@ fn violation(copies: &Copies<'_>, claim: String, count: usize, first: &Accepted<
     let mut story = first.story(view, "no output is stored for it");
     let sent = copies.last_send_for(first.record.id);
     let is_aborted = matches!(sent.and_then(|send| view.write_of(send)), Some((_, BatchOutcome::Aborted(_))));
-    story.extend(sent.into_iter().flat_map(|send| output_story(view, send)));
+    story.extend(sent.into_iter().flat_map(|send| output_timeline(view, send)));
     let evidence = Evidence { claim, count, at: first.acknowledgement.at, story: view.with_incidents(story) };
     if is_aborted {
-        evidence.cure(ACCEPT_BEFORE_COMMIT)
+        evidence.fix(ACCEPT_BEFORE_COMMIT)
     } else if sent.is_some_and(|send| send.done_at().is_some()) {
-        evidence.cure(ACKS)
+        evidence.fix(ACKS)
     } else {
-        evidence.cure(EARLY_ACCEPT)
+        evidence.fix(EARLY_ACCEPT)
     }
 }

@@ -48,7 +48,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
         }
         acked += send.records.len();
     }
-    findings.judged(SLUG, acked);
+    findings.count_checked(SLUG, acked);
     for ((topic, setting), lost) in allowed {
         findings
             .warn(format!("the cluster lost {} of {topic}, as {setting} allows", counted(lost, "acknowledged record")));
@@ -57,7 +57,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
         let lost = unexplained.iter().map(|(send, _)| send.records.len()).sum();
         let claim = format!("the cluster lost {} of {}", counted(lost, "committed record"), view.name());
         findings.blames_cluster = true;
-        return findings.report(SLUG, evidence(view, claim, lost, *first, "").cure(BY_CLUSTER));
+        return findings.report(SLUG, evidence(view, claim, lost, *first, "").fix(BY_CLUSTER));
     }
     taken_for_retries(view, findings);
     let lost = not_written_again(view, &alone);
@@ -66,7 +66,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     if let Some(first) = lost.first() {
         let claim = format!("{} lost {}", view.name(), share(lost.len(), acked, "acknowledged record"));
         let evidence = evidence(view, claim, lost.len(), *first, " alone, since the request has acks=1");
-        findings.report(SLUG, evidence.cure(ACKS));
+        findings.report(SLUG, evidence.fix(ACKS));
     }
 }
 
@@ -92,7 +92,7 @@ fn taken_for_retries(view: ProgramView<'_>, findings: &mut Findings) {
     );
     let story =
         view.with_incidents(vec![view.by(send.at, send.by, "sends it with a sequence number that it has used")]);
-    findings.report(SLUG, Evidence { claim, count: lost.len(), at, story }.cure(SEQUENCE_REUSED));
+    findings.report(SLUG, Evidence { claim, count: lost.len(), at, story }.fix(SEQUENCE_REUSED));
 }
 
 /// The send of each record that the program has not made up for. Content that the topic has several times is no
@@ -100,7 +100,7 @@ fn taken_for_retries(view: ProgramView<'_>, findings: &mut Findings) {
 fn not_written_again<'a>(view: ProgramView<'a>, gone: &[Gone<'a>]) -> Vec<Gone<'a>> {
     /// The visible records with one content.
     #[derive(Default)]
-    struct Stored {
+    struct StoredRecord {
         count: u32,
         last_sent_at: Time,
     }
@@ -108,7 +108,7 @@ fn not_written_again<'a>(view: ProgramView<'a>, gone: &[Gone<'a>]) -> Vec<Gone<'
     let mut copies = SortedMap::new();
     for (send, _) in gone {
         for id in send.records.clone() {
-            copies.insert(key(send, id), Stored::default());
+            copies.insert(key(send, id), StoredRecord::default());
         }
     }
     for send in view.own_sends() {

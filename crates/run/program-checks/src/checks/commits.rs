@@ -8,7 +8,7 @@ use crate::checks::reading::Reading;
 use crate::findings::Findings;
 use crate::model::groups::Owner;
 use crate::model::logs::LogId;
-use crate::view::{Effective, ProgramView, Stored};
+use crate::view::{Effective, ProgramView, StoredRecord};
 use crate::words::{Evidence, line, offsets, share, shown};
 
 check::rules! {
@@ -34,12 +34,12 @@ struct Overwrite<'a> {
 struct Skip<'a> {
     commit: Effective<'a>,
     reading: &'a Reading<'a>,
-    record: &'a Stored<'a>,
+    record: &'a StoredRecord<'a>,
     gap: &'a Range<i64>,
 }
 
 pub(crate) fn foreign(view: ProgramView<'_>, findings: &mut Findings) {
-    let mut judged = 0;
+    let mut checked = 0;
     let mut harmless = 0;
     let mut harmful = Vec::new();
     for (name, group) in view.traffic.groups.of(view.index) {
@@ -51,7 +51,7 @@ pub(crate) fn foreign(view: ProgramView<'_>, findings: &mut Findings) {
                 if committer.by.program != view.index || committer.member.is_none() {
                     continue;
                 }
-                judged += 1;
+                checked += 1;
                 let Some(owner) = committer.other_owner.as_deref() else { continue };
                 // A client may send a commit late. That does harm only if the new owner has come further.
                 if let Some(before) = commits[..at].last()
@@ -65,7 +65,7 @@ pub(crate) fn foreign(view: ProgramView<'_>, findings: &mut Findings) {
             }
         }
     }
-    findings.judged("foreign-commit", judged);
+    findings.count_checked("foreign-commit", checked);
     let Some(Overwrite { group: name, log, owner, before, commit }) = harmful.iter().min_by_key(|it| it.commit.at)
     else {
         if harmless > 0 {
@@ -86,11 +86,11 @@ pub(crate) fn foreign(view: ProgramView<'_>, findings: &mut Findings) {
         wrong,
     ];
     let evidence = Evidence { claim, count: harmful.len(), at: commit.at, story: view.with_incidents(story) };
-    findings.report("foreign-commit", evidence.cure(REVOKED_PARTITION));
+    findings.report("foreign-commit", evidence.fix(REVOKED_PARTITION));
 }
 
 pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: &[Reading<'_>]) {
-    let mut judged = 0;
+    let mut checked = 0;
     let mut skipped = Vec::new();
     for reading in readings {
         for record in &reading.records {
@@ -98,20 +98,20 @@ pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: 
             if let Some(committer) = commit.committer
                 && committer.by.program == view.index
             {
-                judged += 1;
+                checked += 1;
                 if let Some(gap) = reading.gap_with(record.offset) {
                     skipped.push(Skip { commit, reading, record, gap });
                 }
             }
         }
     }
-    findings.judged("skipped", judged);
+    findings.count_checked("skipped", checked);
     let Some(Skip { commit, reading, record, gap }) = skipped.iter().min_by_key(|it| it.commit.at) else { return };
     let claim = format!(
         "the group {} of {} skipped {}, the first is {}",
         shown(reading.name),
         view.name(),
-        share(skipped.len(), judged, "record"),
+        share(skipped.len(), checked, "record"),
         view.place(record)
     );
     let never = format!("; nobody has fetched {}", offsets(gap.start, gap.end - 1));
@@ -119,8 +119,8 @@ pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: 
     story.extend(reading.goes_on(view, record.write.at, record.offset));
     let evidence = Evidence { claim, count: skipped.len(), at: commit.at, story: view.with_incidents(story) };
     if record.offset < reading.reset_to {
-        findings.report("skipped", evidence.cure(OFFSET_RESET));
+        findings.report("skipped", evidence.fix(OFFSET_RESET));
     } else {
-        findings.report("skipped", evidence.cure(SEEK));
+        findings.report("skipped", evidence.fix(SEEK));
     }
 }

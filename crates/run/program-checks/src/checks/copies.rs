@@ -8,10 +8,10 @@ use crate::findings::Findings;
 use crate::model::records::RecordId;
 use crate::model::sends::Send;
 use crate::subject::Pipeline;
-use crate::view::{ProgramView, Stored};
+use crate::view::{ProgramView, StoredRecord};
 
 /// A record with its identity.
-pub(crate) type Known<'a> = (u64, Stored<'a>);
+pub(crate) type Known<'a> = (u64, StoredRecord<'a>);
 
 /// All records that were ever written to a topic and have an identity: in order of that, then of time.
 pub(crate) struct Side<'a>(Vec<Known<'a>>);
@@ -42,7 +42,7 @@ impl<'a> Side<'a> {
 }
 
 /// The records that readers get.
-pub(crate) fn visible<'a, 'b>(family: &'b [Known<'a>]) -> impl Iterator<Item = &'b Stored<'a>> {
+pub(crate) fn visible<'a, 'b>(family: &'b [Known<'a>]) -> impl Iterator<Item = &'b StoredRecord<'a>> {
     family.iter().map(|(_, record)| record).filter(|record| record.outcome.is_visible())
 }
 
@@ -55,25 +55,25 @@ pub(crate) struct Copies<'a> {
 }
 
 impl<'a> Copies<'a> {
-    /// `None` if the copies cannot be judged; the findings say why.
+    /// `None` if the copies cannot be checked; the findings say why.
     pub fn of(view: ProgramView<'a>, findings: &mut Findings) -> Option<Self> {
         let Some(pipeline) = &view.subject().pipeline else {
             if view.own_sends().next().is_some() && view.is_reader() {
                 findings
-                    .unjudged("input-lost", "whether each input has its output; `copies` tells which belong together");
+                    .unchecked("input-lost", "whether each input has its output; `copies` tells which belong together");
             }
             return None;
         };
         let Pipeline { from, to, by, output_by, .. } = pipeline;
         if let Some(lossy_partition) = view.lossy_partition(&[from, to]) {
-            findings.unjudged(
+            findings.unchecked(
                 "input-lost",
                 format!("{lossy_partition} has lost committed records, so copies may be missing or repeated"),
             );
             return None;
         }
         if view.sends.crossed.contains(&view.index) {
-            findings.unjudged(
+            findings.unchecked(
                 "input-lost",
                 "a late request got into the next transaction, as transaction.version 1 allows",
             );
@@ -92,7 +92,7 @@ impl<'a> Copies<'a> {
             let outputs = counted(sent.len(), "record");
             let why =
                 format!("of {outputs} for {to}, none has the {by} of a record of {from}: see `match` in `copies`");
-            findings.inconclusive("input-lost", why);
+            findings.mark_inconclusive("input-lost", why);
             return None;
         }
         Some(copies)
@@ -115,21 +115,21 @@ impl<'a> Copies<'a> {
         })
     }
 
-    /// Lists as not judged so many inputs without an identity, and so many that share theirs.
+    /// Lists as not checked so many inputs without an identity, and so many that share theirs.
     pub fn note_unclear_inputs(&self, findings: &mut Findings, nameless: usize, alike: usize) {
         let by = &self.pipeline.by;
         if nameless > 0 {
-            findings.unjudged("input-lost", format!("{} without a {by}", counted(nameless, "input")));
+            findings.unchecked("input-lost", format!("{} without a {by}", counted(nameless, "input")));
         }
         if alike > 0 {
             let inputs = counted(alike, "input");
             let why = format!("{inputs} share a {by}, so one output counts for several; `match` something unique");
-            findings.unjudged("input-lost", why);
+            findings.unchecked("input-lost", why);
         }
     }
 
     /// The visible outputs that the program has written, with their sends.
-    pub fn own<'b>(&'b self, family: &'b [Known<'a>]) -> impl Iterator<Item = (&'b Stored<'a>, &'a Send)> {
+    pub fn own<'b>(&'b self, family: &'b [Known<'a>]) -> impl Iterator<Item = (&'b StoredRecord<'a>, &'a Send)> {
         visible(family).filter_map(|record| Some((record, self.view.own_send(record.write)?)))
     }
 }

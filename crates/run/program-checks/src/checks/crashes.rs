@@ -43,7 +43,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
         return;
     }
     let own = view.instances.requests.iter().filter(|(process, _)| process.program == view.index);
-    findings.judged(SLUG, own.filter(|(_, requests)| requests.had_to_retry).count());
+    findings.count_checked(SLUG, own.filter(|(_, requests)| requests.had_to_retry).count());
     for (exit, process) in program.exits.iter().zip(&program.exited).filter(|(exit, _)| !exit.is_success) {
         let at = Time(exit.at_ns);
         let Some(requests) = view.instances.requests.get(process) else { continue };
@@ -57,7 +57,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
         story.retain(|line| Time(line.at_ns) + STRUCK_WITHIN >= since);
         story.push(view.by(at, *process, format!("has printed{}", last_words(&exit.last_lines))));
         let evidence = Evidence { claim, count: 1, at: since, story: view.with_incidents(story) };
-        findings.report(SLUG, evidence.cure(RETRIABLE_ERROR));
+        findings.report(SLUG, evidence.fix(RETRIABLE_ERROR));
     }
 }
 

@@ -26,17 +26,17 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
         let host = &instance.host;
         match (exit, was_asked) {
             (Exit::NotStarted(_), _) => {}
-            (Exit::Code(0), false) => findings.judged(SLUG, 1),
+            (Exit::Code(0), false) => findings.count_checked(SLUG, 1),
             // An instance without a command, whose clients come and go.
             (Exit::Code(0), true) if last_lines.is_empty() => {}
             (_, true) => {
-                findings.inconclusive(SLUG, format!("{host} had to be stopped before it ended: see `patience`"))
+                findings.mark_inconclusive(SLUG, format!("{host} had to be stopped before it ended: see `patience`"))
             }
             (_, false) => {
                 let lines: Vec<&str> = last_lines.lines().filter(|text| !text.trim().is_empty()).collect();
                 let story = lines[lines.len().saturating_sub(LINES)..].iter().map(|text| line(*at, host, shown(text)));
                 let evidence = Evidence { claim: format!("{host} {exit}"), count: 1, at: *at, story: story.collect() };
-                findings.report(SLUG, evidence.cure(FAILED));
+                findings.report(SLUG, evidence.fix(FAILED));
             }
         }
     }

@@ -14,7 +14,7 @@ use crate::findings::Findings;
 use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
 use crate::model::sends::Send;
-use crate::view::{ProgramView, Stored};
+use crate::view::{ProgramView, StoredRecord};
 use crate::words::{Evidence, duration, offsets, share, shown};
 
 check::rules! {
@@ -31,11 +31,11 @@ check::rules! {
 
 const SLUG: &str = "input-lost";
 
-type Input<'a, 'b> = (&'b Reading<'a>, &'b Stored<'a>);
+type Input<'a, 'b> = (&'b Reading<'a>, &'b StoredRecord<'a>);
 
 pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: &[Reading<'a>]) {
     let Copies { view, pipeline, .. } = *copies;
-    let mut judged = 0;
+    let mut checked = 0;
     let mut nameless = 0;
     let mut alike = 0;
     let mut lost = Vec::new();
@@ -54,7 +54,7 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
             nameless += 1;
             continue;
         };
-        judged += 1;
+        checked += 1;
         let outputs = copies.outputs.with(identity);
         // The markers of a transaction reach its partitions one by one.
         match outputs.iter().find(|(_, output)| matches!(output.outcome, BatchOutcome::Visible(_) | BatchOutcome::Open))
@@ -75,23 +75,25 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
     let by = &pipeline.by;
     copies.note_unclear_inputs(findings, nameless, alike);
     if under_way > 0 {
-        findings
-            .unjudged(SLUG, format!("{} that may still be in a topic between its stages", counted(under_way, "input")));
+        findings.unchecked(
+            SLUG,
+            format!("{} that may still be in a topic between its stages", counted(under_way, "input")),
+        );
     }
-    assert!(under_way + alike + lost.len() + early.len() <= judged, "an input is counted at most once");
-    judged -= under_way;
+    assert!(under_way + alike + lost.len() + early.len() <= checked, "an input is counted at most once");
+    checked -= under_way;
     if pipeline.filters {
         return findings.count("inputs without an output", lost.len());
     }
-    findings.judged(SLUG, judged);
-    if judged == 0 {
+    findings.count_checked(SLUG, checked);
+    if checked == 0 {
         let why = format!("{} has committed no offset behind a record of {} with a {by}", view.name(), pipeline.from);
-        findings.inconclusive(SLUG, why);
+        findings.mark_inconclusive(SLUG, why);
     } else if let Some(first) = lost.iter().min_by_key(|(reading, input)| reading.passing(input.offset).at) {
         let claim = format!(
             "{} lost {}, the first is {}",
             view.name(),
-            share(lost.len(), judged, "input"),
+            share(lost.len(), checked, "input"),
             view.place(first.1)
         );
         findings.report(SLUG, violation(copies, claim, &lost, *first));
@@ -148,7 +150,7 @@ fn committed_inputs<'a, 'b>(copies: &Copies<'a>, readings: &'b [Reading<'a>]) ->
     inputs
 }
 
-/// The cure follows from what became of the first input's output.
+/// The fix follows from what became of the first input's output.
 fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (reading, input): Input<'_, '_>) -> Violation {
     let view = copies.view;
     let commit = reading.passing(input.offset);
@@ -166,7 +168,7 @@ fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (readin
     story.extend(reading.what_followed(view, commit, input.offset));
     let sent = copies.last_send_for(input.id);
     let written = sent.and_then(|send| view.write_of(send));
-    story.extend(sent.into_iter().flat_map(|send| output_story(view, send)));
+    story.extend(sent.into_iter().flat_map(|send| output_timeline(view, send)));
     let evidence = Evidence { claim, count: lost.len(), at: commit.at, story: view.with_incidents(story) };
     // A process that commits twice more has not crashed while it handled the input.
     let by = commit.committer.map(|it| it.by);
@@ -177,18 +179,18 @@ fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (readin
         }
     }
     match (sent, written) {
-        (_, Some((_, BatchOutcome::Aborted(_)))) => evidence.cure(ABORTED_OUTPUT),
-        (Some(send), _) if send.done_at().is_some() => evidence.cure(ACKS),
-        (Some(_), _) => evidence.cure(FAILED_SEND),
-        _ if input.offset < reading.reset_to => evidence.cure(OFFSET_RESET),
-        _ if reading.gap_with(input.offset).is_some() => evidence.cure(SEEK),
-        _ if later_commits >= 2 => evidence.cure(NEVER_SENT),
-        _ => evidence.cure(EARLY_COMMIT),
+        (_, Some((_, BatchOutcome::Aborted(_)))) => evidence.fix(ABORTED_OUTPUT),
+        (Some(send), _) if send.done_at().is_some() => evidence.fix(ACKS),
+        (Some(_), _) => evidence.fix(FAILED_SEND),
+        _ if input.offset < reading.reset_to => evidence.fix(OFFSET_RESET),
+        _ if reading.gap_with(input.offset).is_some() => evidence.fix(SEEK),
+        _ if later_commits >= 2 => evidence.fix(NEVER_SENT),
+        _ => evidence.fix(EARLY_COMMIT),
     }
 }
 
 /// What became of an output that was sent and is not stored.
-pub(crate) fn output_story(view: ProgramView<'_>, send: &Send) -> Vec<StoryLine> {
+pub(crate) fn output_timeline(view: ProgramView<'_>, send: &Send) -> Vec<StoryLine> {
     let written = view.write_of(send);
     let what = match written {
         Some((_, BatchOutcome::Aborted(_))) => "its transaction is aborted".to_owned(),

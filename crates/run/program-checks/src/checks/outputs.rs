@@ -1,16 +1,17 @@
-//! `output-unfounded`, `output-twice`, and `reordered` for the promise `order`: what is wrong with outputs that exist.
+//! `output-unfounded`, `output-twice`, and `reordered` for the guarantee `order`: what is wrong with outputs that
+//! exist.
 
 use collections::{SortedMap, SortedSet, StableSort};
 use history::counted;
-use scenario::Promise;
+use scenario::Guarantee;
 
 use crate::checks::copies::{Copies, visible};
 use crate::findings::Findings;
-use crate::model::fetches::Stretch;
+use crate::model::fetches::FetchedRange;
 use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
 use crate::model::sends::Send;
-use crate::view::{ProgramView, Stored};
+use crate::view::{ProgramView, StoredRecord};
 use crate::words::{Evidence, line, share};
 
 check::rules! {
@@ -33,19 +34,19 @@ check::rules! {
 /// A visible record that the program has written.
 #[derive(Clone, Copy)]
 struct Output<'a> {
-    record: Stored<'a>,
+    record: StoredRecord<'a>,
     send: &'a Send,
 }
 
 /// An output without a committed input.
-struct Unfounded<'a> {
+struct OutputWithoutInput<'a> {
     output: Output<'a>,
-    aborted_input: Option<Stored<'a>>,
+    aborted_input: Option<StoredRecord<'a>>,
 }
 
 /// An input and its first output.
 struct Pair<'a> {
-    input: Stored<'a>,
+    input: StoredRecord<'a>,
     output: Output<'a>,
 }
 
@@ -65,28 +66,29 @@ impl Pair<'_> {
 
 pub(crate) fn unfounded(copies: &Copies<'_>, findings: &mut Findings) {
     let view = copies.view;
-    let mut judged = 0;
+    let mut checked = 0;
     let mut unfounded = Vec::new();
     for family in copies.outputs.families() {
         let inputs = copies.inputs.with(family[0].0);
         let is_founded = inputs.iter().any(|(_, input)| !matches!(input.outcome, BatchOutcome::Aborted(_)));
         for (output, send) in copies.own(family) {
-            judged += 1;
+            checked += 1;
             if !is_founded {
                 let aborted_input = inputs.first().map(|(_, input)| *input);
-                unfounded.push(Unfounded { output: Output { record: *output, send }, aborted_input });
+                unfounded.push(OutputWithoutInput { output: Output { record: *output, send }, aborted_input });
             }
         }
     }
-    findings.judged("output-unfounded", judged);
-    let Some(Unfounded { output, aborted_input }) = unfounded.iter().min_by_key(|it| it.output.record.id) else {
+    findings.count_checked("output-unfounded", checked);
+    let Some(OutputWithoutInput { output, aborted_input }) = unfounded.iter().min_by_key(|it| it.output.record.id)
+    else {
         return;
     };
     let send = output.send;
     let claim = format!(
         "{} wrote {} without a committed input, the first is {}",
         view.name(),
-        share(unfounded.len(), judged, "output"),
+        share(unfounded.len(), checked, "output"),
         view.place(&output.record)
     );
     let mut story = vec![view.by(send.at, send.by, "sends the output")];
@@ -99,9 +101,9 @@ pub(crate) fn unfounded(copies: &Copies<'_>, findings: &mut Findings) {
     let from = &copies.pipeline.from;
     let by = &copies.pipeline.by;
     let violation = match aborted_input {
-        Some(_) if view.reads_as_queue(from) => evidence.cure(SHARE_ISOLATION),
-        Some(_) => evidence.cure(UNCOMMITTED_INPUT),
-        None => evidence.cure_naming(NO_INPUT, &[from, &by]),
+        Some(_) if view.reads_as_queue(from) => evidence.fix(SHARE_ISOLATION),
+        Some(_) => evidence.fix(UNCOMMITTED_INPUT),
+        None => evidence.fix_naming(NO_INPUT, &[from, &by]),
     };
     findings.report("output-unfounded", violation);
 }
@@ -109,7 +111,7 @@ pub(crate) fn unfounded(copies: &Copies<'_>, findings: &mut Findings) {
 /// An identity that has more outputs than inputs.
 struct Surplus<'a> {
     inputs: usize,
-    input: Stored<'a>,
+    input: StoredRecord<'a>,
     /// The first output of each time that an input was handled.
     rounds: Vec<Output<'a>>,
     /// The most equal outputs that were written apart from each other.
@@ -118,7 +120,7 @@ struct Surplus<'a> {
 }
 
 impl<'a> Surplus<'a> {
-    fn of(copies: &Copies<'a>, inputs: &[Stored<'a>], outputs: &[Output<'a>]) -> Self {
+    fn of(copies: &Copies<'a>, inputs: &[StoredRecord<'a>], outputs: &[Output<'a>]) -> Self {
         assert!(!inputs.is_empty() && inputs.len() < outputs.len(), "a surplus has inputs, and more outputs");
         let view = copies.view;
         let mut rounds = vec![outputs[0]];
@@ -152,19 +154,24 @@ fn is_together(one: &Send, other: &Send) -> bool {
 }
 
 /// The last time between two sends at which the program began to fetch offsets that include an input.
-fn last_fetch<'a>(view: ProgramView<'a>, input: &Stored<'_>, one: &Send, next: &Send) -> Option<&'a Stretch> {
+fn last_fetch<'a>(
+    view: ProgramView<'a>,
+    input: &StoredRecord<'_>,
+    one: &Send,
+    next: &Send,
+) -> Option<&'a FetchedRange> {
     view.fetched(input.log)?.between(one.at, next.at).rfind(|stretch| stretch.offsets.contains(&input.offset))
 }
 
 pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
     let view = copies.view;
-    let mut judged = 0;
+    let mut checked = 0;
     let mut surplus = Vec::new();
     for family in copies.outputs.families() {
         let inputs = copies.inputs.with(family[0].0);
         let given = visible(inputs).count();
         let made = copies.own(family).count();
-        judged += given.min(made);
+        checked += given.min(made);
         if made > given && given > 0 {
             let mut outputs: Vec<Output<'_>> =
                 copies.own(family).map(|(record, send)| Output { record: *record, send }).collect();
@@ -188,10 +195,10 @@ pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
     if fans_out {
         findings.count("further outputs of an input", further);
     }
-    if !copies.pipeline.promises.contains(&Promise::ExactlyOnce) {
+    if !copies.pipeline.promises.contains(&Guarantee::ExactlyOnce) {
         return findings.count("duplicates", duplicates);
     }
-    findings.judged("output-twice", judged);
+    findings.count_checked("output-twice", checked);
     let Some((first, outputs)) = repeated.iter().min_by_key(|(it, outputs)| outputs[it.inputs].record.id) else {
         return;
     };
@@ -200,7 +207,7 @@ pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
     let claim = format!(
         "{} wrote two outputs for {}, the first is {}",
         view.name(),
-        share(repeated.len(), judged, "input"),
+        share(repeated.len(), checked, "input"),
         view.place(&first.input)
     );
     let writes = |Output { record: output, send }: Output<'_>| {
@@ -223,15 +230,15 @@ pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
         }
     }
     let violation = if view.reads_as_queue(&copies.pipeline.from) {
-        evidence.cure(SHARE_GROUP)
+        evidence.fix(SHARE_GROUP)
     } else if one.send.transaction.is_none() {
-        evidence.cure(NO_TRANSACTION)
+        evidence.fix(NO_TRANSACTION)
     } else if !commits_in_transactions {
-        evidence.cure(OFFSETS_OUTSIDE)
+        evidence.fix(OFFSETS_OUTSIDE)
     } else if one.send.by.instance != again.send.by.instance && commits_without_member {
-        evidence.cure(FORMER_OWNER)
+        evidence.fix(FORMER_OWNER)
     } else {
-        evidence.cure(READ_AGAIN)
+        evidence.fix(READ_AGAIN)
     };
     findings.report("output-twice", violation);
 }
@@ -253,10 +260,10 @@ pub(crate) fn order(copies: &Copies<'_>, findings: &mut Findings) {
             swapped.push((early, late));
         }
     }
-    findings.judged("reordered", neighbours);
+    findings.count_checked("reordered", neighbours);
     if neighbours == 0 {
         let by = &copies.pipeline.by;
-        findings.unjudged(
+        findings.unchecked(
             "reordered",
             format!("the promise `order` needs inputs with one key, each with a {by} of its own"),
         );
@@ -281,11 +288,11 @@ pub(crate) fn order(copies: &Copies<'_>, findings: &mut Findings) {
     let late_send = early.output.send;
     let evidence = Evidence { claim, count: swapped.len(), at: late_send.at, story };
     let violation = if view.reads_as_queue(&copies.pipeline.from) {
-        evidence.cure(REORDERED_SHARE_GROUP)
+        evidence.fix(REORDERED_SHARE_GROUP)
     } else if late_send.is_idempotent {
-        evidence.cure(HANDLING)
+        evidence.fix(HANDLING)
     } else {
-        evidence.cure(RETRY_OF_OUTPUT)
+        evidence.fix(RETRY_OF_OUTPUT)
     };
     findings.report("reordered", violation);
 }
@@ -311,11 +318,11 @@ fn keeps_values(copies: &Copies<'_>) -> bool {
 /// these tell inputs of one identity apart.
 fn pairs<'a>(copies: &Copies<'a>) -> Vec<Pair<'a>> {
     let keeps_values = keeps_values(copies);
-    let mark = |record: &Stored<'_>| if keeps_values { copies.view.records[record.id].value } else { None };
+    let mark = |record: &StoredRecord<'_>| if keeps_values { copies.view.records[record.id].value } else { None };
     let mut pairs = Vec::new();
     for family in copies.outputs.families() {
         // `None` for a mark that several inputs have.
-        let mut inputs: SortedMap<Option<u64>, Option<Stored<'a>>> = SortedMap::new();
+        let mut inputs: SortedMap<Option<u64>, Option<StoredRecord<'a>>> = SortedMap::new();
         for (_, input) in copies.inputs.with(family[0].0) {
             // An aborted input may have been read, too.
             if !input.outcome.is_gone() {

@@ -9,11 +9,11 @@ use protocol::run_time::Time;
 use report::GroupProtocol;
 
 use crate::findings::Findings;
-use crate::model::fetches::Stretch;
+use crate::model::fetches::FetchedRange;
 use crate::model::groups::{Group, Share};
 use crate::model::logs::LogId;
 use crate::subject::Subject;
-use crate::view::{Effective, ProgramView, Stored};
+use crate::view::{Effective, ProgramView, StoredRecord};
 use crate::words::shown;
 
 /// One partition in one group.
@@ -23,14 +23,14 @@ pub(crate) struct Reading<'a> {
     pub log: LogId,
     /// From the first position to the committed offset.
     pub span: Range<i64>,
-    /// Where the group began anew before its first commit, for want of a committed offset. Else the first position.
+    /// Where the group started over before its first commit, for want of a committed offset. Else the first position.
     pub reset_to: i64,
     /// The commits that were higher than all before.
     peaks: Vec<Effective<'a>>,
     /// What no member has fetched, in order.
     gaps: Vec<Range<i64>>,
     /// The visible records of the span, but for those that the cluster may have removed before they were read.
-    pub records: Vec<Stored<'a>>,
+    pub records: Vec<StoredRecord<'a>>,
 }
 
 impl<'a> Reading<'a> {
@@ -76,11 +76,11 @@ pub(crate) fn readings<'a>(view: ProgramView<'a>, findings: &mut Findings) -> Ve
                 continue;
             }
             if group.has_others {
-                findings.unjudged("skipped", format!("the group {} has members that are no programs", shown(name)));
+                findings.unchecked("skipped", format!("the group {} has members that are no programs", shown(name)));
             } else if view.has_lost(*log) {
-                findings.unjudged("skipped", format!("{} has lost committed records", view.logs[*log].name()));
+                findings.unchecked("skipped", format!("{} has lost committed records", view.logs[*log].name()));
             } else if let Some(lossy_partition) = view.lossy_partition(&[]) {
-                findings.unjudged("skipped", format!("{lossy_partition} has lost committed records"));
+                findings.unchecked("skipped", format!("{lossy_partition} has lost committed records"));
             } else {
                 readings.extend(reading(view, findings, (name, group), *log, share));
             }
@@ -89,8 +89,8 @@ pub(crate) fn readings<'a>(view: ProgramView<'a>, findings: &mut Findings) -> Ve
     readings
 }
 
-/// The group begins anew when its offset is deleted, or set by an administrator.
-fn begins_anew(group: &Group, commit: &Effective<'_>) -> bool {
+/// The group starts over when its offset is deleted, or set by an administrator.
+fn starts_over(group: &Group, commit: &Effective<'_>) -> bool {
     let Some(committer) = commit.committer else { return true };
     let is_own = committer.member.is_some() || committer.is_transactional || group.protocol == GroupProtocol::Manual;
     commit.offset < 0 || !is_own
@@ -105,10 +105,10 @@ fn reading<'a>(
     share: &'a Share,
 ) -> Option<Reading<'a>> {
     let all = view.effective(share);
-    let commits = all.rsplit(|commit| begins_anew(group, commit)).find(|commits| !commits.is_empty())?;
+    let commits = all.rsplit(|commit| starts_over(group, commit)).find(|commits| !commits.is_empty())?;
     let first = commits[0];
     let last = commits[commits.len() - 1];
-    let mut stretches: Vec<&Stretch> = Vec::new();
+    let mut stretches: Vec<&FetchedRange> = Vec::new();
     for program in &group.programs {
         if let Some(fetched) = view.traffic.fetches.all.get(&(*program, log)) {
             stretches.extend(&fetched.stretches);
@@ -118,7 +118,7 @@ fn reading<'a>(
     let earliest = *stretches.first()?;
     // A consumer may seek before its first commit, so what it has fetched elsewhere does not count.
     let mut reached_from = None;
-    for Stretch { at, offsets, .. } in &stretches {
+    for FetchedRange { at, offsets, .. } in &stretches {
         if *at <= first.at && (offsets.start..=offsets.end).contains(&first.offset) {
             reached_from = reached_from.max(Some(offsets.start));
         }
@@ -139,11 +139,11 @@ fn reading<'a>(
     Some(reading)
 }
 
-fn gaps(stretches: &mut [&Stretch], span: &Range<i64>) -> Vec<Range<i64>> {
+fn gaps(stretches: &mut [&FetchedRange], span: &Range<i64>) -> Vec<Range<i64>> {
     stretches.stable_sort_by_key(|stretch| stretch.offsets.start);
     let mut gaps = Vec::new();
     let mut next = span.start;
-    for Stretch { offsets, .. } in stretches.iter() {
+    for FetchedRange { offsets, .. } in stretches.iter() {
         let gap = next..offsets.start.min(span.end);
         if !gap.is_empty() {
             gaps.push(gap);
@@ -156,7 +156,7 @@ fn gaps(stretches: &mut [&Stretch], span: &Range<i64>) -> Vec<Range<i64>> {
     gaps
 }
 
-fn required<'a>(view: ProgramView<'a>, findings: &mut Findings, reading: &Reading<'a>) -> Vec<Stored<'a>> {
+fn required<'a>(view: ProgramView<'a>, findings: &mut Findings, reading: &Reading<'a>) -> Vec<StoredRecord<'a>> {
     let log = &view.traffic.logs[reading.log];
     let mut last_of_key = SortedMap::new();
     if log.cleaned > 0 {

@@ -1,6 +1,6 @@
 //! `retry-duplicate` and `reordered`: a record that was sent again is stored twice, or behind later ones.
 //!
-//! A retry looks like an equal record that is sent on purpose. So the judge first learns from the undisturbed records
+//! A retry looks like an equal record that is sent on purpose. So the checker first learns from the undisturbed records
 //! of a topic how often the program repeats itself.
 
 use std::time::Duration;
@@ -9,13 +9,13 @@ use check::StoryLine;
 use collections::{SortedMap, StableSort};
 use history::counted;
 use protocol::run_time::Time;
-use scenario::Promise;
+use scenario::Guarantee;
 
 use crate::findings::Findings;
 use crate::model::log::BatchOutcome;
 use crate::model::records::RecordId;
 use crate::model::sends::Send;
-use crate::view::{ProgramView, Stored};
+use crate::view::{ProgramView, StoredRecord};
 use crate::words::{Evidence, error, share};
 
 check::rules! {
@@ -49,8 +49,8 @@ struct Latest<'a> {
 }
 
 /// A record that a retry has stored behind a later one.
-struct Overtaken<'a> {
-    record: Stored<'a>,
+struct ReorderedRecord<'a> {
+    record: StoredRecord<'a>,
     first: &'a Send,
     again: &'a Send,
     later: Latest<'a>,
@@ -82,10 +82,10 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
         let untimed = Repeats::of(view, &sends, false);
         let is_clear = untimed.usual == 1 && untimed.singles >= DIFFERENT_MIN;
         let repeats = if is_clear { untimed } else { Repeats::of(view, &sends, true) };
-        if !view.subject().copies_without(Promise::ExactlyOnce, topic) {
+        if !view.subject().copies_without(Guarantee::ExactlyOnce, topic) {
             duplicates(view, findings, topic, &sends, &repeats);
         }
-        if !view.subject().copies_without(Promise::Order, topic) {
+        if !view.subject().copies_without(Guarantee::Order, topic) {
             order(view, findings, topic, &repeats);
         }
     }
@@ -178,7 +178,7 @@ fn duplicates(view: ProgramView<'_>, findings: &mut Findings, topic: &str, sends
     if view.logs.compacted.contains(topic) {
         return findings.count("stored twice in compacted topics", twice.len() + despite);
     }
-    findings.judged("retry-duplicate", stored);
+    findings.count_checked("retry-duplicate", stored);
     if despite > 0 {
         findings.warn(format!(
             "{topic} has {} twice despite idempotence: a send was given up, and repeated as a new one. Only a \
@@ -209,7 +209,7 @@ fn duplicates(view: ProgramView<'_>, findings: &mut Findings, topic: &str, sends
         ),
     ];
     let evidence = Evidence { claim, count: twice.len(), at: again.send.at, story: view.with_incidents(story) };
-    findings.report("retry-duplicate", evidence.cure(NO_IDEMPOTENCE));
+    findings.report("retry-duplicate", evidence.fix(NO_IDEMPOTENCE));
 }
 
 /// Why a client took a send for failed.
@@ -236,7 +236,7 @@ fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &
             origins.insert(id, Some(first));
         }
     }
-    let mut judged = 0;
+    let mut checked = 0;
     let mut late = Vec::new();
     let mut despite = 0;
     for log in view.logs.of_topic(topic) {
@@ -248,7 +248,7 @@ fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &
                 Some(Some(origin)) => *origin,
                 Some(None) => continue,
             };
-            judged += 1;
+            checked += 1;
             let connections = [origin.send.connection, send.connection];
             let is_retried = origin.id != record.id;
             if is_retried
@@ -258,7 +258,7 @@ fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &
                 if send.is_idempotent {
                     despite += 1;
                 } else {
-                    late.push(Overtaken { record, first: origin.send, again: send, later: *later });
+                    late.push(ReorderedRecord { record, first: origin.send, again: send, later: *later });
                 }
             }
             let this = Latest { origin, offset: record.offset };
@@ -270,7 +270,7 @@ fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &
             }
         }
     }
-    findings.judged("reordered", judged);
+    findings.count_checked("reordered", checked);
     if despite > 0 {
         let records = counted(despite, "record");
         findings.warn(format!(
@@ -281,14 +281,17 @@ fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &
     let claim = format!(
         "{} stored {} behind later ones, the first is {}",
         view.name(),
-        share(late.len(), judged, "record"),
+        share(late.len(), checked, "record"),
         view.place(&first.record)
     );
     let story = view.with_incidents(overtaken(view, first));
-    findings.report("reordered", Evidence { claim, count: late.len(), at: first.again.at, story }.cure(RETRY));
+    findings.report("reordered", Evidence { claim, count: late.len(), at: first.again.at, story }.fix(RETRY));
 }
 
-fn overtaken(view: ProgramView<'_>, Overtaken { record, first, again, later }: &Overtaken<'_>) -> Vec<StoryLine> {
+fn overtaken(
+    view: ProgramView<'_>,
+    ReorderedRecord { record, first, again, later }: &ReorderedRecord<'_>,
+) -> Vec<StoryLine> {
     let Latest { origin: Attempt { id, send: later }, offset } = *later;
     let key = view.records[id].key_words();
     vec![

@@ -10,13 +10,13 @@ use crate::checks::acked::successor;
 use crate::checks::reading::Reading;
 use crate::checks::retries::why_failed;
 use crate::findings::Findings;
-use crate::model::instances::Said;
+use crate::model::instances::OutputClaim;
 use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
 use crate::model::parts::digest;
 use crate::model::records::RecordId;
 use crate::model::sends::Send;
-use crate::view::{ProgramView, Stored};
+use crate::view::{ProgramView, StoredRecord};
 use crate::words::{Evidence, share, shown};
 
 check::rules! {
@@ -63,7 +63,7 @@ enum Settled<'a> {
 /// A record that a group has committed, or a share group accepted.
 struct Committed<'a> {
     settled: Settled<'a>,
-    record: &'a Stored<'a>,
+    record: &'a StoredRecord<'a>,
     /// Whether a line has called it done.
     is_done: bool,
 }
@@ -94,7 +94,7 @@ fn name_in<'a>(text: &'a str, pattern: &Pattern) -> Option<Name<'a>> {
 }
 
 /// The lines that a pattern matches, each with the record that it names.
-fn claims<'a>(view: ProgramView<'a>, pattern: &Pattern) -> Vec<(Name<'a>, &'a Said)> {
+fn claims<'a>(view: ProgramView<'a>, pattern: &Pattern) -> Vec<(Name<'a>, &'a OutputClaim)> {
     let mut claims = Vec::new();
     for said in &view.program().said {
         if let Some(name) = name_in(&said.text, pattern) {
@@ -122,7 +122,7 @@ fn names(view: ProgramView<'_>, log: LogId, id: RecordId, offset: Option<i64>) -
 pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
     let Some(pattern) = &view.subject().says.accepted else {
         if view.own_sends().next().is_some() && !view.is_reader() {
-            findings.unjudged(SLUG, "records that died in its buffer; `says.accepted` tells which it took for stored");
+            findings.unchecked(SLUG, "records that died in its buffer; `says.accepted` tells which it took for stored");
         }
         return;
     };
@@ -154,9 +154,9 @@ pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
         }
     }
     if found.values().all(|it| matches!(it, Found::NeverSent)) {
-        return findings.inconclusive(SLUG, unmatched(view, "accepted", &claims, "sent"));
+        return findings.mark_inconclusive(SLUG, unmatched(view, "accepted", &claims, "sent"));
     }
-    findings.judged(SLUG, claims.len());
+    findings.count_checked(SLUG, claims.len());
     let mut lost = Vec::new();
     let mut early = Vec::new();
     for (name, said) in &claims {
@@ -193,15 +193,15 @@ pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
     }
     let evidence = Evidence { claim, count: lost.len(), at: said.at, story: view.with_incidents(story) };
     let violation = match (sent, written) {
-        (_, Some((_, BatchOutcome::Aborted(_)))) => evidence.cure(BEFORE_COMMIT),
-        (Some(send), _) if send.done_at().is_some() => evidence.cure(ACKS),
-        (Some(_), _) => evidence.cure(FAILED_SEND),
-        (None, _) => evidence.cure(BEFORE_REPORT),
+        (_, Some((_, BatchOutcome::Aborted(_)))) => evidence.fix(BEFORE_COMMIT),
+        (Some(send), _) if send.done_at().is_some() => evidence.fix(ACKS),
+        (Some(_), _) => evidence.fix(FAILED_SEND),
+        (None, _) => evidence.fix(BEFORE_REPORT),
     };
     findings.report(SLUG, violation);
 }
 
-fn unmatched(view: ProgramView<'_>, key: &str, claims: &[(Name<'_>, &Said)], verb: &str) -> String {
+fn unmatched(view: ProgramView<'_>, key: &str, claims: &[(Name<'_>, &OutputClaim)], verb: &str) -> String {
     match claims.first() {
         None => format!("{} has printed no line that `says.{key}` matches; it must flush each line", view.name()),
         Some((_, said)) => {
@@ -224,7 +224,7 @@ pub(crate) fn done(
     let Some(pattern) = &subject.says.done else {
         if subject.pipeline.is_none() && view.is_reader() {
             findings
-                .unjudged(SLUG, "whether it handled what it committed, since clients fetch ahead; `says.done` tells");
+                .unchecked(SLUG, "whether it handled what it committed, since clients fetch ahead; `says.done` tells");
         }
         return;
     };
@@ -232,7 +232,7 @@ pub(crate) fn done(
     let said: SortedSet<Name<'_>> = claims.iter().map(|(name, _)| *name).collect();
     // By group and topic.
     let mut read: SortedMap<(&str, &str), Vec<Committed<'_>>> = SortedMap::new();
-    let is_done = |it: &Stored<'_>| names(view, it.log, it.id, Some(it.offset)).any(|name| said.contains(&name));
+    let is_done = |it: &StoredRecord<'_>| names(view, it.log, it.id, Some(it.offset)).any(|name| said.contains(&name));
     for reading in readings {
         let topic = view.traffic.logs[reading.log].topic();
         if subject.must_handle(topic) && reading.is_exclusive_to(subject) {
@@ -261,9 +261,9 @@ pub(crate) fn done(
         return if view.lossy_partition(&[]).is_some()
             || findings.entries.get("skipped").is_some_and(|it| it.why_idle.is_some())
         {
-            findings.unjudged(SLUG, why)
+            findings.unchecked(SLUG, why)
         } else {
-            findings.inconclusive(SLUG, why)
+            findings.mark_inconclusive(SLUG, why)
         };
     }
     // If lines name keys, a record without a key cannot be named.
@@ -273,26 +273,26 @@ pub(crate) fn done(
             by_keys |= said.contains(&Name::Text(key));
         }
     }
-    let can_be_named = |record: &Stored<'_>| match said.first() {
+    let can_be_named = |record: &StoredRecord<'_>| match said.first() {
         Some(Name::Text(_)) if by_keys => view.records[record.id].key.is_some(),
         Some(Name::Text(_)) => view.records[record.id].value.is_some(),
         _ => true,
     };
-    let mut judged = 0;
+    let mut checked = 0;
     let mut lost = Vec::new();
     for committed in read.values().flatten() {
         if committed.is_done {
-            judged += 1;
+            checked += 1;
         } else if can_be_named(committed.record) {
-            judged += 1;
+            checked += 1;
             lost.push(committed);
         }
     }
-    findings.judged(SLUG, judged);
+    findings.count_checked(SLUG, checked);
     let Some(first) = lost.iter().min_by_key(|it| it.at()) else { return };
     let record = first.record;
     let evidence = |verb: &str, story| {
-        let records = share(lost.len(), judged, "record");
+        let records = share(lost.len(), checked, "record");
         let place = view.place(record);
         let claim = format!("{} {verb} {records} that it never called done, the first is {place}", view.name());
         Evidence { claim, count: lost.len(), at: first.at(), story: view.with_incidents(story) }
@@ -303,9 +303,9 @@ pub(crate) fn done(
             let mut story =
                 vec![view.commit_line(commit, record.log, &format!("; no line names offset {}", record.offset))];
             story.extend(reading.what_followed(view, commit, record.offset));
-            evidence("committed", story).cure(EARLY_COMMIT)
+            evidence("committed", story).fix(EARLY_COMMIT)
         }
-        Settled::Accept(accepted) => evidence("accepted", accepted.story(view, "no line names it")).cure(EARLY_ACCEPT),
+        Settled::Accept(accepted) => evidence("accepted", accepted.story(view, "no line names it")).fix(EARLY_ACCEPT),
     };
     findings.report(SLUG, violation);
 }

@@ -18,7 +18,7 @@ use crate::model::queues::Queues;
 const SIDE_BY_SIDE: usize = 8;
 
 /// Offsets that one process has got one after the other.
-pub(crate) struct Stretch {
+pub(crate) struct FetchedRange {
     pub by: Process,
     /// When it got the first of them.
     pub at: Time,
@@ -29,7 +29,7 @@ pub(crate) struct Stretch {
 #[derive(Default)]
 pub(crate) struct Fetched {
     /// In order of time.
-    pub stretches: Vec<Stretch>,
+    pub stretches: Vec<FetchedRange>,
     /// The offset that each process will get next.
     pub positions: SortedMap<Process, i64>,
     /// When it last got an offset that was higher than all before, and the offset behind that.
@@ -95,7 +95,7 @@ impl Fetches {
                         Some(&asked) if asked < span.end => asked,
                         _ => span.start,
                     };
-                    fetched.add(Stretch { by, at, offsets: from..span.end });
+                    fetched.add(FetchedRange { by, at, offsets: from..span.end });
                 }
             }
         }
@@ -136,7 +136,7 @@ impl Fetches {
                     let without_record = markers.iter().filter(|marker| offsets.contains(marker)).count();
                     fetched.records += offsets.end.abs_diff(offsets.start) - without_record as u64;
                     fetched.reads_uncommitted |= !queues.reads_committed(group);
-                    fetched.add(Stretch { by, at, offsets });
+                    fetched.add(FetchedRange { by, at, offsets });
                 }
             }
         }
@@ -145,7 +145,7 @@ impl Fetches {
 }
 
 impl Fetched {
-    fn add(&mut self, new: Stretch) {
+    fn add(&mut self, new: FetchedRange) {
         self.positions.insert(new.by, new.offsets.end);
         if new.offsets.end > self.farthest.1 {
             self.farthest = (new.at, new.offsets.end);
@@ -163,7 +163,7 @@ impl Fetched {
     }
 
     /// The stretches that began in this time.
-    pub fn between(&self, from: Time, to: Time) -> impl DoubleEndedIterator<Item = &Stretch> {
+    pub fn between(&self, from: Time, to: Time) -> impl DoubleEndedIterator<Item = &FetchedRange> {
         let after = &self.stretches[self.stretches.partition_point(|it| it.at < from)..];
         after[..after.partition_point(|it| it.at <= to)].iter()
     }

@@ -270,7 +270,7 @@ impl Groups {
     }
 
     /// A coordinator has written a batch to `__consumer_offsets`.
-    pub fn written(&mut self, at: Time, batch: &Batch, write: (LogId, usize), logs: &Logs) {
+    pub fn record_append(&mut self, at: Time, batch: &Batch, write: (LogId, usize), logs: &Logs) {
         for record in batch.records().into_iter().flatten().map_while(Result::ok) {
             self.written_offset(at, record.key.map(Decoder::from), record.value.map(Decoder::from), write, logs);
         }

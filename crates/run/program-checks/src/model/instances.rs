@@ -6,7 +6,7 @@ use std::time::Duration;
 use check::StoryLine;
 use collections::{SortedMap, SortedSet};
 use history::exchanges::LoadExchanges;
-use program_host::{Exit, Happening};
+use program_host::{BridgeEvent, Exit};
 use protocol::run_time::Time;
 use protocol::{ApiKey, Str};
 use report::{CaseRow, ProcessExit};
@@ -30,7 +30,7 @@ pub(crate) struct Process {
 }
 
 /// A line of a program that claims something.
-pub(crate) struct Said {
+pub(crate) struct OutputClaim {
     pub at: Time,
     pub by: Process,
     pub text: String,
@@ -68,7 +68,7 @@ pub(crate) struct Program {
     pub requests: u64,
     pub first_request_at: Option<Time>,
     pub exchanges: LoadExchanges,
-    pub said: Vec<Said>,
+    pub said: Vec<OutputClaim>,
     pub exits: Vec<ProcessExit>,
     /// The process of each of `exits`.
     pub exited: Vec<Process>,
@@ -188,21 +188,21 @@ impl Instances {
         self.behind.iter().filter(|(at, _)| (from..=to).contains(at)).map(|(_, delay)| delay).sum()
     }
 
-    pub fn note(&mut self, at: Time, host: &str, what: &Happening) {
-        if let Happening::Behind(ns) = what {
+    pub fn note(&mut self, at: Time, host: &str, what: &BridgeEvent) {
+        if let BridgeEvent::Behind(ns) = what {
             self.behind.push((at, Duration::from_nanos(*ns)));
         }
         let Some(by) = self.on(host) else { return };
         let program = &mut self.programs[by.program];
         match what {
-            Happening::Started => {
+            BridgeEvent::Started => {
                 self.all[by.instance].exit = None;
                 self.all[by.instance].started_at = at;
                 self.advance_process(host);
             }
-            Happening::Said(text) => program.said.push(Said { at, by, text: text.clone() }),
-            Happening::SentNoRequest(why) => drop(program.no_requests.insert(shown(why))),
-            Happening::Exited { exit, was_asked, last_lines } => {
+            BridgeEvent::Said(text) => program.said.push(OutputClaim { at, by, text: text.clone() }),
+            BridgeEvent::SentNoRequest(why) => drop(program.no_requests.insert(shown(why))),
+            BridgeEvent::Exited { exit, was_asked, last_lines } => {
                 if !was_asked {
                     let mut row = ProcessExit::default();
                     row.at_ns = at.0;

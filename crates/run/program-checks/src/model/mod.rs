@@ -1,4 +1,4 @@
-//! What is kept of a run. Nothing here judges.
+//! What is kept of a run. Nothing here checks.
 
 pub(crate) mod fetches;
 pub(crate) mod groups;

@@ -28,7 +28,7 @@ pub(crate) struct Acknowledgement {
 
 /// A record that a member has got.
 #[derive(Default)]
-pub(crate) struct Delivered {
+pub(crate) struct DeliveredRecord {
     pub count: i16,
     /// The member that got it last before it was settled.
     holder: Str,
@@ -46,7 +46,7 @@ pub(crate) struct QueuePartition {
     /// The group needs no record below.
     pub start: i64,
     /// By offset.
-    pub records: SortedMap<i64, Delivered>,
+    pub records: SortedMap<i64, DeliveredRecord>,
 }
 
 /// What one program has done in a share group. Each time is that of the last such request.
@@ -105,7 +105,7 @@ macro_rules! store {
 }
 
 impl QueuePartition {
-    fn between(&mut self, first: i64, last: i64) -> impl Iterator<Item = (&i64, &mut Delivered)> {
+    fn between(&mut self, first: i64, last: i64) -> impl Iterator<Item = (&i64, &mut DeliveredRecord)> {
         self.records.range_mut(first..).take_while(move |(offset, _)| **offset <= last)
     }
 
@@ -137,7 +137,7 @@ impl Queues {
     }
 
     /// The leader of a partition took a step for a group.
-    pub fn stepped(&mut self, at: Time, group: &Str, log: LogId, step: &ShareStep) {
+    pub fn record_step(&mut self, at: Time, group: &Str, log: LogId, step: &ShareStep) {
         let queue = self.all.entry(group.clone()).or_default();
         match step {
             ShareStep::Loaded { state_epoch, start, .. } => {
@@ -153,7 +153,11 @@ impl Queues {
                 for offset in offsets.start.0..offsets.end.0 {
                     let record = records.entry(offset).or_default();
                     if record.settled_at.is_none() {
-                        *record = Delivered { count: *delivery_count, holder: member.clone(), ..Delivered::default() };
+                        *record = DeliveredRecord {
+                            count: *delivery_count,
+                            holder: member.clone(),
+                            ..DeliveredRecord::default()
+                        };
                     }
                 }
             }

@@ -81,7 +81,7 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    pub fn sent(&mut self, message: &WireMessage, is_awaited: bool) {
+    pub fn record_request(&mut self, message: &WireMessage, is_awaited: bool) {
         let request = Request {
             api: message.frame.api,
             at: Time(message.written_ns),

@@ -141,7 +141,7 @@ impl Sends {
     }
 
     /// A broker has written the response to this Produce request.
-    pub fn answered(&mut self, request: &WireMessage) {
+    pub fn record_response(&mut self, request: &WireMessage) {
         for id in self.open.get(&key(request)).cloned().unwrap_or_default() {
             let waiting = self.arrived.get_mut(&(Arc::clone(&request.route.to), self.all[id].log));
             if let Some(waiting) = waiting {

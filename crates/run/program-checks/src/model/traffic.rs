@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use collections::SortedMap;
 use history::exchanges::LoadExchanges;
-use program_host::Happening;
+use program_host::BridgeEvent;
 use protocol::batch::{Batch, ControlRecord, ControlType};
 use protocol::messages::{
     CreateTopicsRequest, CreateTopicsResponse, InitProducerIdRequest, MetadataResponse, ProduceRequest,
@@ -61,7 +61,7 @@ impl Traffic {
     }
 
     /// A topic that no program creates is compacted.
-    pub fn compacts(&mut self, topic: &str) {
+    pub fn set_compacted(&mut self, topic: &str) {
         self.logs.compacted.insert(topic.to_owned());
     }
 
@@ -71,7 +71,7 @@ impl Traffic {
     }
 
     /// The values of a topic are Avro.
-    pub fn decodes(&mut self, topic: &str, avro: &Avro) {
+    pub fn set_avro_schema(&mut self, topic: &str, avro: &Avro) {
         self.records.schemas.insert(topic.to_owned(), avro.clone());
     }
 
@@ -81,7 +81,7 @@ impl Traffic {
     }
 
     /// Something has happened outside the world.
-    pub fn note(&mut self, at: Time, host: &str, what: &Happening) {
+    pub fn note(&mut self, at: Time, host: &str, what: &BridgeEvent) {
         self.instances.note(at, host, what);
     }
 
@@ -110,7 +110,7 @@ impl Traffic {
             Fact::RequestAbandoned(request) => self.abandoned(at, request),
             Fact::Share { group, topic_id, partition, step } => {
                 if let Some(log) = self.logs.find((&Str::EMPTY, *topic_id), *partition) {
-                    self.queues.stepped(at, group, log, step);
+                    self.queues.record_step(at, group, log, step);
                 }
                 None
             }
@@ -140,7 +140,7 @@ impl Traffic {
         ) {
             program.asked_at.get_or_insert(Time(request.written_ns));
         }
-        self.instances.requests.entry(by).or_default().sent(request, is_awaited);
+        self.instances.requests.entry(by).or_default().record_request(request, is_awaited);
         match request.frame.api {
             ApiKey::Produce => self.sends.sent(by, request, &self.logs, &mut self.records),
             ApiKey::Fetch => self.fetches.asked(by, request, &self.logs),
@@ -178,7 +178,7 @@ impl Traffic {
         let program = &mut self.instances.programs[index];
         program.abandoned.insert((request.frame.api, request.version), None);
         match request.frame.api {
-            ApiKey::Produce => self.sends.answered(request),
+            ApiKey::Produce => self.sends.record_response(request),
             ApiKey::EndTxn => self.sends.ended(index, request, response)?,
             ApiKey::CreateTopics => {
                 let request: &CreateTopicsRequest = request.decode()?;
@@ -220,7 +220,7 @@ impl Traffic {
             let exchanges = &mut self.instances.programs[by.program].exchanges;
             let api = response.frame.api;
             let remarks = remarks_of(api, response.version, response.body.clone());
-            exchanges.responded(&request.route.to, api, at, at - Time(request.written_ns), &remarks);
+            exchanges.record_response(&request.route.to, api, at, at - Time(request.written_ns), &remarks);
             if let Some(timed) = exchanges.timed(&request.route.to, api) {
                 timed.unanswered = timed.unanswered.saturating_sub(1);
             }
@@ -283,7 +283,7 @@ impl Traffic {
             TRANSACTIONS_TOPIC => {
                 self.transactions.extend(transactional_id(batch).map(|id| (id, log.partition.clone())))
             }
-            OFFSETS_TOPIC => self.groups.written(at, batch, (id, log.writes.len()), &self.logs),
+            OFFSETS_TOPIC => self.groups.record_append(at, batch, (id, log.writes.len()), &self.logs),
             topic => {
                 write.records = self.records.add(topic, batch);
                 write.send = self.sends.written((leader.0, id), log.writes.len(), |send| {

@@ -62,7 +62,7 @@ struct Jump {
 }
 
 impl Backlog {
-    fn add<'a>(&mut self, Watched { view, wait, .. }: Watched<'a>, group: &'a Group, id: LogId, has_promised: bool) {
+    fn add<'a>(&mut self, Watched { view, wait, .. }: Watched<'a>, group: &'a Group, id: LogId, has_guarantee: bool) {
         let log = &view.logs[id];
         let share = group.shares.get(&id);
         let fetched = view.fetched(id);
@@ -93,7 +93,7 @@ impl Backlog {
             begun = fetched.stretches.last().map(|stretch| stretch.offsets.start);
         }
         let position = reached.unwrap_or(0).max(log.start_at(wait.now));
-        let is_to_commit = has_promised || group.commits != Commits::Never;
+        let is_to_commit = has_guarantee || group.commits != Commits::Never;
         let done = match peak.or(begun) {
             Some(offset) if is_to_commit => offset.max(log.start_at(wait.now)),
             _ => position,
@@ -261,10 +261,10 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     if logs.is_empty() || group.has_others || group.programs.len() > 1 || is_former {
         return None;
     }
-    let has_promised = logs.iter().any(|log| view.subject().must_handle(view.logs[*log].topic()));
+    let has_guarantee = logs.iter().any(|log| view.subject().must_handle(view.logs[*log].topic()));
     let mut backlog = Backlog::default();
     for log in &logs {
-        backlog.add(watched, group, *log, has_promised);
+        backlog.add(watched, group, *log, has_guarantee);
     }
     if backlog.firsts.is_empty() {
         return Some(State::CaughtUp(None));
@@ -273,7 +273,7 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     let left = backlog.size();
     let (request_at, has_left) = group.last_request;
     let was_calm = view.ending.faults.iter().all(|fault| Time(fault.start_ns) > request_at);
-    if has_left && !has_promised && (was_calm || is_in_another_group(view, group)) {
+    if has_left && !has_guarantee && (was_calm || is_in_another_group(view, group)) {
         return Some(State::Unclear(format!("it left the group {name} before {left}; it may have finished")));
     }
     let times = &backlog.commit_times;
@@ -286,8 +286,8 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     let is_little = !commits_regularly || backlog.uncommitted <= 2 * backlog.step;
     if backlog.unfetched == 0 && is_little && (circle.is_none() || group.commits == Commits::Never) && crash.is_none() {
         let enough = match times.len() {
-            // Without a commit its promise cannot be judged.
-            0 if has_promised => Duration::MAX,
+            // Without a commit its guarantee cannot be checked.
+            0 if has_guarantee => Duration::MAX,
             ..COMMITS_MIN => FIRST_COMMIT.max(2 * pace::commit_interval(view).unwrap_or_default()),
             _ => Duration::from_secs(1).max(2 * interval),
         };
@@ -314,8 +314,8 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     let is_occupied = works
         || awaits_assignment(watched, group, &backlog)
         || !has_left && quiet < time_for_fetched(view, group, &backlog);
-    let has_excuse = is_occupied && crash.is_none() && circle.is_none();
-    if quiet < half.max(2 * interval) || has_excuse {
+    let has_exemption = is_occupied && crash.is_none() && circle.is_none();
+    if quiet < half.max(2 * interval) || has_exemption {
         return Some(State::Unclear(format!("the group {name} was still {left} behind, and at work; see `patience`")));
     }
     Some(State::Stalled(Box::new(violation(watched, (&name, group), &backlog, circle)?)))
@@ -347,9 +347,9 @@ fn violation(
     }
     Some(match watched.crash_loop() {
         Some(crash) => watched.crashing(claim, story, crash),
-        None if circle.is_some() => watched.evidence(claim, story).cure(READS_AGAIN),
-        None if has_left => watched.evidence(claim, story).cure(LEFT_GROUP),
-        None if backlog.unfetched > 0 => watched.evidence(claim, story).cure(NO_FETCH),
-        None => watched.evidence(claim, story).cure(NO_COMMIT),
+        None if circle.is_some() => watched.evidence(claim, story).fix(READS_AGAIN),
+        None if has_left => watched.evidence(claim, story).fix(LEFT_GROUP),
+        None if backlog.unfetched > 0 => watched.evidence(claim, story).fix(NO_FETCH),
+        None => watched.evidence(claim, story).fix(NO_COMMIT),
     })
 }

@@ -80,7 +80,7 @@ impl Standing {
         // A program that has not caught up either did not wait for the broker.
         if self.has_caught_up(view) {
             for standstill in &view.program().standstills {
-                judge_standstill(view, findings, standstill);
+                check_standstill(view, findings, standstill);
             }
         }
         let is_awaited = view.program().cases.last().is_some_and(|case| case.end == CaseEnd::NotRecovered);
@@ -88,18 +88,18 @@ impl Standing {
             match state {
                 State::Waiting => {}
                 State::CaughtUp(warning) => {
-                    findings.judged(SLUG, 1);
+                    findings.count_checked(SLUG, 1);
                     if let Some(text) = warning {
                         findings.warn(text.clone());
                     }
                 }
-                State::Unclear(why) if is_awaited => findings.inconclusive(SLUG, why.clone()),
-                State::Unclear(why) => findings.unjudged(SLUG, why),
-                State::Unproved(why) => findings.inconclusive(SLUG, why.clone()),
+                State::Unclear(why) if is_awaited => findings.mark_inconclusive(SLUG, why.clone()),
+                State::Unclear(why) => findings.unchecked(SLUG, why),
+                State::Unproved(why) => findings.mark_inconclusive(SLUG, why.clone()),
                 State::Stalled(violation) if !has_kept_pace(view, *wait, Time(violation.at_ns.unwrap_or(0))) => {
                     let behind = duration(time_behind);
                     findings.was_machine_busy = true;
-                    findings.inconclusive(
+                    findings.mark_inconclusive(
                         SLUG,
                         format!("{}, but the machine was busy: the cluster fell {behind} behind", violation.claim),
                     );
@@ -112,27 +112,27 @@ impl Standing {
 
 /// How far into the wait TCP may still hold back what was sent into a cut link. It doubles its pauses.
 fn backoff(ending: Ending<'_>, wait: Wait) -> Duration {
-    const LONGEST_PAUSE: Duration = Duration::from_secs(120);
+    const MAX_PAUSE: Duration = Duration::from_secs(120);
     let mut until = Time::ZERO;
     for fault in ending.faults.iter().filter(|fault| matches!(fault.kind.as_str(), "cut" | "isolate" | "swizzle")) {
         let end = Time(fault.end_ns).min(wait.since);
-        until = until.max(end + (end - Time(fault.start_ns)).min(LONGEST_PAUSE));
+        until = until.max(end + (end - Time(fault.start_ns)).min(MAX_PAUSE));
     }
     until - wait.since
 }
 
-fn judge_standstill(view: ProgramView<'_>, findings: &mut Findings, Standstill { since, until, story }: &Standstill) {
+fn check_standstill(view: ProgramView<'_>, findings: &mut Findings, Standstill { since, until, story }: &Standstill) {
     let length = duration(*until - *since);
     let claim = format!("{} did not work for {length} while one broker was down and the others served", view.name());
     if !has_kept_pace(view, Wait { since: *since, now: *until }, *since) {
         findings.was_machine_busy = true;
-        return findings.inconclusive(SLUG, format!("{claim}, but the machine was busy"));
+        return findings.mark_inconclusive(SLUG, format!("{claim}, but the machine was busy"));
     }
     let mut lines = view.with_incidents(vec![line(*since, "", "the other brokers lead and coordinate")]);
     lines.extend_from_slice(story);
     lines.push(line(*until, "", "the broker starts again, and later the program catches up"));
     lines.stable_sort_by_key(|line| line.at_ns);
-    findings.report(SLUG, Evidence { claim, count: 1, at: *since, story: lines }.cure(WAITS_FOR_BROKER));
+    findings.report(SLUG, Evidence { claim, count: 1, at: *since, story: lines }.fix(WAITS_FOR_BROKER));
 }
 
 /// Whether the world kept pace with the wall clock for a third of the wait at a stretch, after a stall had begun.

@@ -15,7 +15,7 @@ check::rules! {
     NO_ACKNOWLEDGEMENT = "stalled/no-acknowledgement", "Its client fetches, but nothing is acknowledged. Accept, release or reject each record.";
 }
 
-/// How long records may stay with a member that is gone: until its partitions are assigned anew and its locks end.
+/// How long records may stay with a member that is gone: until its partitions are assigned again and its locks end.
 pub(super) fn hold_time(session: Duration, queue: &Queue) -> Duration {
     session + queue.limits.map_or(Duration::ZERO, |limits| limits.lock)
 }
@@ -71,8 +71,8 @@ pub(super) fn state(watched: Watched<'_>, name: &str, queue: &Queue) -> Option<S
     Some(State::Stalled(Box::new(match crash {
         Some(crash) => watched.crashing(claim, story, crash),
         None if wait.now - membership.fetched_at < wait.length() / 2 => {
-            watched.evidence(claim, story).cure(NO_ACKNOWLEDGEMENT)
+            watched.evidence(claim, story).fix(NO_ACKNOWLEDGEMENT)
         }
-        None => watched.evidence(claim, story).cure(NO_POSITION),
+        None => watched.evidence(claim, story).fix(NO_POSITION),
     })))
 }

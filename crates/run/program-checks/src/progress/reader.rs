@@ -56,7 +56,7 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
             let story = vec![line(fetched_at, view.name(), "gets records for the last time")];
             State::Stalled(Box::new(match crash {
                 Some(crash) => watched.crashing(claim, story, crash),
-                None => watched.evidence(claim, story).cure(NO_POSITION),
+                None => watched.evidence(claim, story).fix(NO_POSITION),
             }))
         }
         _ => State::Unclear("it was still at work; see `patience`".to_owned()),

@@ -61,7 +61,7 @@ impl Watched<'_> {
     pub fn crashing(self, claim: String, story: Vec<StoryLine>, crash: StoryLine) -> Violation {
         let mut evidence = self.evidence(claim, story);
         evidence.story.push(crash);
-        evidence.cure(CRASH_LOOP)
+        evidence.fix(CRASH_LOOP)
     }
 
     pub fn evidence(self, claim: String, story: Vec<StoryLine>) -> Evidence {

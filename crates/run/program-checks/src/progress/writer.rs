@@ -71,7 +71,7 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
                 let text = format!("sends to {}, but {}", view.logs[send.log].name(), why_failed(send));
                 story.push(view.by(send.at, send.by, text));
             }
-            watched.evidence(claim, story).cure(NO_WRITE)
+            watched.evidence(claim, story).fix(NO_WRITE)
         }
         (None, _) => {
             let during = fault.map_or(String::new(), |fault| format!(" during `{}`", fault.what));

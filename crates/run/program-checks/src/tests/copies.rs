@@ -16,7 +16,7 @@ fn fetched(by: &str, more: &str, inputs: &str) -> Lab {
 }
 
 #[test]
-fn the_cure_of_a_lost_input_follows_from_what_became_of_its_output() {
+fn the_fix_of_a_lost_input_follows_from_what_became_of_its_output() {
     let mut lab = fetched("key", "", "a b c");
     lab.send("invoices", "a", Acked);
     lab.commit(1);
@@ -36,7 +36,7 @@ fn the_cure_of_a_lost_input_follows_from_what_became_of_its_output() {
 }
 
 #[test]
-fn the_story_of_a_lost_input_has_the_end_of_its_process() {
+fn the_failure_timeline_of_a_lost_input_has_the_end_of_its_process() {
     let mut lab = fetched("key", "", "a b");
     lab.commit(1);
     lab.exit(3, false);
@@ -104,7 +104,7 @@ fn a_field_of_json_may_change_its_type() {
 }
 
 #[test]
-fn a_second_output_is_counted_unless_exactly_once_is_promised() {
+fn a_second_output_is_counted_unless_exactly_once_is_guaranteed() {
     let repeat = |more| {
         let mut lab = fetched("key", more, "a");
         lab.send("invoices", "a=first", Acked);

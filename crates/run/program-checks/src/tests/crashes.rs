@@ -1,6 +1,6 @@
 //! Processes that end after an error.
 
-use program_host::{Exit, Happening};
+use program_host::{BridgeEvent, Exit};
 use protocol::ErrorCode;
 use protocol::messages::{FetchRequest, FetchResponse, HeartbeatRequest, HeartbeatResponse};
 
@@ -90,7 +90,7 @@ fn other_crashes_are_only_warnings() {
 fn a_crash_after_sigterm_is_a_warning() {
     for (signal, warnings) in [(11, vec!["after SIGTERM it crashed with signal 11"]), (15, Vec::new())] {
         let mut lab = Lab::new("");
-        lab.note(&Happening::Exited { exit: Exit::Signal(signal), was_asked: true, last_lines: String::new() });
+        lab.note(&BridgeEvent::Exited { exit: Exit::Signal(signal), was_asked: true, last_lines: String::new() });
         assert_eq!(lab.row().warnings, warnings);
     }
 }

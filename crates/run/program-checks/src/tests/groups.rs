@@ -142,7 +142,7 @@ fn markers_aborted_records_and_the_offsets_of_an_administrator_skip_nothing() {
 }
 
 #[test]
-fn a_program_without_members_is_judged_by_its_commits() {
+fn a_program_without_members_is_evaluated_by_its_commits() {
     let mut lab = Lab::new("");
     lab.load("a b c");
     lab.generation = -1;

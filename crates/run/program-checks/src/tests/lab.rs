@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use check::{Judgement, Violation};
 use collections::SortedMap;
-use program_host::{Exit, Happening};
+use program_host::{BridgeEvent, Exit};
 use protocol::batch::{Batch, BatchBuilder, Codec, ControlRecord};
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
@@ -344,17 +344,21 @@ impl Lab {
         self.append(OFFSETS_TOPIC, builder.build().expect("a batch"), true);
     }
 
-    pub fn note(&mut self, what: &Happening) {
+    pub fn note(&mut self, what: &BridgeEvent) {
         self.pass(1);
         self.traffic.note(Time(self.now), self.host, what);
     }
 
     pub fn say(&mut self, line: &str) {
-        self.note(&Happening::Said(line.to_owned()));
+        self.note(&BridgeEvent::Said(line.to_owned()));
     }
 
     pub fn exit(&mut self, code: i32, was_asked: bool) {
-        self.note(&Happening::Exited { exit: Exit::Code(code), was_asked, last_lines: "boom \u{1b}[2J\n".to_owned() });
+        self.note(&BridgeEvent::Exited {
+            exit: Exit::Code(code),
+            was_asked,
+            last_lines: "boom \u{1b}[2J\n".to_owned(),
+        });
     }
 
     /// The present host gets a new process.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use program_host::Happening;
+use program_host::BridgeEvent;
 use protocol::messages::LeaveGroupRequest;
 use protocol::run_time::{SECOND, Time};
 
@@ -99,10 +99,10 @@ fn a_group_whose_lag_does_not_fall_has_stalled_unless_the_machine_was_busy() {
     stall(false, |_| {}).assert_broken("stalled/no-fetch", "3 records behind from orders/0 offset 5");
     stall(true, |_| {}).assert_broken("stalled/no-commit", "3 records behind");
     stall(true, |lab| lab.send("invoices", "a", Acked)).assert_clean("and at work");
-    stall(true, |lab| lab.note(&Happening::Behind(SECOND))).assert_clean("the machine was busy");
+    stall(true, |lab| lab.note(&BridgeEvent::Behind(SECOND))).assert_clean("the machine was busy");
     let once = |lab: &mut Lab| {
         if lab.now / SECOND == 30 {
-            lab.note(&Happening::Behind(SECOND));
+            lab.note(&BridgeEvent::Behind(SECOND));
         }
     };
     stall(true, once).assert_broken("stalled/no-commit", "3 records behind");
@@ -126,7 +126,7 @@ fn a_new_process_may_wait_for_its_assignment_if_it_has_asked_for_one() {
     let restart = |meanwhile: fn(&mut Lab)| {
         let mut lab = reader();
         lab.load("a");
-        lab.note(&Happening::Started);
+        lab.note(&BridgeEvent::Started);
         lab.wait(meanwhile);
         lab
     };
@@ -186,7 +186,7 @@ fn a_writer_has_recovered_when_its_pause_ends() {
     let mut lab = writer();
     assert!(recovery(&lab, 1).is_err());
     lab.pass(3_000);
-    lab.note(&Happening::Behind(SECOND));
+    lab.note(&BridgeEvent::Behind(SECOND));
     lab.write_steadily(5);
     assert_eq!(recovery(&lab, 5), Ok(3_106));
     assert!(matches!(recovery(&lab, 4), Err(RecoveryError::BusyMachine { .. })));
@@ -212,9 +212,9 @@ fn a_reader_has_recovered_when_it_has_committed_the_late_records() {
 #[test]
 fn a_run_without_a_verdict_names_a_busy_machine() {
     let mut lab = Lab::new("");
-    lab.note(&Happening::Behind(SECOND - 1));
+    lab.note(&BridgeEvent::Behind(SECOND - 1));
     assert!(!lab.verdict().obstacles[0].contains("busy"));
-    lab.note(&Happening::Behind(12 * SECOND));
+    lab.note(&BridgeEvent::Behind(12 * SECOND));
     assert!(lab.verdict().was_machine_busy);
     assert!(lab.verdict().obstacles[0].contains("the machine was busy, and responses came 12.0s late"));
 }
@@ -257,7 +257,7 @@ fn a_group_gets_the_time_that_its_records_take_at_its_own_pace() {
 fn a_member_that_has_stopped_asking_for_its_assignment_has_stalled() {
     let mut lab = reader();
     lab.load("a");
-    lab.note(&Happening::Started);
+    lab.note(&BridgeEvent::Started);
     lab.join();
     lab.wait(|_| {});
     let story = lab.assert_broken("stalled/no-fetch", "1 record behind").story;

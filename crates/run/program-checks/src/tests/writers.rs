@@ -1,7 +1,7 @@
 //! Programs that write.
 
 use check::Judgement;
-use program_host::Happening;
+use program_host::BridgeEvent;
 
 use crate::judge;
 use crate::tests::lab::Lab;
@@ -55,7 +55,7 @@ fn a_record_that_the_program_writes_again_is_not_lost() {
 }
 
 #[test]
-fn a_response_that_was_never_read_and_acks_zero_promise_nothing() {
+fn a_response_that_was_never_read_and_acks_zero_guarantee_nothing() {
     for acks in [0, 1] {
         let mut lab = Lab::new("");
         lab.acks = acks;
@@ -140,9 +140,9 @@ fn a_new_process_a_new_epoch_and_a_compacted_topic_may_repeat_a_record() {
         lab
     };
     repeat(|_| {}, None).assert_broken("retry-duplicate/no-idempotence", "(key a)");
-    repeat(|lab| lab.note(&Happening::Started), None).assert_clean("(retry-duplicate, 2)");
+    repeat(|lab| lab.note(&BridgeEvent::Started), None).assert_clean("(retry-duplicate, 2)");
     repeat(|_| {}, Some((7, false))).assert_clean("1 record twice despite idempotence");
-    repeat(|lab| lab.traffic.compacts("orders"), None).assert_clean("(stored twice in compacted topics, 1)");
+    repeat(|lab| lab.traffic.set_compacted("orders"), None).assert_clean("(stored twice in compacted topics, 1)");
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn only_records_of_committed_transactions_count_as_committed() {
 }
 
 #[test]
-fn reading_alone_is_not_judged() {
+fn reading_alone_is_not_checked() {
     let mut lab = Lab::new("");
     lab.load("a b");
     lab.fetch(0..2, true);

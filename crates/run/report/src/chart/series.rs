@@ -1,4 +1,4 @@
-//! The figures that can be drawn over time.
+//! The metrics that can be drawn over time.
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]

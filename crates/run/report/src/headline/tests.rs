@@ -1,36 +1,36 @@
-//! The key figures and warnings of a run that is made by hand.
+//! The key metrics and warnings of a run that is made by hand.
 
 use super::*;
 use crate::measure::synthetic::S;
 use crate::measure::{GroupRow, Rebalance};
 use crate::tests::result;
 
-fn figure(result: &RunResult, name: &str) -> Option<(String, String)> {
+fn metric(result: &RunResult, name: &str) -> Option<(String, String)> {
     Headline::of(result).figures.into_iter().find(|it| it.name == name).map(|it| (it.value, it.note))
 }
 
 #[test]
-fn key_figures_are_those_of_the_measured_phases() {
+fn key_metrics_are_those_of_the_measured_phases() {
     let mut result = result();
     result.measured.phases[0].latency.p99_us = 9_000_000;
-    assert_eq!(figure(&result, "p99").unwrap(), ("1.88s".into(), "in failover, where p50 is 2.0ms".into()));
+    assert_eq!(metric(&result, "p99").unwrap(), ("1.88s".into(), "in failover, where p50 is 2.0ms".into()));
     for row in &mut result.measured.phases {
         row.bytes_within = row.acked_within * 2_000;
     }
-    assert_eq!(figure(&result, "throughput").unwrap(), ("1.0k/s".into(), "2.00 MB/s; 1.0k/s offered".into()));
-    assert_eq!(figure(&result, "outage").unwrap().0, "2.00s");
+    assert_eq!(metric(&result, "throughput").unwrap(), ("1.0k/s".into(), "2.00 MB/s; 1.0k/s offered".into()));
+    assert_eq!(metric(&result, "outage").unwrap().0, "2.00s");
     result.windows[2].measured = false;
-    assert_eq!(figure(&result, "outage").unwrap().0, "none");
+    assert_eq!(metric(&result, "outage").unwrap().0, "none");
 }
 
 #[test]
 fn a_broken_run_does_not_claim_that_nothing_was_lost() {
     let mut result = result();
-    assert_eq!(figure(&result, "lost").unwrap().0, "0");
+    assert_eq!(metric(&result, "lost").unwrap().0, "0");
     result.verdict = Verdict::Safety;
-    assert_eq!(figure(&result, "lost"), None);
+    assert_eq!(metric(&result, "lost"), None);
     result.measured.lost = 15;
-    assert_eq!(figure(&result, "lost").unwrap().0, "15");
+    assert_eq!(metric(&result, "lost").unwrap().0, "15");
 }
 
 #[test]
@@ -69,9 +69,9 @@ fn the_errors_of_a_profile_make_a_range_of_a_latency_without_faults() {
     let mut result = result();
     result.usage.errors =
         vec![crate::PredictionError { figure: "p50".to_owned(), least_percent: -50, most_percent: 100 }];
-    assert_eq!(figure(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms");
+    assert_eq!(metric(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms");
     result.measured.faults.clear();
-    assert_eq!(figure(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms; expect a p50 of 1.0ms to 4.0ms");
+    assert_eq!(metric(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms; expect a p50 of 1.0ms to 4.0ms");
 }
 
 fn warns(result: &RunResult, text: &str) -> bool {
@@ -94,7 +94,7 @@ fn commits_that_were_all_refused_are_a_warning() {
     let mut load = history::exchanges::LoadExchanges::default();
     for (errors, is_warning) in [(vec![30], true), (Vec::new(), false)] {
         let remarks = protocol::Remarks { errors, ..protocol::Remarks::default() };
-        load.responded("b1", protocol::ApiKey::OffsetCommit, Time::ZERO, std::time::Duration::ZERO, &remarks);
+        load.record_response("b1", protocol::ApiKey::OffsetCommit, Time::ZERO, std::time::Duration::ZERO, &remarks);
         result.exchanges = Some([("r".to_owned(), load.clone())].into());
         assert_eq!(warns(&result, "every OffsetCommit of `r`"), is_warning);
     }

@@ -1,10 +1,10 @@
-//! Sentences that keep a run from being misread: figures of a measured phase that have their cause outside of it,
-//! lower bounds, users that were held up, missing work, and a planted bug that had no part in the run.
+//! Sentences that keep a run from being misread: metrics of a measured phase that have their cause outside of it,
+//! lower bounds, users that were held up, missing work, and an injected bug that had no part in the run.
 
 use collections::SortedMap;
 use history::{Seconds, counted};
 use protocol::ApiKey;
-use scenario::{Conduct, Owed, Statistic};
+use scenario::{Conduct, Requirement, Statistic};
 
 use crate::decision::MISSING_SHOWN;
 use crate::format::{count, duration};
@@ -72,8 +72,8 @@ fn safer_than_kafka(result: &RunResult) -> Option<String> {
 
 /// The missing work that the verdict does not name, and how a scenario says that it is intended.
 pub(crate) fn of_idle(result: &RunResult) -> Vec<String> {
-    let (excused, missing): (Vec<_>, Vec<_>) = result.idle.iter().partition(|row| row.excuse.is_some());
-    let mut warnings: Vec<String> = excused.iter().map(|row| row.sentence()).collect();
+    let (exempted, missing): (Vec<_>, Vec<_>) = result.idle.iter().partition(|row| row.excuse.is_some());
+    let mut warnings: Vec<String> = exempted.iter().map(|row| row.sentence()).collect();
     if result.verdict == Verdict::Inconclusive
         && let Some(first) = missing.first()
     {
@@ -116,7 +116,7 @@ fn late_readers(result: &RunResult) -> Vec<String> {
     }
     for row in &result.delivery.readers {
         let readable = row.read + row.lag;
-        let work = Owed::Work(&row.reader).to_string();
+        let work = Requirement::Work(&row.reader).to_string();
         if readable >= OWES_ONE_IN && row.read * OWES_ONE_IN < readable && result.idle.iter().all(|it| it.what != work)
         {
             warnings.push(format!(

@@ -1,4 +1,4 @@
-//! The figures of the OpenMessaging Benchmark: all topics together, over the measured phases and for each ten seconds.
+//! The metrics of the OpenMessaging Benchmark: all topics together, over the measured phases and for each ten seconds.
 
 use std::ops::Range;
 
@@ -15,7 +15,7 @@ use crate::measure::rows::Window;
 const SAMPLE_NS: u64 = 10 * SECOND;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct BenchmarkFigures {
+pub(crate) struct BenchmarkMetrics {
     pub layout: Layout,
     /// On the run's clock.
     pub time: Range<u64>,
@@ -78,7 +78,7 @@ fn measured_time(windows: &[Window]) -> Option<Range<u64>> {
     Some(first.start_ns..last.end_ns)
 }
 
-impl BenchmarkFigures {
+impl BenchmarkMetrics {
     /// The last sample takes the rest of the time. `None` if there is no time.
     fn empty(scenario: &Scenario, time: Range<u64>) -> Option<Self> {
         if time.is_empty() {
@@ -103,37 +103,37 @@ impl BenchmarkFigures {
         let origin_ns = counts.origin_ns;
         let time = measured_time(windows)?;
         let nearest_bin = |at_ns: u64| origin_ns + (at_ns.saturating_sub(origin_ns) + BIN_NS / 2) / BIN_NS * BIN_NS;
-        let mut figures = Self::empty(scenario, nearest_bin(time.start)..nearest_bin(time.end))?;
+        let mut metrics = Self::empty(scenario, nearest_bin(time.start)..nearest_bin(time.end))?;
         for load in &counts.loads {
             let subscriptions = counts.readers.iter().filter(|reader| reader.topic == load.topic).count() as u64;
             for (index, bin) in load.bins.iter().enumerate() {
                 let at_ns = origin_ns + index as u64 * BIN_NS;
-                figures.add_published(at_ns, bin.acked, subscriptions);
-                figures.add_consumed(at_ns, bin.consumed);
-                if let Some(sample) = figures.sample_at(at_ns) {
+                metrics.add_published(at_ns, bin.acked, subscriptions);
+                metrics.add_consumed(at_ns, bin.consumed);
+                if let Some(sample) = metrics.sample_at(at_ns) {
                     sample.errors += bin.errors;
                 }
             }
             let middle = |second: usize| origin_ns + second as u64 * SECOND + SECOND / 2;
             for (second, latencies) in load.latency.iter().enumerate() {
-                if let Some(sample) = figures.sample_at(middle(second)) {
+                if let Some(sample) = metrics.sample_at(middle(second)) {
                     sample.publish.add(latencies);
                 }
             }
             for (second, latencies) in load.e2e.iter().enumerate() {
-                if let Some(sample) = figures.sample_at(middle(second)) {
+                if let Some(sample) = metrics.sample_at(middle(second)) {
                     sample.end_to_end.add(latencies);
                 }
             }
         }
         let is_measured = |phase: &str| windows.iter().any(|window| window.measured && window.name == phase);
         for load in counts.spans.iter().filter(|span| is_measured(&span.phase)).flat_map(|span| &span.loads) {
-            figures.publish.add(&load.latency);
+            metrics.publish.add(&load.latency);
             for of_reader in &load.e2e {
-                figures.end_to_end.add(of_reader);
+                metrics.end_to_end.add(of_reader);
             }
         }
-        Some(figures)
+        Some(metrics)
     }
 
     /// The same from single records. The loads ended at `end_ns`.
@@ -144,7 +144,7 @@ impl BenchmarkFigures {
         windows: &[Window],
         end_ns: u64,
     ) -> Option<Self> {
-        let mut figures = Self::empty(scenario, measured_time(windows)?)?;
+        let mut metrics = Self::empty(scenario, measured_time(windows)?)?;
         // The first subscriptions of all topics are looked up together, then the second ones, and so on.
         let mut rounds: Vec<Vec<&Reader>> = Vec::new();
         let mut by_topic: SortedMap<&str, usize> = SortedMap::new();
@@ -158,19 +158,19 @@ impl BenchmarkFigures {
         for send in history.sends.iter() {
             match send.outcome {
                 SendOutcome::Ok(_) => {
-                    figures.add_published(send.done_ns, 1, subscriptions[usize::from(send.load)] as u64);
+                    metrics.add_published(send.done_ns, 1, subscriptions[usize::from(send.load)] as u64);
                 }
                 SendOutcome::Failed(_) | SendOutcome::Unknown(_) => {
-                    if let Some(sample) = figures.sample_at(send.done_ns) {
+                    if let Some(sample) = metrics.sample_at(send.done_ns) {
                         sample.errors += 1;
                     }
                 }
                 SendOutcome::Unresolved => {}
             }
             let (nanos, is_censored) = Times::of(send, None, end_ns).latency;
-            if let Some(sample) = figures.sample_at(send.intended_ns) {
+            if let Some(sample) = metrics.sample_at(send.intended_ns) {
                 sample.publish.record(nanos, 1, is_censored);
-                figures.publish.record(nanos, 1, is_censored);
+                metrics.publish.record(nanos, 1, is_censored);
             }
         }
         for (round, readers) in rounds.into_iter().enumerate() {
@@ -178,16 +178,16 @@ impl BenchmarkFigures {
                 if round >= subscriptions[usize::from(send.load)] {
                     continue;
                 }
-                figures.add_consumed(arrived_ns, 1);
+                metrics.add_consumed(arrived_ns, 1);
                 if let Some((nanos, is_censored)) = Times::of(send, Some(arrived_ns), end_ns).e2e
-                    && let Some(sample) = figures.sample_at(send.intended_ns)
+                    && let Some(sample) = metrics.sample_at(send.intended_ns)
                 {
                     sample.end_to_end.record(nanos, 1, is_censored);
-                    figures.end_to_end.record(nanos, 1, is_censored);
+                    metrics.end_to_end.record(nanos, 1, is_censored);
                 }
             }
         }
-        Some(figures)
+        Some(metrics)
     }
 
     fn sample_at(&mut self, at_ns: u64) -> Option<&mut Sample> {
@@ -239,7 +239,7 @@ impl Sample {
     }
 }
 
-/// The names of the benchmark's figures of a latency, in the order of [`statistics_ms`].
+/// The names of the benchmark's metrics of a latency, in the order of [`statistics_ms`].
 pub(crate) const STATISTICS: [&str; 8] = ["Avg", "50pct", "75pct", "95pct", "99pct", "999pct", "9999pct", "Max"];
 
 pub(crate) fn statistics_ms<const DIGITS: u8>(latencies: &Histogram<DIGITS>) -> [f64; 8] {

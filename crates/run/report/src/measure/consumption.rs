@@ -1,7 +1,7 @@
 //! What became of each acknowledged record for each reader of its topic.
 //!
 //! A record is part of a reader's lag from its acknowledgement until the reader has it, has read past it, or cannot get
-//! it any more. Every figure of lag, of expired records and of stalled consumers is taken from here.
+//! it any more. Every metric of lag, of expired records and of stalled consumers is taken from here.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! The figures that follow records beyond their phase and up to their consumers.
+//! The metrics that follow records beyond their phase and up to their consumers.
 
 use std::cmp::Reverse;
 

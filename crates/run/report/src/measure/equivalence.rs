@@ -1,4 +1,4 @@
-//! A random history, folded into counts, has the same verdicts, and the same figures within a bin.
+//! A random history, folded into counts, has the same verdicts, and the same metrics within a bin.
 
 use collections::SortedMap;
 use history::counts::BIN_NS;
@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use scenario::Scenario;
 
-use crate::conclusion::{Course, Records, blank};
+use crate::conclusion::{Records, RunTimeline, blank};
 use crate::controllers::ActiveControllers;
 use crate::measure::folded::counts_of;
 use crate::measure::rows::{FaultRow, PhaseRow, Window};
@@ -105,8 +105,8 @@ fn troubled(arrivals: &[u64], trouble: &Trouble) -> SyntheticRun {
     run
 }
 
-/// Each objective with how far its two values may differ, beside the precision of a histogram.
-const OBJECTIVES: [(&str, u64); 9] = [
+/// Each SLO with how far its two values may differ, beside the precision of a histogram.
+const SLOS: [(&str, u64); 9] = [
     ("recover after first <= 5s", BIN_NS + STEP),
     ("unavailable <= 3s", 0),
     ("availability >= 90%", 0),
@@ -119,7 +119,7 @@ const OBJECTIVES: [(&str, u64); 9] = [
 ];
 
 fn scenario() -> Scenario {
-    let objectives = OBJECTIVES.map(|(objective, _)| objective);
+    let slos = SLOS.map(|(slo, _)| slo);
     scenario::good(&format!(
         r#"schema = 1
 name = "folded"
@@ -131,7 +131,7 @@ load.odd = {{ produce = "orders", rate = "1/s" }}
 load.readers = {{ consume = "orders", group = "billing" }}
 timeline.phases = [{{ name = "calm", for = "12s" }}, {{ name = "hurt", for = "45s" }}]
 timeline.faults = [{{ at = "hurt", kill = "b1", restart_after = "1s", label = "first" }}]
-expect = {{ safety = "all", slo = {objectives:?} }}
+expect = {{ safety = "all", slo = {slos:?} }}
 "#
     ))
 }
@@ -143,7 +143,7 @@ fn results(run: &SyntheticRun) -> [RunResult; 2] {
 
 fn results_with(run: &SyntheticRun, aborted_on_purpose: &[usize]) -> [RunResult; 2] {
     let scenario = &scenario();
-    let course = Course {
+    let course = RunTimeline {
         scenario,
         setup: &scenario::setup::setup(scenario),
         windows: &run.windows,
@@ -167,7 +167,7 @@ fn results_with(run: &SyntheticRun, aborted_on_purpose: &[usize]) -> [RunResult;
         ramps: Vec::new(),
         last_looks: &SortedMap::new(),
         recoveries: Vec::new(),
-        judged_responses: &[],
+        checked_responses: &[],
     };
     let build = Build { version: String::new(), commit: String::new(), profile: String::new() };
     let mut exact = blank(scenario, "", &[], 1, &build);
@@ -210,7 +210,7 @@ proptest! {
     })]
 
     #[test]
-    fn counts_have_the_figures_and_verdicts_of_their_history(arrivals in arrivals(), trouble in trouble()) {
+    fn counts_have_the_metrics_and_verdicts_of_their_history(arrivals in arrivals(), trouble in trouble()) {
         let run = troubled(&arrivals, &trouble);
         let [exact, counted] = results(&run);
         for result in [&exact, &counted] {
@@ -243,7 +243,7 @@ proptest! {
         }
 
         let mut is_near_a_limit = false;
-        for ((row, other), (_, tolerance)) in exact.slo.iter().zip(&counted.slo).zip(OBJECTIVES) {
+        for ((row, other), (_, tolerance)) in exact.slo.iter().zip(&counted.slo).zip(SLOS) {
             if row.expr.starts_with("recover") && recovered(&exact.measured.faults[0]).abs_diff(5 * S) <= tolerance {
                 is_near_a_limit = true;
                 continue;

@@ -6,7 +6,7 @@ use collections::StableSort;
 
 use crate::measure::consumption::Wait;
 use crate::measure::delivery::FaultDelivery;
-use crate::measure::gaps::{Gap, OUTAGE_NS, Stretch};
+use crate::measure::gaps::{Gap, OUTAGE_NS, Period};
 use crate::measure::input::BIN_NS;
 use crate::measure::recovery::{Baseline, Recovery};
 use crate::measure::rows::{FaultRow, FaultSpan};
@@ -66,7 +66,7 @@ impl<'a> Waits<'a> {
     }
 
     /// When the last standstill of a stretch was over, and a reader had read what had piled up in it.
-    fn stalled_until(&self, stretch: &Stretch<'_>, end_ns: u64) -> Option<u64> {
+    fn stalled_until(&self, stretch: &Period<'_>, end_ns: u64) -> Option<u64> {
         let last = stretch.parts(&self.gaps).filter(|part| part.length_ns() > self.standstill_ns).last()?;
         Some(self.backlog.read_by(last.to_ns, end_ns))
     }
@@ -100,7 +100,7 @@ impl FaultContext<'_> {
         };
         let stop = next_after(start);
         // Nobody can tell which of two faults in quick succession has caused an outage, so both have it.
-        let stretch = Stretch { from_ns: start, to_ns: next_after(start + OUTAGE_NS), faults };
+        let stretch = Period { from_ns: start, to_ns: next_after(start + OUTAGE_NS), faults };
 
         let longest_gaps: Vec<u64> = self.partitions.iter().map(|waits| stretch.longest(&waits.gaps)).collect();
         let unavailable_ns = longest_gaps.iter().copied().max().unwrap_or(0);

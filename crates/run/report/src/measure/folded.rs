@@ -9,11 +9,11 @@ use crate::measure::latency::{Times, ended};
 use crate::measure::synthetic::{END, S, SyntheticRun};
 
 /// The loads begin at `origin_ns`, which is the beginning of a bin of the history. The run has no pipeline. Gaps,
-/// stalls and lag are taken from the history's figures, since the generator follows them exactly too.
+/// stalls and lag are taken from the history's metrics, since the generator follows them exactly too.
 pub fn counts_of(run: &SyntheticRun, origin_ns: u64) -> Counts {
-    let figures = run.measure();
+    let metrics = run.measure();
     let history = &run.history;
-    let readers = &figures.consumption.readers;
+    let readers = &metrics.consumption.readers;
     let mut counts = Counts::default();
     counts.origin_ns = origin_ns;
     counts.end_ns = END - origin_ns;
@@ -35,7 +35,7 @@ pub fn counts_of(run: &SyntheticRun, origin_ns: u64) -> Counts {
     for (partition, gaps) in gaps(history, END) {
         counts.gaps.push(since(origin_ns, partition, &gaps));
     }
-    for (reader, row) in readers.iter().zip(&figures.delivery.readers) {
+    for (reader, row) in readers.iter().zip(&metrics.delivery.readers) {
         let mut own = ReaderCounts::default();
         own.name = row.reader.clone();
         own.topic = row.topic.clone();
@@ -47,7 +47,7 @@ pub fn counts_of(run: &SyntheticRun, origin_ns: u64) -> Counts {
         for (place, stalls) in &reader.stalls {
             own.stalls.push(since(origin_ns, &history.partitions[*place as usize], stalls));
         }
-        let arrived = figures.consumption.arrivals(std::slice::from_ref(reader), history);
+        let arrived = metrics.consumption.arrivals(std::slice::from_ref(reader), history);
         for (send, arrived_ns) in history.sends.iter().zip(arrived) {
             add_arrival(&mut counts, send, arrived_ns);
         }

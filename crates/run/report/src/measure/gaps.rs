@@ -133,14 +133,14 @@ pub(super) fn gaps_of(mut steps: Vec<(u64, Step)>, end_ns: u64) -> Vec<Gap> {
 }
 
 /// The time of a phase or of a fault, to which gaps are charged.
-pub(crate) struct Stretch<'a> {
+pub(crate) struct Period<'a> {
     pub from_ns: u64,
     pub to_ns: u64,
     /// All faults of the run, in order.
     pub faults: &'a [FaultSpan],
 }
 
-impl Stretch<'_> {
+impl Period<'_> {
     /// The gaps that reach into it. One that lasts beyond its end is cut there only if it has a later cause.
     pub(crate) fn parts(&self, gaps: &[Gap]) -> impl Iterator<Item = Gap> {
         let later = &gaps[gaps.partition_point(|gap| gap.to_ns <= self.from_ns)..];

@@ -11,9 +11,9 @@ const NO_PLACE: u32 = u32::MAX;
 
 /// An offset over time, as far as it rose.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Rising(Vec<(u64, Offset)>);
+pub(crate) struct OffsetHistory(Vec<(u64, Offset)>);
 
-impl Rising {
+impl OffsetHistory {
     /// Takes the offset at a time that is not before the last one.
     pub(crate) fn raise(&mut self, at_ns: u64, to: Offset) {
         if to > self.highest() {
@@ -57,9 +57,9 @@ impl LostBatches {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Removed {
     /// The log start offset of its leaders.
-    pub start: Rising,
+    pub start: OffsetHistory,
     /// The end of what a replica has compacted.
-    pub compacted: Rising,
+    pub compacted: OffsetHistory,
     /// Offsets that a replica truncated or lost, so that other records may have got them.
     pub cut: Vec<Range<Offset>>,
     pub lost: LostBatches,

@@ -63,7 +63,7 @@ pub use logs::Logs;
 pub use sources::from_sources;
 
 pub(crate) use consumption::RecordOutcome;
-pub(crate) use gaps::Stretch;
+pub(crate) use gaps::Period;
 pub(crate) use latency::late_after;
 pub(crate) use logs::Removed;
 pub(crate) use series::lag_max;
@@ -96,11 +96,11 @@ pub struct Measured {
     /// The partitions that had acknowledged nothing for a while when the loads ended, although records were sent; and
     /// those of internal topics that could take none.
     pub unserved: Vec<String>,
-    /// Acknowledged records that are not there at the end, even if no promise covers them.
+    /// Acknowledged records that are not there at the end, even if no guarantee covers them.
     pub lost: u64,
 }
 
-/// The figures of a history of whose logs nothing is known.
+/// The metrics of a history of whose logs nothing is known.
 pub fn measure(input: &Input<'_>) -> Measured {
     let logs = Logs::of(input.history, &ReadBack::default());
     measure_with(input, &Consumption::of(input, &logs, &|_, _| false), &AbortedSends::default()).0

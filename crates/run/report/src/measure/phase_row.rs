@@ -1,4 +1,4 @@
-//! The figures of one load in one phase.
+//! The metrics of one load in one phase.
 
 use history::{SendOutcome, SendRef};
 
@@ -66,7 +66,7 @@ impl<'a> PhaseContext<'a> {
             ..PhaseRow::default()
         };
         let mut more = PhaseDelivery::default();
-        let mut spill = input.faults.iter().find(|fault| fault.start_ns >= window.end_ns).map(Spilling::new);
+        let mut spill = input.faults.iter().find(|fault| fault.start_ns >= window.end_ns).map(PhaseSpillover::new);
         for (id, send) in input.history.sends.iter().enumerate().filter(|(_, send)| usize::from(send.load) == load) {
             more.expired += u64::from(self.expired_ns.get(id).copied().is_some_and(within));
             if matches!(send.outcome, SendOutcome::Ok(_)) && within(send.done_ns) {
@@ -111,12 +111,12 @@ impl<'a> PhaseContext<'a> {
 }
 
 /// Tells the records that the first fault after their phase has caught from the others.
-struct Spilling {
+struct PhaseSpillover {
     fault_ns: u64,
     spill: Spill,
 }
 
-impl Spilling {
+impl PhaseSpillover {
     fn new(fault: &FaultSpan) -> Self {
         let spill = Spill { fault: fault.label.clone(), records: 0, errors: 0, own_max_us: 0, own_e2e_max_us: 0 };
         Self { fault_ns: fault.start_ns, spill }

@@ -1,4 +1,4 @@
-//! The figures of synthetic runs with steady, sparse and bursty loads are those that the runs were built to have.
+//! The metrics of synthetic runs with steady, sparse and bursty loads are those that the runs were built to have.
 
 use std::ops::Range;
 
@@ -8,7 +8,7 @@ use protocol::Offset;
 use scenario::Statistic;
 
 use crate::measure::synthetic::{
-    ACK, END, FAULT, Figures, MS, READ, S, SyntheticRun, after, arrivals, offset_of, steady,
+    ACK, END, FAULT, MS, Metrics, READ, S, SyntheticRun, after, arrivals, offset_of, steady,
 };
 use crate::measure::{BIN_NS, FaultRow, Logs, RampRow, Totals, gaps};
 
@@ -34,7 +34,7 @@ proptest! {
         let Some(first) = own().find(|at| (from..to - S / 2).contains(*at)) else { return Ok(()) };
         let began = own().rfind(|at| **at < from).map_or(0, |last| last + ACK).max(*first);
         if has_second_fault {
-            run.fault("second", began + 501 * MS);
+            run.add_fault("second", began + 501 * MS);
         }
         let row = run.measure().measured.faults.remove(0);
         prop_assert_eq!(row.unavailable_ns, to + ACK - began);
@@ -46,7 +46,7 @@ proptest! {
     }
 
     #[test]
-    fn a_fault_without_an_effect_has_no_figures(arrivals in arrivals()) {
+    fn a_fault_without_an_effect_has_no_metrics(arrivals in arrivals()) {
         let mut run = SyntheticRun::new(&arrivals, 0..0);
         run.group("billing", "orders", 0..0);
         let row = run.measure().measured.faults.remove(0);
@@ -64,21 +64,21 @@ proptest! {
         let mut run = SyntheticRun { deletion, ..SyntheticRun::new(&arrivals, 0..0) };
         run.group("quick", "orders", 0..0);
         let reads = run.group("slow", "orders", stall.clone());
-        let figures = run.measure();
+        let metrics = run.measure();
 
         let acks = || arrivals.iter().map(|at| at + ACK).filter(|at| *at < END);
         let expiry = |acked: u64| deletion.filter(|at| (acked + 1..after(&stall, acked + READ)).contains(at));
         let leaves = |acked: u64| expiry(acked).unwrap_or(after(&stall, acked + READ));
         let lag_at = |at: u64| acks().filter(|acked| *acked < at && leaves(*acked) >= at).count() as u64;
         let lag: Vec<(u64, u64)> = (0..END).step_by(BIN_NS as usize).map(|at| (at, lag_at(at + BIN_NS))).collect();
-        prop_assert_eq!(&figures.measured.groups[1].lag, &lag);
+        prop_assert_eq!(&metrics.measured.groups[1].lag, &lag);
         let most = lag.iter().filter(|(at, _)| *at >= FAULT).map(|(_, lag)| *lag).max();
-        prop_assert_eq!(figures.measured.phases.last().map(|row| row.lag_max), most);
+        prop_assert_eq!(metrics.measured.phases.last().map(|row| row.lag_max), most);
 
-        let row = &figures.delivery.readers[1];
+        let row = &metrics.delivery.readers[1];
         let expired = acks().filter_map(expiry).count() as u64;
         prop_assert_eq!((row.read, row.expired, row.lag), (reads.len() as u64, expired, lag_at(END)));
-        prop_assert_eq!(figures.delivery.phases.iter().map(|row| row.expired).sum::<u64>(), expired);
+        prop_assert_eq!(metrics.delivery.phases.iter().map(|row| row.expired).sum::<u64>(), expired);
     }
 
     #[test]
@@ -88,11 +88,11 @@ proptest! {
         run.group("billing", "orders", stall.clone());
         let mut acks = arrivals.iter().map(|at| at + ACK);
         let Some(first) = acks.find(|at| (FAULT - READ..stall.end - S / 2).contains(at)) else { return Ok(()) };
-        let figures = run.measure();
-        prop_assert_eq!(figures.delivery.faults[0].no_progress_ns, Some(stall.end - first.max(FAULT)));
+        let metrics = run.measure();
+        prop_assert_eq!(metrics.delivery.faults[0].no_progress_ns, Some(stall.end - first.max(FAULT)));
         // A record that is acknowledged in the last instant of the stall is read just after it.
         let last_ack = arrivals.iter().map(|at| at + ACK).rfind(|at| *at < stall.end).unwrap_or(first);
-        prop_assert_eq!(recovered(&figures.measured.faults[0]), stall.end.max(last_ack + READ) - FAULT);
+        prop_assert_eq!(recovered(&metrics.measured.faults[0]), stall.end.max(last_ack + READ) - FAULT);
     }
 
     #[test]
@@ -127,8 +127,8 @@ fn a_pipeline_that_stops_for_good_has_the_age_of_its_oldest_source() {
 fn a_consumer_that_the_scenario_pauses_delays_no_recovery() {
     let mut run = SyntheticRun::new(&steady(), 0..0);
     run.group("billing", "orders", FAULT..END);
-    let figures = run.measure_with(&run.logs(), &|load, phase| (load, phase) == ("billing", "hurt"));
-    assert_eq!((figures.measured.faults[0].recover_ns, figures.delivery.faults[0].no_progress_ns), (Some(0), Some(0)));
+    let metrics = run.measure_with(&run.logs(), &|load, phase| (load, phase) == ("billing", "hurt"));
+    assert_eq!((metrics.measured.faults[0].recover_ns, metrics.delivery.faults[0].no_progress_ns), (Some(0), Some(0)));
     assert_eq!(run.measure().measured.faults[0].recover_after_ns, Some(45 * S));
 }
 
@@ -220,9 +220,9 @@ fn records_with_acks_0_are_lag_until_their_topic_is_deleted() {
         log.high_watermark = 2;
         log.deleted_ns = Some(FAULT);
     }
-    let figures = run.measure_with(&logs, &|_, _| false);
-    let row = &figures.delivery.readers[0];
-    assert_eq!((row.deleted, row.lost, row.lag, figures.measured.groups[0].lag_max()), (6, 3, 0, 6));
+    let metrics = run.measure_with(&logs, &|_, _| false);
+    let row = &metrics.delivery.readers[0];
+    assert_eq!((row.deleted, row.lost, row.lag, metrics.measured.groups[0].lag_max()), (6, 3, 0, 6));
 }
 
 #[test]
@@ -249,7 +249,7 @@ fn a_percentile_is_a_lower_bound_if_an_unfinished_record_is_not_older() {
         let mut run = SyntheticRun::new(&steady(), 0..0);
         run.group("billing", "orders", waits);
         run.history.reads.edit(|reads| reads.retain(|read| read.offset < Offset(170)));
-        let Figures { measured, delivery, .. } = run.measure();
+        let Metrics { measured, delivery, .. } = run.measure();
         delivery.phases[2].unfinished(&measured.phases[2], true, Statistic::Quantile(500))
     };
     assert_eq!(unfinished(0..0), None);

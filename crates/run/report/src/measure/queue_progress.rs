@@ -3,14 +3,14 @@
 use history::{History, Read, Reads};
 use protocol::Offset;
 
-use crate::measure::logs::Rising;
+use crate::measure::logs::OffsetHistory;
 
 pub(super) struct QueueProgress<'a> {
     reads: &'a Reads,
     /// By partition: the offsets that members finished, also after the loads, with the indexes of the reads. Sorted.
     finished: Vec<Vec<(Offset, usize)>>,
     /// By partition: what the coordinator reported.
-    starts: Vec<Rising>,
+    starts: Vec<OffsetHistory>,
 }
 
 impl<'a> QueueProgress<'a> {
@@ -27,7 +27,7 @@ impl<'a> QueueProgress<'a> {
         for offsets in &mut finished {
             offsets.sort_unstable();
         }
-        let mut starts = vec![Rising::default(); history.partitions.len()];
+        let mut starts = vec![OffsetHistory::default(); history.partitions.len()];
         for start in queues.starts.iter().filter(|start| queues.groups[&start.load] == *group) {
             starts[start.partition as usize].raise(start.at_ns, start.offset);
         }

@@ -8,7 +8,7 @@ use crate::measure::aborted::AbortedSends;
 use crate::measure::input::Input;
 use crate::measure::latency::ended;
 use crate::measure::sources::is_owed;
-use crate::measure::view::{Intended, SendView, Tail, p99_index};
+use crate::measure::view::{IntendedCounts, SendView, Tail, p99_index};
 
 /// All sends, in two orders.
 pub(super) struct SortedSends {
@@ -69,8 +69,8 @@ impl SendView for SortedSends {
         self.sends.first().map_or(0, |send| send.intended_ns)
     }
 
-    fn intended(&self, time: Range<u64>, slow_ns: u64) -> Intended {
-        let mut sum = Intended::default();
+    fn intended(&self, time: Range<u64>, slow_ns: u64) -> IntendedCounts {
+        let mut sum = IntendedCounts::default();
         for send in self.sends_within(time) {
             let is_slow = send.latency_ns > slow_ns;
             sum.records += 1;

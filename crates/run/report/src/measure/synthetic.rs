@@ -1,4 +1,4 @@
-//! Synthetic runs of a minute, whose true figures follow from how they are built.
+//! Synthetic runs of a minute, whose true values follow from how they are built.
 
 use std::ops::Range;
 
@@ -51,7 +51,7 @@ pub struct SyntheticRun {
 }
 
 /// All that is measured of a synthetic run.
-pub struct Figures {
+pub struct Metrics {
     pub measured: Measured,
     pub delivery: Delivery,
     pub consumption: Consumption,
@@ -64,7 +64,7 @@ impl SyntheticRun {
         let window = |name: &str, start_ns, end_ns| Window { name: name.into(), start_ns, end_ns, measured: true };
         let windows = vec![window("calm", 0, FAULT), window("hurt", FAULT, END)];
         let mut run = Self { history: History::default(), windows, faults: Vec::new(), deletion: None };
-        run.fault("first", FAULT);
+        run.add_fault("first", FAULT);
         let loads = ["even", "odd"].map(|name| run.load(name, "orders", true));
         for (number, at) in arrivals.iter().enumerate() {
             let partition = number % 3;
@@ -74,7 +74,7 @@ impl SyntheticRun {
         run
     }
 
-    pub fn fault(&mut self, label: &str, start_ns: u64) {
+    pub fn add_fault(&mut self, label: &str, start_ns: u64) {
         let label = label.to_owned();
         let kind = "cut".to_owned();
         let what = "cut".to_owned();
@@ -163,11 +163,11 @@ impl SyntheticRun {
         logs
     }
 
-    pub fn measure(&self) -> Figures {
+    pub fn measure(&self) -> Metrics {
         self.measure_with(&self.logs(), &|_, _| false)
     }
 
-    pub fn measure_with(&self, logs: &Logs, is_paused: &dyn Fn(&str, &str) -> bool) -> Figures {
+    pub fn measure_with(&self, logs: &Logs, is_paused: &dyn Fn(&str, &str) -> bool) -> Metrics {
         let history = from_sources(&self.history, logs, END).into_owned();
         let windows = &self.windows;
         let faults = &self.faults;
@@ -176,7 +176,7 @@ impl SyntheticRun {
         let consumption = Consumption::of(&input, logs, is_paused);
         let (measured, delivery) = measure_with(&input, &consumption, &AbortedSends::default());
         let measured = Measured { groups: groups_of(&input, &consumption, &[]), ..measured };
-        Figures { measured, delivery, consumption, history: history.clone() }
+        Metrics { measured, delivery, consumption, history: history.clone() }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The figures of several loads and phases together. Objectives, sweeps and comparisons all take them from here.
+//! The metrics of several loads and phases together. SLOs, sweeps and comparisons all take them from here.
 
 use collections::SortedSet;
 

@@ -1,4 +1,4 @@
-//! What the figures of faults ask about the sends of all loads. A history and the generator's counts both answer it.
+//! What the metrics of faults ask about the sends of all loads. A history and the generator's counts both answer it.
 
 use std::ops::Range;
 
@@ -12,7 +12,7 @@ pub(super) trait SendView {
     fn first_intended_ns(&self) -> u64;
 
     /// The records that were intended in a time. Those with a latency above `slow_ns` are slow.
-    fn intended(&self, time: Range<u64>, slow_ns: u64) -> Intended;
+    fn intended(&self, time: Range<u64>, slow_ns: u64) -> IntendedCounts;
 
     /// The end of the shortest beginning of `time` in which so many records were intended, if it has so many.
     fn end_of_first_intended(&self, records: u64, time: Range<u64>) -> Option<u64>;
@@ -36,7 +36,7 @@ pub(super) trait SendView {
 
 /// Numbers of records that were intended in one time.
 #[derive(Default)]
-pub(super) struct Intended {
+pub(super) struct IntendedCounts {
     pub records: u64,
     /// Those that were never acknowledged.
     pub unacked: u64,

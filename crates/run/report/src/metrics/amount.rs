@@ -1,4 +1,4 @@
-//! A figure that knows whether it is only a lower bound, and the statistics that keep this knowledge.
+//! A metric that knows whether it is only a lower bound, and the statistics that keep this knowledge.
 
 use collections::{SortedMap, StableSort};
 use serde::{Deserialize, Serialize};

@@ -6,7 +6,7 @@ use scenario::metric::{Better, View};
 use super::unit::Unit;
 
 /// The name by which `compare --allow` covers the SLOs on metrics that it does not otherwise check.
-pub const OBJECTIVES: &str = "objectives";
+pub const SLOS: &str = "objectives";
 const SLO_PREFIX: &str = "slo: ";
 
 /// A metric of a whole run (`p99`), of a load or group (`p99(shop)`), or as an SLO measures it (`slo: p99 in sale`).
@@ -16,7 +16,7 @@ pub struct Kind {
     pub metric: Metric,
     pub unit: Unit,
     pub meaning: String,
-    /// The metric's name, or [`OBJECTIVES`].
+    /// The metric's name, or [`SLOS`].
     pub family: String,
 }
 
@@ -31,10 +31,10 @@ impl Kind {
     pub fn parse(key: &str) -> Option<Self> {
         let name = key.strip_prefix(SLO_PREFIX).unwrap_or(key).split([' ', '(']).next()?;
         let mut kind = Self { key: key.to_owned(), ..Self::of(Metric::find(name)?) };
-        if kind.is_of_objective() {
+        if kind.is_of_slo() {
             kind.meaning = "The figure that an SLO judges".to_owned();
             if !kind.metric.is_in(View::Compare) {
-                kind.family = OBJECTIVES.to_owned();
+                kind.family = SLOS.to_owned();
             }
         } else if let Some((_, scope)) = key.split_once('(') {
             kind.meaning = format!("As {name}, of {} alone", scope.strip_suffix(')')?);
@@ -46,12 +46,12 @@ impl Kind {
         self.key == self.family
     }
 
-    pub fn is_of_objective(&self) -> bool {
+    pub fn is_of_slo(&self) -> bool {
         self.key.starts_with(SLO_PREFIX)
     }
 
     pub fn is_of_load(&self) -> bool {
-        !self.is_of_run() && !self.is_of_objective()
+        !self.is_of_run() && !self.is_of_slo()
     }
 
     pub const fn is_more_better(&self) -> bool {
@@ -60,7 +60,7 @@ impl Kind {
 
     /// A report shows the metrics of its view, those that the user has requested, and all SLOs.
     pub fn is_shown(&self, view: View, requested: &[Metric]) -> bool {
-        self.is_of_objective() || self.metric.is_in(view) || requested.contains(&self.metric)
+        self.is_of_slo() || self.metric.is_in(view) || requested.contains(&self.metric)
     }
 }
 

@@ -17,13 +17,13 @@ use collections::{SortedMap, SortedSet, StableSort};
 use scenario::Metric;
 
 pub use amount::{Amount, Amounts, Ranking};
-pub use kind::{Kind, OBJECTIVES, slo_key};
+pub use kind::{Kind, SLOS, slo_key};
 pub use record::of_measured;
 pub use stored::of_result;
 pub use unit::Unit;
 
 /// Like [`Amounts`], without the marks of lower bounds.
-pub type Figures = SortedMap<String, f64>;
+pub type MetricValues = SortedMap<String, f64>;
 
 /// All kinds that these runs have, in the order of reports: each metric with its loads and groups, then the SLOs.
 pub fn all_in(runs: &[&Amounts]) -> Vec<Kind> {
@@ -32,11 +32,11 @@ pub fn all_in(runs: &[&Amounts]) -> Vec<Kind> {
 
     let table = Metric::all();
     let position = |kind: &Kind| table.iter().position(|metric| *metric == kind.metric);
-    kinds.stable_sort_by_key(|kind| if kind.is_of_objective() { Some(table.len()) } else { position(kind) });
+    kinds.stable_sort_by_key(|kind| if kind.is_of_slo() { Some(table.len()) } else { position(kind) });
     kinds
 }
 
-/// Those of [`all_in`] that are worth a row. The loads of a figure have none if they all repeat it in every run.
+/// Those of [`all_in`] that are worth a row. The loads of a metric have none if they all repeat it in every run.
 pub fn distinct_in(runs: &[&Amounts]) -> Vec<Kind> {
     let mut all = all_in(runs);
     let mut differs: SortedMap<String, bool> = SortedMap::new();

@@ -36,13 +36,13 @@ pub(crate) struct Tables<'a> {
 }
 
 /// A latency distribution in which some records may not have finished.
-pub(super) struct Censored {
+pub(super) struct CensoredLatency {
     latency: Latency,
     /// Percentiles from this value on are lower bounds.
     open_from_us: Option<u64>,
 }
 
-impl Censored {
+impl CensoredLatency {
     /// `ages_us` are those of the youngest and the oldest unfinished record. They matter if the oldest has waited for
     /// more than 500 ms. Without ages, any unfinished record may be the youngest.
     fn new(latency: Latency, ages_us: Option<(u64, u64)>) -> Self {
@@ -116,7 +116,7 @@ impl<'a> Tables<'a> {
 
     fn record_latencies(self, metrics: &mut Recorder) {
         for (index, row) in self.measured.phases.iter().enumerate().filter(|(_, row)| self.has_row(row)) {
-            let mut record = |metric, latency: &Censored, statistic| {
+            let mut record = |metric, latency: &CensoredLatency, statistic| {
                 if let Some(amount) = latency.amount(statistic) {
                     metrics.record_for(metric, &row.load, amount);
                 }
@@ -126,8 +126,8 @@ impl<'a> Tables<'a> {
                 record(Metric::Produce(statistic), &acked, statistic);
                 record(Metric::EndToEnd(statistic), &e2e, statistic);
             }
-            record(Metric::ServiceP99, &Censored::new(row.service, None), P99);
-            record(Metric::LateP99, &Censored::new(row.schedule_lag, None), P99);
+            record(Metric::ServiceP99, &CensoredLatency::new(row.service, None), P99);
+            record(Metric::LateP99, &CensoredLatency::new(row.schedule_lag, None), P99);
 
             let is_read = self.delivery().is_some_and(|it| it.readers.iter().any(|reader| reader.topic == row.topic));
             if is_read || row.e2e.samples > 0 {
@@ -316,12 +316,12 @@ impl<'a> Tables<'a> {
     }
 
     /// The produce latency and the end-to-end latency of the phase row with this index.
-    pub(super) fn latencies(self, index: usize) -> [Censored; 2] {
+    pub(super) fn latencies(self, index: usize) -> [CensoredLatency; 2] {
         let row = &self.measured.phases[index];
         let more = self.delivery().and_then(|delivery| delivery.phases.get(index));
         [
-            Censored::new(row.latency, more.and_then(|more| more.censored_us)),
-            Censored::new(row.e2e, more.and_then(|more| more.censored_e2e_us)),
+            CensoredLatency::new(row.latency, more.and_then(|more| more.censored_us)),
+            CensoredLatency::new(row.e2e, more.and_then(|more| more.censored_e2e_us)),
         ]
     }
 

@@ -1,4 +1,4 @@
-//! The figures of stored results that are changed in one respect each.
+//! The metrics of stored results that are changed in one respect each.
 
 use crate::measure::{Delivery, FaultRow, FaultSpan, GroupRow, Latency, PhaseDelivery, PhaseRow, ReaderRow};
 use crate::{OutageRow, RealTarget, SloRow, SloVerdict, StoredResult};
@@ -64,7 +64,7 @@ fn fault(recover_s: Option<u64>, recover_after_s: Option<u64>) -> FaultRow {
     }
 }
 
-fn objective(expr: &str, value: &str, value_raw: Option<f64>) -> SloRow {
+fn slo(expr: &str, value: &str, value_raw: Option<f64>) -> SloRow {
     let row = serde_json::json!({
         "expr": expr, "value": value, "limit": "", "op": "", "value_raw": value_raw, "samples": 1,
         "verdict": SloVerdict::Missed,
@@ -72,7 +72,7 @@ fn objective(expr: &str, value: &str, value_raw: Option<f64>) -> SloRow {
     serde_json::from_value(row).unwrap()
 }
 
-/// `-` if the figure is absent.
+/// `-` if the metric is absent.
 fn shown(result: &StoredResult, key: &str) -> String {
     let amounts = of_result(result);
     let kind = all_in(&[&amounts]).into_iter().find(|kind| kind.key == key);
@@ -80,7 +80,7 @@ fn shown(result: &StoredResult, key: &str) -> String {
 }
 
 #[test]
-fn each_load_has_its_figures_and_none_that_it_lacks() {
+fn each_load_has_its_metrics_and_none_that_it_lacks() {
     let mut result = result();
     let keys = ["p99", "p99(a)", "lag", "lag(g)", "lag(b)", "evicted(g)", "repeated", "e2e-p99", "recovered"];
     assert_eq!(keys.map(|key| shown(&result, key)), ["4.00s", "2.00ms", "7", "7", "-", "2", "12", "-", "-"]);
@@ -125,9 +125,9 @@ fn an_outage_up_to_the_end_is_a_bound() {
 }
 
 #[test]
-fn a_percentile_that_unfinished_records_may_raise_is_a_bound_also_in_a_missed_objective() {
+fn a_percentile_that_unfinished_records_may_raise_is_a_bound_also_in_a_missed_slo() {
     let mut result = result();
-    result.slo = vec![objective("p99(b) <= 1s", "4.00s", Some(4e9))];
+    result.slo = vec![slo("p99(b) <= 1s", "4.00s", Some(4e9))];
     let keys = ["p50", "p99", "p99(a)", "p99(b)", "slo: p99(b)"];
     assert_eq!(keys.map(|key| shown(&result, key)), ["1.00ms", "4.00s", "2.00ms", "4.00s", "4.00s"]);
     result.measured.phases[1].latency.censored = 9;
@@ -138,13 +138,13 @@ fn a_percentile_that_unfinished_records_may_raise_is_a_bound_also_in_a_missed_ob
 #[test]
 fn an_slo_of_an_earlier_release_keeps_its_unit_and_its_lower_bound() {
     for (row, key, expected) in [
-        (objective("recover after kill<=5s", "> 25.0s", Some(25e9)), "slo: recover after kill", "> 25.0s"),
-        (objective("availability >= 99.9%", "99.5%", Some(0.995)), "slo: availability", "99.5%"),
-        (objective("lag(g) in main < 5", "7", Some(7.0)), "slo: lag(g) in main", "7"),
-        (objective("rebalances <= 3", ">= 7", Some(7.0)), "slo: rebalances", "> 7"),
-        (objective("throughput >= 50/s", "20/s", Some(20.0)), "slo: throughput", "20/s"),
-        (objective("drain_time in main <= 5s", "never", None), "slo: drain_time in main", "> 30.0s"),
-        (objective("e2e.p99 <= 1s", "-", None), "slo: e2e.p99", "-"),
+        (slo("recover after kill<=5s", "> 25.0s", Some(25e9)), "slo: recover after kill", "> 25.0s"),
+        (slo("availability >= 99.9%", "99.5%", Some(0.995)), "slo: availability", "99.5%"),
+        (slo("lag(g) in main < 5", "7", Some(7.0)), "slo: lag(g) in main", "7"),
+        (slo("rebalances <= 3", ">= 7", Some(7.0)), "slo: rebalances", "> 7"),
+        (slo("throughput >= 50/s", "20/s", Some(20.0)), "slo: throughput", "20/s"),
+        (slo("drain_time in main <= 5s", "never", None), "slo: drain_time in main", "> 30.0s"),
+        (slo("e2e.p99 <= 1s", "-", None), "slo: e2e.p99", "-"),
     ] {
         let mut result = result();
         result.slo = vec![row];

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use scenario::timers::Bound;
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::borders::BorderRow;
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::fingerprint::Fingerprint;
+use crate::loss_events::LossEventRow;
 use crate::measure::Window;
 use crate::metrics::amount::Amounts;
 use crate::metrics::record::Tables;
@@ -69,8 +69,8 @@ pub struct StoredResult {
     pub responses: Option<Responses>,
     /// `None` if the build or the target did not observe them.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub borders: Option<Vec<BorderRow>>,
-    /// The rule of the first wrong step. `None` if the run has passed, or the build that ran had no names for rules.
+    pub borders: Option<Vec<LossEventRow>>,
+    /// The rule of the first violation. `None` if the run has passed, or the build that ran had no names for rules.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::measure::ReaderRow;
 use crate::tests::{failing, result};
 use crate::{
-    EventCount, Excuse, PredictionError, ProgramRow, ReadError, RealTarget, RunResult, StoredResult, WorkRow, files,
+    EventCount, Exemption, PredictionError, ProgramRow, ReadError, RealTarget, RunResult, StoredResult, WorkRow, files,
     read_result, released,
 };
 
@@ -27,9 +27,9 @@ fn with_optional_keys() -> RunResult {
     result.usage.work = vec![WorkRow { of: "nodes", kind: "all", cpu_ns: 7, ..WorkRow::default() }];
     result.happened = vec![EventCount { event: "fenced", times: 2 }];
     result.delivery.readers = vec![ReaderRow::default()];
-    result.excused = vec![Excuse::new("acked-durable", 24, "of an election")];
+    result.excused = vec![Exemption::new("acked-durable", 24, "of an election")];
     result.themes = vec!["disks".to_owned()];
-    result.borders = Some(vec![crate::BorderRow::default()]);
+    result.borders = Some(vec![crate::LossEventRow::default()]);
     result.is_plant_unreached = true;
     result.programs = vec![ProgramRow::default()];
     result.real = Some(RealTarget { notes: vec![("generator".to_owned(), "on".to_owned())], ..RealTarget::default() });
@@ -45,7 +45,7 @@ fn a_result_that_is_written_and_read_back_is_equal() {
 }
 
 #[test]
-fn excuses_events_and_errors_are_stored_as_arrays_under_usage() {
+fn exemptions_events_and_errors_are_stored_as_arrays_under_usage() {
     let usage = &json!(with_optional_keys())["usage"];
     assert_eq!(usage["excused"], json!([["acked-durable", 24, "of an election"]]));
     assert_eq!(usage["happened"], json!([["fenced", 2]]));
@@ -85,8 +85,8 @@ fn damaged_phases_are_an_error_that_names_them() {
     assert!(no_list.starts_with("run/result.json is damaged: measured.phases: invalid type: null"), "{no_list}");
     let no_number = error(|phases| phases[1]["acked"] = json!("many"));
     assert!(no_number.contains("measured.phases[1].acked: invalid type"), "{no_number}");
-    let no_figure = error(|phases| drop(phases[2]["latency"].as_object_mut().unwrap().remove("p99_us")));
-    assert!(no_figure.contains("measured.phases[2].latency: missing field `p99_us`"), "{no_figure}");
+    let no_metric = error(|phases| drop(phases[2]["latency"].as_object_mut().unwrap().remove("p99_us")));
+    assert!(no_metric.contains("measured.phases[2].latency: missing field `p99_us`"), "{no_metric}");
 }
 
 #[test]

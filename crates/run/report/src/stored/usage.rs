@@ -2,18 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::excuse::Excuse;
+use crate::exemption::Exemption;
 use crate::idle::IdleRow;
 use crate::measure::Delivery;
-use crate::not_judged::NotJudged;
+use crate::not_checked::NotChecked;
 use crate::programs::ProgramRow;
 use crate::racks::RackTraffic;
 use crate::real_target::RealTarget;
 use crate::result::RunResult;
 use crate::scale::Scale;
+use crate::simulation_mode::SimulationMode;
 use crate::usage::{PredictionError, ResourceRow, WorkRow};
 use crate::users::UserRow;
-use crate::whose::Whose;
 
 /// [`RunResult`] and [`crate::Usage`] describe the fields. Only a simulated run has counts: with `real` they are 0.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ pub struct StoredUsage {
     pub trust: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<PredictionError>,
-    pub whose: Option<Whose>,
+    pub whose: Option<SimulationMode>,
     #[serde(default, skip_serializing_if = "Scale::is_full")]
     pub scale: Scale,
     pub requests: u64,
@@ -38,11 +38,11 @@ pub struct StoredUsage {
     /// `None` in a result of the second release, which also recorded nothing from `excused` to `real`.
     pub delivery: Option<Delivery>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub excused: Vec<Excuse>,
+    pub excused: Vec<Exemption>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub by_design: Vec<Excuse>,
+    pub by_design: Vec<Exemption>,
     #[serde(rename = "unjudged", alias = "not_judged", default, skip_serializing_if = "Vec::is_empty")]
-    pub not_judged: Vec<NotJudged>,
+    pub not_judged: Vec<NotChecked>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub users: Vec<UserRow>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -1,4 +1,4 @@
-//! The figures of a workload in a terminal, with the names and units of the OpenMessaging Benchmark.
+//! The metrics of a workload in a terminal, with the names and units of the OpenMessaging Benchmark.
 
 use crate::format::duration;
 use crate::measure::benchmark::statistics_ms;
@@ -9,18 +9,18 @@ use crate::terminal::page::{Style, push, table};
 const MIB: f64 = (1 << 20) as f64;
 
 pub(super) fn benchmark(out: &mut String, result: &RunResult, style: Style) {
-    let Some(figures) = &result.benchmark else { return };
-    let rate = |per_s: f64| format!("{per_s:.1} msg/s / {:.1} MB/s", per_s * figures.layout.message_size as f64 / MIB);
-    let length = duration(figures.time.end - figures.time.start);
+    let Some(metrics) = &result.benchmark else { return };
+    let rate = |per_s: f64| format!("{per_s:.1} msg/s / {:.1} MB/s", per_s * metrics.layout.message_size as f64 / MIB);
+    let length = duration(metrics.time.end - metrics.time.start);
     push(out, &format!("OpenMessaging's figures of all topics, over the {length} that were measured"));
-    let errors = figures.per_s(|sample| sample.errors);
-    push(out, &format!("  Pub rate   {}   Pub err {errors:.1} err/s", rate(figures.per_s(|sample| sample.published))));
-    let backlog = figures.backlogs().last().map_or(0.0, |records| *records as f64 / 1e3);
-    let consumed = rate(figures.per_s(|sample| sample.consumed));
+    let errors = metrics.per_s(|sample| sample.errors);
+    push(out, &format!("  Pub rate   {}   Pub err {errors:.1} err/s", rate(metrics.per_s(|sample| sample.published))));
+    let backlog = metrics.backlogs().last().map_or(0.0, |records| *records as f64 / 1e3);
+    let consumed = rate(metrics.per_s(|sample| sample.consumed));
     push(out, &format!("  Cons rate  {consumed}   Backlog {backlog:.1} K at the end"));
     let mut rows = Vec::new();
     let mut censored = 0;
-    for (name, latencies) in [("Pub Latency", &figures.publish), ("E2E Latency", &figures.end_to_end)] {
+    for (name, latencies) in [("Pub Latency", &metrics.publish), ("E2E Latency", &metrics.end_to_end)] {
         if latencies.samples() > 0 {
             let mut cells = vec![name.to_owned()];
             cells.extend(statistics_ms(latencies).map(|millis| format!("{millis:.1}")));

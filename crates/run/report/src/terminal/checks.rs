@@ -2,20 +2,20 @@
 
 use collections::SortedMap;
 
-use crate::excuse::Excuse;
+use crate::exemption::Exemption;
 use crate::format::{count, words_of, wrap};
-use crate::not_judged::NotJudged;
+use crate::not_checked::NotChecked;
 use crate::result::{CheckOutcome, CheckRow};
 use crate::terminal::page::{Style, WIDTH, printed, push, table};
 
-/// Up to so many reasons for unjudged items stand in a brief report. Of more, it has the share of each check.
+/// Up to so many reasons for unchecked items stand in a brief report. Of more, it has the share of each check.
 const REASONS_IN_BRIEF: usize = 4;
 
-/// The slug of a check that judged no item, and the reason.
+/// The slug of a check that evaluated no item, and the reason.
 type Idle<'a> = (&'a str, &'a str);
 
 /// A check that held.
-struct Held<'a> {
+struct PassedCheck<'a> {
     slug: &'a str,
     judged: u64,
     /// What the items are.
@@ -24,29 +24,29 @@ struct Held<'a> {
 
 pub(super) struct Checks<'a> {
     pub rows: &'a [CheckRow],
-    pub excused: &'a [Excuse],
-    pub by_design: &'a [Excuse],
-    pub not_judged: &'a [NotJudged],
+    pub excused: &'a [Exemption],
+    pub by_design: &'a [Exemption],
+    pub not_judged: &'a [NotChecked],
 }
 
 impl Checks<'_> {
-    fn held(&self) -> impl Iterator<Item = Held<'_>> {
+    fn held(&self) -> impl Iterator<Item = PassedCheck<'_>> {
         self.rows.iter().filter_map(|row| match &row.outcome {
-            CheckOutcome::Held { judged, unit } => Some(Held { slug: &row.slug, judged: *judged, unit }),
+            CheckOutcome::Held { judged, unit } => Some(PassedCheck { slug: &row.slug, judged: *judged, unit }),
             _ => None,
         })
     }
 
-    /// Those that excused all their items, and those that had none.
+    /// Those that exempted all their items, and those that had none.
     fn idle(&self) -> (Vec<Idle<'_>>, Vec<Idle<'_>>) {
         let idle = self.rows.iter().filter_map(|row| match &row.outcome {
             CheckOutcome::NothingToJudge { why } => Some((row.slug.as_str(), why.as_str())),
             _ => None,
         });
-        idle.partition(|(slug, _)| self.excused.iter().chain(self.by_design).any(|excuse| excuse.slug == *slug))
+        idle.partition(|(slug, _)| self.excused.iter().chain(self.by_design).any(|exemption| exemption.slug == *slug))
     }
 
-    /// The checks that judged nothing for want of a premise or a request: each reason with its slugs.
+    /// The checks that evaluated nothing for want of a premise or a request: each reason with its slugs.
     fn left_out(&self) -> SortedMap<&str, Vec<&str>> {
         let mut by_reason: SortedMap<&str, Vec<&str>> = SortedMap::new();
         for row in self.rows {
@@ -57,8 +57,8 @@ impl Checks<'_> {
         by_reason
     }
 
-    /// The items that were not judged, by reason.
-    fn list_not_judged(&self, out: &mut String) {
+    /// The items that were not checked, by reason.
+    fn list_not_checked(&self, out: &mut String) {
         for row in self.not_judged {
             for line in wrap("  unjudged ", &words_of(&row.to_string()), " ", WIDTH) {
                 push(out, &line);
@@ -66,7 +66,7 @@ impl Checks<'_> {
         }
     }
 
-    /// The counts in a line, and the broken promises. `is_listed`: whether [`Self::list`] follows.
+    /// The counts in a line, and the violated guarantees. `is_listed`: whether [`Self::list`] follows.
     pub(super) fn brief(&self, out: &mut String, style: Style, is_listed: bool) {
         let violations = self.rows.iter().filter_map(|row| match &row.outcome {
             CheckOutcome::Violated(violation) => Some((&row.slug, violation)),
@@ -77,12 +77,12 @@ impl Checks<'_> {
             0 => "none judged".to_owned(),
             all => format!("{held}/{all} held, items judged {}", count(self.held().map(|held| held.judged).sum())),
         };
-        text.push_str(&format!(", exempted {}", count(self.excused.iter().map(|excuse| excuse.items).sum())));
+        text.push_str(&format!(", exempted {}", count(self.excused.iter().map(|exemption| exemption.items).sum())));
         if !self.by_design.is_empty() {
             text.push_str(&format!(", by design {}", count(self.by_design.iter().map(|row| row.items).sum())));
         }
-        let (all_excused, empty) = self.idle();
-        for (checks, what) in [(&all_excused, "exempted every item"), (&empty, "had nothing to judge")] {
+        let (all_exempted, empty) = self.idle();
+        for (checks, what) in [(&all_exempted, "exempted every item"), (&empty, "had nothing to judge")] {
             if !checks.is_empty() {
                 text.push_str(&format!("; {} {what}", checks.len()));
             }
@@ -107,7 +107,7 @@ impl Checks<'_> {
         }
         // A few reasons fit here, and one that keeps the run from passing is never left out.
         if self.not_judged.len() <= REASONS_IN_BRIEF || self.not_judged.iter().any(|row| row.prevents_pass) {
-            self.list_not_judged(out);
+            self.list_not_checked(out);
         } else {
             self.shares(out, "  unjudged ", self.not_judged.iter().map(|row| (row.slug.as_str(), row.items)));
         }
@@ -123,10 +123,10 @@ impl Checks<'_> {
         if by_check.is_empty() {
             return;
         }
-        let (all_excused, _) = self.idle();
+        let (all_exempted, _) = self.idle();
         let words = by_check.into_iter().map(|(slug, items)| match self.held().find(|held| held.slug == slug) {
-            Some(Held { judged, .. }) => format!("{slug} {} of {}", count(items), count(items + judged)),
-            None if all_excused.iter().any(|(idle, _)| *idle == slug) => format!("{slug} all {}", count(items)),
+            Some(PassedCheck { judged, .. }) => format!("{slug} {} of {}", count(items), count(items + judged)),
+            None if all_exempted.iter().any(|(idle, _)| *idle == slug) => format!("{slug} all {}", count(items)),
             None => format!("{slug} {}", count(items)),
         });
         for line in wrap(label, &words.collect::<Vec<_>>(), " · ", WIDTH) {
@@ -134,23 +134,23 @@ impl Checks<'_> {
         }
     }
 
-    /// What each check judged and excused.
+    /// What each check evaluated and exempted.
     pub(super) fn list(&self, out: &mut String, style: Style) {
         let rows: Vec<Vec<String>> = self
             .held()
-            .map(|Held { slug, judged, unit }| vec![slug.to_owned(), unit.to_owned(), count(judged)])
+            .map(|PassedCheck { slug, judged, unit }| vec![slug.to_owned(), unit.to_owned(), count(judged)])
             .collect();
         if !rows.is_empty() {
             table(out, &["held", "items", "judged"], &rows, 2);
         }
         for (label, rows) in [("  design   ", self.by_design), ("  exempted ", self.excused)] {
-            for Excuse { slug, items, why } in rows {
+            for Exemption { slug, items, why } in rows {
                 for line in wrap(label, &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
                     push(out, &line);
                 }
             }
         }
-        self.list_not_judged(out);
+        self.list_not_checked(out);
         for (why, slugs) in self.left_out() {
             if self.not_judged.iter().all(|row| row.why != why) {
                 for line in wrap("  unjudged ", &words_of(&format!("{}: {why}", slugs.join(", "))), " ", WIDTH) {

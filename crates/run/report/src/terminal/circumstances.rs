@@ -1,11 +1,11 @@
-//! The context of a run's figures in a terminal: timeouts, hardware, outages, and records with acks=0 or acks=1.
+//! The context of a run's metrics in a terminal: timeouts, hardware, outages, and records with acks=0 or acks=1.
 
 use crate::format::{count, duration, words_of, wrap};
 use crate::lower_bounds::LowerBounds;
 use crate::result::RunResult;
 use crate::terminal::page::{Style, WIDTH, push, seconds};
 
-/// Conduct, timeouts and hardware as sentences, the themes of the seed, and the values of `--set`.
+/// Compatibility mode, timeouts and hardware as sentences, the themes of the seed, and the values of `--set`.
 pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
     let mut line = |name: &str, text: &str| {
         for line in wrap(&format!("  {name:<10} "), &words_of(text), " ", WIDTH) {

@@ -1,49 +1,49 @@
 //! The result of the black-box checks alone, for people and for programs.
 
-use check::{Findings, ReasonKind, SetAside};
+use check::{ExemptItems, Findings, ReasonKind};
 use serde::Serialize;
 
-use crate::excuse::Excuse;
+use crate::exemption::Exemption;
+use crate::failure_timeline::check_rows;
 use crate::format::{words_of, wrap};
-use crate::not_judged::{NotJudged, obstacles};
+use crate::not_checked::{NotChecked, obstacles};
 use crate::result::{CheckOutcome, CheckRow};
-use crate::story::check_rows;
+use crate::terminal::checked::failure;
 use crate::terminal::checks::Checks;
-use crate::terminal::judged::failure;
 use crate::terminal::page::{Style, WIDTH, push};
 use crate::verdict::{Verdict, VerdictReason};
 
 /// The most partitions that a text names.
 const NAMED: usize = 8;
 
-/// A history that was judged.
+/// A history that was checked.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
-pub struct Judged {
+pub struct CheckedHistory {
     pub verdict: Verdict,
     /// The reason of the verdict.
     pub why: String,
     pub checks: Vec<CheckRow>,
-    pub excused: Vec<Excuse>,
+    pub excused: Vec<Exemption>,
     /// The partitions with acknowledged records that were not read back.
     pub unread: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub by_design: Vec<Excuse>,
+    pub by_design: Vec<Exemption>,
     #[serde(rename = "unjudged", skip_serializing_if = "Vec::is_empty")]
-    pub not_judged: Vec<NotJudged>,
+    pub not_judged: Vec<NotChecked>,
 }
 
-impl Judged {
+impl CheckedHistory {
     pub fn of(findings: Findings) -> Self {
         let unread: Vec<String> = findings.unread.iter().map(ToString::to_string).collect();
         let mut excused = Vec::new();
         let mut by_design = Vec::new();
         let mut not_judged = Vec::new();
-        for &SetAside { slug, items, reason, .. } in &findings.set_aside {
+        for &ExemptItems { slug, items, reason, .. } in &findings.set_aside {
             match reason.kind {
-                ReasonKind::ByDesign => by_design.push(Excuse::new(slug, items, reason.why)),
-                ReasonKind::Excuse => excused.push(Excuse::new(slug, items, reason.why)),
-                _ => not_judged.push(NotJudged::new(slug, items, reason)),
+                ReasonKind::ByDesign => by_design.push(Exemption::new(slug, items, reason.why)),
+                ReasonKind::Exemption => excused.push(Exemption::new(slug, items, reason.why)),
+                _ => not_judged.push(NotChecked::new(slug, items, reason)),
             }
         }
         let doubts: Vec<_> = obstacles(&not_judged, &[]).iter().map(ToString::to_string).collect();
@@ -65,7 +65,7 @@ impl Judged {
         }
     }
 
-    /// Each broken promise with its evidence, what held, and the verdict on `subject` as the last line.
+    /// Each violated guarantee with its evidence, what held, and the verdict on `subject` as the last line.
     pub fn text(&self, subject: &str, style: Style) -> String {
         let mut out = String::new();
         for check in &self.checks {

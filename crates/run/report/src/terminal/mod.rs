@@ -7,11 +7,11 @@
 mod applications;
 mod benchmark;
 mod capacity;
+mod checked;
 mod checks;
 mod circumstances;
 mod faults;
 pub mod findings;
-mod judged;
 mod notes;
 mod page;
 mod programs;
@@ -26,7 +26,7 @@ use history::{Seconds, grouped};
 use unicode_width::UnicodeWidthStr;
 
 use crate::format::{self, bytes, count, duration, megabytes, rate, words_of, wrap};
-use crate::headline::{Headline, KeyFigure};
+use crate::headline::{Headline, KeyMetric};
 use crate::lower_bounds::{LowerBounds, is_open, marked};
 use crate::measure::{Latency, PhaseRow, Rebalance, Totals};
 use crate::result::{CheckOutcome, Cost, RunResult, ViolationRow};
@@ -41,16 +41,16 @@ pub fn summary(result: &RunResult, style: Style) -> String {
     write(result, None, style, style.verbose)
 }
 
-/// Like [`summary`], with this text in place of the first broken promise. `never`: whether a verbose summary lists the
-/// probes that were never reached.
+/// Like [`summary`], with this text in place of the first violated guarantee. `never`: whether a verbose summary lists
+/// the probes that were never reached.
 pub fn summary_with(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -> String {
     write(result, failure, style, never)
 }
 
-/// A failure with its claim, its evidence and its story.
+/// A failure with its claim, its evidence and its failure timeline.
 pub fn failure_text(slug: &str, violation: &ViolationRow, style: Style) -> String {
     let mut out = String::new();
-    judged::failure(&mut out, slug, violation, style);
+    checked::failure(&mut out, slug, violation, style);
     out
 }
 
@@ -69,27 +69,27 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
         by_design: &result.by_design,
         not_judged: &result.not_judged,
     };
-    judged::verdict(&mut out, result.verdict, &headline.reason, style);
+    checked::verdict(&mut out, result.verdict, &headline.reason, style);
     programs::findings(&mut out, result, style);
     if !result.programs.is_empty() {
         out.push('\n');
         if !style.verbose && !result.blames_cluster() {
             responses::responses(&mut out, result, style, false);
-            judged::crashes(&mut out, result, style);
-            judged::slos(&mut out, result, style);
-            judged::reached(&mut out, result, style);
+            checked::crashes(&mut out, result, style);
+            checked::slos(&mut out, result, style);
+            checked::reached(&mut out, result, style);
             notes::warnings(&mut out, &crate::headline::warnings::of_idle(result), style);
             programs::surroundings(&mut out, result, &headline);
-            judged::stuck(&mut out, result, style);
+            checked::stuck(&mut out, result, style);
             head(&mut out, result, style);
             return out;
         }
     }
     head(&mut out, result, style);
-    key_figures(&mut out, &headline.figures, style);
+    key_metrics(&mut out, &headline.figures, style);
     checks.brief(&mut out, style, style.verbose);
-    judged::slos(&mut out, result, style);
-    judged::reached(&mut out, result, style);
+    checked::slos(&mut out, result, style);
+    checked::reached(&mut out, result, style);
     notes::warnings(&mut out, &headline.warnings, style);
     out.push('\n');
     benchmark::benchmark(&mut out, result, style);
@@ -116,26 +116,26 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
             out.push_str(failure);
         } else if let Some((check, violation)) = result.violation() {
             out.push('\n');
-            judged::failure(&mut out, &check.slug, violation, style);
+            checked::failure(&mut out, &check.slug, violation, style);
         }
     }
     out.push('\n');
-    judged::crashes(&mut out, result, style);
-    judged::core(&mut out, result, style);
-    judged::stuck(&mut out, result, style);
+    checked::crashes(&mut out, result, style);
+    checked::core(&mut out, result, style);
+    checked::stuck(&mut out, result, style);
     notes::losses(&mut out, result);
-    notes::borders(&mut out, result, style);
+    notes::loss_events(&mut out, result, style);
     notes::unread(&mut out, result);
     circumstances::acks(&mut out, result);
-    judged::bound(&mut out, result, style);
+    checked::bound(&mut out, result, style);
     if style.verbose {
         out.push('\n');
         checks.list(&mut out, style);
-        judged::sometimes(&mut out, result, never);
+        checked::sometimes(&mut out, result, never);
     }
-    // A story pushes the first line off the screen.
+    // A failure timeline pushes the first line off the screen.
     if result.verdict != Verdict::Pass {
-        judged::verdict(&mut out, result.verdict, &headline.reason, style);
+        checked::verdict(&mut out, result.verdict, &headline.reason, style);
     }
     // Sections without content leave empty lines.
     while out.contains("\n\n\n") {
@@ -196,13 +196,13 @@ fn head(out: &mut String, result: &RunResult, style: Style) {
     }
 }
 
-fn key_figures(out: &mut String, figures: &[KeyFigure], style: Style) {
+fn key_metrics(out: &mut String, metrics: &[KeyMetric], style: Style) {
     out.push('\n');
-    let width = figures.iter().map(|figure| figure.value.width()).max().unwrap_or(0);
-    for figure in figures {
-        let value = format!("{:>width$}", figure.value);
-        let painted = if figure.is_bad { style.bad(&value) } else { style.bold(&value) };
-        for line in wrap(&format!("  {:<10}  {value}  ", figure.name), &words_of(&figure.note), " ", WIDTH) {
+    let width = metrics.iter().map(|metric| metric.value.width()).max().unwrap_or(0);
+    for metric in metrics {
+        let value = format!("{:>width$}", metric.value);
+        let painted = if metric.is_bad { style.bad(&value) } else { style.bold(&value) };
+        for line in wrap(&format!("  {:<10}  {value}  ", metric.name), &words_of(&metric.note), " ", WIDTH) {
             push(out, &line.replacen(&format!("  {value}  "), &format!("  {painted}  "), 1));
         }
     }
@@ -239,7 +239,7 @@ fn timeline(out: &mut String, result: &RunResult, style: Style) {
     out.push('\n');
 }
 
-/// The times of each crash and of the first wrong step of each broken promise.
+/// The times of each crash and of the first violation of each violated guarantee.
 fn first_wrong_times(result: &RunResult) -> Vec<u64> {
     let broken = result.checks.iter().filter_map(|check| match &check.outcome {
         CheckOutcome::Violated(violation) => {

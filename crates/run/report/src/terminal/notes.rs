@@ -1,4 +1,4 @@
-//! Lines that keep a figure from being misread: warnings, and records that no consumer gets.
+//! Lines that keep a metric from being misread: warnings, and records that no consumer gets.
 
 use history::{counted, grouped};
 
@@ -48,15 +48,15 @@ pub(super) fn unread(out: &mut String, result: &RunResult) {
     }
 }
 
-/// How many borders are shown without `-v`.
-const BORDERS_SHOWN: usize = 3;
+/// How many data-loss events are shown without `-v`.
+const LOSS_EVENTS_SHOWN: usize = 3;
 
-/// The first borders, and how many follow.
-pub(super) fn borders(out: &mut String, result: &RunResult, style: Style) {
+/// The first data-loss events, and how many follow.
+pub(super) fn loss_events(out: &mut String, result: &RunResult, style: Style) {
     let all = result.borders.as_deref().unwrap_or_default();
-    let shown = if style.verbose { all.len() } else { all.len().min(BORDERS_SHOWN) };
-    for border in &all[..shown] {
-        say(out, "  border   ", &border.to_string());
+    let shown = if style.verbose { all.len() } else { all.len().min(LOSS_EVENTS_SHOWN) };
+    for loss_event in &all[..shown] {
+        say(out, "  border   ", &loss_event.to_string());
     }
     if shown < all.len() {
         say(out, "  border   ", &format!("and {} more; -v shows all", all.len() - shown));

@@ -70,7 +70,7 @@ pub fn table(out: &mut String, head: &[&str], rows: &[Vec<String>], left: usize)
     }
 }
 
-/// A time in a story: `20.114s`.
+/// A time in a failure timeline: `20.114s`.
 pub fn story_time(at_ns: u64) -> String {
     format!("{}.{:03}s", at_ns / 1_000_000_000, at_ns / 1_000_000 % 1_000)
 }

@@ -1,4 +1,4 @@
-//! The report of a run with programs: what they did wrong, with evidence and cure, and what was judged.
+//! The report of a run with programs: what they did wrong, with evidence and fix, and what was checked.
 
 use history::counted;
 
@@ -9,7 +9,7 @@ use crate::result::{CheckOutcome, RunResult, ViolationRow};
 use crate::terminal::notes::say;
 use crate::terminal::page::{Style, WIDTH, printed, push, seconds, story_time};
 
-/// How many warnings, things that were not judged, and faults are shown without `-v`.
+/// How many warnings, things that were not checked, and faults are shown without `-v`.
 const SHOWN: usize = 4;
 
 /// What follows the first line, which has the claim of the first broken check.
@@ -138,7 +138,7 @@ pub(super) fn surroundings(out: &mut String, result: &RunResult, headline: &Head
     let of_cluster = result.checks.iter().filter(|check| !check.is_of_programs());
     let held = of_cluster.filter(|check| matches!(check.outcome, CheckOutcome::Held { .. })).count();
     let mut words = vec![format!("{} held", counted(held, "check"))];
-    words.extend(headline.figures.iter().map(|figure| format!("{} {}", figure.name, figure.value)));
+    words.extend(headline.figures.iter().map(|metric| format!("{} {}", metric.name, metric.value)));
     for line in wrap("  cluster  ", &words, " · ", WIDTH) {
         push(out, &line);
     }

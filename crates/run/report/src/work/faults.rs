@@ -2,7 +2,7 @@
 
 use collections::SortedMap;
 use protocol::ErrorCode;
-use scenario::{Action, FaultLine, Owed, SecurityFault, TopicAction, TopicOrder};
+use scenario::{Action, FaultLine, Requirement, SecurityFault, TopicAction, TopicOrder};
 
 use crate::idle::IdleRow;
 use crate::result::RunResult;
@@ -24,7 +24,7 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
             (None, None) => not_begun(line, result),
         };
         if let Some(why) = why {
-            rows.push(IdleRow::new(input.scenario, Owed::Effect(label), format!("the fault {label} {why}")));
+            rows.push(IdleRow::new(input.scenario, Requirement::Effect(label), format!("the fault {label} {why}")));
         }
     }
     rows

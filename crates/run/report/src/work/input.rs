@@ -1,4 +1,4 @@
-//! What the work of a run is judged by.
+//! What the work of a run is evaluated by.
 
 use history::History;
 use history::counts::Counts;
@@ -26,8 +26,8 @@ pub(crate) enum LoadSource<'a> {
         history: &'a History,
         /// They have the outcomes that the partitions gave.
         responses: &'a History,
-        /// By load: the responses that its unusual clients have judged.
-        judged_responses: &'a [u64],
+        /// By load: the responses that its fuzzer clients have checked.
+        checked_responses: &'a [u64],
     },
     Counts(&'a Counts),
 }

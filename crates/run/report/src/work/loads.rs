@@ -1,13 +1,13 @@
 //! Finds the loads that did not do what they are there for.
 
 use collections::SortedSet;
-use scenario::{Load, Owed, Work};
+use scenario::{Load, Requirement, Work};
 
-use crate::idle::{IdleExcuse, IdleRow};
+use crate::idle::{IdleExemption, IdleRow};
 use crate::result::RunResult;
 use crate::work::faults::{has_drawn_effect, has_drawn_limit, may_have_denied};
 use crate::work::input::{LoadSource, WorkInput, is_shard};
-use crate::work::lack::{Lack, LackKind, with_refusal};
+use crate::work::missing_work::{MissingWork, MissingWorkKind, with_refusal};
 use crate::work::reading::Reading;
 use crate::work::writing::Writing;
 
@@ -27,7 +27,7 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
     for (index, load) in scenario.loads.iter().enumerate() {
         match lack(input, result, index) {
             None => working.extend([role(load), Role::Other]),
-            Some(lack) if lack.kind == LackKind::Unasked && is_shard(result) => {}
+            Some(lack) if lack.kind == MissingWorkKind::Unasked && is_shard(result) => {}
             Some(lack) => idle.push((load, lack)),
         }
     }
@@ -35,13 +35,13 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
     let mut rows = Vec::new();
     for (load, lack) in idle {
         let name = &load.name.value;
-        let mut row = IdleRow::new(scenario, Owed::Work(name), with_refusal(lack.sentence, name, result));
+        let mut row = IdleRow::new(scenario, Requirement::Work(name), with_refusal(lack.sentence, name, result));
         let is_ruled_out = match lack.kind {
-            LackKind::Refused(error) => !has_drawn_limit(input, result, error),
-            kind => kind == LackKind::RuledOut,
+            MissingWorkKind::Refused(error) => !has_drawn_limit(input, result, error),
+            kind => kind == MissingWorkKind::RuledOut,
         };
         if is_drawn && !is_ruled_out && working.contains(&role(load)) {
-            row.excuse.get_or_insert(IdleExcuse::Drawn);
+            row.excuse.get_or_insert(IdleExemption::Drawn);
         }
         rows.push(row);
     }
@@ -52,11 +52,11 @@ const fn role(load: &Load) -> Role {
     match load.work {
         Work::Produce(_) | Work::Echo { .. } => Role::Writer,
         Work::Consume { .. } if load.options.copies_to.is_none() => Role::Reader,
-        Work::Consume { .. } | Work::Unusual { .. } => Role::Other,
+        Work::Consume { .. } | Work::Fuzzer { .. } => Role::Other,
     }
 }
 
-fn lack(input: &WorkInput<'_>, result: &RunResult, index: usize) -> Option<Lack> {
+fn lack(input: &WorkInput<'_>, result: &RunResult, index: usize) -> Option<MissingWork> {
     let load = &input.scenario.loads[index];
     match &load.work {
         Work::Produce(produce) if produce.acks == 0 => Writing::of(load, input.loads, result).lack_in_log(load),
@@ -75,11 +75,11 @@ fn lack(input: &WorkInput<'_>, result: &RunResult, index: usize) -> Option<Lack>
                 lack => lack,
             }
         }
-        Work::Unusual { .. } => match input.loads {
-            LoadSource::Records { judged_responses, .. } if judged_responses.get(index) > Some(&0) => None,
+        Work::Fuzzer { .. } => match input.loads {
+            LoadSource::Records { checked_responses, .. } if checked_responses.get(index) > Some(&0) => None,
             _ => {
                 let sentence = format!("`{}` got no response that was judged", load.name.value);
-                Some(Lack { sentence, kind: LackKind::Undone })
+                Some(MissingWork { sentence, kind: MissingWorkKind::Undone })
             }
         },
     }

@@ -3,8 +3,8 @@
 
 mod faults;
 mod input;
-mod lack;
 mod loads;
+mod missing_work;
 mod programs;
 mod reading;
 #[cfg(test)]
@@ -16,7 +16,7 @@ use crate::result::RunResult;
 pub(crate) use input::{LoadSource, WorkInput};
 pub(crate) use reading::OWES_ONE_IN;
 
-/// The rows of a result that has its figures.
+/// The rows of a result that has its metrics.
 pub(crate) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
     // The first window is that of the setup. An obstacle that let no phase begin says it all.
     if input.has_obstacle && result.windows.len() <= 1 {

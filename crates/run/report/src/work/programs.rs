@@ -1,12 +1,12 @@
-//! Finds the programs that did nothing that could be judged.
+//! Finds the programs that did nothing that could be checked.
 
-use scenario::{Life, Owed};
+use scenario::{Life, Requirement};
 
 use crate::idle::IdleRow;
 use crate::programs::ProgramRow;
 use crate::result::RunResult;
 use crate::work::input::WorkInput;
-use crate::work::lack::with_refusal;
+use crate::work::missing_work::with_refusal;
 
 pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
     let scenario = input.scenario;
@@ -26,8 +26,8 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
         };
         if let Some(lack) = lack {
             let missing = with_refusal(format!("{} {lack}", row.name), &row.name, result);
-            let idle = IdleRow::new(scenario, Owed::Work(&row.name), missing);
-            // The judge of programs reports one that never connects, and a run in which it judged none.
+            let idle = IdleRow::new(scenario, Requirement::Work(&row.name), missing);
+            // The checker of programs reports one that never connects, and a run in which it checked none.
             let is_reported = input.has_obstacle || row.activity.requests == 0;
             if idle.excuse.is_some() || !is_reported {
                 rows.push(idle);

@@ -6,7 +6,7 @@ use scenario::{Load, Scenario};
 
 use crate::result::RunResult;
 use crate::work::input::LoadSource;
-use crate::work::lack::{Lack, LackKind};
+use crate::work::missing_work::{MissingWork, MissingWorkKind};
 
 /// A reader owes one of so many records.
 pub(crate) const OWES_ONE_IN: u64 = 10;
@@ -99,18 +99,18 @@ impl Reading {
         last
     }
 
-    pub(super) fn lack(&self, load: &Load) -> Option<Lack> {
+    pub(super) fn lack(&self, load: &Load) -> Option<MissingWork> {
         let topic = Vec::from_iter(load.consumed_topics().map(|topic| topic.value.as_str())).join(", ");
         let name = &load.name.value;
         if self.read > 0 && (self.read * OWES_ONE_IN >= self.readable || self.is_slow_and_steady) {
             return None;
         }
         if self.readable == 0 {
-            let kind = if self.has_writer { LackKind::Unasked } else { LackKind::RuledOut };
-            return Some(Lack { sentence: format!("`{name}` had nothing to read in {topic}"), kind });
+            let kind = if self.has_writer { MissingWorkKind::Unasked } else { MissingWorkKind::RuledOut };
+            return Some(MissingWork { sentence: format!("`{name}` had nothing to read in {topic}"), kind });
         }
         let read = grouped(self.read.cast_signed());
         let sentence = format!("`{name}` read {read} of {} in {topic}", counted(self.readable, "record"));
-        Some(Lack { sentence, kind: LackKind::Undone })
+        Some(MissingWork { sentence, kind: MissingWorkKind::Undone })
     }
 }

@@ -4,11 +4,11 @@ use history::counts::{BinCounts, Counts, LoadCounts, ReaderCounts};
 use protocol::ErrorCode;
 use scenario::Scenario;
 
-use super::lack::LackKind;
+use super::missing_work::MissingWorkKind;
 use super::reading::Reading;
 use super::writing::Writing;
 use super::*;
-use crate::idle::IdleExcuse;
+use crate::idle::IdleExemption;
 use crate::measure::ReaderRow;
 use crate::programs::{ProgramRow, TopicRead, TopicWritten};
 use crate::result::{SkippedRow, SloVerdict};
@@ -41,7 +41,7 @@ struct Done {
 const ALL_DONE: Done = Done { acked_of_even: 1_001, found_of_odd: 1_001, read: 2_002 };
 
 /// The fault `kill-leader` has had an effect, and `cut` has had none.
-fn judged(scenario: &Scenario, done: Done, change: impl FnOnce(&mut RunResult)) -> RunResult {
+fn checked(scenario: &Scenario, done: Done, change: impl FnOnce(&mut RunResult)) -> RunResult {
     let mut counts = Counts::default();
     for name in ["even", "odd"] {
         let mut bin = BinCounts::default();
@@ -71,7 +71,7 @@ fn judged(scenario: &Scenario, done: Done, change: impl FnOnce(&mut RunResult)) 
 }
 
 fn why(more: &str, done: Done) -> String {
-    let result = judged(&scenario(more), done, |_| {});
+    let result = checked(&scenario(more), done, |_| {});
     assert_eq!(result.verdict, if result.why.is_empty() { Verdict::Pass } else { Verdict::Inconclusive });
     assert_eq!(result.why.lacks_only_work(), result.verdict == Verdict::Inconclusive);
     result.why.to_string()
@@ -88,9 +88,9 @@ fn each_load_owes_its_work() {
 }
 
 #[test]
-fn an_allowance_excuses_only_what_it_names() {
+fn an_allowance_exempts_only_what_it_names() {
     let allow = r#"expect.allow = [{ what = "work(readers)", why = "they sleep" }]"#;
-    let result = judged(&scenario(allow), Done { read: 0, ..ALL_DONE }, |_| {});
+    let result = checked(&scenario(allow), Done { read: 0, ..ALL_DONE }, |_| {});
     assert_eq!(result.verdict, Verdict::Pass);
     let shown = "`readers` read 0 of 2 002 records in orders, as intended: they sleep";
     assert!(crate::Headline::of(&result).warnings.iter().any(|warning| warning == shown));
@@ -98,8 +98,8 @@ fn an_allowance_excuses_only_what_it_names() {
 }
 
 #[test]
-fn a_missed_objective_counts_first() {
-    let result = judged(&scenario(""), Done { read: 0, ..ALL_DONE }, |it| it.slo[0].verdict = SloVerdict::Missed);
+fn a_missed_slo_counts_first() {
+    let result = checked(&scenario(""), Done { read: 0, ..ALL_DONE }, |it| it.slo[0].verdict = SloVerdict::Missed);
     assert_eq!((result.verdict, result.why.lacks_only_work()), (Verdict::Slo, false));
 }
 
@@ -115,7 +115,7 @@ fn a_written_fault_owes_an_effect_and_a_drawn_one_does_not() {
     assert_eq!(why(&fault(r#"label = "chaos-01-cut", within_budget = true"#), ALL_DONE), "");
     assert!(why(&fault(r#"label = "cut-2", within_budget = true"#), ALL_DONE).starts_with("the fault cut-2 never"));
     let guarded = scenario(&fault(r#"label = "guarded", within_budget = true"#));
-    let result = judged(&guarded, ALL_DONE, |result| {
+    let result = checked(&guarded, ALL_DONE, |result| {
         let [label, what, reason, why] = ["guarded", "cut", "budget", "no quorum"].map(String::from);
         result.skipped.push(SkippedRow { label, what, at_ns: 0, reason, why });
     });
@@ -123,20 +123,20 @@ fn a_written_fault_owes_an_effect_and_a_drawn_one_does_not() {
 }
 
 #[test]
-fn drawn_faults_excuse_a_load_only_with_an_effect_and_while_another_of_its_kind_works() {
+fn drawn_faults_exempt_a_load_only_with_an_effect_and_while_another_of_its_kind_works() {
     let drawn = scenario(&fault(r#"label = "chaos-01-cut", within_budget = true"#));
-    let excuses = |hits: u64, done: Done| -> Vec<Option<IdleExcuse>> {
-        let result = judged(&drawn, done, |result| {
+    let exemptions = |hits: u64, done: Done| -> Vec<Option<IdleExemption>> {
+        let result = checked(&drawn, done, |result| {
             result.measured.faults[0].span.label = "chaos-01-cut".to_owned();
             result.measured.faults[0].span.hits = hits;
         });
         result.idle.into_iter().map(|row| row.excuse).collect()
     };
     let one_writer = Done { acked_of_even: 0, ..ALL_DONE };
-    assert_eq!(excuses(1, one_writer), [Some(IdleExcuse::Drawn)]);
-    assert_eq!(excuses(0, one_writer), [None]);
-    assert_eq!(excuses(1, Done { found_of_odd: 0, ..one_writer }), [None, None]);
-    assert_eq!(excuses(1, Done { read: 0, ..ALL_DONE }), [None]);
+    assert_eq!(exemptions(1, one_writer), [Some(IdleExemption::Drawn)]);
+    assert_eq!(exemptions(0, one_writer), [None]);
+    assert_eq!(exemptions(1, Done { found_of_odd: 0, ..one_writer }), [None, None]);
+    assert_eq!(exemptions(1, Done { read: 0, ..ALL_DONE }), [None]);
 }
 
 #[test]
@@ -159,9 +159,9 @@ fn a_refusal_is_named() {
     let few = lack(ErrorCode::NotEnoughReplicas);
     assert_eq!(
         (&*few.sentence, few.kind),
-        ("no record of `even` was acknowledged: NOT_ENOUGH_REPLICAS", LackKind::Undone)
+        ("no record of `even` was acknowledged: NOT_ENOUGH_REPLICAS", MissingWorkKind::Undone)
     );
-    assert_eq!(lack(ErrorCode::MessageTooLarge).kind, LackKind::Refused(ErrorCode::MessageTooLarge));
+    assert_eq!(lack(ErrorCode::MessageTooLarge).kind, MissingWorkKind::Refused(ErrorCode::MessageTooLarge));
 }
 
 #[test]
@@ -198,8 +198,8 @@ fn a_writer_needs_the_right_for_a_tenth_of_its_records() {
 }
 
 #[test]
-fn an_objective_that_could_not_be_judged_is_named() {
-    let result = judged(&scenario(""), ALL_DONE, |it| it.slo[0].verdict = SloVerdict::NoSamples);
+fn an_slo_that_could_not_be_evaluated_is_named() {
+    let result = checked(&scenario(""), ALL_DONE, |it| it.slo[0].verdict = SloVerdict::NoSamples);
     assert_eq!(result.why.phrases(), [format!("1 SLO could not be judged: `{}`", result.slo[0].expr)]);
 }
 
@@ -248,9 +248,9 @@ fn a_program_that_writes_only_in_transactions_owes_a_commit() {
 }
 
 #[test]
-fn an_added_client_owes_only_what_it_has_sent_and_passes_only_if_it_was_judged() {
+fn an_added_client_owes_only_what_it_has_sent_and_passes_only_if_it_was_checked() {
     let with = |billing: ProgramRow| {
-        judged(&scenario(""), ALL_DONE, |result| result.programs = vec![writer("shop", 1, None), billing])
+        checked(&scenario(""), ALL_DONE, |result| result.programs = vec![writer("shop", 1, None), billing])
     };
     assert_eq!(with(writer("billing", 0, None)).why.to_string(), "billing had no record acknowledged");
     assert_eq!(with(writer("billing", 1, None)).verdict, Verdict::Pass);

@@ -7,7 +7,7 @@ use scenario::Load;
 
 use crate::result::RunResult;
 use crate::work::input::LoadSource;
-use crate::work::lack::{Lack, LackKind};
+use crate::work::missing_work::{MissingWork, MissingWorkKind};
 
 /// The errors with which a leader enforces a configuration, and the properties behind each.
 const LIMITS: &[(ErrorCode, &str)] = &[
@@ -80,23 +80,24 @@ impl Writing {
     }
 
     /// Of a writer or a pipeline.
-    pub(super) fn lack(&self, load: &Load) -> Option<Lack> {
+    pub(super) fn lack(&self, load: &Load) -> Option<MissingWork> {
         let name = &load.name.value;
         let aborts_all = load.options.aborts + load.options.abandons >= ALL;
         if self.committed > 0 || aborts_all && self.acked > 0 {
             return None;
         }
         if self.offered == 0 {
-            return Some(Lack { sentence: format!("`{name}` sent no record"), kind: LackKind::Unasked });
+            return Some(MissingWork { sentence: format!("`{name}` sent no record"), kind: MissingWorkKind::Unasked });
         }
-        let mut lack = Lack { sentence: format!("no record of `{name}` was acknowledged"), kind: LackKind::Undone };
+        let mut lack =
+            MissingWork { sentence: format!("no record of `{name}` was acknowledged"), kind: MissingWorkKind::Undone };
         if self.acked > 0 {
             lack.sentence = format!("`{name}` committed no transaction");
         }
         if let Some((error, keys)) = LIMITS.iter().find(|(error, _)| self.errors.contains_key(&error.code())) {
             lack.sentence.push_str(&format!(": {} (see {keys})", error.name()));
             if self.acked == 0 {
-                lack.kind = LackKind::Refused(*error);
+                lack.kind = MissingWorkKind::Refused(*error);
             }
         } else if let Some((code, _)) = self.errors.iter().max_by_key(|(_, records)| **records) {
             lack.sentence.push_str(&format!(": {}", ErrorCode::from_code(*code).name()));
@@ -105,7 +106,7 @@ impl Writing {
     }
 
     /// Of a writer that has some records acknowledged, but lacked the right for more than nine tenths.
-    pub(super) fn lack_of_right(&self, load: &Load) -> Option<Lack> {
+    pub(super) fn lack_of_right(&self, load: &Load) -> Option<MissingWork> {
         let error = ErrorCode::TopicAuthorizationFailed;
         let denied = *self.errors.get(&error.code())?;
         if denied * 10 <= self.offered * 9 {
@@ -114,23 +115,26 @@ impl Writing {
         let offered = counted(self.offered, "record");
         let denied = grouped(denied.cast_signed());
         let sentence = format!("{denied} of {offered} of `{}` were refused: {}", load.name.value, error.name());
-        Some(Lack { sentence, kind: LackKind::Undone })
+        Some(MissingWork { sentence, kind: MissingWorkKind::Undone })
     }
 
     /// Of a writer with acks=0, which hears of no refusal.
-    pub(super) fn lack_in_log(&self, load: &Load) -> Option<Lack> {
+    pub(super) fn lack_in_log(&self, load: &Load) -> Option<MissingWork> {
         if self.acked == 0 || self.is_found != Some(false) {
             return self.lack(load);
         }
         let sentence = format!("no record that `{}` sent with acks=0 was found in the log", load.name.value);
-        Some(Lack { sentence, kind: LackKind::Undone })
+        Some(MissingWork { sentence, kind: MissingWorkKind::Undone })
     }
 
-    pub(super) fn lack_of_echoes(&self, load: &Load) -> Option<Lack> {
+    pub(super) fn lack_of_echoes(&self, load: &Load) -> Option<MissingWork> {
         if self.acked > 0 {
             return None;
         }
-        Some(Lack { sentence: format!("no echo of `{}` was answered", load.name.value), kind: LackKind::Undone })
+        Some(MissingWork {
+            sentence: format!("no echo of `{}` was answered", load.name.value),
+            kind: MissingWorkKind::Undone,
+        })
     }
 }
 

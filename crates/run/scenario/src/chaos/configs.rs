@@ -61,10 +61,10 @@ fn size_of_topic(dice: &mut Dice) -> Setting {
     }
 }
 
-/// The topics of unusual clients and the logs of their groups inherit this, and those clients expect room for what
+/// The topics of fuzzer clients and the logs of their groups inherit this, and those clients expect room for what
 /// they write.
 fn size_of_broker(targets: &Targets, dice: &mut Dice) -> Setting {
-    let least = if targets.has_unusual_loads { 4 << 10 } else { 200 };
+    let least = if targets.has_fuzzer_loads { 4 << 10 } else { 200 };
     set("message.max.bytes", dice.log_binary(least, 4 * least))
 }
 

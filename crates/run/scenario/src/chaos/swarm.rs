@@ -3,48 +3,49 @@
 //! Every line draws from its own random stream, so that a new line changes no other.
 
 use crate::chaos::dice::Dice;
-use crate::model::swarm::{Choice, Drawn, SwarmLine};
+use crate::model::swarm::{Choice, GeneratedValue, SwarmLine};
 use crate::model::{GroupAssignor, IDEMPOTENT_IN_FLIGHT, Scenario, Work};
 use crate::reader::variation::put;
 
 impl SwarmLine {
     /// The value that this seed draws.
-    pub(crate) fn draw(&self, seed: u64) -> Drawn {
+    pub(crate) fn draw(&self, seed: u64) -> GeneratedValue {
         let mut dice = Dice::new(seed, &format!("swarm/{}", self.place()));
         match &self.choice {
             Choice::OneOf(list) => dice.pick(list).clone(),
-            Choice::Even(from, to) => Drawn::Number(dice.even(*from, *to)),
-            Choice::Log(from, to) if self.is_size() => Drawn::Number(dice.log_binary(*from, *to)),
-            Choice::Log(from, to) => Drawn::Number(dice.log(*from, *to)),
-            Choice::Theme(share, _) => Drawn::Number(dice.share(*share).into()),
+            Choice::Even(from, to) => GeneratedValue::Number(dice.even(*from, *to)),
+            Choice::Log(from, to) if self.is_size() => GeneratedValue::Number(dice.log_binary(*from, *to)),
+            Choice::Log(from, to) => GeneratedValue::Number(dice.log(*from, *to)),
+            Choice::Theme(share, _) => GeneratedValue::Number(dice.share(*share).into()),
         }
     }
 
     /// The smallest value that can be drawn.
-    pub(crate) fn least(&self) -> Drawn {
+    pub(crate) fn least(&self) -> GeneratedValue {
         match &self.choice {
             Choice::OneOf(list) => list
                 .iter()
                 .min_by_key(|drawn| match drawn {
-                    Drawn::Number(number) => *number,
-                    Drawn::Word(_) => 0,
+                    GeneratedValue::Number(number) => *number,
+                    GeneratedValue::Word(_) => 0,
                 })
                 .expect("never empty")
                 .clone(),
-            Choice::Even(from, _) | Choice::Log(from, _) => Drawn::Number(*from),
-            Choice::Theme(..) => Drawn::Number(0),
+            Choice::Even(from, _) | Choice::Log(from, _) => GeneratedValue::Number(*from),
+            Choice::Theme(..) => GeneratedValue::Number(0),
         }
     }
 
     /// The greatest number that can be drawn, and all words, without [`Self::least`].
-    fn other_ends(&self) -> impl Iterator<Item = Drawn> {
+    fn other_ends(&self) -> impl Iterator<Item = GeneratedValue> {
         let all = match &self.choice {
             Choice::OneOf(list) => list.clone(),
-            Choice::Even(_, to) | Choice::Log(_, to) => vec![Drawn::Number(*to)],
+            Choice::Even(_, to) | Choice::Log(_, to) => vec![GeneratedValue::Number(*to)],
             Choice::Theme(..) => Vec::new(),
         };
-        let number = |drawn: &Drawn| if let Drawn::Number(number) = drawn { Some(*number) } else { None };
-        let greatest = all.iter().filter_map(number).max().map(Drawn::Number);
+        let number =
+            |drawn: &GeneratedValue| if let GeneratedValue::Number(number) = drawn { Some(*number) } else { None };
+        let greatest = all.iter().filter_map(number).max().map(GeneratedValue::Number);
         let least = self.least();
         all.into_iter().filter(move |drawn| number(drawn).is_none()).chain(greatest).filter(move |end| *end != least)
     }
@@ -84,7 +85,8 @@ pub fn least(scenario: &Scenario) -> Scenario {
 pub fn corners(scenario: &Scenario) -> impl Iterator<Item = Scenario> {
     let mut base = Scenario { swarm: Vec::new(), chaos: None, ..scenario.clone() };
     for line in &scenario.swarm {
-        let least = if line.path == ["load", line.owner(), "clients"] { Drawn::Number(1) } else { line.least() };
+        let least =
+            if line.path == ["load", line.owner(), "clients"] { GeneratedValue::Number(1) } else { line.least() };
         put(&mut base, line, &least);
     }
     let decisive = scenario.swarm.iter().filter(|line| line.lints_extremes);
@@ -134,7 +136,7 @@ fn fit(scenario: &mut Scenario) {
             Work::Consume { group: Some(group), .. } if !group.assignor.fits(group.protocol) => {
                 group.assignor = GroupAssignor::first(group.protocol);
             }
-            Work::Consume { .. } | Work::Echo { .. } | Work::Unusual { .. } => {}
+            Work::Consume { .. } | Work::Echo { .. } | Work::Fuzzer { .. } => {}
         }
     }
 }

@@ -6,7 +6,7 @@ use protocol::topics::TRANSACTIONS_TOPIC;
 
 use crate::chaos::dice::Dice;
 use crate::diagnostic::Spanned;
-use crate::model::program::{Life, Promise};
+use crate::model::program::{Guarantee, Life};
 use crate::model::{Load, Scenario, Timers, Topic, Work, client_host};
 use crate::term::{LinkTerm, NodeTerm};
 use crate::{node, timers};
@@ -33,7 +33,7 @@ pub(crate) struct Targets {
     needs_cluster: bool,
     pub voters_change: bool,
     with_directories: Vec<BrokerDirectories>,
-    pub has_unusual_loads: bool,
+    pub has_fuzzer_loads: bool,
     pub has_programs: bool,
     /// `replica.lag.time.max.ms` in ns, within what fits a chain.
     pub replica_lag: u64,
@@ -71,7 +71,7 @@ impl Targets {
             let of = |name: &String| (name.clone(), program.hosts().collect());
             groups.extend(program.group.as_ref().map(of));
             producers.extend(program.copies.as_ref().map(|copies| of(&copies.to.value)));
-            if program.promises.contains(&Promise::ExactlyOnce) {
+            if program.promises.contains(&Guarantee::ExactlyOnce) {
                 transactors.extend(program.hosts());
             }
         }
@@ -99,7 +99,7 @@ impl Targets {
             voters_change: scenario.cluster.first_voters().is_some(),
             transaction_partitions: node::internal_partitions(scenario, TRANSACTIONS_TOPIC).unwrap_or(0),
             has_programs: !scenario.programs.is_empty(),
-            has_unusual_loads: scenario.unusual().next().is_some(),
+            has_fuzzer_loads: scenario.fuzzer().next().is_some(),
             replica_lag: ms("replica.lag.time.max.ms").clamp(100 * MS, 3 * S),
             is_patient: ms("request.timeout.ms").min(ms("replica.socket.timeout.ms")) > 3 * S,
             keep: scenario.expect.keep,

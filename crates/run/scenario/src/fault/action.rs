@@ -119,7 +119,7 @@ pub enum Action {
     /// An administrator changes the voters of the quorum.
     Voters(VoterFault),
     ForceError(ForcedError),
-    /// A fault of certificates, passwords or rights.
+    /// A fault of certificates, passwords or permissions.
     Security(SecurityFault),
     /// An administrator changes properties of brokers.
     BrokerConfig(BrokerConfig),

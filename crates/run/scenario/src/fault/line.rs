@@ -47,7 +47,7 @@ pub struct FaultLine {
     /// time comes, or if it would hit no host. Lines that a seed draws have this.
     pub within_budget: bool,
     pub origin: FaultOrigin,
-    /// The name in objectives and reports: as given, or the word.
+    /// The name in SLOs and reports: as given, or the word.
     pub label: String,
     /// The place of the whole line.
     pub span: Range<usize>,

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use crate::diagnostic::{closest, code};
-use crate::model::swarm::{Choice, Drawn, Kind};
+use crate::model::swarm::{Choice, GeneratedValue, Kind};
 use crate::property::{self, PropertyProblem};
 use crate::units::{self, ParseError};
 
@@ -22,8 +22,8 @@ pub(crate) fn range(text: &str, kind: &Kind, name: &str) -> Result<Choice, Parse
     let end = |text: &str, at: usize| -> Result<u64, ParseError> {
         let trimmed = text.trim();
         match value(trimmed, kind, name) {
-            Ok(Drawn::Number(number)) => Ok(number),
-            Ok(Drawn::Word(word)) => {
+            Ok(GeneratedValue::Number(number)) => Ok(number),
+            Ok(GeneratedValue::Word(word)) => {
                 Err(ParseError::new(code::OUT_OF_RANGE, at..at + text.len(), format!("`{word}` is no end of a range"))
                     .label("words stand in a list: [\"one\", \"two\"]"))
             }
@@ -43,12 +43,12 @@ pub(crate) fn range(text: &str, kind: &Kind, name: &str) -> Result<Choice, Parse
 }
 
 /// One value of a key.
-pub(crate) fn value(text: &str, kind: &Kind, name: &str) -> Result<Drawn, ParseError> {
+pub(crate) fn value(text: &str, kind: &Kind, name: &str) -> Result<GeneratedValue, ParseError> {
     let whole = || 0..text.len();
     let within =
         |number: u64, range: &RangeInclusive<u64>| {
             if range.contains(&number) {
-                return Ok(Drawn::Number(number));
+                return Ok(GeneratedValue::Number(number));
             }
             Err(ParseError::new(code::OUT_OF_RANGE, whole(), format!("`{name}` = {text} is out of range"))
                 .label(format!("from {} to {}", range.start(), range.end())))
@@ -58,13 +58,13 @@ pub(crate) fn value(text: &str, kind: &Kind, name: &str) -> Result<Drawn, ParseE
             Ok(number) => within(number, &range),
             Err(_) => Err(ParseError::new(code::WRONG_TYPE, whole(), format!("`{text}` is no whole number"))),
         },
-        Kind::Duration => units::duration(text).map(Drawn::Number),
-        Kind::Share => units::share_or_none(text).map(|share| Drawn::Number(share.into())),
-        Kind::Text => Ok(Drawn::Word(text.to_owned())),
+        Kind::Duration => units::duration(text).map(GeneratedValue::Number),
+        Kind::Share => units::share_or_none(text).map(|share| GeneratedValue::Number(share.into())),
+        Kind::Text => Ok(GeneratedValue::Word(text.to_owned())),
         Kind::Boolean => value(text, &Kind::Word(&["true", "false"]), name),
-        Kind::Rate => units::rate(text).map(Drawn::Number),
+        Kind::Rate => units::rate(text).map(GeneratedValue::Number),
         Kind::Size(range) => within(units::size(text)?, &range),
-        Kind::Word(words) if words.contains(&text) => Ok(Drawn::Word(text.to_owned())),
+        Kind::Word(words) if words.contains(&text) => Ok(GeneratedValue::Word(text.to_owned())),
         Kind::Word(words) => Err(ParseError::new(code::UNKNOWN_WORD, whole(), format!("`{name}` cannot be `{text}`"))
             .suggest(text, "words here", words)),
         Kind::Property(of) => {
@@ -75,7 +75,7 @@ pub(crate) fn value(text: &str, kind: &Kind, name: &str) -> Result<Drawn, ParseE
             } else {
                 text.parse::<u64>().ok()
             };
-            let drawn = number.map_or_else(|| Drawn::Word(text.to_owned()), Drawn::Number);
+            let drawn = number.map_or_else(|| GeneratedValue::Word(text.to_owned()), GeneratedValue::Number);
             let plain = number.map_or_else(|| text.to_owned(), |number| number.to_string());
             match property::check(of, name, &plain) {
                 Ok(()) => Ok(drawn),

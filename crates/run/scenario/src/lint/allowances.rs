@@ -2,18 +2,18 @@
 
 use crate::diagnostic::{Suggest, code};
 use crate::lint::context::Lint;
-use crate::owed::Owed;
+use crate::requirements::Requirement;
 
 impl Lint<'_> {
     /// An unknown name is no error: a seed may leave a load out, and a command may add a fault.
-    pub(super) fn allowances(&mut self) {
+    pub(super) fn check_allowances(&mut self) {
         let scenario = self.scenario;
         for allow in &scenario.expect.allow {
-            let Some(owed) = Owed::read(&allow.what) else { continue };
-            let (Owed::Work(name) | Owed::Effect(name)) = owed;
+            let Some(owed) = Requirement::read(&allow.what) else { continue };
+            let (Requirement::Work(name) | Requirement::Effect(name)) = owed;
             let (kind, known): (&str, Vec<&str>) = match owed {
-                Owed::Work(_) => ("load or program", scenario.client_names().map(|it| &*it.value).collect()),
-                Owed::Effect(_) => ("fault", scenario.faults.iter().map(|it| &*it.label).collect()),
+                Requirement::Work(_) => ("load or program", scenario.client_names().map(|it| &*it.value).collect()),
+                Requirement::Effect(_) => ("fault", scenario.faults.iter().map(|it| &*it.label).collect()),
             };
             if !known.contains(&name) {
                 let span = self.find(&allow.what);

@@ -36,8 +36,8 @@ impl Lint<'_> {
                 .label("name another topic");
         }
         self.large_records(load, &client);
-        self.poison(load);
-        self.queue(load);
+        self.check_poison(load);
+        self.check_queue(load);
         let mut warn = |title: String, label: &str| {
             self.problems.warning(code::IN_VAIN, name.span.clone(), title).label(label);
         };
@@ -59,7 +59,7 @@ impl Lint<'_> {
         }
     }
 
-    fn poison(&mut self, load: &Load) {
+    fn check_poison(&mut self, load: &Load) {
         let Load { name, options, .. } = load;
         let end = self.starts.last().copied().unwrap_or_default();
         match options.shape.handling.poison.as_ref().map(|poison| poison.which) {

@@ -48,7 +48,7 @@ type Reason = (String, String);
 
 impl Lint<'_> {
     /// Reports all contradictions.
-    pub(super) fn contradictions(&mut self) {
+    pub(super) fn check_contradictions(&mut self) {
         let scenario = self.scenario;
         let lines = || scenario.faults.iter().filter(|line| !line.within_budget);
         for line in lines() {

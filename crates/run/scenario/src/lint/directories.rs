@@ -19,7 +19,7 @@ impl Lint<'_> {
             .any(|host| node::layout(self.scenario, host).for_metadata == dir.value)
     }
 
-    pub(super) fn directories(&mut self, fault: &FaultLine) {
+    pub(super) fn check_directories(&mut self, fault: &FaultLine) {
         let is_move = matches!(fault.action, Action::Directory(DirectoryFault::Move(_)));
         if matches!(fault.action, Action::Directory(DirectoryFault::BadStart(_, Mistake::Dropped)))
             && self.hits_metadata_log(fault)

@@ -71,18 +71,18 @@ impl Lint<'_> {
         {
             self.no_such_label(label.value.as_str(), label.span.clone());
         }
-        self.follows(fault);
-        self.details(fault);
-        self.directories(fault);
-        self.forced(fault);
+        self.check_trigger(fault);
+        self.check_details(fault);
+        self.check_directories(fault);
+        self.check_forced_errors(fault);
         self.security_fault(fault);
         self.identity(fault);
         self.voter_fault(fault);
-        self.administered(fault);
+        self.check_topic_change(fault);
     }
 
     /// Checks the event that a fault follows, and who means its host.
-    fn follows(&mut self, fault: &FaultLine) {
+    fn check_trigger(&mut self, fault: &FaultLine) {
         let event = fault.on.as_ref().map(|on| &on.event);
         if let Some(event) = event {
             self.event(event);
@@ -123,7 +123,7 @@ impl Lint<'_> {
     }
 
     /// Checks the partitions and groups that the further keys of a fault name.
-    fn details(&mut self, fault: &FaultLine) {
+    fn check_details(&mut self, fault: &FaultLine) {
         let details = &fault.details;
         if let Some(Spanned { value: (topic, partition), span }) = &details.of {
             self.partition(topic, Some(*partition), span.clone());
@@ -144,7 +144,7 @@ impl Lint<'_> {
     }
 
     /// Checks whose requests get forced errors.
-    fn forced(&mut self, fault: &FaultLine) {
+    fn check_forced_errors(&mut self, fault: &FaultLine) {
         let Action::ForceError(forced) = &fault.action else { return };
         let link = &forced.requests.link;
         for sender in &link.value.from {
@@ -153,7 +153,7 @@ impl Lint<'_> {
             let is_client = matches!(sender, NodeTerm::Host(host) if !self.scenario.cluster.hosts().contains(host));
             let others = if is_client { Senders::Nodes } else { Senders::Clients };
             let why = match forced.requests.apis.iter().find(|api| Senders::of(**api) == others) {
-                _ if load.is_some_and(|load| load.unusual().is_some()) => {
+                _ if load.is_some_and(|load| load.fuzzer().is_some()) => {
                     "an unusual load judges the brokers' responses".to_owned()
                 }
                 Some(api) if is_client => format!("only nodes send {api}"),

@@ -1,4 +1,4 @@
-//! Finds mistakes in scenarios that are valid in form: names of things that do not exist, objectives without samples,
+//! Finds mistakes in scenarios that are valid in form: names of things that do not exist, SLOs without samples,
 //! a quorum that loses its majority.
 
 mod allowances;
@@ -8,7 +8,6 @@ mod contradictions;
 mod directories;
 mod faults;
 mod identity;
-mod objectives;
 mod obstacles;
 mod pacing;
 mod programs;
@@ -19,6 +18,7 @@ mod racks;
 mod security;
 mod seeded;
 mod slo;
+mod slos;
 mod topics;
 
 use crate::chaos::swarm::least;
@@ -32,7 +32,7 @@ use context::Lint;
 /// Reports everything that makes no sense for at least one seed.
 pub(super) fn lint(scenario: &Scenario, root: &[Entry], problems: &mut Problems, source: &Source) {
     once(scenario, problems, source);
-    Lint { scenario, problems, source, starts: Vec::new() }.allowances();
+    Lint { scenario, problems, source, starts: Vec::new() }.check_allowances();
     Lint { scenario, problems, source, starts: Vec::new() }.properties(root);
     seeded::check_chaos(scenario, problems);
     seeded::check_swarm(scenario, problems);
@@ -62,27 +62,27 @@ pub(super) fn event(scenario: &Scenario, event: &Spanned<TriggerEvent>, problems
 
 /// Reports programs that do not fit the rest of the scenario.
 pub(super) fn programs(scenario: &Scenario, problems: &mut Problems, source: &Source) {
-    Lint { scenario, problems, source, starts: Vec::new() }.programs();
+    Lint { scenario, problems, source, starts: Vec::new() }.check_programs();
 }
 
 fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {
     let mut lint = Lint { scenario, problems, source, starts: scenario.phase_starts() };
-    lint.cluster();
-    lint.topics();
-    lint.loads();
+    lint.check_cluster();
+    lint.check_topics();
+    lint.check_loads();
     for load in &scenario.loads {
         lint.clients(load);
     }
     lint.racks();
-    lint.programs();
+    lint.check_programs();
     lint.security();
     lint.nothing_to_read();
     lint.phases();
     lint.pacing();
-    lint.machines();
+    lint.check_machines();
     lint.faults();
-    lint.quorum();
-    lint.contradictions();
+    lint.check_quorum();
+    lint.check_contradictions();
     for slo in &scenario.expect.slo {
         lint.slo(slo);
         lint.says_little(slo);
@@ -91,7 +91,7 @@ fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {
 }
 
 impl Lint<'_> {
-    pub(super) fn cluster(&mut self) {
+    pub(super) fn check_cluster(&mut self) {
         let hosts = self.scenario.cluster.hosts();
         for host in self.scenario.cluster.host_config.keys() {
             if !hosts.contains(host) {
@@ -109,7 +109,7 @@ impl Lint<'_> {
         }
     }
 
-    pub(super) fn topics(&mut self) {
+    pub(super) fn check_topics(&mut self) {
         let brokers = self.scenario.cluster.brokers;
         let effective = Effective::of(self.scenario);
         for topic in &self.scenario.topics {
@@ -158,7 +158,7 @@ impl Lint<'_> {
         }
     }
 
-    pub(super) fn loads(&mut self) {
+    pub(super) fn check_loads(&mut self) {
         let has_echo = !self.scenario.needs_cluster();
         let hosts = self.scenario.cluster.hosts();
         for load in &self.scenario.loads {
@@ -183,7 +183,7 @@ impl Lint<'_> {
                         self.topic_of_load(topic);
                     }
                 }
-                Work::Unusual { .. } => {}
+                Work::Fuzzer { .. } => {}
                 Work::Echo { from, to, .. } => {
                     for host in [from, to] {
                         if !hosts.contains(&host.value) {

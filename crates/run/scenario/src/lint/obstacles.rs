@@ -1,5 +1,5 @@
-//! What keeps a cluster from working as it is configured, in Kafka as here. A run of it would report broken promises,
-//! although the brokers do what they are told.
+//! What keeps a cluster from working as it is configured, in Kafka as here. A run of it would report violated
+//! guarantees, although the brokers do what they are told.
 //!
 //! Where the need of a cluster varies from run to run, the bound has a margin. `scripts/check/sweep-properties` tries
 //! them all.

@@ -41,7 +41,7 @@ impl Lint<'_> {
         }
     }
 
-    pub(super) fn machines(&mut self) {
+    pub(super) fn check_machines(&mut self) {
         let mut known = self.scenario.cluster.hosts();
         known.extend(self.scenario.loads.iter().map(|load| load.name.value.clone()).chain(["all".to_owned()]));
         for host in self.scenario.hardware.costs.shared.iter().flat_map(|(_, hosts)| hosts) {

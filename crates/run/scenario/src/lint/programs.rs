@@ -8,7 +8,7 @@ use crate::model::{Keys, Load, Phase, Work};
 use crate::setup::setup;
 
 impl Lint<'_> {
-    pub(super) fn programs(&mut self) {
+    pub(super) fn check_programs(&mut self) {
         for program in &self.scenario.programs {
             let Spanned { value: name, span } = &program.name;
             if self.scenario.loads.iter().any(|load| load.name.value == *name) {

@@ -6,7 +6,7 @@ use crate::model::Load;
 use crate::queues::properties;
 
 impl Lint<'_> {
-    pub(super) fn queue(&mut self, load: &Load) {
+    pub(super) fn check_queue(&mut self, load: &Load) {
         let Some(queue) = load.queue() else { return };
         let group = &queue.group;
         let mut refuse = |title: String, label: &str| {

@@ -9,7 +9,7 @@ use crate::term::NodeTerm;
 
 impl Lint<'_> {
     /// Counts how many voters each fault may take down, together with those that are already down.
-    pub(super) fn quorum(&mut self) {
+    pub(super) fn check_quorum(&mut self) {
         if self.scenario.allows("quorum-loss") {
             return;
         }

@@ -1,4 +1,4 @@
-//! Users that do not exist, rights that a load lacks, and faults that the cluster's security does not allow.
+//! Users that do not exist, permissions that a load lacks, and faults that the cluster's security does not allow.
 
 use std::ops::Range;
 
@@ -12,7 +12,7 @@ use crate::fault::{Action, FaultLine, Precondition, SecurityFault};
 use crate::lint::context::Lint;
 use crate::model::Load;
 use crate::model::security::{Right, Security};
-use crate::model::shape::Unusual;
+use crate::model::shape::FuzzerKind;
 use crate::node;
 use crate::property::ALLOWS_UNLISTED;
 
@@ -22,7 +22,7 @@ const SCRAM_LEVEL: i64 = 11;
 impl Lint<'_> {
     pub(super) fn security(&mut self) {
         let scenario = self.scenario;
-        for load in scenario.loads.iter().filter(|it| it.unusual() == Some(Unusual::Access)) {
+        for load in scenario.loads.iter().filter(|it| it.fuzzer() == Some(FuzzerKind::Access)) {
             self.needs(|it| it.grants_needed, &load.name.span, "`acls = [\"needed\"]`");
         }
         let menu = scenario.chaos.iter().flat_map(|chaos| &chaos.menu);
@@ -54,7 +54,7 @@ impl Lint<'_> {
         for acl in security.acls.iter().flatten() {
             self.right(&users, &acl.value.0, &acl.span);
         }
-        self.missing_rights(security);
+        self.missing_permissions(security);
     }
 
     /// A quota of bytes needs a client that moves them in its direction.
@@ -96,7 +96,7 @@ impl Lint<'_> {
     }
 
     /// A load that is never let in would make a run that says nothing.
-    fn missing_rights(&mut self, security: &Security) {
+    fn missing_permissions(&mut self, security: &Security) {
         if self.problems.has_errors() {
             return;
         }

@@ -1,4 +1,4 @@
-//! Objectives that have no samples.
+//! SLOs that have no samples.
 
 use collections::SortedSet;
 
@@ -113,7 +113,7 @@ impl Lint<'_> {
 
 #[cfg(test)]
 mod tests {
-    fn is_accepted(objective: &str) -> bool {
+    fn is_accepted(slo: &str) -> bool {
         let text = format!(
             r#"schema = 2
 name = "counts"
@@ -125,14 +125,14 @@ load.shop = {{ produce = "orders", rate = "10/s" }}
 load.clerks = {{ consume = "orders", group = "billing" }}
 load.tail = {{ consume = "logs" }}
 timeline.phases = [{{ name = "steady", for = "10s" }}]
-expect.slo = ["{objective} == 0"]
+expect.slo = ["{slo} == 0"]
 "#
         );
         crate::read("counts.toml", text.as_bytes(), &[]).is_ok()
     }
 
     #[test]
-    fn a_loss_needs_a_writer_and_a_figure_of_groups_needs_a_group() {
+    fn a_loss_needs_a_writer_and_a_metric_of_groups_needs_a_group() {
         for good in ["lost", "lost(shop)", "lost(orders)", "evicted(billing)", "repeated(clerks)", "rebalances(orders)"]
         {
             assert!(is_accepted(good), "{good}");

@@ -6,12 +6,12 @@ use crate::lint::context::Lint;
 
 impl Lint<'_> {
     /// A topic that is created must be new. All others must exist.
-    pub(super) fn administered(&mut self, fault: &FaultLine) {
+    pub(super) fn check_topic_change(&mut self, fault: &FaultLine) {
         if matches!(fault.action, Action::Upgrade(_)) && !self.scenario.needs_cluster() {
             self.problems.error(code::NOT_TOGETHER, fault.span.clone(), "features need a cluster, an echo has none");
         }
         if let Action::BrokerConfig(change) = &fault.action {
-            self.configured(change);
+            self.check_config_change(change);
         }
         let Action::Topic(action) = &fault.action else { return };
         let name = action.topic.value.as_str();
@@ -46,7 +46,7 @@ impl Lint<'_> {
         }
     }
 
-    fn configured(&mut self, change: &BrokerConfig) {
+    fn check_config_change(&mut self, change: &BrokerConfig) {
         let span = change.host.span.clone();
         let brokers = self.scenario.cluster.broker_hosts();
         if !self.scenario.needs_cluster() {

@@ -31,7 +31,7 @@ impl Values {
     }
 }
 
-/// A text with fields that each record fills anew.
+/// A text with fields that each record fills again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Template {
     /// As it was written.

@@ -26,27 +26,27 @@ pub struct Costs {
     pub errors: Vec<(&'static str, [i32; 2])>,
     /// `hosts`: machines with several hosts. A load stands for its clients, and `all` for every host.
     pub shared: Vec<(String, Vec<Spanned<String>>)>,
-    pub(crate) all: Figures,
+    pub(crate) all: Parameters,
     /// `[hardware.bN]`.
-    pub(crate) hosts: SortedMap<String, Figures>,
+    pub(crate) hosts: SortedMap<String, Parameters>,
     /// `sendfile` and `open_files`.
     pub kernel: Kernel,
     pub between_racks: RackLinks,
 }
 
-/// The figures that are set.
-pub(crate) type Figures = Vec<NamedFigure>;
+/// The parameters that are set.
+pub(crate) type Parameters = Vec<NamedParameter>;
 
 /// `cpu.cores = 4`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct NamedFigure {
+pub(crate) struct NamedParameter {
     pub table: &'static str,
     pub key: &'static str,
-    pub figure: Figure,
+    pub figure: Parameter,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Figure {
+pub(crate) enum Parameter {
     Count(u64),
     Time(u64),
     Size(u64),
@@ -67,10 +67,10 @@ impl Costs {
         self.all.is_empty() && self.hosts.values().all(Vec::is_empty)
     }
 
-    /// The figures of a host in a table, its own ones first.
-    pub(crate) fn of(&self, host: &str, table: &str) -> Vec<(&'static str, &Figure)> {
-        let figures = self.hosts.get(host).into_iter().flatten().chain(&self.all);
-        figures.filter(|named| named.table == table).map(|named| (named.key, &named.figure)).collect()
+    /// The parameters of a host in a table, its own ones first.
+    pub(crate) fn of(&self, host: &str, table: &str) -> Vec<(&'static str, &Parameter)> {
+        let parameters = self.hosts.get(host).into_iter().flatten().chain(&self.all);
+        parameters.filter(|named| named.table == table).map(|named| (named.key, &named.figure)).collect()
     }
 
     /// The name of a host's machine.

@@ -6,7 +6,7 @@ use crate::diagnostic::Spanned;
 use crate::model::handling::GiveUp;
 use crate::model::load_options::LoadOptions;
 use crate::model::queue::Queue;
-use crate::model::shape::Unusual;
+use crate::model::shape::FuzzerKind;
 
 /// `[load.NAME]`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -103,9 +103,9 @@ impl Load {
     }
 
     /// What its clients deal with, if they are unusual ones.
-    pub const fn unusual(&self) -> Option<Unusual> {
+    pub const fn fuzzer(&self) -> Option<FuzzerKind> {
         match self.work {
-            Work::Unusual { kind, .. } => Some(kind),
+            Work::Fuzzer { kind, .. } => Some(kind),
             _ => None,
         }
     }
@@ -120,7 +120,7 @@ impl Load {
         self.group().map(|group| &group.name).or(self.queue().map(|queue| &queue.group))
     }
 
-    /// The name under which reports have what it reads. The loads of a group share their figures.
+    /// The name under which reports have what it reads. The loads of a group share their metrics.
     pub fn reader(&self) -> &str {
         self.group_name().unwrap_or(&self.name.value)
     }
@@ -152,8 +152,8 @@ pub enum Work {
         /// How long a response may take.
         timeout: u64,
     },
-    /// `unusual = "groups"`: clients that send what no library would, and judge the responses.
-    Unusual { kind: Unusual, rate: u64 },
+    /// `unusual = "groups"`: clients that send what no library would, and check the responses.
+    Fuzzer { kind: FuzzerKind, rate: u64 },
 }
 
 /// How often a load sends, and how much.

@@ -40,7 +40,7 @@ pub use load::{
 pub use phase::Phase;
 use program::{Life, Program};
 use queue::Queue;
-use shape::Unusual;
+use shape::FuzzerKind;
 use swarm::SwarmLine;
 
 /// A valid scenario file.
@@ -79,7 +79,7 @@ pub struct Scenario {
     pub core_first: bool,
     /// `early_end` of `[timeline]`: the run does not wait out the time for its recovery once the cluster is whole.
     pub early_end: bool,
-    /// `fail_fast` of `[timeline]`: the run stops at the first crash, or at the first event that breaks a promise.
+    /// `fail_fast` of `[timeline]`: the run stops at the first crash, or at the first event that violates a guarantee.
     pub fail_fast: bool,
     /// `[chaos]`: faults that a seed draws. A plan has none.
     pub chaos: Option<Chaos>,
@@ -136,13 +136,13 @@ pub struct Cluster {
 
 impl Cluster {
     /// `conduct`, if the scenario names one. It stands in `config`, as the property that tells it to the nodes.
-    pub fn named_conduct(&self) -> Option<Conduct> {
+    pub fn named_compatibility_mode(&self) -> Option<Conduct> {
         self.config.get(Conduct::PROPERTY).and_then(|word| Conduct::named(word))
     }
 
     /// Whose behaviour nodes and clients have.
     pub fn conduct(&self) -> Conduct {
-        self.named_conduct().unwrap_or_default()
+        self.named_compatibility_mode().unwrap_or_default()
     }
 
     /// b1..bn.
@@ -245,7 +245,7 @@ impl Topic {
 /// `[expect]`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Expect {
-    /// The slugs of the wanted checks; empty means all that can be judged.
+    /// The slugs of the wanted checks; empty means all that can be evaluated.
     pub safety: Vec<String>,
     /// Service-level objectives.
     pub slo: Vec<Slo>,
@@ -334,9 +334,9 @@ impl Scenario {
         self.loads.iter().filter(|load| load.options.transacts())
     }
 
-    /// The kinds of the unusual loads.
-    pub fn unusual(&self) -> impl Iterator<Item = Unusual> {
-        self.loads.iter().filter_map(Load::unusual)
+    /// The kinds of the fuzzer loads.
+    pub fn fuzzer(&self) -> impl Iterator<Item = FuzzerKind> {
+        self.loads.iter().filter_map(Load::fuzzer)
     }
 
     /// The share groups of all loads.

@@ -28,7 +28,7 @@ pub struct Program {
     pub keeps_offsets_elsewhere: bool,
     pub copies: Option<Copies>,
     /// `promise`: what holds for the copies.
-    pub promises: Vec<Promise>,
+    pub promises: Vec<Guarantee>,
     /// `filters`: whether an input may have no output.
     pub filters: bool,
     pub says: Says,
@@ -110,14 +110,14 @@ impl std::fmt::Display for Identity {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub enum Promise {
+pub enum Guarantee {
     AtLeastOnce,
     ExactlyOnce,
     Order,
 }
 
-impl Promise {
-    /// Each promise with its word.
+impl Guarantee {
+    /// Each guarantee with its word.
     pub const WORDS: &'static [(&'static str, Self)] =
         &[("at-least-once", Self::AtLeastOnce), ("exactly-once", Self::ExactlyOnce), ("order", Self::Order)];
 

@@ -1,4 +1,4 @@
-//! The table of the checks that judge a program. `safety` and `allow` may name them like those of the cluster.
+//! The table of the checks that evaluate a program. `safety` and `allow` may name them like those of the cluster.
 
 /// A row of [`PROGRAM_CHECKS`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -8,7 +8,7 @@ pub struct ProgramCheck {
     pub id: &'static str,
     /// Its name in scenarios and reports: `acked-lost`.
     pub slug: &'static str,
-    /// What it counts as judged.
+    /// What it counts as checked.
     pub unit: &'static str,
 }
 

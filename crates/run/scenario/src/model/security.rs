@@ -32,7 +32,7 @@ pub(crate) const RESOURCES: &[(&str, Resource)] = &[
     ("cluster", Resource::Cluster),
 ];
 
-/// In `acls`: the rights that loads and programs need.
+/// In `acls`: the permissions that loads and programs need.
 pub(crate) const NEEDED: &str = "needed";
 
 /// `[security]`, with another protocol than PLAINTEXT.

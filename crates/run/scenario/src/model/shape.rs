@@ -26,13 +26,13 @@ pub struct Shape {
     pub zipf: Option<u64>,
     /// `request_timeout`, which loads that consume have too; 0 means that of the timers.
     pub request_timeout: u64,
-    /// `partitioner`: whether it is the sticky one. `None` leaves that to the conduct.
+    /// `partitioner`: whether it is the sticky one. `None` leaves that to the compatibility mode.
     pub is_sticky: Option<bool>,
     /// `backoff`; `None` means that of the timers.
     pub backoff: Option<u64>,
     /// `api_version`: the version of Produce, or of Fetch; `None` means the newest one.
     pub api_version: Option<i16>,
-    /// `fetch_session`; `None` leaves that to the conduct.
+    /// `fetch_session`; `None` leaves that to the compatibility mode.
     pub has_fetch_session: Option<bool>,
     /// `fetch_min`, in bytes.
     pub fetch_min: Option<u64>,
@@ -71,10 +71,10 @@ impl Shape {
     }
 }
 
-/// What the clients of an unusual load deal with.
+/// What the clients of a fuzzer load deal with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Unusual {
+pub enum FuzzerKind {
     Groups,
     Records,
     Transactions,
@@ -82,7 +82,7 @@ pub enum Unusual {
     Access,
 }
 
-impl Unusual {
+impl FuzzerKind {
     /// Each kind with its word.
     pub const WORDS: &'static [(&'static str, Self)] = &[
         ("groups", Self::Groups),

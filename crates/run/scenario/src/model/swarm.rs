@@ -29,7 +29,7 @@ pub struct SwarmLine {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Choice {
     /// One of these; never empty.
-    OneOf(Vec<Drawn>),
+    OneOf(Vec<GeneratedValue>),
     /// Uniformly, including both ends. Invariant: the first is not greater than the second.
     Even(u64, u64),
     /// Log-uniformly, including both ends. Invariant: 0 < the first <= the second.
@@ -40,7 +40,7 @@ pub enum Choice {
 
 /// A drawn value.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Drawn {
+pub enum GeneratedValue {
     /// In the unit of its key.
     Number(u64),
     Word(String),
@@ -83,10 +83,10 @@ impl SwarmLine {
     }
 
     /// A value in the form of a scenario.
-    pub(crate) fn show(&self, drawn: &Drawn) -> String {
+    pub(crate) fn show(&self, drawn: &GeneratedValue) -> String {
         match drawn {
-            Drawn::Word(word) => word.clone(),
-            Drawn::Number(number) => match self.kind {
+            GeneratedValue::Word(word) => word.clone(),
+            GeneratedValue::Number(number) => match self.kind {
                 Kind::Duration => show_duration(*number),
                 Kind::Rate => show_rate(*number),
                 Kind::Size(_) => show_size(*number),
@@ -110,15 +110,16 @@ impl SwarmLine {
 impl fmt::Display for SwarmLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let place = self.place();
-        let ends =
-            |from: &u64, to: &u64| format!("{}..{}", self.show(&Drawn::Number(*from)), self.show(&Drawn::Number(*to)));
+        let ends = |from: &u64, to: &u64| {
+            format!("{}..{}", self.show(&GeneratedValue::Number(*from)), self.show(&GeneratedValue::Number(*to)))
+        };
         match &self.choice {
             Choice::OneOf(list) => {
                 let list: Vec<String> = list
                     .iter()
                     .map(|drawn| match drawn {
-                        Drawn::Number(number) if matches!(self.kind, Kind::Count(_)) => number.to_string(),
-                        Drawn::Word(word) if *self.kind == Kind::Boolean => word.clone(),
+                        GeneratedValue::Number(number) if matches!(self.kind, Kind::Count(_)) => number.to_string(),
+                        GeneratedValue::Word(word) if *self.kind == Kind::Boolean => word.clone(),
                         drawn => toml_text::quoted(&self.show(drawn)),
                     })
                     .collect();

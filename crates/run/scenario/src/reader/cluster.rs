@@ -32,7 +32,7 @@ keys! {
     "timers": words(Timers::WORDS) => field!(timers), derived("`\"kafka\"` since schema 2"), swarm, lint_extremes;
     /// The [compatibility mode](docs/compatibility.md#compatibility-mode). Use `"kafka"` for questions about a Kafka
     /// cluster. Other keys and properties override it.
-    "conduct": words(Conduct::WORDS) => CONDUCT, derived("Wavetank's own");
+    "conduct": words(Conduct::WORDS) => COMPATIBILITY_MODE, derived("Wavetank's own");
     /// [Kafka properties](docs/cluster.md#properties) for all nodes. They override `timers`. `config_b3` overrides
     /// them for the host `b3`.
     "config": property_table(PropertyOf::Node) => NODE_CONFIG, swarm, lint_extremes;
@@ -68,9 +68,10 @@ keys! {
 }
 
 /// The compatibility mode is kept in `config`, because nodes receive it as a property.
-const CONDUCT: Place<Cluster, Conduct> = Place::Computed(Cluster::named_conduct, |cluster, conduct| {
-    cluster.config.insert(Conduct::PROPERTY.to_owned(), conduct.word().to_owned());
-});
+const COMPATIBILITY_MODE: Place<Cluster, Conduct> =
+    Place::Computed(Cluster::named_compatibility_mode, |cluster, conduct| {
+        cluster.config.insert(Conduct::PROPERTY.to_owned(), conduct.word().to_owned());
+    });
 
 const NODE_CONFIG: Place<Cluster, BTreeMap<String, String>> = Place::Computed(
     |cluster| Some(cluster.config.clone().into_iter().filter(|(name, _)| name != Conduct::PROPERTY).collect()),
@@ -110,7 +111,7 @@ pub(super) fn read(mut fields: Fields<'_>, schema: u32, cx: &mut Context<'_>) ->
 
     if let Some(span) = fields.valid("conduct")
         && let Some(other) = cluster.config.insert(Conduct::PROPERTY.to_owned(), fields.peek("conduct").to_owned())
-        && Conduct::named(&other) != cluster.named_conduct()
+        && Conduct::named(&other) != cluster.named_compatibility_mode()
     {
         let title = format!("the property `{}` is `{other}`", Conduct::PROPERTY);
         cx.conflict(span, title, "this key sets the same: keep one of them");

@@ -13,9 +13,9 @@ use crate::key::format::{custom, list_of, string, words};
 use crate::key::table::keys;
 use crate::model::program_checks::PROGRAM_CHECKS;
 use crate::model::{Allow, Expect, Reach};
-use crate::owed::Owed;
 use crate::reach::{self, EventTerm};
 use crate::reader::common::KEEP_WORDS;
+use crate::requirements::Requirement;
 use crate::slo::{self, Slo};
 use crate::toml_text::{list, quoted};
 
@@ -109,7 +109,7 @@ fn read_allow(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Allow>
 
 fn read_allowed(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -> Option<String> {
     let what = fields.text(key, cx.problems)?;
-    if matches!(what.value, "quorum-loss" | "slo") || Owed::read(what.value).is_some() {
+    if matches!(what.value, "quorum-loss" | "slo") || Requirement::read(what.value).is_some() {
         return Some(what.value.to_owned());
     }
 
@@ -117,7 +117,7 @@ fn read_allowed(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>
         let name = name.trim_end_matches(')');
         let label = match closest(word.trim(), &["work", "effect"]) {
             Some(meant) => format!("did you mean `{meant}({name})`?"),
-            None => format!("write `{}` or `{}`", Owed::Work(name), Owed::Effect(name)),
+            None => format!("write `{}` or `{}`", Requirement::Work(name), Requirement::Effect(name)),
         };
         cx.problems.error(code::NOT_A_CHECK, what.span, format!("`allow` does not take `{}`", what.value)).label(label);
         return None;

@@ -8,7 +8,7 @@ use crate::key::format::{
     Format, KeyValue, custom, duration, integer, interval, parsed, short_time, size, string, time_distribution, words,
 };
 use crate::key::table::{StaticTable, keys, nested};
-use crate::model::costs::{Costs, Figure, Figures, IDEAL, NamedFigure};
+use crate::model::costs::{Costs, IDEAL, NamedParameter, Parameter, Parameters};
 use crate::model::swarm::Kind;
 use crate::model::{DiskSpec, Hardware, LinkSpec};
 use crate::presets::PRESETS;
@@ -86,15 +86,15 @@ keys! {
     /// The number of concurrent fsyncs.
     "queue": count(1_024) => OF_DISK, derived("32");
     /// With more dirty bytes in the page cache, writes wait for the drive. Write-back begins at half of this size.
-    "dirty": figure(size(), Figure::Size) => OF_DISK, derived("1 GiB");
+    "dirty": parameter(size(), Parameter::Size) => OF_DISK, derived("1 GiB");
     /// The age at which dirty pages are always written.
-    "write_back": figure(short_time(), Figure::Time) => OF_DISK, derived("30 s");
+    "write_back": parameter(short_time(), Parameter::Time) => OF_DISK, derived("30 s");
     /// Data must be read from the drive once this many bytes were written after it.
-    "cache": figure(size(), Figure::Size) => OF_DISK, derived("no limit");
+    "cache": parameter(size(), Parameter::Size) => OF_DISK, derived("no limit");
     /// The length of the drive's occasional stalls.
-    "stall": figure(time_distribution(), Figure::Times) => OF_DISK, derived("none");
+    "stall": parameter(time_distribution(), Parameter::Times) => OF_DISK, derived("none");
     /// The mean time that the drive spends on fsyncs between two stalls.
-    "stall_every": figure(interval(), Figure::Time) => OF_DISK, derived("1 s");
+    "stall_every": parameter(interval(), Parameter::Time) => OF_DISK, derived("1 s");
 }
 
 keys! {
@@ -112,15 +112,15 @@ keys! {
     /// How many cores one client uses at a time. In a real run, a client has one thread.
     "client_threads": count(1_024) => OF_CPU, derived("no limit");
     /// Multiplies all [CPU costs](docs/cost-model.md#cpu-costs).
-    "scale": figure(parsed("percentage", formula::factor, show_factor), Figure::Percent) => OF_CPU, derived("100 %");
+    "scale": parameter(parsed("percentage", formula::factor, show_factor), Parameter::Percent) => OF_CPU, derived("100 %");
     /// Timers fire at multiples of this time, and up to one tick later if the process sleeps.
-    "timer": figure(short_time(), Figure::Time) => OF_CPU, derived("exact");
+    "timer": parameter(short_time(), Parameter::Time) => OF_CPU, derived("exact");
     /// How long an idle core takes to start working.
-    "wake_up": figure(time_distribution(), Figure::Times) => OF_CPU, derived("none");
+    "wake_up": parameter(time_distribution(), Parameter::Times) => OF_CPU, derived("none");
     /// The length of a node's occasional pauses, such as garbage collections. Clients do not pause.
-    "pause": figure(time_distribution(), Figure::Times) => OF_CPU, derived("none");
+    "pause": parameter(time_distribution(), Parameter::Times) => OF_CPU, derived("none");
     /// The mean CPU time between two pauses.
-    "pause_every": figure(interval(), Figure::Time) => OF_CPU, derived("1 s");
+    "pause_every": parameter(interval(), Parameter::Time) => OF_CPU, derived("1 s");
     /// A node decodes a request.
     "request": cost() => OF_CPU;
     /// A node encodes a response.
@@ -190,21 +190,21 @@ pub(super) static DEVICES: [Device; 4] = [
 pub(crate) struct Machine {
     link: LinkSpec,
     disk: DiskSpec,
-    figures: Figures,
+    parameters: Parameters,
 }
 
 impl Machine {
     fn of_all_hosts(hardware: &Hardware) -> Self {
-        Self { link: hardware.link, disk: hardware.disk, figures: hardware.costs.all.clone() }
+        Self { link: hardware.link, disk: hardware.disk, parameters: hardware.costs.all.clone() }
     }
 
-    fn get(&self, table: &str, key: &str) -> Option<Figure> {
-        Some(self.figures.iter().find(|it| it.table == table && it.key == key)?.figure.clone())
+    fn get(&self, table: &str, key: &str) -> Option<Parameter> {
+        Some(self.parameters.iter().find(|it| it.table == table && it.key == key)?.figure.clone())
     }
 
-    fn set(&mut self, table: &'static str, key: &'static str, figure: Figure) {
-        self.figures.retain(|it| it.table != table || it.key != key);
-        self.figures.push(NamedFigure { table, key, figure });
+    fn set(&mut self, table: &'static str, key: &'static str, parameter: Parameter) {
+        self.parameters.retain(|it| it.table != table || it.key != key);
+        self.parameters.push(NamedParameter { table, key, figure: parameter });
     }
 
     fn read(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Self {
@@ -229,51 +229,51 @@ impl Machine {
     }
 }
 
-const OF_DISK: Place<Machine, Figure> =
+const OF_DISK: Place<Machine, Parameter> =
     Place::Named(|it, key| it.get("disk", key), |it, key, new| it.set("disk", key, new));
-const OF_NIC: Place<Machine, Figure> =
+const OF_NIC: Place<Machine, Parameter> =
     Place::Named(|it, key| it.get("nic", key), |it, key, new| it.set("nic", key, new));
-const OF_CPU: Place<Machine, Figure> =
+const OF_CPU: Place<Machine, Parameter> =
     Place::Named(|it, key| it.get("cpu", key), |it, key, new| it.set("cpu", key, new));
 
 /// A fixed time, which `[swarm]` may have generated, overrides a distribution.
-const FSYNC: Place<Machine, Figure> = Place::Computed(
-    |machine| machine.disk.fsync.map(Figure::Time).or_else(|| machine.get("disk", "fsync")),
+const FSYNC: Place<Machine, Parameter> = Place::Computed(
+    |machine| machine.disk.fsync.map(Parameter::Time).or_else(|| machine.get("disk", "fsync")),
     |machine, fsync| match fsync {
-        Figure::Time(time) => machine.disk.fsync = Some(time),
+        Parameter::Time(time) => machine.disk.fsync = Some(time),
         times => machine.set("disk", "fsync", times),
     },
 );
 
-fn parse_fsync(text: &str) -> Result<Figure, ParseError> {
+fn parse_fsync(text: &str) -> Result<Parameter, ParseError> {
     if text.contains('(') {
-        return formula::distribution(text, formula::short_time).map(Figure::Times);
+        return formula::distribution(text, formula::short_time).map(Parameter::Times);
     }
-    units::duration(text).map(Figure::Time)
+    units::duration(text).map(Parameter::Time)
 }
 
-fn show_figure(figure: Figure) -> String {
-    match figure {
-        Figure::Count(count) => count.to_string(),
-        Figure::Time(nanos) => show_duration(nanos),
-        Figure::Size(bytes) => show_size(bytes),
-        Figure::Percent(hundredths) => show_factor(hundredths),
-        Figure::Times(times) => show_distribution(&times, show_duration),
-        Figure::Price(price) => show_price(price),
+fn show_figure(parameter: Parameter) -> String {
+    match parameter {
+        Parameter::Count(count) => count.to_string(),
+        Parameter::Time(nanos) => show_duration(nanos),
+        Parameter::Size(bytes) => show_size(bytes),
+        Parameter::Percent(hundredths) => show_factor(hundredths),
+        Parameter::Times(times) => show_distribution(&times, show_duration),
+        Parameter::Price(price) => show_price(price),
     }
 }
 
-fn figure<V: KeyValue>(format: Format<V>, wrap: fn(V) -> Figure) -> Format<Figure> {
+fn parameter<V: KeyValue>(format: Format<V>, wrap: fn(V) -> Parameter) -> Format<Parameter> {
     let Format { values, read, .. } = format;
-    custom(&values, move |fields, key, cx| read(fields, key, cx).map(wrap), |figure| quoted(&show_figure(figure)))
+    custom(&values, move |fields, key, cx| read(fields, key, cx).map(wrap), |parameter| quoted(&show_figure(parameter)))
 }
 
-fn count(max: i64) -> Format<Figure> {
-    Format { show: Box::new(|count, _| show_figure(count)), ..figure(integer(1..=max), Figure::Count) }
+fn count(max: i64) -> Format<Parameter> {
+    Format { show: Box::new(|count, _| show_figure(count)), ..parameter(integer(1..=max), Parameter::Count) }
 }
 
-fn cost() -> Format<Figure> {
-    figure(parsed("cost", formula::price, show_price), Figure::Price)
+fn cost() -> Format<Parameter> {
+    parameter(parsed("cost", formula::price, show_price), Parameter::Price)
 }
 
 fn profile() -> Format<Option<&'static str>> {
@@ -300,14 +300,15 @@ pub(crate) fn read(mut fields: Fields<'_>, cx: &mut Context<'_>) -> Hardware {
     fields.later(&["links"]);
     let mut hardware = Hardware::default();
     HARDWARE.read(&mut hardware.costs, &mut fields, cx);
-    Machine { link: hardware.link, disk: hardware.disk, figures: hardware.costs.all } = Machine::read(&mut fields, cx);
+    Machine { link: hardware.link, disk: hardware.disk, parameters: hardware.costs.all } =
+        Machine::read(&mut fields, cx);
 
     for host in fields.rest(term::is_host) {
         let Some(mut fields) = Fields::of(host, format!("[hardware.{}]", host.key), cx.problems) else { continue };
-        let Machine { link, disk, figures } = cx.within(&host.key, |cx| Machine::read(&mut fields, cx));
+        let Machine { link, disk, parameters } = cx.within(&host.key, |cx| Machine::read(&mut fields, cx));
         fields.finish(cx.problems);
         hardware.hosts.insert(host.key.clone(), (link, disk));
-        hardware.costs.hosts.insert(host.key.clone(), figures);
+        hardware.costs.hosts.insert(host.key.clone(), parameters);
     }
     fields.finish_except(cx.problems, term::is_host);
     hardware
@@ -318,8 +319,8 @@ pub(super) fn write(hardware: &mut Hardware, store: &Store) -> Vec<String> {
     Machine::of_all_hosts(hardware).write(&mut lines, store);
     for (host, &(link, disk)) in &hardware.hosts {
         lines.push(format!("\n[hardware.{host}]"));
-        let figures = hardware.costs.hosts.get(host).cloned().unwrap_or_default();
-        Machine { link, disk, figures }.write(&mut lines, &store.of(host));
+        let parameters = hardware.costs.hosts.get(host).cloned().unwrap_or_default();
+        Machine { link, disk, parameters }.write(&mut lines, &store.of(host));
     }
     lines
 }
@@ -328,6 +329,6 @@ pub(super) fn write(hardware: &mut Hardware, store: &Store) -> Vec<String> {
 pub(super) fn put(hardware: &mut Hardware, device: &str, key: &str, text: &str, store: &mut Store) -> bool {
     let mut machine = Machine::of_all_hosts(hardware);
     let has_key = DEVICES.iter().any(|it| it.key == device && it.table.put(&mut machine, key, text, store));
-    Machine { link: hardware.link, disk: hardware.disk, figures: hardware.costs.all } = machine;
+    Machine { link: hardware.link, disk: hardware.disk, parameters: hardware.costs.all } = machine;
     has_key
 }

@@ -10,7 +10,7 @@ use crate::key::format::{custom, duration, integer, parsed, string, words};
 use crate::key::table::{StaticTable, keys, nested};
 use crate::model::load_options::LoadOptions;
 use crate::model::queue::Queue;
-use crate::model::shape::Unusual;
+use crate::model::shape::FuzzerKind;
 use crate::model::swarm::Kind;
 use crate::model::{Load, Pace, Produce, Work};
 use crate::reader::common::show_names;
@@ -48,7 +48,7 @@ keys! {
     "echo": parsed("`\"HOST -> HOST\"`", parse_echo, |hosts| hosts.join(" -> ")).spanned() => ECHO, only(Load::is_echo);
     /// Makes the clients [protocol fuzzers](docs/unusual-clients.md) for this subject. Each client has its own topics,
     /// groups and transactional ids.
-    "unusual": words(Unusual::WORDS) => FUZZER_KIND, only(|load| load.unusual().is_some());
+    "unusual": words(FuzzerKind::WORDS) => FUZZER_KIND, only(|load| load.fuzzer().is_some());
 }
 
 keys! {
@@ -66,7 +66,7 @@ keys! {
     /// With `echo`: a request without a response by this time counts as an error.
     "timeout": duration() => ECHO_TIMEOUT, only(Load::is_echo), default("1s"), always, swarm;
     /// With `unusual`: the approximate operation rate of all clients together. Heartbeats follow the sessions instead.
-    "rate": parsed("rate", units::rate, show_rate) => FUZZER_RATE, only(|load| load.unusual().is_some()),
+    "rate": parsed("rate", units::rate, show_rate) => FUZZER_RATE, only(|load| load.fuzzer().is_some()),
         default("10/s"), always;
 }
 
@@ -79,7 +79,7 @@ keys! {
 }
 
 /// Reads one of `all` loads.
-pub(super) fn read(entry: &Entry, all: &[Entry], conduct: Conduct, cx: &mut Context<'_>) -> Option<Load> {
+pub(super) fn read(entry: &Entry, all: &[Entry], compatibility_mode: Conduct, cx: &mut Context<'_>) -> Option<Load> {
     let mut fields = Fields::of(entry, format!("[load.{}]", entry.key), cx.problems)?;
     fields.later(&["admin"]);
     fields.hint("topic", "produce");
@@ -92,12 +92,12 @@ pub(super) fn read(entry: &Entry, all: &[Entry], conduct: Conduct, cx: &mut Cont
     }
     fields.finish(cx.problems);
 
-    if load.unusual().is_some() && !entry.key.bytes().all(|it| it.is_ascii_alphanumeric() || b"._-".contains(&it)) {
+    if load.fuzzer().is_some() && !entry.key.bytes().all(|it| it.is_ascii_alphanumeric() || b"._-".contains(&it)) {
         cx.problems
             .error(code::OUT_OF_RANGE, entry.key_span.clone(), "the topics of this load cannot be named after it")
             .label("use letters, digits, `.`, `_` and `-`");
     }
-    producer::complete(&mut load, conduct, &fields, cx);
+    producer::complete(&mut load, compatibility_mode, &fields, cx);
     consumer::complete(&mut load, &fields, cx);
 
     // The remaining rules could report false errors for a load without a topic.
@@ -176,7 +176,7 @@ fn blank_load(name: Spanned<String>, kind: &str) -> Load {
     let work = match kind {
         "produce" => Work::Produce(Produce { pace, ..Produce::default() }),
         "echo" => Work::Echo { from: Spanned::default(), to: Spanned::default(), pace, timeout: 0 },
-        "unusual" => Work::Unusual { kind: Unusual::Groups, rate: 0 },
+        "unusual" => Work::Fuzzer { kind: FuzzerKind::Groups, rate: 0 },
         _ => Work::Consume { topic: Spanned::default(), group: Some(consumer::blank_group(name.value.clone())) },
     };
     Load { name, clients: 1, work, options }
@@ -246,7 +246,7 @@ fn parse_echo(text: &str) -> Result<[String; 2], ParseError> {
 
 const ECHO_TIMEOUT: Place<Load, u64> =
     Place::Field(|load| if let Work::Echo { timeout, .. } = &mut load.work { Some(timeout) } else { None });
-const FUZZER_KIND: Place<Load, Unusual> =
-    Place::Field(|load| if let Work::Unusual { kind, .. } = &mut load.work { Some(kind) } else { None });
+const FUZZER_KIND: Place<Load, FuzzerKind> =
+    Place::Field(|load| if let Work::Fuzzer { kind, .. } = &mut load.work { Some(kind) } else { None });
 const FUZZER_RATE: Place<Load, u64> =
-    Place::Field(|load| if let Work::Unusual { rate, .. } = &mut load.work { Some(rate) } else { None });
+    Place::Field(|load| if let Work::Fuzzer { rate, .. } = &mut load.work { Some(rate) } else { None });

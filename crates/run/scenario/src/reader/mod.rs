@@ -78,10 +78,10 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         scenario.topics.extend(cx.within(&entry.key, |cx| cluster::read_topic(entry, root, cx)));
     }
 
-    let conduct = cluster.as_ref().map(Cluster::conduct).unwrap_or_default();
+    let compatibility_mode = cluster.as_ref().map(Cluster::conduct).unwrap_or_default();
     let loads = top.entries("load", cx.problems);
     for entry in loads {
-        scenario.loads.extend(cx.within(&entry.key, |cx| load::read(entry, loads, conduct, cx)));
+        scenario.loads.extend(cx.within(&entry.key, |cx| load::read(entry, loads, compatibility_mode, cx)));
     }
     for entry in top.entries("program", cx.problems) {
         scenario.programs.extend(cx.within(&entry.key, |cx| program::read(entry, cx)));

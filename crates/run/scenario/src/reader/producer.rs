@@ -67,7 +67,7 @@ keys! {
 const KAFKA_DELIVERY_TIMEOUT: u64 = 120_000_000_000;
 
 /// Checks the rules between keys, and sets the defaults that depend on other keys.
-pub(super) fn complete(load: &mut Load, conduct: Conduct, fields: &Fields<'_>, cx: &mut Context<'_>) {
+pub(super) fn complete(load: &mut Load, compatibility_mode: Conduct, fields: &Fields<'_>, cx: &mut Context<'_>) {
     if load.pace().is_some() && !fields.peek("arrivals").starts_with("burst") {
         fields.require("rate", fields.valid("rate"), cx.problems);
     }
@@ -92,10 +92,10 @@ pub(super) fn complete(load: &mut Load, conduct: Conduct, fields: &Fields<'_>, c
         }
     }
 
-    if conduct == Conduct::Kafka && fields.valid("timeout").is_none() {
+    if compatibility_mode == Conduct::Kafka && fields.valid("timeout").is_none() {
         produce.timeout = KAFKA_DELIVERY_TIMEOUT;
     }
-    if conduct != Conduct::Kafka && !produce.idempotent && fields.valid("in_flight").is_none() {
+    if compatibility_mode != Conduct::Kafka && !produce.idempotent && fields.valid("in_flight").is_none() {
         // More requests could reorder records.
         produce.in_flight = 1;
     }

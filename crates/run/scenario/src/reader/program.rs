@@ -10,7 +10,7 @@ use crate::key::context::Context;
 use crate::key::declaration::{Place, field};
 use crate::key::format::{Format, boolean, custom, duration, integer, list_of, parsed, string, words};
 use crate::key::table::{keys, nested};
-use crate::model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
+use crate::model::program::{Copies, Guarantee, Identity, Life, Pattern, Program, Says};
 use crate::reader::avro;
 use crate::reader::common::file_name;
 use crate::reader::racks::client_racks;
@@ -107,7 +107,7 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
     }
     if !fields.has("copies") && (program.filters || !program.promises.is_empty()) {
         let span = match fields.value("promise") {
-            Some(TomlValue::List(promises)) if !program.promises.is_empty() => promises[0].span.clone(),
+            Some(TomlValue::List(guarantees)) if !program.promises.is_empty() => guarantees[0].span.clone(),
             _ => fields.place_of("filters")?,
         };
         let advice = "add `copies = { from = \"orders\", to = \"invoices\", match = \"key\" }`";
@@ -115,7 +115,7 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
     }
 
     if program.copies.is_some() && !fields.has("promise") {
-        program.promises.push(Promise::AtLeastOnce);
+        program.promises.push(Guarantee::AtLeastOnce);
     }
     if program.life != Life::Service && fields.valid("startup").is_none() {
         program.startup = 0;
@@ -171,14 +171,14 @@ fn identity(text: &str) -> Result<Identity, ParseError> {
     }
 }
 
-fn read_promise(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Promise> {
+fn read_promise(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Guarantee> {
     let Spanned { value, span } = document::text(node, key, cx.problems)?;
-    let known = Promise::WORDS.iter().find(|(word, _)| *word == value);
+    let known = Guarantee::WORDS.iter().find(|(word, _)| *word == value);
     if known.is_none() {
         let problem = cx.problems.error(code::OUT_OF_RANGE, span, format!("there is no promise `{value}`"));
-        problem.suggest(value, "promises", Promise::WORDS.iter().map(|(word, _)| *word));
+        problem.suggest(value, "promises", Guarantee::WORDS.iter().map(|(word, _)| *word));
     }
-    known.map(|(_, promise)| *promise)
+    known.map(|(_, guarantee)| *guarantee)
 }
 
 fn line_pattern() -> Format<Option<Pattern>> {

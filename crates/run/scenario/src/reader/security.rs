@@ -13,8 +13,8 @@ use crate::key::format::{custom, words};
 use crate::key::table::keys;
 use crate::model::security::{NEEDED, Right, Security};
 use crate::model::swarm::Kind;
+use crate::permissions;
 use crate::reader::common::{file_name, host_lists};
-use crate::rights;
 use crate::toml_text::{self, list, quoted};
 use crate::units::{self, ParseError};
 
@@ -88,7 +88,7 @@ fn read_acls(fields: &mut Fields<'_>, key: &'static str, cx: &mut Context<'_>) -
         cx.problems.error(code::OUT_OF_RANGE, extra.span.clone(), format!("a scenario has at most {ACLS_MAX} ACLs"));
         return None;
     }
-    let acls = acls.into_iter().filter_map(|it| read_at(&it.value, it.span, cx.problems, cx.source, rights::acl));
+    let acls = acls.into_iter().filter_map(|it| read_at(&it.value, it.span, cx.problems, cx.source, permissions::acl));
     fields.has(key).then(|| (acls.collect(), !needed.is_empty()))
 }
 

@@ -3,7 +3,7 @@
 use crate::diagnostic::{Problems, Source, Suggest, code};
 use crate::document::{Entry, TomlNode, TomlValue, read_at};
 use crate::key::choice::{range, value};
-use crate::model::swarm::{Choice, Drawn, Kind, SwarmLine};
+use crate::model::swarm::{Choice, GeneratedValue, Kind, SwarmLine};
 use crate::reader::variation::{VARIABLES, Variable};
 
 /// Reads `[swarm]`.
@@ -65,7 +65,7 @@ impl Reader<'_> {
     fn choice(&mut self, node: &TomlNode) -> Option<Choice> {
         match &node.value {
             TomlValue::List(list) if !list.is_empty() => {
-                let values: Vec<Drawn> = list.iter().filter_map(|item| self.one(item)).collect();
+                let values: Vec<GeneratedValue> = list.iter().filter_map(|item| self.one(item)).collect();
                 (values.len() == list.len()).then_some(Choice::OneOf(values))
             }
             TomlValue::Text(text) if text.contains("..") => {
@@ -101,7 +101,7 @@ impl Reader<'_> {
     }
 
     /// One value of a list.
-    fn one(&mut self, node: &TomlNode) -> Option<Drawn> {
+    fn one(&mut self, node: &TomlNode) -> Option<GeneratedValue> {
         let text = match &node.value {
             TomlValue::Text(text) => text.clone(),
             TomlValue::Integer(number) => number.to_string(),

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use crate::key::context::Store;
 use crate::model::Scenario;
-use crate::model::swarm::{Drawn, Kind, SwarmLine};
+use crate::model::swarm::{GeneratedValue, Kind, SwarmLine};
 use crate::reader::{cluster, hardware, load, security};
 
 /// A key with the option `swarm`.
@@ -40,11 +40,11 @@ pub(crate) static VARIABLES: LazyLock<Vec<Variable>> = LazyLock::new(|| {
 });
 
 /// Puts one value into the scenario. Returns whether the scenario has a place for it.
-pub(crate) fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> bool {
+pub(crate) fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &GeneratedValue) -> bool {
     let path = Vec::from_iter(line.path.iter().map(String::as_str));
     let text = match (line.kind, drawn) {
         // Kafka's properties have no units.
-        (Kind::Property(_), Drawn::Number(number)) => number.to_string(),
+        (Kind::Property(_), GeneratedValue::Number(number)) => number.to_string(),
         _ => line.show(drawn),
     };
     let owner = if let ["topics" | "load", owner, ..] = path[..] { owner } else { "" };

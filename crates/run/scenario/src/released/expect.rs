@@ -1,4 +1,4 @@
-//! `[expect]` and its objectives, with the released metrics.
+//! `[expect]` and its SLOs, with the released metrics.
 
 use std::fmt;
 
@@ -51,7 +51,7 @@ impl Expect {
         Self { safety, slo: slo.into_iter().filter_map(Slo::of).collect(), keep, reach, allow }
     }
 
-    /// `origin` are the objectives of the file.
+    /// `origin` are the SLOs of the file.
     pub(super) fn current(self, origin: &[current::Slo]) -> model::Expect {
         let Self { safety, slo, keep, reach, allow } = self;
         let shown = slo.into_iter().map(Slo::current).collect();

@@ -42,8 +42,8 @@ impl Hardware {
 impl Costs {
     fn current(&self) -> current::costs::Costs {
         let Self { preset, name, compared, shared, origin } = self.clone();
-        let figures = origin.map(|origin| origin.hardware.costs.clone()).unwrap_or_default();
-        current::costs::Costs { preset, name, compared, shared, ..figures }
+        let parameters = origin.map(|origin| origin.hardware.costs.clone()).unwrap_or_default();
+        current::costs::Costs { preset, name, compared, shared, ..parameters }
     }
 
     /// The name of the hardware in reports.

@@ -83,7 +83,7 @@ impl Scenario {
         let origin = self.hardware.costs.origin.as_deref();
         let all_loads = origin.map_or(&[][..], |origin| &origin.loads);
         let all_faults = origin.map_or(&[][..], |origin| &origin.faults);
-        let all_objectives = origin.map_or(&[][..], |origin| &origin.expect.slo);
+        let all_slos = origin.map_or(&[][..], |origin| &origin.expect.slo);
         let loads = released.loads.into_iter().map(Load::current).collect();
         let faults = released.faults.into_iter().map(|line| line.current(all_faults)).collect();
         current::Scenario {
@@ -107,7 +107,7 @@ impl Scenario {
             fail_fast: released.fail_fast,
             chaos: released.chaos.map(|chaos| chaos.current(origin.and_then(|origin| origin.chaos.as_ref()))),
             swarm: released.swarm,
-            expect: released.expect.current(all_objectives),
+            expect: released.expect.current(all_slos),
         }
     }
 

@@ -37,11 +37,11 @@ pub(super) const KEYS: [&str; 22] = [
 const DISTRIBUTORS: [(&str, &str); 3] =
     [("NO_KEY", "none"), ("KEY_ROUND_ROBIN", "uniform(10000)"), ("RANDOM_NANO", "uniform(10000)")];
 /// One process makes all clients. Each topic and each subscription has at least one, with connections of its own.
-const MOST_TOPICS: i64 = 10_000;
-const MOST_GROUPS: i64 = 10_000;
+const MAX_TOPICS: i64 = 10_000;
+const MAX_GROUPS: i64 = 10_000;
 /// The benchmark's files ask for this rate when they mean all that the cluster takes.
 const UNLIMITED_RATE: i64 = 10_000_000;
-const MOST_MINUTES: f64 = 10_000.0;
+const MAX_MINUTES: f64 = 10_000.0;
 
 pub(super) struct Workload {
     pub name: Option<Spanned<String>>,
@@ -100,7 +100,7 @@ pub(super) fn read(entries: &[Entry], problems: &mut Problems) -> Option<Workloa
     let topics = needed("topics", 1..=i32::MAX.into());
     let partitions = needed("partitionsPerTopic", 1..=i32::MAX.into());
     let size = needed("messageSize", 16..=1 << 20);
-    let subscriptions = needed("subscriptionsPerTopic", 0..=MOST_GROUPS);
+    let subscriptions = needed("subscriptionsPerTopic", 0..=MAX_GROUPS);
     let producers = needed("producersPerTopic", 1..=1_000);
     let consumers = needed("consumerPerSubscription", 0..=1_000);
     let rate = needed("producerRate", 0..=i32::MAX.into());
@@ -111,9 +111,9 @@ pub(super) fn read(entries: &[Entry], problems: &mut Problems) -> Option<Workloa
     fields.text("payloadFile", problems);
     let backlog = number(&mut fields, "consumerBacklogSizeGB", 0.0..=1e6, problems).filter(|it| it.value > 0.0);
     let drained = number(&mut fields, "backlogDrainRatio", 0.0..=1.0, problems);
-    let minutes = number(&mut fields, "testDurationMinutes", 0.001..=MOST_MINUTES, problems);
+    let minutes = number(&mut fields, "testDurationMinutes", 0.001..=MAX_MINUTES, problems);
     let minutes = fields.require("testDurationMinutes", minutes, problems);
-    let warmup = number(&mut fields, "warmupDurationMinutes", 0.0..=MOST_MINUTES, problems);
+    let warmup = number(&mut fields, "warmupDurationMinutes", 0.0..=MAX_MINUTES, problems);
     let consumer_only = fields.boolean("consumerOnly", problems).filter(|it| it.value);
     let driver = fields.text("driver", problems).map(|it| Spanned::new(it.value.to_owned(), it.span));
     let replicas = fields.integer("replicationFactor", 1..=99, problems);
@@ -180,14 +180,14 @@ impl Workload {
 
     fn check(&self, problems: &mut Problems) {
         let groups = self.topics.value * self.groups();
-        if self.topics.value > MOST_TOPICS {
+        if self.topics.value > MAX_TOPICS {
             problems
                 .error(code::OUT_OF_RANGE, self.topics.span.clone(), format!("these are {} topics", self.topics.value))
-                .label(format!("one process makes the clients of all topics, and takes {MOST_TOPICS} of them"));
-        } else if groups > MOST_GROUPS {
+                .label(format!("one process makes the clients of all topics, and takes {MAX_TOPICS} of them"));
+        } else if groups > MAX_GROUPS {
             problems
                 .error(code::OUT_OF_RANGE, self.subscriptions.span.clone(), format!("these are {groups} subscriptions"))
-                .label(format!("all topics together may have {MOST_GROUPS}"));
+                .label(format!("all topics together may have {MAX_GROUPS}"));
         }
         if let Some(backlog) = &self.backlog
             && (self.rate.value == 0 || groups == 0)

@@ -11,7 +11,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::control::messages::{Error, Event, Fault, Request, Response, Since, Status};
 
-/// Runs from the beginning of the first phase. The run is healed and judged when it returns.
+/// Runs from the beginning of the first phase. The run is healed and checked when it returns.
 pub type Function<'a> = Box<dyn FnOnce(Control) -> Pin<Box<dyn Future<Output = ()> + 'a>> + 'a>;
 
 /// What a client host does whenever it starts.

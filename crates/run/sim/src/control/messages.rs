@@ -29,7 +29,7 @@ pub enum Request {
         after: u64,
         timeout_ns: u64,
     },
-    /// Ends a run that has no end of its own, so that it is healed and judged.
+    /// Ends a run that has no end of its own, so that it is healed and checked.
     Verdict,
     Export,
 }

@@ -14,7 +14,7 @@ use crate::control::messages::{Error, ErrorKind, Event, Response, Since};
 const WHOLE: &str = "whole";
 const PHASES_ENDED: &str = "phases_ended";
 /// States and probes are looked at so often.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A state must last for so long, so that brokers and members have heard of the last change.
 const SETTLE: Duration = Duration::from_millis(100);
 /// The most events of one response.
@@ -100,7 +100,7 @@ impl Wait {
     pub fn deadline(&self, now: Time) -> Time {
         let looks = matches!(self.awaited, Awaited::Whole | Awaited::Group(_)) || probe_of(&self.awaited).is_some();
         let over = self.found.as_ref().map_or(Time::NEVER, |(_, over)| *over);
-        self.due.min(over).min(if looks { now + LOOK_EVERY } else { Time::NEVER })
+        self.due.min(over).min(if looks { now + POLL_INTERVAL } else { Time::NEVER })
     }
 
     /// The response, once the wait is over.

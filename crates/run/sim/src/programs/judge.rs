@@ -1,4 +1,4 @@
-//! Connects the judge of programs to a run. It needs no outside: any host can be followed.
+//! Connects the checker of programs to a run. It needs no outside: any host can be followed.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -8,10 +8,10 @@ use load::read_back::ProgramTimeouts;
 use program_checks::{Ending, Standing, Subject, Traffic, Verdict, Wait};
 use program_host::{Bridge, Note};
 use report::measure::FaultSpan;
-use report::objective::ProgramRecovery;
+use report::slo::ProgramRecovery;
 use runtime::lock;
 use scenario::timers::{self, SECOND};
-use scenario::{Copies, Load, LoadOptions, Owed, Scenario, Work, client_host, setup};
+use scenario::{Copies, Load, LoadOptions, Requirement, Scenario, Work, client_host, setup};
 use world::World;
 
 use crate::control::is_open;
@@ -20,16 +20,16 @@ use crate::timeline::Driver;
 use crate::watch::Watch;
 
 /// The time between two looks at how far the programs have come.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The least time that the cluster gets to become whole, and the patience with a load that is judged like a program.
-const PATIENCE: u64 = 60 * SECOND;
+/// The least time that the cluster gets to become whole, and the patience with a load that is checked like a program.
+const MIN_RECOVERY_TIME: u64 = 60 * SECOND;
 
-/// What the judge says of the programs of a run.
+/// What the checker says of the programs of a run.
 #[derive(Default)]
-pub(crate) struct Judged {
+pub(crate) struct ProgramResults {
     pub verdict: Verdict,
-    /// One for each objective of the scenario.
+    /// One for each SLO of the scenario.
     pub recoveries: Vec<ProgramRecovery>,
 }
 
@@ -41,16 +41,16 @@ pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: 
     let mut traffic = Traffic::default();
     traffic.set_share_session(Duration::from_nanos(timers::ms(scenario, "group.share.session.timeout.ms")));
     for topic in setup::setup(scenario).compacted.keys() {
-        traffic.compacts(topic);
+        traffic.set_compacted(topic);
     }
     for load in &scenario.loads {
         if let (Some(topic), Some(avro)) = (load.written(), &load.options.shape.avro) {
-            traffic.decodes(&topic.value, avro);
+            traffic.set_avro_schema(&topic.value, avro);
         }
     }
     for program in &scenario.programs {
         if let Some(Copies { to, avro: Some(avro), .. }) = &program.copies {
-            traffic.decodes(&to.value, avro);
+            traffic.set_avro_schema(&to.value, avro);
         }
         for host in program.hosts() {
             traffic.follow(program.into(), &host);
@@ -77,7 +77,7 @@ fn subject_of(load: &Load) -> Option<Subject> {
     let patience = match &load.work {
         Work::Produce(produce) if produce.idempotent => None,
         Work::Consume { .. } if load.queue().is_none() => {
-            (copies_to.is_none() && !shape.handling.works()).then_some(PATIENCE)
+            (copies_to.is_none() && !shape.handling.works()).then_some(MIN_RECOVERY_TIME)
         }
         _ => return None,
     };
@@ -101,7 +101,7 @@ pub(crate) async fn await_caught_up(
     is_interrupted: &dyn Fn() -> bool,
 ) {
     let Some(traffic) = lock(watch).programs.traffic.clone() else { return };
-    let patience = scenario.programs.iter().map(|program| program.patience).fold(PATIENCE, u64::max);
+    let patience = scenario.programs.iter().map(|program| program.patience).fold(MIN_RECOVERY_TIME, u64::max);
     if !ending::await_whole(world, watch, driver, world.now() + Duration::from_nanos(patience)).await {
         return;
     }
@@ -114,7 +114,7 @@ pub(crate) async fn await_caught_up(
             lock(watch).programs.standing = Some(standing);
             return;
         }
-        driver.wait_until((wait.now + LOOK_EVERY).0).await;
+        driver.wait_until((wait.now + POLL_INTERVAL).0).await;
     }
 }
 
@@ -139,17 +139,17 @@ pub(crate) fn judge(
     faults: &[FaultSpan],
     findings: &[Finding],
     is_cut_short: bool,
-) -> Judged {
-    let Some(traffic) = watch.programs.traffic.as_deref().map(lock) else { return Judged::default() };
+) -> ProgramResults {
+    let Some(traffic) = watch.programs.traffic.as_deref().map(lock) else { return ProgramResults::default() };
     let mut ending = ending_of(scenario, faults);
     ending.is_cut_short = is_cut_short;
     let mut may_idle: Vec<&str> = scenario.programs.iter().map(|program| program.name.value.as_str()).collect();
-    may_idle.retain(|name| scenario.why_not_owed(Owed::Work(name)).is_some());
+    may_idle.retain(|name| scenario.why_not_owed(Requirement::Work(name)).is_some());
     ending.may_idle = &may_idle;
     let broken = findings.iter().find(|finding| matches!(finding.judgement, Judgement::Violated(_)));
-    let breach = broken.map(|finding| format!("{} is broken", finding.slug));
-    let breach = breach.or_else(|| Some(format!("{} has crashed", watch.processes.crashes.first()?.host)));
-    let mut verdict = program_checks::judge(&traffic, ending, watch.programs.standing.as_ref(), breach.as_deref());
+    let violation = broken.map(|finding| format!("{} is broken", finding.slug));
+    let violation = violation.or_else(|| Some(format!("{} has crashed", watch.processes.crashes.first()?.host)));
+    let mut verdict = program_checks::judge(&traffic, ending, watch.programs.standing.as_ref(), violation.as_deref());
     let is_unused = verdict.programs.iter().all(|program| program.activity.requests == 0);
     // A cluster that is served needs no client from outside if it has loads.
     let needs_no_program = is_unused && is_open(scenario) && !scenario.loads.is_empty();
@@ -159,5 +159,5 @@ pub(crate) fn judge(
         verdict.was_machine_busy = false;
     }
     let recoveries = scenario.expect.slo.iter().map(|slo| program_checks::recovery(&traffic, ending, slo)).collect();
-    Judged { verdict, recoveries }
+    ProgramResults { verdict, recoveries }
 }

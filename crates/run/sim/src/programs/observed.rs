@@ -1,4 +1,4 @@
-//! What a run keeps of its programs, for their judge and for the checks of the cluster.
+//! What a run keeps of its programs, for their checker and for the checks of the cluster.
 
 use std::sync::{Arc, Mutex};
 
@@ -27,7 +27,7 @@ impl Observed {
         }
     }
 
-    pub fn fact(&mut self, fact: &StampedFact) {
+    pub fn observe_fact(&mut self, fact: &StampedFact) {
         if let Some(records) = &mut self.records {
             records.observe(&fact.what);
         }

@@ -50,8 +50,8 @@ impl Model {
 
     fn charging(&self, connection: Connection) -> Connection {
         Connection {
-            reader: ReadHalf(Box::new(Charging(self.env.clone(), connection.reader.0))),
-            writer: WriteHalf(Box::new(Charging(self.env.clone(), connection.writer.0))),
+            reader: ReadHalf(Box::new(MeteredHalf(self.env.clone(), connection.reader.0))),
+            writer: WriteHalf(Box::new(MeteredHalf(self.env.clone(), connection.writer.0))),
             ..connection
         }
     }
@@ -109,9 +109,9 @@ impl Platform for ProcessTls {
 }
 
 /// A half of a connection whose process pays for each byte.
-struct Charging<H: ?Sized>(Env, Box<H>);
+struct MeteredHalf<H: ?Sized>(Env, Box<H>);
 
-impl RawReader for Charging<dyn RawReader> {
+impl RawReader for MeteredHalf<dyn RawReader> {
     fn poll_read(&mut self, cx: &mut Context<'_>, into: &mut VecDeque<Bytes>, max: usize) -> Poll<io::Result<usize>> {
         let bytes = ready!(self.1.poll_read(cx, into, max))?;
         self.0.charge_for(Work::Encrypt, 0, bytes);
@@ -119,7 +119,7 @@ impl RawReader for Charging<dyn RawReader> {
     }
 }
 
-impl RawWriter for Charging<dyn RawWriter> {
+impl RawWriter for MeteredHalf<dyn RawWriter> {
     fn poll_write(&mut self, cx: &mut Context<'_>, list: &mut VecDeque<Bytes>) -> Poll<io::Result<()>> {
         self.1.poll_write(cx, list)
     }

@@ -1,4 +1,4 @@
-//! The last stage in the world: the checkers judge what was recorded, and the disks.
+//! The last stage in the world: the checkers evaluate what was recorded, and the disks.
 
 use std::mem::take;
 
@@ -20,10 +20,10 @@ use crate::outcome::{Recorded, Trace};
 use crate::stages::end::SimulatedEnd;
 use crate::stages::play::LoadsEnd;
 use crate::stages::stage::Stage;
-use crate::stages::verdict::{Observed, Unmeasured};
+use crate::stages::verdict::{Observed, UnmeasuredRun};
 use crate::{overload, programs, stuck};
 
-/// Those of the loads and of the programs. A load that is judged as a program counts once.
+/// Those of the loads and of the programs. A load that is evaluated as a program counts once.
 fn exchanges(recorder: &Recorder, programs: &programs::observed::Observed) -> Exchanges {
     let mut all = recorder.exchanges(&|address| address.split_once(':').map_or(address, |(host, _)| host).to_owned());
     if let Some(traffic) = &programs.traffic {
@@ -35,7 +35,7 @@ fn exchanges(recorder: &Recorder, programs: &programs::observed::Observed) -> Ex
 }
 
 impl Stage<'_> {
-    pub fn judge(mut self, loads_end: LoadsEnd, ended: SimulatedEnd, keeps_history: bool) -> Unmeasured {
+    pub fn judge(mut self, loads_end: LoadsEnd, ended: SimulatedEnd, keeps_history: bool) -> UnmeasuredRun {
         let scenario = self.scenario;
         let SimulatedEnd { stopped, is_cut_short, .. } = ended;
         self.result.was_interrupted = stopped && self.fail_fast.is_interrupted();
@@ -70,7 +70,7 @@ impl Stage<'_> {
         logs.work_stopped_ns = self.recorder.work_stopped_ns();
         let history = keeps_history.then(|| auditor.history(&end).into_owned());
         self.result.borders = Some(auditor.data_losses().iter().map(Into::into).collect());
-        // The disks are judged, and the report needs their memory.
+        // The disks are checked, and the report needs their memory.
         end.disks.clear();
         end.history.name();
 
@@ -78,13 +78,13 @@ impl Stage<'_> {
         let safety = &scenario.expect.safety;
         let result = &mut self.result;
         result.checks = check_rows(findings, &watch.milestones, safety, &result.allowed);
-        // The judge of programs tells its stories by itself.
+        // The checker of programs tells its failure timelines by itself.
         result.checks.extend(check_rows(of_programs.verdict.findings, &[], safety, &result.allowed));
         result.programs = of_programs.verdict.programs;
         result.contention = of_programs.verdict.was_machine_busy.then_some(Contention::BusyMachine);
         result.exchanges = Some(exchanges(&self.recorder, &watch.programs));
         result.users = UserRow::all(users);
-        for audit::ExcusedItems { slug, items, reason, .. } in auditor.excused() {
+        for audit::ExemptedItems { slug, items, reason, .. } in auditor.exempted() {
             if report::is_wanted(safety, slug) {
                 result.set_aside(slug, items, reason);
             }
@@ -99,7 +99,7 @@ impl Stage<'_> {
         drop(watch);
 
         self.note_counts();
-        Unmeasured {
+        UnmeasuredRun {
             observed: self.observed(loads_end),
             evidence: self.evidence(),
             waits: self.wait_evidence(),
@@ -200,15 +200,15 @@ impl Stage<'_> {
 
     fn observed(&self, loads_end: LoadsEnd) -> Observed {
         let mut watch = lock(&self.watch);
-        let mut judged_responses = vec![0; self.scenario.loads.len()];
-        for (host, responses) in &watch.judged_responses {
+        let mut checked_responses = vec![0; self.scenario.loads.len()];
+        for (host, responses) in &watch.checked_responses {
             if let Some((load, _)) = watch.hosts.get(host).and_then(|(name, _)| self.scenario.client_on(name)) {
-                judged_responses[usize::from(load)] += responses;
+                checked_responses[usize::from(load)] += responses;
             }
         }
         let cluster = &mut watch.cluster;
         Observed {
-            judged_responses,
+            checked_responses,
             active_controllers: take(&mut cluster.active_controllers),
             gauges: cluster.gauges.over_time().to_vec(),
             elections: cluster.elections.clone(),

@@ -1,4 +1,4 @@
-//! The part of a run that happens in the world, stage by stage: build, form, play, end, judge.
+//! The part of a run that happens in the world, stage by stage: build, form, play, end, check.
 //!
 //! Each stage writes its own part of the result, and returns what the later ones need. [`carry_out`] shows their order.
 
@@ -21,7 +21,7 @@ use crate::evidence::{self, Detail};
 use crate::outcome::Options;
 use crate::programs;
 use stage::Stage;
-use verdict::Unmeasured;
+use verdict::UnmeasuredRun;
 
 /// What a run keeps beyond its result.
 pub(super) struct Retain<'a> {
@@ -36,8 +36,8 @@ pub(super) struct Participants<'a> {
     pub bridge: Option<Bridge>,
     pub commands: Option<CommandQueue>,
     pub function: Option<Function<'a>>,
-    /// Whether the correct loads are judged as if they were programs.
-    pub judges_loads: bool,
+    /// Whether the correct loads are evaluated as if they were programs.
+    pub checks_loads: bool,
     pub is_interrupted: Option<fn() -> bool>,
 }
 
@@ -49,9 +49,9 @@ pub(super) async fn carry_out(
     retain: Retain<'_>,
     participants: Participants<'_>,
     progress: &mut dyn FnMut(u64),
-) -> Result<Unmeasured, BadConfiguration> {
-    let Participants { bridge, commands, function, judges_loads, is_interrupted } = participants;
-    let traffic = programs::judge::traffic(scenario, bridge.as_ref(), judges_loads);
+) -> Result<UnmeasuredRun, BadConfiguration> {
+    let Participants { bridge, commands, function, checks_loads, is_interrupted } = participants;
+    let traffic = programs::judge::traffic(scenario, bridge.as_ref(), checks_loads);
     let mut stage = Stage::build(&world, scenario, options, bridge, is_interrupted, progress)?;
     if let Some(commands) = commands {
         stage.result.is_served = commands.verdict.is_some() && commands.bridge.is_some();

@@ -20,7 +20,7 @@ use crate::stages::stage::Stage;
 use crate::{brokers, start};
 
 /// How the forming of the cluster ended.
-pub(super) struct Formed {
+pub(super) struct FormationOutcome {
     /// How busy the hardware was when it began.
     busy: Busy,
     /// When the phases begin, ns.
@@ -45,7 +45,7 @@ pub(super) struct LoadsEnd {
 impl Stage<'_> {
     /// Waits until the cluster serves and the programs have begun, and then for the next whole second, at which the
     /// phases begin.
-    pub async fn form(&mut self) -> Formed {
+    pub async fn form(&mut self) -> FormationOutcome {
         let busy = Busy::now(&self.world, self.scenario);
         let result = start::form(&self.world, self.scenario, &self.setup, &self.watch, &mut self.driver).await;
         if let Some(programs) = &self.programs
@@ -65,12 +65,12 @@ impl Stage<'_> {
             end_ns: origin,
             measured: false,
         });
-        Formed { busy, origin, result }
+        FormationOutcome { busy, origin, result }
     }
 
     /// Starts the loads and lets all phases pass. A cluster that has not formed gets neither.
-    pub async fn play(&mut self, formed: Formed, function: Option<Function<'_>>) -> LoadsEnd {
-        let Formed { mut busy, origin, result } = formed;
+    pub async fn play(&mut self, formed: FormationOutcome, function: Option<Function<'_>>) -> LoadsEnd {
+        let FormationOutcome { mut busy, origin, result } = formed;
         let mut stopped = false;
         match result {
             Ok(()) if self.programs.as_ref().is_some_and(|programs| programs.silent().is_some()) => {}

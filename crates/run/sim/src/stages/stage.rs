@@ -10,7 +10,7 @@ use load::start::{echo_partition, load_infos};
 use program_host::Bridge;
 use protocol::topics::METADATA_TOPIC;
 use report::conclusion::blank;
-use report::{RunResult, Whose, command_places};
+use report::{RunResult, SimulationMode, command_places};
 use runtime::{Observation, lock};
 use scenario::node::BadConfiguration;
 use scenario::{Scenario, setup};
@@ -60,9 +60,9 @@ impl<'a> Stage<'a> {
             brokers::limits(scenario, &setup),
             secure::policy(scenario),
         );
-        // Without unusual clients their check has nothing to judge. It is left out unless the scenario names it.
+        // Without fuzzer clients their check has nothing to evaluate. It is left out unless the scenario names it.
         let is_named = |slug: &str| scenario.expect.safety.iter().any(|wanted| wanted == slug);
-        auditor.retain(|it| it.id != "C-API" || scenario.unusual().next().is_some() || is_named(it.slug));
+        auditor.retain(|it| it.id != "C-API" || scenario.fuzzer().next().is_some() || is_named(it.slug));
         let mut budget = Budget::new(&Config::of(scenario, setup.clone()));
         budget.changing_voters = scenario.cluster.first_voters().map(|_| Default::default());
         let watch =
@@ -83,7 +83,7 @@ impl<'a> Stage<'a> {
             scenario.loads.iter().map(|load| echo_partition(&load.name.value)).collect()
         };
         let recorder = Recorder::new(load_infos(scenario), partitions, Some(Box::new(watched().topics())));
-        recorder.follow_borders({
+        recorder.follow_loss_events({
             let watch = Arc::clone(&watch);
             move |id| lock(&watch).auditor.as_mut().is_some_and(|auditor| auditor.is_past_data_loss(id))
         });
@@ -109,7 +109,7 @@ impl<'a> Stage<'a> {
         let driver = Driver::new(world, scenario, Arc::clone(&watch), recorder.clone(), hosts, progress);
         let producers = RunningProducers::default();
         let mut result = blank(scenario, &options.path, &options.sets, options.seed, &options.build);
-        result.whose = Whose::of(scenario);
+        result.whose = SimulationMode::of(scenario);
         result.scale = report::Scale::of(scenario);
         result.command_places = command_places(scenario);
         Ok(Self {
@@ -159,6 +159,6 @@ fn follow(world: &World, watch: &Arc<Mutex<Watch>>, fail_fast: &FailFast) {
     }));
     world.on_fact(Box::new({
         let watch = Arc::clone(watch);
-        move |fact| lock(&watch).fact(fact)
+        move |fact| lock(&watch).observe_fact(fact)
     }));
 }

@@ -14,7 +14,7 @@ use runtime::lock;
 use crate::ending;
 use crate::stages::end::Recovering;
 
-/// After so many rounds the readings are judged as they are.
+/// After so many rounds the readings are evaluated as they are.
 const ROUNDS: usize = 10;
 
 impl Recovering<'_, '_> {

@@ -1,22 +1,22 @@
-//! After the world has ended: the figures of a run, its objectives and its verdict.
+//! After the world has ended: the metrics of a run, its SLOs and its verdict.
 
 use audit::RunEnd;
 use collections::SortedMap;
 use history::Run;
 use player::Played;
-use report::conclusion::{Course, Records};
+use report::conclusion::{Records, RunTimeline};
 use report::controllers::ActiveControllers;
 use report::measure::{Gauge, Logs};
-use report::objective::ProgramRecovery;
+use report::slo::ProgramRecovery;
 use report::{CheckOutcome, RunResult, SloVerdict, VerdictReason};
 use scenario::Plan;
 
 use crate::evidence::{Evidence, WaitEvidence};
 use crate::outcome::{Finished, Trace};
 
-/// A run whose checks are judged, with what its figures are made of.
-pub(crate) struct Unmeasured {
-    /// Without figures, objectives and verdict.
+/// A run whose checks are evaluated, with what its metrics are made of.
+pub(crate) struct UnmeasuredRun {
+    /// Without metrics, SLOs and verdict.
     pub(super) result: RunResult,
     pub(super) played: Played,
     pub(super) observed: Observed,
@@ -45,12 +45,12 @@ pub(super) struct Observed {
     pub elections: Vec<u64>,
     pub candidacies: Vec<u64>,
     pub without_coordinator: Vec<String>,
-    /// By load: the responses that its unusual clients have judged.
-    pub judged_responses: Vec<u64>,
+    /// By load: the responses that its fuzzer clients have checked.
+    pub checked_responses: Vec<u64>,
 }
 
-impl Unmeasured {
-    /// Measures the run, judges its objectives and decides the verdict.
+impl UnmeasuredRun {
+    /// Measures the run, evaluates its SLOs and decides the verdict.
     pub fn conclude(self, plan: Plan) -> Finished {
         let Self { mut result, mut played, observed, end, evidence, .. } = self;
         for fault in &mut played.faults {
@@ -60,7 +60,7 @@ impl Unmeasured {
         result.themes = plan.themes();
         result.plant = probe::chosen().map(str::to_owned);
         result.is_plant_unreached = probe::is_unreached();
-        let course = Course {
+        let course = RunTimeline {
             scenario: &plan.scenario,
             setup: &end.setup,
             windows: &played.windows,
@@ -84,7 +84,7 @@ impl Unmeasured {
             ramps: played.ramps,
             last_looks: &SortedMap::new(),
             recoveries: self.recoveries,
-            judged_responses: &observed.judged_responses,
+            checked_responses: &observed.checked_responses,
         };
         course.conclude(&mut result, records, played.inconclusive_reasons);
         if result.was_interrupted {
@@ -107,7 +107,7 @@ impl Unmeasured {
     }
 }
 
-/// Withdraws what only a complete run can show. The figures stay, and so does a violation.
+/// Withdraws what only a complete run can show. The metrics stay, and so does a violation.
 fn mark_interrupted(result: &mut RunResult) {
     const WHY: &str = "the run was interrupted";
 

@@ -18,7 +18,7 @@ use world::{
 
 use crate::forced;
 use crate::timeline::driver::Driver;
-use crate::timeline::state::Applied;
+use crate::timeline::state::AppliedFault;
 
 impl Driver<'_> {
     /// Applies a fault to these hosts or links. `index` is its index in the timeline. Also returns the hosts that it
@@ -29,7 +29,7 @@ impl Driver<'_> {
         hosts: &[String],
         links: Option<&Sides>,
         index: usize,
-    ) -> (Applied, Vec<String>) {
+    ) -> (AppliedFault, Vec<String>) {
         let down = if line.action.downs().is_empty() || line.action.goes_on() { Vec::new() } else { hosts.to_vec() };
         let mut resting = Vec::new();
         let were_down = hosts.iter().filter(|host| !self.cluster.is_up(host)).cloned().collect();
@@ -82,7 +82,7 @@ impl Driver<'_> {
         };
         let apply = |fault| self.world.begin_fault(line.label.clone(), fault, self.refinement(line));
         let ids = faults.into_iter().map(apply).collect();
-        (Applied { ids, resting, were_down, counted: false, is_instant: false }, down)
+        (AppliedFault { ids, resting, were_down, counted: false, is_instant: false }, down)
     }
 
     /// The details of a fault, as the world takes them.

@@ -13,7 +13,7 @@ use protocol::run_time::Time;
 use rand::RngExt;
 use report::{CaseEnd, CaseRow};
 use runtime::lock;
-use scenario::{Case, Cases, Life, Owed, Phase, Program, timers};
+use scenario::{Case, Cases, Life, Phase, Program, Requirement, timers};
 
 use crate::timeline::driver::Driver;
 use crate::timeline::state::CasePhase;
@@ -86,7 +86,7 @@ impl<'a> Driver<'a> {
             return false;
         }
         if !live.has_worked_since(Time::ZERO, false)
-            && self.scenario.why_not_owed(Owed::Work(&idle.name.value)).is_none()
+            && self.scenario.why_not_owed(Requirement::Work(&idle.name.value)).is_none()
         {
             self.timeline.inconclusive_reasons.push(format!("{} did not begin to work", idle.name.value));
         }

@@ -16,7 +16,7 @@ use world::{FaultId, Time, World};
 use crate::cluster::SimulatedCluster;
 use crate::control::queue::CommandQueue;
 use crate::overload::Busy;
-use crate::timeline::state::{self, Applied};
+use crate::timeline::state::{self, AppliedFault};
 use crate::watch::Watch;
 
 /// The hosts of a world, as the player and the end of a run act on them.
@@ -28,7 +28,7 @@ pub struct Driver<'a> {
     pub(super) cluster: SimulatedCluster,
     pub(super) progress: &'a mut dyn FnMut(u64),
     pub timeline: Timeline<'a>,
-    pub(super) applied: Vec<Applied>,
+    pub(super) applied: Vec<AppliedFault>,
     pub(super) stopping: Vec<(String, usize)>,
     pub(super) processes: state::ProcessFaults,
     pub(super) topics: state::TopicJobs,
@@ -125,12 +125,12 @@ impl<'a> Driver<'a> {
     }
 
     /// The faults that have not ended.
-    pub(super) fn lasting(&self) -> impl Iterator<Item = &Applied> {
+    pub(super) fn lasting(&self) -> impl Iterator<Item = &AppliedFault> {
         self.applied.iter().zip(&self.timeline.faults).filter(|(_, active)| !active.ended).map(|(applied, _)| applied)
     }
 
     /// Whether a fault had any effect, as far as the world knows.
-    pub(super) fn mattered(&self, applied: &Applied) -> bool {
+    pub(super) fn mattered(&self, applied: &AppliedFault) -> bool {
         applied.ids.is_empty() || applied.ids.iter().any(|id| self.world.fault_state(*id).hits > 0)
     }
 

@@ -24,7 +24,7 @@ impl Driver<'_> {
                     }
                 }
             }
-            // The checkers judge a stop that takes longer than a minute.
+            // The checkers evaluate a stop that takes longer than a minute.
             self.await_stops(1_200).await;
             self.stopping.clear();
         }

@@ -52,8 +52,8 @@ impl Driver<'_> {
     /// Freezes the running hosts outside the core, then heals the core. Returns the state of the other hosts.
     pub fn heal_core(&mut self, core: &SortedSet<String>, rng: &mut impl Rng) -> Vec<(String, &'static str)> {
         let rest: Vec<String> = self.cluster.names().filter(|host| !core.contains(*host)).cloned().collect();
-        // A twin would take the id of a frozen node, which would exit after everything is healed. The end of a bad
-        // start would restart one.
+        // A duplicate broker would take the id of a frozen node, which would exit after everything is healed. The end
+        // of a bad start would restart one.
         for index in 0..self.timeline.faults.len() {
             if let Some(FaultKind::Twin | FaultKind::BadStart) =
                 FaultKind::named(&self.timeline.faults[index].span.kind)

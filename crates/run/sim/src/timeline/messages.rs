@@ -16,7 +16,7 @@ impl Driver<'_> {
         let of = details.of.as_ref().map(|of| {
             let (topic, index) = &of.value;
             let id = self.with_watch(|watch| watch.topics().id(topic)).unwrap_or_default();
-            content::Named { topic: topic.as_str().into(), id, index: *index }
+            content::NamedPartition { topic: topic.as_str().into(), id, index: *index }
         });
         if with.is_none() && of.is_none() {
             return None;

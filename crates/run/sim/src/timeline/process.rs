@@ -1,4 +1,4 @@
-//! Faults of processes that take a while: rolling restarts, crashes at an effect, twins.
+//! Faults of processes that take a while: rolling restarts, crashes at an effect, duplicate brokers.
 //!
 //! The driver examines them as often as hosts that are stopping.
 
@@ -9,7 +9,7 @@ use history::hosts::{is_broker, node_id, twin_of};
 use world::{FaultId, Stop};
 
 use crate::timeline::driver::Driver;
-use crate::timeline::state::{Armed, Roll, RollStep, Twin};
+use crate::timeline::state::{ArmedCrash, Roll, RollStep, Twin};
 
 impl Driver<'_> {
     /// Begins a rolling restart.
@@ -22,10 +22,10 @@ impl Driver<'_> {
     pub(super) fn arm(&mut self, index: usize, host: &str, restart_after: Option<Duration>) {
         // `processes_begin` sets the id of the fault.
         let id = FaultId(u32::MAX);
-        self.processes.armed.push(Armed { index, id, host: host.to_owned(), restart_after, down: None });
+        self.processes.armed.push(ArmedCrash { index, id, host: host.to_owned(), restart_after, down: None });
     }
 
-    /// Adds a twin to a host. Returns the world's number of the twin's host.
+    /// Adds a duplicate broker to a host. Returns the world's number of the duplicate broker's host.
     pub(super) fn add_twin(&mut self, index: usize, host: &str) -> Option<world::HostId> {
         let on = self.cluster.add_twin(host)?;
         self.cluster.node_disks.add(on, scenario::node::layout(self.scenario, host));
@@ -58,8 +58,10 @@ impl Driver<'_> {
         for armed in self.processes.armed.iter_mut().filter(|armed| armed.index == index) {
             armed.id = *ids.next().expect("a fault for each host");
         }
-        for twin in self.processes.twins.iter_mut().filter(|twin| twin.index == index && !twin.started) {
-            twin.started = self.cluster.start(&twin_of(&twin.host));
+        for duplicate in
+            self.processes.twins.iter_mut().filter(|duplicate| duplicate.index == index && !duplicate.started)
+        {
+            duplicate.started = self.cluster.start(&twin_of(&duplicate.host));
         }
     }
 
@@ -194,19 +196,19 @@ impl Driver<'_> {
                 self.missed(index, &armed.host);
             }
         }
-        for twin in std::mem::take(&mut self.processes.twins) {
-            if twin.index != index {
-                self.processes.twins.push(twin);
+        for duplicate in std::mem::take(&mut self.processes.twins) {
+            if duplicate.index != index {
+                self.processes.twins.push(duplicate);
                 continue;
             }
-            if let Some(id) = self.cluster.id(&twin_of(&twin.host)) {
+            if let Some(id) = self.cluster.id(&twin_of(&duplicate.host)) {
                 self.world.stop(id, Stop::Kill);
             }
-            if self.cluster.is_up(&twin.host) {
-                self.processes.outlived.push(twin.host.clone());
+            if self.cluster.is_up(&duplicate.host) {
+                self.processes.outlived.push(duplicate.host.clone());
             }
             // The original may have given up, so it is started again.
-            self.timeline.faults[index].down.push(twin.host);
+            self.timeline.faults[index].down.push(duplicate.host);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Faults of certificates, passwords and rights. Each lasts as long as any fault with the same subject does.
+//! Faults of certificates, passwords and permissions. Each lasts as long as any fault with the same subject does.
 
 use load::access::Change;
 use runtime::Observation;

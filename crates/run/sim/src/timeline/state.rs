@@ -15,7 +15,7 @@ use world::{DiskImage, FaultId};
 use crate::watch::Resource;
 
 /// What a fault has done to the world. It has the same index as in the timeline.
-pub(super) struct Applied {
+pub(super) struct AppliedFault {
     pub(super) ids: Vec<FaultId>,
     /// Clients that rest while the fault lasts: the indexes of the load and of the client.
     pub(super) resting: Vec<ClientId>,
@@ -31,10 +31,11 @@ pub(super) struct Applied {
 #[derive(Default)]
 pub(super) struct ProcessFaults {
     pub(super) rolls: Vec<Roll>,
-    pub(super) armed: Vec<Armed>,
+    pub(super) armed: Vec<ArmedCrash>,
     pub(super) twins: Vec<Twin>,
     pub(super) bad_starts: Vec<BadStart>,
-    /// The hosts whose process has outlived its twin. It gives up if it learns that the twin had taken its id.
+    /// The hosts whose process has outlived its duplicate broker. It gives up if it learns that the duplicate broker
+    /// had taken its id.
     pub(super) outlived: Vec<String>,
 }
 
@@ -72,7 +73,7 @@ pub(super) enum RollStep {
 }
 
 /// A host that will crash at an effect.
-pub(super) struct Armed {
+pub(super) struct ArmedCrash {
     pub(super) index: usize,
     pub(super) id: FaultId,
     pub(super) host: String,

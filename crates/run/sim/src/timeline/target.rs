@@ -156,12 +156,14 @@ impl<'a> Target<'a> for Driver<'a> {
         !self.stopping.is_empty() || self.processes.are_busy() || self.topics.are_busy() || !self.repaired().is_empty()
     }
 
-    /// Like a supervisor, also starts them again. A host with a twin waits until that has ended.
+    /// Like a supervisor, also starts them again. A host with a duplicate broker waits until that has ended.
     fn reap_failed(&mut self) {
         let outlived = std::mem::take(&mut self.processes.outlived);
         let mut running = outlived.clone();
         self.with_watch(|watch| running.extend(watch.processes.to_start.iter().copied().map(host_of)));
-        running.retain(|host| !self.processes.twins.iter().any(|twin| twin.host == *host) || outlived.contains(host));
+        running.retain(|host| {
+            !self.processes.twins.iter().any(|duplicate| duplicate.host == *host) || outlived.contains(host)
+        });
         running.retain(|host| self.cluster.is_up(host));
         self.cluster.end_failed_processes();
         let (running, ended): (Vec<_>, Vec<_>) = running.into_iter().partition(|host| self.cluster.is_up(host));

@@ -19,7 +19,7 @@ use crate::timeline::state::{Job, JobKind, JobRefusal, JobState};
 use crate::watch::Watch;
 
 /// The time between two looks of the administrator.
-const AGAIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Driver<'_> {
     pub(super) fn change_voters(&mut self, index: usize, line: &FaultLine, order: VoterOrder, hosts: &[String]) {
@@ -68,7 +68,7 @@ impl Driver<'_> {
             if is_guarded && !operator.with_voters(|voters| voters.may_remove(node, self.scenario.expect.keep)) {
                 return Err(JobRefusal::NeededVoter);
             }
-            operator.with_voters(|voters| voters.leaves(directory));
+            operator.with_voters(|voters| voters.record_removal(directory));
             leaving = Some(directory);
         } else if operator.is_voter() {
             return Err(JobRefusal::AlreadyVoter);
@@ -135,7 +135,7 @@ impl Operator {
             } else if let Some(directory) = self.directory() {
                 self.try_to_add(directory).await?;
             }
-            self.admin.cluster().env().sleep(AGAIN).await;
+            self.admin.cluster().env().sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
@@ -182,7 +182,7 @@ impl Operator {
                     code => give_up_unless_retriable(code, response.error_message)?,
                 }
             }
-            self.admin.cluster().env().sleep(AGAIN).await;
+            self.admin.cluster().env().sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }

@@ -1,5 +1,5 @@
 //! [`Watch`] receives every event of the world and passes it on: to the checkers, and to what faults, reports and
-//! stories need. It never looks into a process.
+//! failure timelines need. It never looks into a process.
 
 mod changes;
 mod cluster;
@@ -32,10 +32,10 @@ use scenario::{Reach, ReachKind};
 use crate::control::log::Log;
 use crate::delayed_plants;
 use crate::disks::NodeDisks;
+use crate::duplicate_brokers::{DuplicateBrokers, Origin};
 use crate::goals::Goals;
 use crate::programs::observed::Observed;
 use crate::triggers::{NamedEvent, Triggers, event_of};
-use crate::twins::{Origin, Twins};
 use changes::Changes;
 use cluster::ClusterState;
 use logs::LogEnds;
@@ -69,7 +69,7 @@ pub struct Watch {
     pub(crate) missing: MissingReplicas,
     pub(crate) changes: Changes,
     pub(crate) properties: Properties,
-    twins: Twins,
+    duplicates: DuplicateBrokers,
     pub(crate) surveyor: Surveyor,
     pub(crate) disks: NodeDisks,
     pub removals: Removals,
@@ -78,7 +78,7 @@ pub struct Watch {
     pub triggers: Triggers,
     /// What commands read, if the run takes any.
     pub(crate) log: Option<Log>,
-    /// Rare events, for the stories.
+    /// Rare events, for the failure timelines.
     pub milestones: Vec<Stamped>,
     /// Each time that the quorum has fenced or unfenced a broker.
     pub(crate) fencings: Vec<Stamped>,
@@ -89,8 +89,8 @@ pub struct Watch {
     pub(crate) programs: Observed,
     /// By API: when the last wait for a quota ends.
     pub(crate) muted_until: SortedMap<ApiKey, Time>,
-    /// By the world's number of a host: the responses that its unusual client has judged.
-    pub(crate) judged_responses: SortedMap<u32, u64>,
+    /// By the world's number of a host: the responses that its fuzzer client has checked.
+    pub(crate) checked_responses: SortedMap<u32, u64>,
     /// The lines of the trace, if one is wanted.
     trace: Option<(TraceOf, Vec<String>)>,
 }
@@ -100,7 +100,7 @@ impl Watch {
     pub fn new(auditor: Option<Auditor>, budget: Budget, reach: &[Reach], trace: Option<TraceOf>) -> Self {
         Self {
             muted_until: SortedMap::new(),
-            judged_responses: SortedMap::new(),
+            checked_responses: SortedMap::new(),
             hosts: BTreeMap::new(),
             world_name: Arc::from("world"),
             auditor,
@@ -112,7 +112,7 @@ impl Watch {
             missing: MissingReplicas::default(),
             changes: Changes::default(),
             properties: Properties::default(),
-            twins: Twins::default(),
+            duplicates: DuplicateBrokers::default(),
             surveyor: Surveyor::default(),
             disks: NodeDisks::default(),
             removals: Removals::default(),
@@ -139,9 +139,9 @@ impl Watch {
 
     /// A process is about to start on this disk.
     pub fn before_start(&mut self, disk: &HostDisk) {
-        if self.twins.starts(disk) {
-            // The host of a twin has no id of its own.
-            let node = self.twins.node_on(&disk.host, disk.node);
+        if self.duplicates.starts(disk) {
+            // The host of a duplicate broker has no id of its own.
+            let node = self.duplicates.node_on(&disk.host, disk.node);
             self.node_starts(&HostDisk { node, ..disk.clone() });
         }
     }
@@ -198,7 +198,7 @@ impl Watch {
     pub fn add_twin(&mut self, number: u32, host: &str, node: NodeId) {
         let name = twin_of(host);
         self.name_host(number, &name, NodeId::NONE);
-        self.twins.add(number, host, name, node);
+        self.duplicates.add(number, host, name, node);
     }
 
     /// Another process is the node from now on. Checkers see the end of the old process and a start on another disk.
@@ -234,7 +234,7 @@ impl Watch {
         if let Some(topic) = self.topics.rename(&mut stamped) {
             self.forget(&topic, event.at);
         }
-        let is_node = match self.twins.voice(&stamped.host, node, &stamped.what) {
+        let is_node = match self.duplicates.voice(&stamped.host, node, &stamped.what) {
             Origin::Node(node) => {
                 stamped.node = node;
                 true
@@ -264,7 +264,7 @@ impl Watch {
             self.removals.observe(&stamped);
             self.programs.event(&stamped);
         } else {
-            let node = self.twins.shared_id(&stamped.host).unwrap_or(node);
+            let node = self.duplicates.shared_id(&stamped.host).unwrap_or(node);
             self.follow_process(&Stamped { node, ..stamped.clone() });
             self.removals.observe_superseded(&stamped);
         }
@@ -288,8 +288,8 @@ impl Watch {
     }
 
     /// Takes a fact of the world.
-    pub fn fact(&mut self, fact: world::FactEvent) {
-        self.triggers.fact(&fact.what, fact.at);
+    pub fn observe_fact(&mut self, fact: world::FactEvent) {
+        self.triggers.observe_fact(&fact.what, fact.at);
         if let Some(log) = &mut self.log {
             log.observe_fact(&fact.what);
         }
@@ -301,21 +301,21 @@ impl Watch {
             self.changes.note(partition, fact.at);
         }
         if let Fact::ResponseJudged(_) = fact.what {
-            *self.judged_responses.entry(fact.host.0).or_default() += 1;
+            *self.checked_responses.entry(fact.host.0).or_default() += 1;
         }
         let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
         if let Some(recorder) = &self.transcript {
             recorder.fact(fact.at.0, &host, &fact.what);
         }
         self.cluster.find_share_groups(&fact.what);
-        self.twins.fact(&fact.what);
-        let node = self.twins.node_on(&host, node);
+        self.duplicates.observe_fact(&fact.what);
+        let node = self.duplicates.node_on(&host, node);
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
         stamped.is_forced = fact.is_forced;
-        self.processes.registrations.fact(&stamped);
+        self.processes.registrations.observe_fact(&stamped);
         if stamped.what.message().is_none() {
             self.disks.follow(fact.host, &stamped.what);
-            self.properties.fact(&stamped.what);
+            self.properties.observe_fact(&stamped.what);
             self.follow_directories(&stamped);
             if self.missing.observe_fact(&stamped) {
                 self.processes.note_missing_log(&stamped.host);
@@ -325,7 +325,7 @@ impl Watch {
                 changing.observe_fact(&stamped);
             }
         }
-        self.programs.fact(&stamped);
+        self.programs.observe_fact(&stamped);
         self.audit(|auditor| auditor.observe_fact(stamped));
     }
 
@@ -363,7 +363,7 @@ impl Watch {
     }
 
     fn follow_process(&mut self, event: &Stamped) {
-        self.processes.observe(event, self.twins.has_rival(&event.host));
+        self.processes.observe(event, self.duplicates.has_rival(&event.host));
     }
 
     fn follow(&mut self, event: &Stamped) {
@@ -379,7 +379,7 @@ impl Watch {
         self.cluster.observe(event, &mut changes);
         match &event.what {
             Observation::Truncated { from, to, .. } if to < from => changes.push((ReachKind::Truncated, event.node)),
-            Observation::FaultStruck { label, .. } => self.triggers.struck(label, at),
+            Observation::FaultStruck { label, .. } => self.triggers.observe_injection(label, at),
             _ => {}
         }
         self.processes.registrations.observe(event);

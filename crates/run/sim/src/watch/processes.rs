@@ -211,7 +211,7 @@ fn is_of_metadata(why: &str) -> bool {
     causes.iter().any(|cause| cause.is_in(why)) || why.contains(METADATA_TOPIC)
 }
 
-/// Whether the event is of the host that has its node's name, and not of a twin.
+/// Whether the event is of the host that has its node's name, and not of a duplicate broker.
 fn is_original(event: &Stamped) -> bool {
     node_id(&event.host) == event.node
 }

@@ -26,7 +26,7 @@ pub(crate) struct Properties {
 }
 
 impl Properties {
-    pub(super) fn fact(&mut self, fact: &Fact) {
+    pub(super) fn observe_fact(&mut self, fact: &Fact) {
         let Fact::MetadataApplied { last, records } = fact else { return };
         if Some(*last) <= self.applied {
             return;

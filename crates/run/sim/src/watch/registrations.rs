@@ -50,7 +50,7 @@ impl Registrations {
         }
     }
 
-    pub fn fact(&mut self, fact: &StampedFact) {
+    pub fn observe_fact(&mut self, fact: &StampedFact) {
         let Fact::MessageRead(message) = &fact.what else { return };
         let registers = message.frame.api == ApiKey::BrokerRegistration;
         if fact.is_forced || message.frame.is_answer || !(registers || message.frame.api == ApiKey::BrokerHeartbeat) {

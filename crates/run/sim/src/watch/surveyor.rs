@@ -21,7 +21,7 @@ const INTERVAL: Duration = Duration::from_millis(250);
 
 /// Surveys are rarer if there are many files, and late in a long run, so that they cost little beside the run.
 const INTERVAL_FOR_FILE: Duration = Duration::from_micros(250);
-const MOST_SINCE_START: u32 = 200;
+const MAX_SINCE_START: u32 = 200;
 
 #[derive(Default)]
 pub struct Surveyor {
@@ -94,7 +94,7 @@ impl Surveyor {
         let files: usize = survey.hosts.iter().map(|host| host.files.len()).sum();
         let for_files = INTERVAL_FOR_FILE * u32::try_from(files).unwrap_or(u32::MAX);
         self.last_at = event.at;
-        self.next_at = event.at + INTERVAL.max(for_files).max(event.at.since(Time::ZERO) / MOST_SINCE_START);
+        self.next_at = event.at + INTERVAL.max(for_files).max(event.at.since(Time::ZERO) / MAX_SINCE_START);
         Some(survey)
     }
 }

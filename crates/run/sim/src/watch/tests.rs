@@ -59,7 +59,7 @@ fn a_fault_of_the_disk_explains_only_an_exit_that_names_it() {
 }
 
 #[test]
-fn the_disk_of_a_twin_does_not_repair_its_original() {
+fn the_disk_of_a_duplicate_broker_does_not_repair_its_original() {
     for (host, is_damaged) in [("b2", false), ("b2-twin", true)] {
         let mut processes = Processes::default();
         let rot = Observation::DiskFault { fault: "bit_rot".into(), path: "a-1/0.log".into(), error: false };
@@ -85,7 +85,7 @@ fn a_running_broker_is_unfenced_only_if_its_registration_is_the_last_record_know
 }
 
 #[test]
-fn a_twin_explains_only_that_a_broker_gives_up_its_registration() {
+fn a_duplicate_broker_explains_only_that_a_broker_gives_up_its_registration() {
     for (has_rival, why, crashes) in
         [(true, SUPERSEDED, 0), (true, TIMED_OUT, 0), (false, SUPERSEDED, 1), (true, "epoch 3 has two leaders", 1)]
     {
@@ -151,7 +151,7 @@ impl Scene {
         let mut route = Route::default();
         route.from = "b2".into();
         let read = Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MS)));
-        self.0.registrations.fact(&StampedFact::new(0, ms * MS, "b1".into(), NodeId(1), read));
+        self.0.registrations.observe_fact(&StampedFact::new(0, ms * MS, "b1".into(), NodeId(1), read));
         self
     }
 

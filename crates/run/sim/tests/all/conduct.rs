@@ -1,4 +1,4 @@
-//! `conduct` of `[cluster]`: the same scenario with Wavetank's conduct and with Kafka's.
+//! `conduct` of `[cluster]`: the same scenario in both compatibility modes.
 
 use protocol::run_time::MILLISECOND as MS;
 use report::measure::PhaseRow;
@@ -21,23 +21,24 @@ fn read(sets: &[&str]) -> Result<Reading, Box<Rejection>> {
     scenario::read("conduct.toml", BASE.as_bytes(), &sets.iter().map(|set| (*set).to_owned()).collect::<Vec<_>>())
 }
 
-fn scenario(conduct: &str, sets: &[&str]) -> Scenario {
-    let reading = read(&[&[format!("cluster.conduct={conduct}").as_str()], sets].concat());
+fn scenario(compatibility_mode: &str, sets: &[&str]) -> Scenario {
+    let reading = read(&[&[format!("cluster.conduct={compatibility_mode}").as_str()], sets].concat());
     reading.unwrap_or_else(|refused| panic!("{}", refused.problems.render(&refused.source, false))).scenario
 }
 
-fn played(conduct: &str, sets: &[&str]) -> RunResult {
+fn played(compatibility_mode: &str, sets: &[&str]) -> RunResult {
     let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
     let options =
         Options { path: "conduct.toml".to_owned(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
-    let result = run(&scenario(conduct, sets), &options, Extras::default(), &mut |_| ()).expect("a run").result;
-    assert!(result.verdict == Verdict::Pass, "{conduct}: {:?} {:?}", result.verdict, result.why);
+    let result =
+        run(&scenario(compatibility_mode, sets), &options, Extras::default(), &mut |_| ()).expect("a run").result;
+    assert!(result.verdict == Verdict::Pass, "{compatibility_mode}: {:?} {:?}", result.verdict, result.why);
     result
 }
 
-/// A figure with Wavetank's conduct and with Kafka's.
-fn both<T>(sets: &[&str], figure: impl Fn(&RunResult) -> T) -> [T; 2] {
-    ["wavetank", "kafka"].map(|conduct| figure(&played(conduct, sets)))
+/// A metric in both compatibility modes.
+fn both<T>(sets: &[&str], metric: impl Fn(&RunResult) -> T) -> [T; 2] {
+    ["wavetank", "kafka"].map(|compatibility_mode| metric(&played(compatibility_mode, sets)))
 }
 
 fn steady(result: &RunResult) -> &PhaseRow {
@@ -56,7 +57,7 @@ fn lasted(result: &RunResult, label: &str) -> u64 {
 
 #[test]
 fn loads_have_javas_defaults_unless_they_say_otherwise() {
-    let values = |conduct, sets: &[&str]| match &scenario(conduct, sets).loads[0].work {
+    let values = |compatibility_mode, sets: &[&str]| match &scenario(compatibility_mode, sets).loads[0].work {
         Work::Produce(produce) => (produce.timeout / MS, produce.in_flight),
         other => panic!("{other:?}"),
     };
@@ -88,7 +89,7 @@ fn kafka_handles_one_request_of_a_connection_at_a_time() {
 }
 
 #[test]
-fn a_report_says_whose_figures_it_has() {
+fn a_report_says_whose_metrics_it_has() {
     let [own, kafkas] =
         both(&["hardware.profile=nvme-plp"], |result| result.whose.clone().expect("a cluster").sentence);
     assert!(own.contains("wavetank.connection.requests.max 100") && own.contains("cluster.conduct=kafka"), "{own}");
@@ -124,7 +125,7 @@ fn the_next_transaction_of_kafka_waits_for_a_back_off() {
     let load = r#"load.writers={ transaction = 1, rate = "100/s", arrivals = "poisson" }"#;
     for version in ["load.writers.version=1", "load.writers.version=2"] {
         let sets = ["cluster.brokers=2", "topics.orders.replicas=2", "hardware.link.latency=300us", load, version];
-        // An overloaded run passes only with an objective.
+        // An overloaded run passes only with an SLO.
         let sets = [&sets[..], &[r#"expect.slo=["throughput in steady >= 30/s"]"#]].concat();
         let [(own, own_is_overloaded), (kafkas, kafkas_is_overloaded)] =
             both(&sets, |result| (steady(result).acked_within / 3, result.overload.is_some()));
@@ -137,7 +138,9 @@ fn the_next_transaction_of_kafka_waits_for_a_back_off() {
 fn the_sticky_partitioner_makes_fewer_requests() {
     let sets = ["cluster.brokers=3", "topics.orders.partitions=3", "load.writers.linger=100ms"];
     let [in_turn, sticky] = both(&sets, |result| result.usage.requests);
-    let requests = |conduct, partitioner| played(conduct, &[&sets[..], &[partitioner]].concat()).usage.requests;
+    let requests = |compatibility_mode, partitioner| {
+        played(compatibility_mode, &[&sets[..], &[partitioner]].concat()).usage.requests
+    };
     // Three brokers get a request every 120 ms, or one every 100 ms.
     assert!(sticky + 30 < in_turn, "{sticky} and {in_turn}");
     assert!(sticky + 30 < requests("kafka", "load.writers.partitioner=round-robin"));

@@ -28,7 +28,7 @@ fn result(sets: &[&str]) -> RunResult {
     run(&good("", sets), &options, Extras::default(), &mut |_| {}).expect("the run ends").result
 }
 
-/// The run must pass, and this check must have judged something.
+/// The run must pass, and this check must have evaluated something.
 #[track_caller]
 fn passes(sets: &[&str], slug: &str) -> RunResult {
     let result = result(sets);
@@ -43,7 +43,7 @@ fn reached(result: &RunResult, probe: &str) -> bool {
 }
 
 #[test]
-fn timestamps_are_judged_by_the_type_in_force() {
+fn timestamps_are_evaluated_by_the_type_in_force() {
     let alter = r#"{ at = "1s", alter_config = "orders", config = { "message.timestamp.type" = "LogAppendTime" }, for = "1s" }"#;
     for set in [
         "log.message.timestamp.type=LogAppendTime",

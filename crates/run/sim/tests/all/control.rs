@@ -10,7 +10,7 @@ use report::{Build, RunResult, Verdict};
 use sim::control::{Control, ErrorKind, FaultState, HostState, Since};
 use sim::{Extras, Options};
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const SCENARIO: &str = r#"schema = 1
 name = "commands"
 about = "A cluster that gets its faults by commands."
@@ -41,7 +41,7 @@ async fn failover(control: Control) {
     let kill = control.fault(r#"kill = "leader(orders/0)""#).await.expect("a fault");
     assert_eq!((kill.label.as_str(), kill.state, kill.hits), ("kill", FaultState::Active, 1));
     let since = Since::Fault(kill.label.clone());
-    let change = control.wait("leader_changed(orders/0)", since.clone(), PATIENCE).await.expect("a new leader");
+    let change = control.wait("leader_changed(orders/0)", since.clone(), TIMEOUT).await.expect("a new leader");
     let status = control.status().await.expect("a status");
     let first = status.partitions.iter().find(|it| it.topic == "orders").expect("a partition");
     assert_eq!(first.leader.as_ref(), Some(&change.host));
@@ -55,7 +55,7 @@ async fn failover(control: Control) {
 
     assert_eq!(control.heal("kill").await.map(|heal| heal.hits), Ok(1));
     assert_eq!(control.hits("kill").await.map(|fault| fault.state), Ok(FaultState::Ended));
-    control.wait("whole", Since::Now, PATIENCE).await.expect("the cluster recovers");
+    control.wait("whole", Since::Now, TIMEOUT).await.expect("the cluster recovers");
     assert!(control.status().await.expect("a status").partitions.iter().all(|it| it.isr.len() == it.replicas.len()));
 }
 
@@ -71,8 +71,8 @@ fn a_failover_by_commands_passes_and_repeats() {
 fn the_lag_of_a_group_grows_while_its_member_is_paused() {
     commanded(async |control| {
         let lag = async || control.status().await.expect("a status").groups[0].lag.expect("a commit");
-        control.wait("phases_ended", Since::Now, PATIENCE).await.expect("the phases end");
-        control.wait("rebalancing + 10s", Since::Event(0), PATIENCE).await.expect("the group forms");
+        control.wait("phases_ended", Since::Now, TIMEOUT).await.expect("the phases end");
+        control.wait("rebalancing + 10s", Since::Event(0), TIMEOUT).await.expect("the group forms");
         assert!(lag().await < 10);
         control.fault(r#"pause = "readers-1""#).await.expect("a fault");
         control.wait("fenced", Since::Now, Duration::from_secs(2)).await.expect_err("time passes");
@@ -84,7 +84,7 @@ fn the_lag_of_a_group_grows_while_its_member_is_paused() {
 fn a_wait_for_a_group_ends_in_its_state_or_says_what_it_is_like() {
     commanded(async |control| {
         let briefly = async |state: &str| control.wait(state, Since::Now, Duration::from_secs(1)).await;
-        control.wait("stable(billing, 1)", Since::Now, PATIENCE).await.expect("the group forms");
+        control.wait("stable(billing, 1)", Since::Now, TIMEOUT).await.expect("the group forms");
         assert_eq!(control.status().await.expect("a status").groups[0].state, "Stable");
         let error = briefly("stable(billing, 2)").await.expect_err("it has one member");
         assert!(error.message.contains("it is Stable, with 1 member"), "{error}");
@@ -97,7 +97,7 @@ fn a_wait_for_a_group_ends_in_its_state_or_says_what_it_is_like() {
         let error = briefly("caught_up(billing)").await.expect_err("its member is paused");
         assert!(error.message.ends_with("the last records of orders/0, orders/1"), "{error}");
         control.heal(&pause.label).await.expect("it reads again");
-        control.wait("caught_up(billing)", Since::Now, PATIENCE).await.expect("it catches up");
+        control.wait("caught_up(billing)", Since::Now, TIMEOUT).await.expect("it catches up");
         assert_eq!(control.status().await.expect("a status").groups[0].lag, Some(0));
     });
 }
@@ -118,12 +118,12 @@ fn a_wrong_command_is_explained_and_changes_nothing() {
             let error = control.fault(keys).await.expect_err(keys);
             assert!(error.kind == kind && error.message.contains(said), "{keys}: {error:?}");
         }
-        let error = control.wait("whol", Since::Now, PATIENCE).await.expect_err("no event");
+        let error = control.wait("whol", Since::Now, TIMEOUT).await.expect_err("no event");
         assert!(error.message.contains("did you mean `whole`?"), "{error}");
-        let error = control.wait("whole", Since::Fault("kill".to_owned()), PATIENCE).await.expect_err("no fault");
+        let error = control.wait("whole", Since::Fault("kill".to_owned()), TIMEOUT).await.expect_err("no fault");
         assert_eq!(error.kind, ErrorKind::Unknown);
         assert_eq!(control.export().await, Ok(before));
-        control.wait("phases_ended", Since::Now, PATIENCE).await.expect("the phases end");
+        control.wait("phases_ended", Since::Now, TIMEOUT).await.expect("the phases end");
     });
     assert_eq!((result.verdict, result.measured.faults.len()), (Verdict::Pass, 0), "{:?}", result.why);
 }
@@ -145,9 +145,9 @@ fn a_new_host_can_be_killed_and_starts_again() {
 #[test]
 fn an_exported_scenario_reads_back_with_its_faults() {
     commanded(async |control| {
-        control.wait("phases_ended", Since::Now, PATIENCE).await.expect("the phases end");
+        control.wait("phases_ended", Since::Now, TIMEOUT).await.expect("the phases end");
         control.fault(r#"create_topic = "bills", partitions = 2, replicas = 3"#).await.expect("a topic");
-        control.wait("whole", Since::Now, PATIENCE).await.expect("it is created");
+        control.wait("whole", Since::Now, TIMEOUT).await.expect("it is created");
         for keys in [r#"kill = "leader(bills/1)""#, r#"kill = ["c1", "c2"]"#, r#"heal = "all""#] {
             control.fault(keys).await.expect(keys);
         }
@@ -180,9 +180,9 @@ fn every_fault_word_works_as_a_command() {
             _ => "",
         };
         let result = commanded_with(security, async |control| {
-            control.wait("rebalancing + 1s", Since::Event(0), PATIENCE).await.expect("the group forms");
+            control.wait("rebalancing + 1s", Since::Event(0), TIMEOUT).await.expect("the group forms");
             let fault = control.fault(keys).await.expect(keys);
-            control.wait("phases_ended", Since::Now, PATIENCE).await.expect("the phases end");
+            control.wait("phases_ended", Since::Now, TIMEOUT).await.expect("the phases end");
             assert_ne!(control.hits(&fault.label).await.expect(keys).state, FaultState::Waiting, "{keys}");
             control.heal("all").await.expect("it heals");
             scenario::good(&control.export().await.expect("a scenario"));

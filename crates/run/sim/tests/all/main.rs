@@ -1,13 +1,13 @@
 //! The crate's tests as one program, which builds and links much faster than one for each file.
 
 mod chaos_plan;
+mod checked_loads;
 mod conduct;
 mod configuration;
 mod control;
 mod faults;
 mod generator;
 mod interrupted;
-mod judged_loads;
 mod loads;
 mod manual;
 mod quorum;

@@ -74,7 +74,7 @@ fn a_power_failure_of_all_loses_no_committed_record() {
 }
 
 #[test]
-fn promises_hold_during_random_faults() {
+fn guarantees_hold_during_random_faults() {
     let mut failures = Vec::new();
     for seed in 100..125 {
         let failure = World::run(seed, |world| async move {

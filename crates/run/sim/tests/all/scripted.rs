@@ -110,7 +110,7 @@ fn the_checks_of_the_cluster_pass_over_the_records_of_a_program() {
     let broken: Vec<_> = result.checks.iter().filter(|it| matches!(it.outcome, CheckOutcome::Violated(_))).collect();
     assert_eq!(broken, Vec::<&report::CheckRow>::new());
     // The reader and the read-back have each seen it.
-    assert!(result.by_design.contains(&report::Excuse::new("no-phantom", 2, &result.reasons["sent-by-program"])));
+    assert!(result.by_design.contains(&report::Exemption::new("no-phantom", 2, &result.reasons["sent-by-program"])));
     let acknowledged = result.checks.iter().find(|it| it.slug == "acked-durable").expect("a row");
     assert!(matches!(acknowledged.outcome, CheckOutcome::Held { judged: 60.., .. }), "{acknowledged:?}");
 }

@@ -75,16 +75,16 @@ impl Drop for Program {
 }
 
 /// The longest time that any step may take, even on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(90);
+pub const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A client with short backoffs and long timeouts. After a timeout it would repeat its request, which duplicates a
 /// record or fails with `TOPIC_ALREADY_EXISTS`.
 pub fn patient_client(name: &'static str, servers: Vec<Address>) -> ClientConfig {
     ClientConfig {
-        connection_setup_timeout: PATIENCE / 3,
-        request_timeout: PATIENCE / 3,
-        default_api_timeout: PATIENCE,
-        delivery_timeout: PATIENCE,
+        connection_setup_timeout: TIMEOUT / 3,
+        request_timeout: TIMEOUT / 3,
+        default_api_timeout: TIMEOUT,
+        delivery_timeout: TIMEOUT,
         ..ClientConfig::fast(name, servers)
     }
 }

@@ -24,11 +24,11 @@ fn low_rate_workdir() -> Workdir {
     workdir
 }
 
-/// The cells of a figure in the table of all cases or scenarios.
-fn row(workdir: &Workdir, printed: &str, case: &str, figure: &str) -> Vec<String> {
+/// The cells of a metric in the table of all cases or scenarios.
+fn row(workdir: &Workdir, printed: &str, case: &str, metric: &str) -> Vec<String> {
     let table = workdir.read(&format!("{}/all.figures.csv", folder(printed)));
-    let row = table.lines().find_map(|row| row.strip_prefix(&format!("{case},{figure},")));
-    row.unwrap_or_else(|| panic!("no {figure} in {case}\n{printed}")).split(',').map(str::to_owned).collect()
+    let row = table.lines().find_map(|row| row.strip_prefix(&format!("{case},{metric},")));
+    row.unwrap_or_else(|| panic!("no {metric} in {case}\n{printed}")).split(',').map(str::to_owned).collect()
 }
 
 /// The place of the verdict in a [`row`].
@@ -158,7 +158,7 @@ fn pauses_of_nodes_make_a_tail_and_errors_make_a_range() {
 }
 
 #[test]
-fn whatif_has_kafkas_conduct_unless_one_is_named() {
+fn whatif_has_kafkas_compatibility_mode_unless_one_is_named() {
     let workdir = low_rate_workdir();
     let ask = |file: &str| {
         words(&workdir.run(&format!("whatif {file} --set broker.session.timeout.ms=3000 --seeds 1"), 0, ""))
@@ -174,7 +174,7 @@ fn whatif_has_kafkas_conduct_unless_one_is_named() {
 }
 
 #[test]
-fn sweeps_and_their_comparison_say_whose_conduct_they_have() {
+fn sweeps_and_their_comparison_say_whose_behaviour_they_have() {
     let workdir = workdir();
     workdir.run("sweep small.toml --seeds 1 --out a", 0, "Wavetank's own");
     workdir.run("sweep small.toml --seeds 1 --out b --set cluster.conduct=kafka", 0, "like Apache Kafka");
@@ -221,7 +221,7 @@ fn whatif_shows_how_long_a_stuck_follower_stops_writes() {
 fn whatif_shows_both_sides_of_unclean_elections_with_two_replicas_in_sync() {
     let workdir = low_rate_workdir();
     let printed = workdir.run("whatif small.toml --set unclean.leader.election.enable=true --seeds 1", 0, "");
-    let [lost, outage] = ["lost", "outage"].map(|figure| row(&workdir, &printed, "unclean election possible", figure));
+    let [lost, outage] = ["lost", "outage"].map(|metric| row(&workdir, &printed, "unclean election possible", metric));
     assert_eq!([&lost[0], &lost[VERDICT], &outage[VERDICT]], ["0", "WORSE", "better"], "{printed}");
 }
 

@@ -1,4 +1,4 @@
-//! Each application meets its objectives, and misses one in the variant that its head names.
+//! Each application meets its SLOs, and misses one in the variant that its head names.
 
 use super::{simctl, text};
 

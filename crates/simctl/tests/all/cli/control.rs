@@ -73,7 +73,7 @@ impl Served {
 }
 
 #[test]
-fn a_failover_is_judged_exported_and_replayed() {
+fn a_failover_is_checked_exported_and_replayed() {
     let load = "--set load.writers.produce=orders --set load.writers.rate=20/s";
     let allow = r#"--set expect.allow=[{what="effect(alone)",why="unused"}]"#;
     let mut served = Served::start(&format!("--out runs {load} {allow}"));

@@ -68,7 +68,7 @@ fn the_history_of_a_run_gets_the_judgement_of_the_run() {
 }
 
 #[test]
-fn a_planted_bug_is_found_in_the_history_alone() {
+fn an_injected_bug_is_found_in_the_history_alone() {
     let workdir = Workdir::new();
     workdir.run(&format!("run canary --seed 1 --plant {PLANT} --history history.jsonl"), 1, "acked-durable");
     workdir.run("judge history.jsonl", 1, "an acknowledged record is gone");
@@ -76,7 +76,7 @@ fn a_planted_bug_is_found_in_the_history_alone() {
 }
 
 #[test]
-fn real_brokers_are_judged_after_a_kill() {
+fn real_brokers_are_checked_after_a_kill() {
     let workdir = Workdir::new();
     let text = r#"schema = 2
 name = "killed"

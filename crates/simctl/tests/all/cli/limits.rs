@@ -59,7 +59,7 @@ fn a_ramp_that_may_saturate_in_time_gets_a_warning() {
 }
 
 #[test]
-fn a_large_run_takes_less_memory_than_its_values_and_has_its_disks_judged() {
+fn a_large_run_takes_less_memory_than_its_values_and_has_its_disks_checked() {
     let load = r#"rate = "500/s", record = "256KiB" }
 timeline.faults = [{ at = "steady + 3500ms", power_off = "b2", restart_after = "100ms" }]"#;
     let fast = SCENARIO.replace("brokers = 3", r#"brokers = 3, timers = "fast""#);
@@ -72,7 +72,7 @@ timeline.faults = [{ at = "steady + 3500ms", power_off = "b2", restart_after = "
 }
 
 #[test]
-fn a_run_that_ends_early_has_its_recovery_judged() {
+fn a_run_that_ends_early_has_its_recovery_checked() {
     let workdir = workdir_with(SCENARIO);
     workdir.run("run large.toml --seed 1 --set timeline.early_end=true", 0, "PASS");
     let result = workdir.json("results/runs/latest/result.json");

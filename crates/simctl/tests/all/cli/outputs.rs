@@ -120,7 +120,7 @@ fn a_full_disk_gives_exit_code_70_and_leaves_no_temporary_files() {
 }
 
 #[test]
-fn simultaneous_sweeps_each_add_their_night() {
+fn simultaneous_sweeps_each_add_their_nightly_sweep() {
     let workdir = workdir();
     workdir.write("none.known.toml", "");
     let options = "--seeds 1 --known none.known.toml --nights nights.jsonl";

@@ -1,4 +1,4 @@
-//! Random faults, other brokers, unusual clients and the kills of hooks on real processes.
+//! Random faults, other brokers, fuzzer clients and the kills of hooks on real processes.
 
 use super::support::{Workdir, words};
 use super::targets::{foreign, scenario};
@@ -84,7 +84,7 @@ chaos = { window = "work", every = "200ms", menu = { pause = 1, bit_rot = 9 }, m
 }
 
 #[test]
-fn unusual_clients_judge_real_brokers() {
+fn fuzzer_clients_check_real_brokers() {
     let workdir = Workdir::new();
     let loads = r#"timeline.phases = [{ name = "work", for = "3s" }]
 load.odd = { unusual = "records", clients = 4, rate = "200/s" }"#;

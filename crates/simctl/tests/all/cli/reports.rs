@@ -56,7 +56,7 @@ fn a_run_begins_with_its_verdict_and_names_what_would_be_misread() {
 }
 
 #[test]
-fn a_planted_bug_whose_code_never_ran_is_named() {
+fn an_injected_bug_whose_code_never_ran_is_named() {
     let workdir = Workdir::new();
     let words = "the code of the injected bug";
     workdir.run("run canary --seed 1 --plant zombie_commit", 0, words);

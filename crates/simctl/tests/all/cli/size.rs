@@ -78,7 +78,7 @@ fn a_broker_that_is_down_takes_one_more() {
 }
 
 #[test]
-fn a_size_that_meets_the_objectives_must_also_keep_up() {
+fn a_size_that_meets_the_slos_must_also_keep_up() {
     let workdir = workdir();
     workdir.run("size jobs.toml --seeds 1", 0, "\n1 CONSUMER\n");
     for (rate, why) in [("10/s", "too close to tell"), ("10.1/s", "the lag grows without end")] {

@@ -1,10 +1,11 @@
-//! What can be learnt of one run: its story, its page, its replay, the waits of a record, a smaller scenario.
+//! What can be learnt of one run: its failure timeline, its page, its replay, the waits of a record, a smaller
+//! scenario.
 
 use crate::cli::support::{PLANT, Workdir};
 use crate::messages::message;
 
 #[test]
-fn a_failed_run_has_a_story_a_page_and_a_token() {
+fn a_failed_run_has_a_failure_timeline_a_page_and_a_token() {
     let workdir = Workdir::new();
     let scenario = workdir.run("list --show canary", 0, "").replace("The last in-sync", "</script><b>");
     workdir.write("own.toml", &scenario.replace("\"200ms\"", "\"200ms\", label = \"</noscript><b>\""));
@@ -102,7 +103,7 @@ fn shrinking_keeps_the_fault_that_matters() {
 }
 
 #[test]
-fn a_story_names_the_failed_sync_and_the_lost_answer() {
+fn a_failure_timeline_names_the_failed_sync_and_the_lost_answer() {
     let workdir = Workdir::new();
     let faults = r#"{ at = "0.5s", lost_message = "Produce answers leader(orders/0) -> writers-1" },
                     { at = "1.9s", fsync_error = "leader(orders/0)", for = "1500ms" },
@@ -114,14 +115,14 @@ fn a_story_names_the_failed_sync_and_the_lost_answer() {
 }
 
 #[test]
-fn a_panic_comes_before_the_promises_that_broke_after_it() {
+fn a_panic_comes_before_the_violations_that_came_after_it() {
     let printed =
         Workdir::new().run("run coordinator-failover --seed 1 --plant no_session_after_load", 1, "  later    ");
     assert!(printed.lines().skip(1).find(|line| line.starts_with("FAIL")).unwrap().ends_with("panicked"), "{printed}");
 }
 
 #[test]
-fn a_shrunk_cluster_is_smaller_and_needs_the_planted_bug() {
+fn a_shrunk_cluster_is_smaller_and_needs_the_injected_bug() {
     let workdir = Workdir::new();
     let run = "canary --seed 1 --plant hw_under_min_isr --set cluster.brokers=4 --set load.writers.clients=2";
     workdir.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "it passes without the injected bug");

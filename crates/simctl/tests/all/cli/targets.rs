@@ -97,7 +97,7 @@ expect.reach = ["leader_changed(orders/0)"]"#;
 }
 
 #[test]
-fn a_member_that_the_settings_keep_out_is_not_judged_and_not_waited_for() {
+fn a_member_that_the_settings_keep_out_is_not_checked_and_not_waited_for() {
     let workdir = Workdir::new();
     let (_broker, on) = foreign_with(&workdir, "group.max.size=1");
     workdir.write("t.toml", &scenario(1, &format!("{GROUP}\n{SHORT}")));
@@ -135,12 +135,12 @@ fn ask_for_versions(address: &str) -> std::io::Result<()> {
 }
 
 #[test]
-fn missing_rights_are_named_before_anything_is_created() {
+fn missing_permissions_are_named_before_anything_is_created() {
     let workdir = Workdir::new();
     let (broker, on) = foreign(&workdir);
     drop(broker);
     // The node logs in at its controller and may do everything. Clients are anonymous, and may do nothing.
-    let rights = r#"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+    let permissions = r#"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:node
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT
 sasl.mechanism.controller.protocol=PLAIN
@@ -148,7 +148,7 @@ listener.name.controller.sasl.enabled.mechanisms=PLAIN
 listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
   username="node" password="p" user_node="p";"#;
     let properties = std::fs::read_to_string(workdir.path("server.properties")).unwrap();
-    workdir.write("server.properties", &format!("{properties}\n{rights}"));
+    workdir.write("server.properties", &format!("{properties}\n{permissions}"));
     let _broker = Process::start(&workdir, "serve --config server.properties");
     let address = on.rsplit_once("kafka:").unwrap().1;
     wait_until(|| ask_for_versions(address).is_ok());
@@ -172,7 +172,7 @@ expect.keep = "nothing""#;
 }
 
 #[test]
-fn a_loss_with_acks_one_is_excused_by_the_epoch_of_the_next_leader() {
+fn a_loss_with_acks_one_is_exempted_by_the_epoch_of_the_next_leader() {
     let workdir = Workdir::new();
     let wipe = r#"timeline.phases = [{ name = "work", for = "3s" }]
 timeline.faults = [{ at = "work + 2s", wipe = "b1", restart_after = "100ms" }]

@@ -119,7 +119,7 @@ fn the_tutorial_prints_what_its_page_shows_and_ends_with_a_pass() {
 }
 
 #[test]
-fn an_excerpt_follows_new_figures_and_lines() {
+fn an_excerpt_follows_new_metrics_and_lines() {
     let shown = ["FAIL 1", GAP, "p99 8ms", "lost 0 records", GAP];
     let printed = ["FAIL 2", "simctl 0.1.0", "p99 9ms", "lag 4", "lost 0 records", "page here"];
     assert!(!is_excerpt(&shown, &printed) && !is_excerpt(&printed[..2], &printed));

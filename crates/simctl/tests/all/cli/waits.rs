@@ -27,7 +27,7 @@ fn workdir() -> Workdir {
     workdir
 }
 
-/// Asserts that the figure has these waits, with lengths in seconds, and that nearly all of it is named.
+/// Asserts that the metric has these waits, with lengths in seconds, and that nearly all of it is named.
 #[track_caller]
 fn waits(slowest: &str, faults: &str, sets: &str, expected: &[(&str, Range<f64>)]) {
     let command = format!("why waits.toml --seed 1 --format json --slowest {slowest} --set timeline.faults=[{faults}]");
@@ -73,7 +73,7 @@ fn a_back_off_is_not_blamed_for_a_failover() {
 }
 
 #[test]
-fn a_new_controller_begins_the_session_anew() {
+fn a_new_controller_begins_the_session_again() {
     let faults = format!("{{at='8s',kill='{LEADER}'}},{{at='12s',power_off='controller'}}");
     waits("outage", &faults, "", &[(SESSION, 12.4..13.1)]);
     let faults = format!("{{at='8s',kill='{LEADER}'}},{{at='8s',kill='majority',restart_after='5s',label='voters'}}");
@@ -84,7 +84,7 @@ fn a_new_controller_begins_the_session_anew() {
 fn a_broker_that_restarts_waits_for_its_own_session() {
     let faults = format!("{{at='8s',kill='{LEADER}',restart_after='3s'}}");
     waits("outage", &faults, "--set topics.orders.replicas=1", &[(SESSION, REST_OF_SESSION)]);
-    // With Kafka's conduct a clean stop leaves the session too, and no fencing marks its end.
+    // In Kafka compatibility mode a clean stop leaves the session too, and no fencing marks its end.
     let faults = format!("{{at='8s',stop='{LEADER}',restart_after='4s'}}");
     let sets = "--set topics.orders.replicas=2 --set cluster.conduct=kafka";
     waits("outage", &faults, sets, &[(SESSION, 6.9..11.1)]);
@@ -159,7 +159,7 @@ fn a_record_that_a_consumer_has_not_reached_is_not_called_read() {
 }
 
 #[test]
-fn the_report_of_a_run_has_the_line_below_the_outage_and_the_objective() {
+fn the_report_of_a_run_has_the_line_below_the_outage_and_the_slo() {
     let printed =
         workdir().run(&format!("run waits.toml --seed 1 --set timeline.faults=[{{at='8s',kill='{LEADER}'}}]"), 3, "");
     assert_eq!(words(&printed).matches(SESSION).count(), 2, "{printed}");

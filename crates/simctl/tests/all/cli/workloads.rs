@@ -1,4 +1,4 @@
-//! Workloads and drivers of the OpenMessaging Benchmark, and the figures that its users know.
+//! Workloads and drivers of the OpenMessaging Benchmark, and the metrics that its users know.
 
 use serde_json::Value;
 
@@ -111,7 +111,7 @@ fn mistakes_have_their_places_in_the_driver() {
 }
 
 #[test]
-fn a_run_has_the_figures_of_the_benchmark_and_its_command_repeats_the_driver() {
+fn a_run_has_the_metrics_of_the_benchmark_and_its_command_repeats_the_driver() {
     let workdir = workdir(DRIVER);
     let printed = workdir.run("run w.yaml --driver d.yaml --seed 1", 0, "Pub rate   100.0 msg/s / 0.1 MB/s");
     let file = workdir.json(&format!("{}/openmessaging.json", folder(&printed)));

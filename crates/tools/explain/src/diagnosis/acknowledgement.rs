@@ -1,10 +1,10 @@
-//! Finds the acknowledgement that a wrong step made untrue, and says which replicas had its records at that time.
+//! Finds the acknowledgement that a first violation made untrue, and says which replicas had its records at that time.
 
 use audit::event::{Stamped, describe, nodes, partition_of};
 use protocol::{NodeId, Offset};
 use runtime::Observation;
 
-/// The acknowledgement of the first record that `step` lost or committed, with a text for the story.
+/// The acknowledgement of the first record that `step` lost or committed, with a text for the failure timeline.
 pub fn broken_by<'a>(events: &[&'a Stamped], step: &Stamped) -> Option<(&'a Stamped, String)> {
     let (offset, follows) = match &step.what {
         Observation::Truncated { to: end, .. }

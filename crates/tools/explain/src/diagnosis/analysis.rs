@@ -1,4 +1,4 @@
-//! Follows the thing that broke: finds its first wrong step, and the lines of its history that lead there.
+//! Follows the thing that broke: finds its first violation, and the lines of its history that lead there.
 
 use std::time::Duration;
 
@@ -7,15 +7,15 @@ use report::story_time;
 use transcript::Moment;
 
 use super::candidates::Candidates;
+use super::first_violation;
+use super::first_violation::step::FirstViolation;
 use super::line::{self, Class, Line};
 use super::run_index::{RunIndex, end_of, time};
 use super::stall::Stall;
 use super::subject::{Kind, ROUNDING, Subject};
-use super::wrong_step;
-use super::wrong_step::step::WrongStep;
 use crate::focus::{Focus, GROUP, TRANSACTION};
 
-/// The lines that a story has of the subject's whole history.
+/// The lines that a failure timeline has of the subject's whole history.
 const HISTORY_LINES: usize = 16;
 /// Those that it has of the messages before a step that a check has named.
 const STEP_LINES: usize = 5;
@@ -31,13 +31,13 @@ pub struct Analysis<'a> {
     shown: Option<Moment>,
     stall: Stall,
     /// The response that a client found wrong.
-    response: Option<WrongStep>,
+    response: Option<FirstViolation>,
 }
 
 pub struct Findings {
     pub evidence: Vec<(String, String)>,
     pub lines: Vec<Line>,
-    /// A wrong step that the check does not know.
+    /// A first violation that the check does not know.
     pub wrong: Option<Moment>,
     /// The moment that matters most.
     pub at: Moment,
@@ -63,13 +63,13 @@ impl<'a> Analysis<'a> {
                 && self.subject.hosts.iter().any(|host| **host == *exchange.from)
             {
                 let why = format!("responds to the {} of {}: {why}", exchange.api, exchange.from);
-                self.response = Some(WrongStep::new(Line::of_exchange(exchange, &[], Class::Pinned), why, None));
+                self.response = Some(FirstViolation::new(Line::of_exchange(exchange, &[], Class::Pinned), why, None));
             }
         }
         self.response.is_some()
     }
 
-    /// Finds who waits. With `follows_lagging` the story is that of the host for which the others may wait.
+    /// Finds who waits. With `follows_lagging` the failure timeline is that of the host for which the others may wait.
     pub fn look_at_stall(&mut self, follows_lagging: bool) {
         let partition = self.subject.partition.clone().map(Focus::partition);
         let stuck: Vec<&Focus> = self.group.iter().chain(&self.transaction).chain(&partition).collect();
@@ -80,8 +80,8 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    /// `is_judged_by_rule`: whether a rule has judged the response itself, and not what it returned.
-    pub fn findings(&mut self, is_judged_by_rule: bool) -> Findings {
+    /// `is_checked_by_rule`: whether a rule has checked the response itself, and not what it returned.
+    pub fn findings(&mut self, is_checked_by_rule: bool) -> Findings {
         let Stall { evidence: waits, lines, stops, .. } = std::mem::take(&mut self.stall);
         let run = self.run;
         let subject = &self.subject;
@@ -90,10 +90,13 @@ impl<'a> Analysis<'a> {
         let end = self.end();
         let response = self.response.take();
         let until = if end.id() > 0 || response.is_some() { end } else { end_of(time(end) + RESPONSE_TIME) };
-        let wrong =
-            if subject.kind == Kind::Step { None } else { wrong_step::first(run, subject, group, transaction, until) };
+        let wrong = if subject.kind == Kind::Step {
+            None
+        } else {
+            first_violation::first(run, subject, group, transaction, until)
+        };
         // What a rule saw comes before a hint.
-        let wrong = if is_judged_by_rule { response.or(wrong) } else { wrong.or(response) };
+        let wrong = if is_checked_by_rule { response.or(wrong) } else { wrong.or(response) };
         let wrong = wrong.or(stops.into_iter().next());
 
         let mut anchors = Vec::new();
@@ -127,7 +130,7 @@ impl<'a> Analysis<'a> {
             evidence.push(("about".to_owned(), field + &log));
         }
         evidence.extend(waits);
-        if let Some(WrongStep { line, why, .. }) = &wrong {
+        if let Some(FirstViolation { line, why, .. }) = &wrong {
             evidence.push(("wrong".to_owned(), format!("at {} {} {why}", story_time(line.at.at_ns), line.host)));
         }
         let lines = line::choose(lines, &anchors, if subject.needs_history() { HISTORY_LINES } else { STEP_LINES });

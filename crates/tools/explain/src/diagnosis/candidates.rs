@@ -1,4 +1,4 @@
-//! Everything that a story may tell of a group, a transactional id, a key, a record or a partition.
+//! Everything that a failure timeline may tell of a group, a transactional id, a key, a record or a partition.
 
 use audit::event::{Stamped, is_milestone};
 use history::hosts::node_id;
@@ -15,7 +15,7 @@ use crate::focus::Focus;
 
 /// The host that reads all logs back at the end.
 const READER: &str = "reader";
-/// The most records whose way a story tells.
+/// The most records whose way a failure timeline tells.
 const PLACES_MAX: usize = 2;
 /// The requests that name a partition only in passing.
 const IN_PASSING: &[ApiKey] = &[
@@ -49,7 +49,7 @@ impl<'a> Candidates<'a> {
     pub fn gather(&mut self, group: Option<&Focus>, transaction: Option<&Focus>) {
         let Self { run, subject, .. } = *self;
         for focus in group.into_iter().chain(transaction) {
-            self.coordinated(focus);
+            self.add_coordinator_events(focus);
         }
         let is_removed =
             |(partition, offset): &(TopicPartition, i64)| run.cleanings(partition).any(|it| it.removes(*offset));
@@ -63,15 +63,19 @@ impl<'a> Candidates<'a> {
             }
         }
         match &subject.partition {
-            Some(partition) if group.or(transaction).is_none() && of_key.is_empty() => self.partition(partition),
-            Some(partition) if transaction.is_some() => self.transitions(&Focus::partition(partition.clone()), false),
+            Some(partition) if group.or(transaction).is_none() && of_key.is_empty() => {
+                self.add_partition_requests(partition)
+            }
+            Some(partition) if transaction.is_some() => {
+                self.add_transitions(&Focus::partition(partition.clone()), false)
+            }
             _ => {}
         }
-        self.hosts();
+        self.add_host_warnings();
     }
 
     /// The requests and records of a group or a transactional id, and what happened to the log of its coordinator.
-    fn coordinated(&mut self, focus: &Focus) {
+    fn add_coordinator_events(&mut self, focus: &Focus) {
         let Self { run, subject, .. } = *self;
         let is_group = focus.is_group();
         let own = subject.partition.clone().filter(|it| is_group && !focus.logs.contains(it));
@@ -122,20 +126,20 @@ impl<'a> Candidates<'a> {
         for log in &focus.logs {
             let offsets: Vec<i64> =
                 records.iter().chain(&markers).filter(|it| it.partition == *log).map(|it| it.offset).collect();
-            self.cleanings(log, &offsets);
+            self.add_cleanings(log, &offsets);
         }
-        self.transitions(focus, false);
+        self.add_transitions(focus, false);
     }
 
     /// The cleanings that removed one of these offsets.
-    fn cleanings(&mut self, partition: &TopicPartition, offsets: &[i64]) {
+    fn add_cleanings(&mut self, partition: &TopicPartition, offsets: &[i64]) {
         let cleanings = self.run.cleanings(partition).filter(|it| offsets.iter().any(|offset| it.removes(*offset)));
         self.lines
             .extend(cleanings.map(|it| Line::of_cleaning(it, offsets, Class::Cleaning).in_series("compacts", "")));
     }
 
     /// Elections, truncations, restarts and log lines. Without `all`, those of followers are left out.
-    fn transitions(&mut self, focus: &Focus, all: bool) {
+    fn add_transitions(&mut self, focus: &Focus, all: bool) {
         let run = self.run;
         for event in focus.logs.iter().flat_map(|log| run.events_of(log)).filter(|it| focus.has_event(it)) {
             let is_named = self.is_named(&event.host);
@@ -182,7 +186,7 @@ impl<'a> Candidates<'a> {
     }
 
     /// The requests for a partition, and for a whole history what its replicas did.
-    fn partition(&mut self, partition: &TopicPartition) {
+    fn add_partition_requests(&mut self, partition: &TopicPartition) {
         let focus = Focus::partition(partition.clone());
         for exchange in self.run.transcript.exchanges.iter().filter(|it| !IN_PASSING.contains(&it.api)) {
             let is_named = self.subject.may_involve(&exchange.from) || self.subject.may_involve(&exchange.to);
@@ -194,7 +198,7 @@ impl<'a> Candidates<'a> {
             }
         }
         if self.subject.needs_history() {
-            self.transitions(&focus, true);
+            self.add_transitions(&focus, true);
             let deleted = self.run.events.iter().filter(|it| matches!(it.what, Observation::TopicDeleted { .. }));
             self.lines.extend(deleted.filter(|it| focus.has_event(it)).map(|it| Line::of_event(it, Class::Pinned)));
         }
@@ -234,12 +238,12 @@ impl<'a> Candidates<'a> {
             _ => false,
         };
         self.lines.extend(run.events_of(partition).iter().filter(removes).map(|it| Line::of_event(it, Class::Record)));
-        self.cleanings(partition, &[offset]);
+        self.add_cleanings(partition, &[offset]);
     }
 
     fn is_new_reader<'b>(&'b self, exchange: &'b Exchange, readers: &[&str]) -> bool {
         let from = &*exchange.from;
-        // A client that began anew has a further number, which is not that of its host.
+        // A client that started over has a further number, which is not that of its host.
         let load = |host: &'b str| host.rsplit_once('-').map(|(load, _)| load);
         let is_named = load(from).is_some() && self.subject.hosts.iter().any(|it| load(it) == load(from));
         node_id(from).is_none() && (is_named || from == READER) && !readers.contains(&from)
@@ -284,11 +288,11 @@ impl<'a> Candidates<'a> {
                 self.lines.push(Line { shows_first: true, ..line.in_series(outcome, "") });
             }
         }
-        self.transitions(&Focus::partition(partition.clone()), false);
+        self.add_transitions(&Focus::partition(partition.clone()), false);
     }
 
     /// The warnings and errors of the hosts that a failure names, and the ends of their processes.
-    fn hosts(&mut self) {
+    fn add_host_warnings(&mut self) {
         let Self { run, subject, .. } = *self;
         let warnings = run.transcript.log.iter().filter(|it| it.is_warning && self.is_named(&it.host));
         let is_general = |text: &str| !text.contains("partition=") || subject.partition.is_none();

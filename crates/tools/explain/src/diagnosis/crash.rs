@@ -1,7 +1,7 @@
 //! The evidence of a crash: its message, what the process was working on, and the backtrace of a panic.
 
 use report::{CrashKind, ProcessCrash, StoryRow, ViolationRow};
-use transcript::{Content, Moment, Sent};
+use transcript::{Content, Moment, SentMessage};
 
 use super::run_index::RunIndex;
 use report::symptom::Symptom;
@@ -11,7 +11,7 @@ const FRAMES_MAX: usize = 10;
 const NO_SYMBOLS: &str =
     "this program has no symbols; `cargo simctl replay` or a build with `--profile dist` shows the backtrace";
 
-/// A crash that came before any broken promise.
+/// A crash that came before any violated guarantee.
 pub fn failure(crash: &ProcessCrash, symptom: &Symptom) -> ViolationRow {
     let ProcessCrash { kind, at_ns, host, message, .. } = crash.clone();
     let text = match kind {
@@ -48,7 +48,7 @@ impl<'a> CrashContext<'a> {
     pub fn of(run: &RunIndex<'a>, crash: &ProcessCrash) -> Self {
         let panic = run.transcript.panics.iter().find(|it| it.at.at_ns == crash.at_ns && *it.host == crash.host);
         let is_just_read =
-            |it: &Sent<'_>| it.to == crash.host && it.message.read.is_some_and(|at| at.at_ns == crash.at_ns);
+            |it: &SentMessage<'_>| it.to == crash.host && it.message.read.is_some_and(|at| at.at_ns == crash.at_ns);
         let read = run.transcript.messages().filter(is_just_read).max_by_key(|it| it.message.read);
         let mut found = Self { at: panic.map(|it| it.at), ..Self::default() };
         if let Some(it) = read {

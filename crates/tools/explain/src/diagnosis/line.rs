@@ -1,5 +1,5 @@
-//! The lines that a story may have, and the choice among them: repetitions become one line, and those win that are
-//! nearest to the moments that matter.
+//! The lines that a failure timeline may have, and the choice among them: repetitions become one line, and those win
+//! that are nearest to the moments that matter.
 
 use std::time::Duration;
 

@@ -1,19 +1,19 @@
-//! Explains a failed run: the claim, the evidence, the first wrong step, and a story that leads to it.
+//! Explains a failed run: the claim, the evidence, the first violation, and a failure timeline that leads to it.
 //!
-//! The run is played again for its transcript. `subject` finds what broke, and `analysis` follows it: `wrong_step`
+//! The run is played again for its transcript. `subject` finds what broke, and `analysis` follows it: `first_violation`
 //! finds the step that broke it, `stall` where it is stuck, `candidates` all that happened to it, and `line` chooses
-//! from that. `story` adds the faults, and `crash` the evidence of a panic.
+//! from that. `failure_timeline` adds the faults, and `crash` the evidence of a panic.
 
 mod acknowledgement;
 mod analysis;
 mod candidates;
 mod crash;
+mod failure_timeline;
+mod first_violation;
 mod line;
 mod run_index;
 mod stall;
-mod story;
 mod subject;
-mod wrong_step;
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use report::{CheckOutcome, RunResult, StoryRow, Style, ViolationRow, failure_tex
 use serde::{Deserialize, Serialize};
 use transcript::Moment;
 
-use crate::played::Played;
+use crate::played::RecordedRun;
 use analysis::{Analysis, Findings};
 use crash::CrashContext;
 use line::{Class, Line};
@@ -38,17 +38,17 @@ const OF_WAITING: &[&str] = &["all-owned", "rebalance-ends", "lso-advances"];
 /// The checks whose offsets are those of the metadata log.
 const OF_METADATA: &[&str] = &["isr-sound", "metadata-same"];
 
-/// The check whose rules judge single responses.
+/// The check whose rules evaluate single responses.
 const OF_CONDUCT: &str = "api-conduct";
-/// Stands for the host of a wrong step of which a check knows only when a client saw it.
+/// Stands for the host of a first violation of which a check knows only when a client saw it.
 const CLIENT: &str = "client";
 
-/// The explanation of a broken promise or a crash, with the fields of `failure.json`.
+/// The explanation of a violated guarantee or a crash, with the fields of `failure.json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Diagnosis {
     /// The slug of the check, or `crash`.
     pub check: String,
-    /// Its time is that of the first wrong step, or else that at which the failure showed.
+    /// Its time is that of the first violation, or else that at which the failure showed.
     pub failure: ViolationRow,
     /// The options with which `simctl replay` shows more, each behind a blank.
     #[serde(default)]
@@ -59,14 +59,14 @@ pub struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// `None` if no promise was broken and no process crashed.
-    pub fn of(played: &mut Played) -> Option<Self> {
+    /// `None` if no guarantee was violated and no process crashed.
+    pub fn of(played: &mut RecordedRun) -> Option<Self> {
         let result = &played.result;
         let symptoms = symptoms(result);
         if let Some((check, violation)) = result.violation()
             && (result.blames_program() || result.real.is_some())
         {
-            // The judge of programs has told the story, and a run on real brokers cannot be played again.
+            // The checker of programs has told the failure timeline, and a run on real brokers cannot be played again.
             let mut diagnosis = Self {
                 check: check.slug.clone(),
                 failure: violation.clone(),
@@ -113,7 +113,7 @@ impl Diagnosis {
         Some(diagnosis)
     }
 
-    /// Begins the evidence with the rule that broke first, and with the wrong step if that rule saw one.
+    /// Begins the evidence with the rule that broke first, and with the first violation if that rule saw one.
     fn name_rule(&mut self, first: &Symptom) {
         let Some(fingerprint) = &first.fingerprint else { return };
         let text = match self.failure.story.iter().find(|line| line.first_wrong) {
@@ -125,7 +125,7 @@ impl Diagnosis {
         self.failure.evidence.insert(0, ("rule".to_owned(), text));
     }
 
-    /// Adds the story of `root`, the earliest failure, which `check` has found.
+    /// Adds the failure timeline of `root`, the earliest failure, which `check` has found.
     fn tell(&mut self, run: &RunIndex<'_>, check: &str, mut root: ViolationRow) {
         let context = match run.result.crashes.first() {
             Some(crash) if check == CRASH => CrashContext::of(run, crash),
@@ -159,7 +159,7 @@ impl Diagnosis {
             root.story.remove(seen);
         }
         let Findings { evidence, lines, wrong, at } = analysis.findings(check == OF_CONDUCT);
-        let frame = story::select(run, &root, &self.failure, time(at), &analysis.subject);
+        let frame = failure_timeline::select(run, &root, &self.failure, time(at), &analysis.subject);
         let failure = &mut self.failure;
         failure.evidence.extend(context.work.into_iter().chain(context.more).chain(evidence));
         failure.story = merge(frame, lines, wrong);
@@ -212,7 +212,7 @@ fn moment_of(row: &StoryRow) -> Moment {
     if row.id == 0 && row.host != "world" { Moment::end_of(row.at_ns) } else { Moment::of_event(row.at_ns, row.id) }
 }
 
-/// The frame and the lines of the subject in their order. `wrong` replaces the first wrong step of the frame.
+/// The frame and the lines of the subject in their order. `wrong` replaces the first violation of the frame.
 fn merge(frame: Vec<StoryRow>, lines: Vec<Line>, wrong: Option<Moment>) -> Vec<StoryRow> {
     let is_known = |line: &Line| frame.iter().any(|row| row.id > 0 && row.id == line.at.id());
     let is_fault =

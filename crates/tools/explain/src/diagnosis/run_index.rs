@@ -1,4 +1,4 @@
-//! Everything that is known of a failed run, with the questions that several parts of a story ask.
+//! Everything that is known of a failed run, with the questions that several parts of a failure timeline ask.
 
 use audit::event::Stamped;
 use collections::{SortedMap, SortedSet};
@@ -12,7 +12,7 @@ use runtime::observation::ReplicaRole;
 use transcript::{Cleaning, Moment, Transcript, Written};
 
 use crate::focus::{Focus, log_of};
-use crate::played::Played;
+use crate::played::RecordedRun;
 
 /// Behind everything.
 pub const END: Moment = Moment::end_of(u64::MAX);
@@ -47,7 +47,7 @@ pub const fn end_of(at: Time) -> Moment {
 }
 
 impl<'a> RunIndex<'a> {
-    pub fn of(played: &'a Played) -> Self {
+    pub fn of(played: &'a RecordedRun) -> Self {
         let mut run = Self {
             result: &played.result,
             history: &played.evidence.history,

@@ -11,9 +11,9 @@ use runtime::Observation;
 use runtime::observation::ProcessEnd;
 use transcript::{Exchange, Moment};
 
+use super::first_violation::step::FirstViolation;
 use super::line::{Class, Line};
 use super::run_index::{RunIndex, moment, time};
-use super::wrong_step::step::WrongStep;
 use crate::focus::{Focus, metadata_log};
 
 /// The most lines about waiting parties.
@@ -31,7 +31,7 @@ pub struct Stall {
     pub evidence: Vec<(String, String)>,
     pub lines: Vec<Line>,
     /// The step after which a stuck party never went on, the one nearest to the cause first.
-    pub stops: Vec<WrongStep>,
+    pub stops: Vec<FirstViolation>,
     /// The first host that does not follow a log, with that log. Other things may only wait for it.
     pub lagging: Option<(String, TopicPartition)>,
 }
@@ -88,7 +88,7 @@ impl Stall {
         }
         if let Some(streak @ Streak { first, error: Some(error), .. }) = streaks.first().filter(|it| is_own(it)) {
             let why = format!("begins to answer {} of {} with {error}, and never stops", first.api, first.from);
-            found.stops.push(WrongStep::new(Line::of_exchange(first, &streak.only(), Class::Pinned), why, None));
+            found.stops.push(FirstViolation::new(Line::of_exchange(first, &streak.only(), Class::Pinned), why, None));
         }
         if streaks.is_empty() {
             found.add(WAITS, "no request is unanswered or keeps failing".to_owned());
@@ -167,7 +167,7 @@ impl Stall {
                 && role.is_none()
             {
                 let why = format!("starts, and never opens its replica of {partition}");
-                self.stops.push(WrongStep::new(Line::of_event(start, Class::Pinned), why, None));
+                self.stops.push(FirstViolation::new(Line::of_event(start, Class::Pinned), why, None));
             }
             if !isr.contains(node) || role.is_none() {
                 self.lagging.get_or_insert((host.clone(), partition.clone()));
@@ -199,7 +199,7 @@ impl Stall {
         let since = story_time(fetch.request.sent.at_ns);
         if has_stopped && time(at) - time(fetch.request.sent) >= LONG {
             let why = format!("has the last Fetch of {partition}, which {host} never fetches again");
-            self.stops.push(WrongStep::new(line, why, None));
+            self.stops.push(FirstViolation::new(line, why, None));
             return format!("; it has not fetched the partition since {since}");
         }
         self.lines.push(line);
@@ -211,7 +211,7 @@ impl Stall {
             && time(last.request.sent) - time(first.request.sent) >= LONG
         {
             let why = format!("has a Fetch of {partition} at offset {offset}, which {host} repeats until the end");
-            self.stops.push(WrongStep::new(Line::of_exchange(first, only, Class::Pinned), why, None));
+            self.stops.push(FirstViolation::new(Line::of_exchange(first, only, Class::Pinned), why, None));
         }
         format!("; it still fetches from {to}, at offset {offset}")
     }

@@ -24,7 +24,7 @@ pub const ROUNDING: Duration = Duration::from_millis(1);
 /// What kind of failure it is.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub enum Kind {
-    /// The check knows the event that broke its promise.
+    /// The check knows the event that violated its guarantee.
     Step,
     /// The check knows only a result.
     #[default]
@@ -45,7 +45,7 @@ pub struct Subject {
     /// Whether it is about offsets or their commits.
     pub is_of_offsets: bool,
     pub transaction: Option<String>,
-    /// That of the wrong step is the first.
+    /// That of the first violation is the first.
     pub hosts: Vec<String>,
     pub times: Vec<Time>,
 }
@@ -125,7 +125,7 @@ impl Subject {
         None
     }
 
-    /// Whether the story tells the subject's whole history, and not only what led to one event.
+    /// Whether the failure timeline tells the subject's whole history, and not only what led to one event.
     pub fn needs_history(&self) -> bool {
         self.kind != Kind::Step || self.group.is_some() || self.transaction.is_some()
     }
@@ -257,7 +257,8 @@ impl Subject {
         records
     }
 
-    /// The commit of the partition's state at the metadata offset of the first place, unless the wrong step is known.
+    /// The commit of the partition's state at the metadata offset of the first place, unless the first violation is
+    /// known.
     pub fn metadata_record<'a>(&self, run: &RunIndex<'a>) -> Option<&'a Stamped> {
         if self.kind != Kind::Result {
             return None;

@@ -4,7 +4,7 @@ use scenario::units::{show_duration, show_share};
 use scenario::{Action, DiskAction, FaultLine, NetworkAction, Slower};
 
 /// A value of a fault that was changed.
-pub(super) struct Weakened {
+pub(super) struct WeakenedFault {
     pub from: u64,
     pub to: u64,
     /// Writes these values as users do.
@@ -12,7 +12,7 @@ pub(super) struct Weakened {
 }
 
 /// `None` if the fault has nothing to halve.
-pub(super) fn weaken(fault: &mut FaultLine) -> Option<Weakened> {
+pub(super) fn weaken(fault: &mut FaultLine) -> Option<WeakenedFault> {
     match &mut fault.action {
         // What waits for a link that flaps waits for one of its cuts.
         Action::Network(
@@ -23,7 +23,7 @@ pub(super) fn weaken(fault: &mut FaultLine) -> Option<Weakened> {
         Action::Network(NetworkAction::SlowLink { latency, jitter, mbit_s, .. }) => {
             let wider = mbit_s.as_mut().map(|width| {
                 *width *= 2;
-                Weakened { from: *width / 2, to: *width, show: |width| format!("{width} Mbit/s") }
+                WeakenedFault { from: *width / 2, to: *width, show: |width| format!("{width} Mbit/s") }
             });
             let jitter = jitter.as_mut().map(halve_time);
             latency.as_mut().map(halve_time).or(jitter).or(wider)
@@ -31,7 +31,7 @@ pub(super) fn weaken(fault: &mut FaultLine) -> Option<Weakened> {
         Action::Network(NetworkAction::Loss { share, .. }) => {
             let from = u64::from(*share);
             *share /= 2;
-            Some(Weakened { from, to: from / 2, show: |share| show_share(share as u32) })
+            Some(WeakenedFault { from, to: from / 2, show: |share| show_share(share as u32) })
         }
         Action::Disk(DiskAction::Slow { read, write, fsync, .. }) => {
             let read = read.as_mut().map(halve_slowness);
@@ -46,19 +46,19 @@ pub(super) fn weaken(fault: &mut FaultLine) -> Option<Weakened> {
 }
 
 /// To a whole number of microseconds.
-fn halve_time(time: &mut u64) -> Weakened {
+fn halve_time(time: &mut u64) -> WeakenedFault {
     let from = *time;
     *time = from / 2_000 * 1_000;
-    Weakened { from, to: *time, show: show_duration }
+    WeakenedFault { from, to: *time, show: show_duration }
 }
 
-fn halve_slowness(slower: &mut Slower) -> Weakened {
+fn halve_slowness(slower: &mut Slower) -> WeakenedFault {
     match slower {
         Slower::Takes(time) => halve_time(time),
         Slower::Times(thousandths) => {
             let from = *thousandths;
             *thousandths = (from / 2).max(1_000);
-            Weakened { from, to: *thousandths, show: |thousandths| format!("{}x", thousandths as f64 / 1e3) }
+            WeakenedFault { from, to: *thousandths, show: |thousandths| format!("{}x", thousandths as f64 / 1e3) }
         }
     }
 }

@@ -8,7 +8,7 @@ mod value;
 use scenario::Scenario;
 
 use crate::setting::Setting;
-use value::Halved;
+use value::HalvedSetting;
 pub use value::Unchangeable;
 
 /// A plan with one setting at half of its value.
@@ -47,7 +47,7 @@ pub fn halve(plan: &Scenario, setting: &Setting) -> Result<Change, Unchangeable>
 }
 
 /// Adds the word for a setting, and those for the settings that were below it and would come too close.
-fn add_sets(plan: &Scenario, setting: &Setting, halved: &Halved, sets: &mut Vec<String>) {
+fn add_sets(plan: &Scenario, setting: &Setting, halved: &HalvedSetting, sets: &mut Vec<String>) {
     sets.push(halved.set.clone());
     for Order { low, times } in below(setting) {
         if let Ok(lower) = value::halved(plan, &low)

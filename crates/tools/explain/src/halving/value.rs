@@ -10,7 +10,7 @@ use scenario::units::show_duration;
 use scenario::{Load, Scenario, Work, node, show_distribution, toml_key};
 use world::Quantiles;
 
-use crate::halving::fault::{Weakened, weaken};
+use crate::halving::fault::{WeakenedFault, weaken};
 use crate::setting::Setting;
 
 /// The time between two searches for unclean leaders, unless a world scales it.
@@ -32,7 +32,7 @@ pub enum Unchangeable {
 }
 
 /// A setting at half of its value.
-pub(super) struct Halved {
+pub(super) struct HalvedSetting {
     /// The former value: a time in ns, or a count.
     pub before: u64,
     pub from: String,
@@ -41,7 +41,7 @@ pub(super) struct Halved {
     pub set: String,
 }
 
-pub(super) fn halved(plan: &Scenario, setting: &Setting) -> Result<Halved, Unchangeable> {
+pub(super) fn halved(plan: &Scenario, setting: &Setting) -> Result<HalvedSetting, Unchangeable> {
     match setting {
         Setting::Node { property } => of_nodes(plan, property),
         Setting::Load { load, key } => match plan.loads.iter().find(|known| known.name.value == *load) {
@@ -53,20 +53,20 @@ pub(super) fn halved(plan: &Scenario, setting: &Setting) -> Result<Halved, Uncha
 }
 
 /// Halves a time to a whole number of units. `set` gets that number.
-fn of_time(before: u64, unit: u64, set: impl FnOnce(u64) -> String) -> Result<Halved, Unchangeable> {
+fn of_time(before: u64, unit: u64, set: impl FnOnce(u64) -> String) -> Result<HalvedSetting, Unchangeable> {
     let units = before / unit / 2;
     if units == 0 {
         return Err(Unchangeable::TooSmall);
     }
-    Ok(Halved { before, from: show_duration(before), to: show_duration(units * unit), set: set(units) })
+    Ok(HalvedSetting { before, from: show_duration(before), to: show_duration(units * unit), set: set(units) })
 }
 
 /// The same for a key that takes a time with its unit.
-fn of_key(path: &str, before: u64) -> Result<Halved, Unchangeable> {
+fn of_key(path: &str, before: u64) -> Result<HalvedSetting, Unchangeable> {
     of_time(before, 1_000, |micros| format!("{path}={}", show_duration(micros * 1_000)))
 }
 
-fn of_nodes(plan: &Scenario, property: &str) -> Result<Halved, Unchangeable> {
+fn of_nodes(plan: &Scenario, property: &str) -> Result<HalvedSetting, Unchangeable> {
     let mut values = SortedSet::new();
     for host in plan.cluster.hosts() {
         // What a world scales is not among the properties of a node.
@@ -82,7 +82,7 @@ fn of_nodes(plan: &Scenario, property: &str) -> Result<Halved, Unchangeable> {
     of_time(before, unit, |units| format!("{property}={units}"))
 }
 
-fn of_load(plan: &Scenario, load: &Load, key: &str) -> Result<Halved, Unchangeable> {
+fn of_load(plan: &Scenario, load: &Load, key: &str) -> Result<HalvedSetting, Unchangeable> {
     let path = format!("load.{}", toml_key(&load.name.value));
     let client = config_of(load, config(plan, "", Vec::new()));
     let handling = &load.options.shape.handling;
@@ -118,7 +118,7 @@ fn of_load(plan: &Scenario, load: &Load, key: &str) -> Result<Halved, Unchangeab
             ..2 => Err(Unchangeable::TooSmall),
             before => {
                 let to = (before / 2).to_string();
-                Ok(Halved { before, from: before.to_string(), set: format!("{path}.transaction={to}"), to })
+                Ok(HalvedSetting { before, from: before.to_string(), set: format!("{path}.transaction={to}"), to })
             }
         },
         "process" => {
@@ -129,7 +129,7 @@ fn of_load(plan: &Scenario, load: &Load, key: &str) -> Result<Halved, Unchangeab
 }
 
 /// Halves every quantile. The values that are shown are the medians.
-fn of_distribution(path: &str, times: &Quantiles) -> Result<Halved, Unchangeable> {
+fn of_distribution(path: &str, times: &Quantiles) -> Result<HalvedSetting, Unchangeable> {
     let median = times.median();
     let p99 = times.at(990_000);
     let half = if Quantiles::lognormal(median, p99).as_ref() == Some(times) {
@@ -139,17 +139,17 @@ fn of_distribution(path: &str, times: &Quantiles) -> Result<Halved, Unchangeable
     };
     let half = half.ok_or(Unchangeable::TooSmall)?;
     let set = format!("{path}={}", show_distribution(&half, show_duration));
-    Ok(Halved { before: median, from: show_duration(median), to: show_duration(half.median()), set })
+    Ok(HalvedSetting { before: median, from: show_duration(median), to: show_duration(half.median()), set })
 }
 
 /// `--set` replaces all faults at once, so the word has the others too.
-fn of_fault(plan: &Scenario, label: &str) -> Result<Halved, Unchangeable> {
+fn of_fault(plan: &Scenario, label: &str) -> Result<HalvedSetting, Unchangeable> {
     let mut changed = plan.clone();
     let fault = changed.faults.iter_mut().find(|fault| fault.label == label).ok_or(Unchangeable::NotSettable)?;
-    let Weakened { from, to, show } = weaken(fault).ok_or(Unchangeable::NoLength)?;
+    let WeakenedFault { from, to, show } = weaken(fault).ok_or(Unchangeable::NoLength)?;
     if to == 0 {
         return Err(Unchangeable::TooSmall);
     }
     let set = format!("timeline.faults={}", changed.resolved_faults());
-    Ok(Halved { before: from, from: show(from), to: show(to), set })
+    Ok(HalvedSetting { before: from, from: show(from), to: show(to), set })
 }

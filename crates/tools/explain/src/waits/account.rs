@@ -1,4 +1,4 @@
-//! The waits of one figure, their shares of its time, and the line that sums them up.
+//! The waits of one interval, their shares of its time, and the line that sums them up.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -13,14 +13,14 @@ use crate::waits::reason::Reason;
 /// A line leaves out what took less than one part in so many.
 const PARTS: u32 = 50;
 
-/// A part of a figure's time.
+/// A part of an interval's time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Wait {
     pub time: Range<Time>,
     pub reason: Reason,
 }
 
-/// Where the time of a figure went.
+/// Where the time of an interval went.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Account {
     pub time: Range<Time>,

@@ -24,22 +24,22 @@ use crate::waits::past::Past;
 
 const TRANSACTION_STATE: &str = "__transaction_state";
 
-/// What the end of a figure needed of the cluster.
+/// What the end of an interval needed of the cluster.
 #[derive(Clone, Default)]
-pub struct Needs {
+pub struct Preconditions {
     pub partition: Option<TopicPartition>,
     /// Whether a record had to be committed, so that the followers were needed too.
     pub needs_isr: bool,
-    /// The offset that was read, if the figure ends with a read.
+    /// The offset that was read, if the interval ends with a read.
     pub offset: Option<Offset>,
     pub group: Option<String>,
-    /// The host at which the figure ends.
+    /// The host at which the interval ends.
     pub host: Option<HostId>,
     /// The hosts of the client that has waited longest, which may be another one.
     pub waiting: SortedSet<HostId>,
 }
 
-/// A message on the way from a change to the end of a figure.
+/// A message on the way from a change to the end of an interval.
 #[derive(Clone, Copy, Debug)]
 pub struct Contact {
     pub way: Way,
@@ -100,7 +100,7 @@ const fn is_of_transaction(api: ApiKey) -> bool {
     matches!(api, ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn)
 }
 
-/// The leader and the ISR of the figure's partition from some time on.
+/// The leader and the ISR of the interval's partition from some time on.
 struct Replicas<'a> {
     since: Time,
     leader: NodeId,
@@ -113,15 +113,15 @@ struct Silence {
     end: Condition,
 }
 
-/// The conditions that were met during one figure.
+/// The conditions that were met during one interval.
 pub struct Conditions<'a> {
     past: &'a Past<'a>,
     time: Range<Time>,
-    needs: Needs,
+    needs: Preconditions,
     /// In order of time.
     states: Vec<Replicas<'a>>,
     /// Those of the partition and the group.
-    of_figure: Vec<Condition>,
+    of_interval: Vec<Condition>,
     /// Where the controller has removed a replica from the ISR of a coordinator's log, for which that had to wait.
     coordinators_freed: Vec<&'a Stamped>,
     /// The timers after which a broker that the partition needed was taken for gone.
@@ -131,9 +131,9 @@ pub struct Conditions<'a> {
 }
 
 impl<'a> Conditions<'a> {
-    pub fn of(past: &'a Past<'a>, time: Range<Time>, needs: &Needs) -> Self {
+    pub fn of(past: &'a Past<'a>, time: Range<Time>, needs: &Preconditions) -> Self {
         let mut blocked: SortedMap<_, SortedMap<FaultId, Vec<Time>>> = SortedMap::new();
-        // A pause has one effect, at its beginning, and that may lie before the figure.
+        // A pause has one effect, at its beginning, and that may lie before the interval.
         for effect in past.effects(Time::ZERO, time.end) {
             let has_lasted = past.causes.faults[effect.fault.0 as usize].ended.is_none_or(|ended| ended > time.start);
             if effect.harm == Harm::Blocks && has_lasted {
@@ -147,7 +147,7 @@ impl<'a> Conditions<'a> {
             time,
             needs: needs.clone(),
             states: Vec::new(),
-            of_figure: Vec::new(),
+            of_interval: Vec::new(),
             coordinators_freed,
             silences: Vec::new(),
             blocked,
@@ -161,7 +161,7 @@ impl<'a> Conditions<'a> {
         conditions
     }
 
-    fn add_partition(&mut self, partition: &TopicPartition, needs: &Needs) {
+    fn add_partition(&mut self, partition: &TopicPartition, needs: &Preconditions) {
         let topics = setup(&self.past.played.plan).topics;
         let topic = topics.iter().find(|topic| topic.name == *partition.topic);
         let least = topic.map_or(1, |topic| topic.min_isr.min(topic.replicas.into()).unsigned_abs() as usize);
@@ -191,7 +191,7 @@ impl<'a> Conditions<'a> {
                 _ => false,
             };
             if is_met {
-                self.of_figure.push(Condition::of(event));
+                self.of_interval.push(Condition::of(event));
             }
         }
         self.add_faults();
@@ -201,7 +201,7 @@ impl<'a> Conditions<'a> {
                 && needs.offset.is_some_and(|offset| (*from..*to).contains(&offset))
                 && named(it) == *partition
             {
-                self.of_figure.push(Condition::of(event));
+                self.of_interval.push(Condition::of(event));
                 break;
             }
         }
@@ -214,7 +214,7 @@ impl<'a> Conditions<'a> {
                 if let Some(ended) = self.past.causes.faults[fault.0 as usize].ended
                     && self.was_needed(*hosts, ended, |client| self.needs.host == Some(client))
                 {
-                    self.of_figure.push(Condition { at: ended, by: Change::FaultOver(*fault) });
+                    self.of_interval.push(Condition { at: ended, by: Change::FaultOver(*fault) });
                 }
             }
         }
@@ -245,7 +245,7 @@ impl<'a> Conditions<'a> {
         (one == other || leads(one) || leads(other)) && is_needed(one) && is_needed(other)
     }
 
-    /// What kept the figure from ending, as late as possible within a time that no chain of causes explains: a
+    /// What kept the interval from ending, as late as possible within a time that no chain of causes explains: a
     /// condition that was not met until then, or a fault that blocked what the partition needed then.
     pub fn last_obstacle(&self, time: Range<Time>, followed: &SortedSet<Condition>) -> Option<Condition> {
         let mut obstacles = Vec::new();
@@ -258,7 +258,7 @@ impl<'a> Conditions<'a> {
             }
         }
         obstacles.extend(self.silences.iter().filter(|it| it.began < time.end).map(|it| it.end));
-        obstacles.extend(self.of_figure.iter().filter(|it| matches!(it.by, Change::Event(_))).rev());
+        obstacles.extend(self.of_interval.iter().filter(|it| matches!(it.by, Change::Event(_))).rev());
         obstacles.retain(|it| it.at > time.start && !followed.contains(it));
         obstacles.into_iter().max_by_key(|it| it.at.min(time.end))
     }
@@ -276,12 +276,12 @@ impl<'a> Conditions<'a> {
                 _ => false,
             };
             if is_met {
-                self.of_figure.push(Condition::of(event));
+                self.of_interval.push(Condition::of(event));
             }
         }
         for event in &self.coordinators_freed {
             if partition_of(&event.what) == home {
-                self.of_figure.push(Condition::of(event));
+                self.of_interval.push(Condition::of(event));
             }
         }
     }
@@ -289,7 +289,7 @@ impl<'a> Conditions<'a> {
     /// What had to happen before the attempt of `host` that went on with these messages could succeed. `until` is the
     /// time at which it did.
     pub fn of_attempt(&self, host: HostId, contacts: &[Contact], until: Time) -> Vec<Condition> {
-        let mut conditions = self.of_figure.clone();
+        let mut conditions = self.of_interval.clone();
         for contact in contacts {
             if let Some(peer) = contact.peer(host) {
                 conditions.extend(self.of_link(host, peer, until));

@@ -3,11 +3,11 @@
 //! | file | has |
 //! |---|---|
 //! | `reason` | what a wait was for, and the setting behind it |
-//! | `account` | the waits of one figure, their shares, and the line that sums them up |
+//! | `account` | the waits of one interval, their shares, and the line that sums them up |
 //! | `past` | a run's causes and events, in a form that can be searched |
-//! | `figure` | the outage, record or rebalance that is meant |
+//! | `interval` | the outage, record or rebalance that is meant |
 //! | `conditions` | the changes without which an attempt could not have succeeded |
-//! | `ending` | the event that ended the figure |
+//! | `ending` | the event that ended the interval |
 //! | `silence`, `timer_reason` | since when a host was silent; whose setting a timer has |
 //! | `walk` | follows the causes back from that event |
 //! | `report` | adds the line of each outage to a run's result |
@@ -15,7 +15,7 @@
 mod account;
 mod conditions;
 mod ending;
-mod figure;
+mod interval;
 mod past;
 mod reason;
 mod report;
@@ -25,21 +25,21 @@ mod walk;
 
 use sim::Detail;
 
-use crate::played::{Kept, Played};
+use crate::played::{RecordedRun, RecordingOptions};
 pub use account::{Account, Share, Wait};
-pub use figure::{Choice, Figure, Slowest, Topic};
+pub use interval::{Choice, Interval, Slowest, Topic};
 use past::Past;
 pub use reason::Reason;
 pub use report::name_in_result;
 
-/// The most causes that a run keeps for one figure: some 400 MB.
-const CAUSES_MOST: usize = 1 << 23;
+/// The most causes that a run keeps for one interval: some 400 MB.
+const MAX_CAUSES: usize = 1 << 23;
 
-/// The waits of a figure. If the run has not kept its causes, it is run once more.
-pub fn account(played: &mut Played, figure: &Figure) -> Account {
-    if !past::is_kept(&played.waits.causes, &figure.time) {
-        let detail = Detail { most: 1 << 20, until_ns: figure.time.end.0 + 1 };
-        played.keep(Kept { detail, causes: CAUSES_MOST });
+/// The waits of an interval. If the run has not kept its causes, it is run once more.
+pub fn account(played: &mut RecordedRun, interval: &Interval) -> Account {
+    if !past::is_kept(&played.waits.causes, &interval.time) {
+        let detail = Detail { most: 1 << 20, until_ns: interval.time.end.0 + 1 };
+        played.keep(RecordingOptions { detail, causes: MAX_CAUSES });
     }
-    walk::account(&Past::of(played), figure)
+    walk::account(&Past::of(played), interval)
 }

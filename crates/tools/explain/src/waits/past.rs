@@ -18,7 +18,7 @@ use runtime::observation::ProcessEnd;
 use world::causes::{CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, Harm, Occurrence, Way};
 use world::{FaultId, HostId};
 
-use crate::played::Played;
+use crate::played::RecordedRun;
 use crate::waits::reason::Reason;
 
 /// Two instants that are so close are one, rounded by a clock that drifts.
@@ -35,7 +35,7 @@ pub fn is_kept(causes: &Causes, time: &Range<Time>) -> bool {
 }
 
 pub struct Past<'a> {
-    pub played: &'a Played,
+    pub played: &'a RecordedRun,
     pub causes: &'a Causes,
     /// Ordered by their events. Of those of one event, the one that explains most comes last.
     timers: Vec<&'a EndedTimer>,
@@ -44,7 +44,7 @@ pub struct Past<'a> {
 }
 
 impl<'a> Past<'a> {
-    pub fn of(played: &'a Played) -> Self {
+    pub fn of(played: &'a RecordedRun) -> Self {
         let causes = &played.waits.causes;
         let mut timers: Vec<&EndedTimer> = causes.timers.iter().collect();
         timers.stable_sort_by_key(|ended| (ended.event, ended.timer.kind, std::cmp::Reverse(ended.began)));

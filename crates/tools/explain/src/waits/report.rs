@@ -5,8 +5,8 @@ use history::Seconds;
 use protocol::TopicPartition;
 use report::measure::Gap;
 
-use crate::played::Played;
-use crate::waits::figure::{Figure, outages};
+use crate::played::RecordedRun;
+use crate::waits::interval::{Interval, outages};
 use crate::waits::past::{Past, is_kept};
 use crate::waits::walk;
 
@@ -14,28 +14,28 @@ use crate::waits::walk;
 const OUTAGES: usize = 20;
 
 /// The waits of the longest gap of one outage.
-struct Named {
+struct OutageWaits {
     /// The place of the outage in the result.
     row: usize,
-    /// How an objective names the gap.
+    /// How an SLO names the gap.
     gap: String,
     line: String,
 }
 
-/// Puts the line of waits before the causes of each outage, and into each missed objective that is about it. An outage
+/// Puts the line of waits before the causes of each outage, and into each missed SLO that is about it. An outage
 /// whose causes the run has not kept gets none.
-pub fn name_in_result(played: &mut Played) {
-    for Named { row, gap, line } in lines(played) {
-        for objective in &mut played.result.slo {
-            if objective.why.as_ref().is_some_and(|why| why.starts_with(&format!("{gap}: "))) {
-                objective.why = Some(format!("{gap}, {line}"));
+pub fn name_in_result(played: &mut RecordedRun) {
+    for OutageWaits { row, gap, line } in lines(played) {
+        for slo in &mut played.result.slo {
+            if slo.why.as_ref().is_some_and(|why| why.starts_with(&format!("{gap}: "))) {
+                slo.why = Some(format!("{gap}, {line}"));
             }
         }
         played.result.outages[row].causes.insert(0, format!("the longest, {line}"));
     }
 }
 
-fn lines(played: &Played) -> Vec<Named> {
+fn lines(played: &RecordedRun) -> Vec<OutageWaits> {
     if played.result.outages.is_empty() || played.waits.causes.events.is_empty() {
         return Vec::new();
     }
@@ -50,13 +50,13 @@ fn lines(played: &Played) -> Vec<Named> {
             (outage.from_ns..outage.to_ns).contains(&gap.from_ns) && gap.to_ns - gap.from_ns == outage.longest_ns
         };
         let Some((partition, gap)) = gaps.iter().rfind(is_longest) else { continue };
-        let figure = Figure::of_outage(played, partition, *gap);
-        if !is_kept(&played.waits.causes, &figure.time) {
+        let interval = Interval::of_outage(played, partition, *gap);
+        if !is_kept(&played.waits.causes, &interval.time) {
             continue;
         }
-        let account = walk::account(&past, &figure);
+        let account = walk::account(&past, &interval);
         if !account.named().is_zero() {
-            lines.push(Named {
+            lines.push(OutageWaits {
                 row,
                 gap: format!("{partition} from {:.1}", Seconds(gap.from_ns)),
                 line: account.line(),

@@ -11,8 +11,8 @@ use crate::waits::reason::Reason;
 /// The properties of clients by which a broker sets a timer for them.
 const SENT_BY_CLIENTS: [&str; 3] = ["session.timeout.ms", "max.poll.interval.ms", "fetch.max.wait.ms"];
 
-/// `contacts` are the messages that followed from the timer, the last one first. `waiting` is the load whose figure it
-/// is.
+/// `contacts` are the messages that followed from the timer, the last one first. `waiting` is the load whose interval
+/// it is.
 pub fn of<'a>(past: &Past<'a>, ended: &EndedTimer, contacts: &[Contact], waiting: Option<&'a LoadInfo>) -> Reason {
     let EndedTimer { timer, host, .. } = *ended;
     let name = past.name(host);

@@ -1,4 +1,4 @@
-//! Follows the causes back from the end of a figure to its beginning, and gives each part of the time its reason.
+//! Follows the causes back from the end of an interval to its beginning, and gives each part of the time its reason.
 //!
 //! Each event was set going by an earlier one, so the chain of causes fills the time with messages, disk operations and
 //! timers. At a timer that repeats an attempt, the walk goes on at the last [`Condition`] of that attempt instead.
@@ -19,8 +19,8 @@ use world::causes::{CausedEvent, EndedTimer, Occurrence, Way};
 
 use crate::waits::account::{Account, Wait};
 use crate::waits::conditions::{Change, Condition, Conditions, Contact, is_for_anybody};
-use crate::waits::ending::Ending;
-use crate::waits::figure::Figure;
+use crate::waits::ending::IntervalEnd;
+use crate::waits::interval::Interval;
 use crate::waits::past::{Past, ROUNDING};
 use crate::waits::reason::Reason;
 use crate::waits::{silence, timer_reason};
@@ -30,9 +30,9 @@ const ROUNDS: u32 = 3;
 /// A task reacts within this time, with the ticks of its timers, unless it waits for a core for long.
 const SCHEDULING: Duration = Duration::from_millis(5);
 
-pub fn account(past: &Past<'_>, figure: &Figure) -> Account {
-    let time = figure.time.clone();
-    if let Some(ending) = Ending::of(past, figure) {
+pub fn account(past: &Past<'_>, interval: &Interval) -> Account {
+    let time = interval.time.clone();
+    if let Some(ending) = IntervalEnd::of(past, interval) {
         let conditions = Conditions::of(past, time.clone(), &ending.needs);
         let mut walk = Walk {
             past,
@@ -46,7 +46,7 @@ pub fn account(past: &Past<'_>, figure: &Figure) -> Account {
             late_attempt: None,
         };
         walk.follow(ending.event, time.end);
-        walk.unexplained(time.start, &Reason::Unknown);
+        walk.mark_unexplained(time.start, &Reason::Unknown);
         walk.waits.reverse();
         return Account { time, waits: walk.waits };
     }
@@ -56,9 +56,9 @@ pub fn account(past: &Past<'_>, figure: &Figure) -> Account {
 struct Walk<'a> {
     past: &'a Past<'a>,
     conditions: Conditions<'a>,
-    /// The load for which the figure ends.
+    /// The load for which the interval ends.
     load: Option<&'a LoadInfo>,
-    /// See [`Ending::due`].
+    /// See [`IntervalEnd::due`].
     due: Time,
     time: Range<Time>,
     /// The time from this instant on has its reasons.
@@ -119,13 +119,13 @@ impl<'a> Walk<'a> {
     }
 
     /// The causes do not explain the time from `from` on. It gets this reason where no obstacle was seen either.
-    fn unexplained(&mut self, from: Time, reason: &Reason) {
+    fn mark_unexplained(&mut self, from: Time, reason: &Reason) {
         let from = from.max(self.time.start);
         while from < self.now
             && let Some(obstacle) = self.conditions.last_obstacle(from..self.now, &self.followed)
         {
             self.give(obstacle.at, |_| reason.clone());
-            self.meet(obstacle);
+            self.explain_condition(obstacle);
         }
         self.give(from, |_| reason.clone());
     }
@@ -179,13 +179,13 @@ impl<'a> Walk<'a> {
                 let disk = |past: &Past<'_>| Reason::Disk { host: past.name(host) };
                 self.after_work(host, event, |past| past.delay(event, host, host).unwrap_or_else(|| disk(past)));
             }
-            Occurrence::Retransmission(way) => self.retransmission(event, way, chain),
+            Occurrence::Retransmission(way) => self.explain_retransmission(event, way, chain),
             Occurrence::Timer(host) => {
                 chain.host = Some(host);
-                self.attempt(host, event.since, &Reason::Unknown, chain);
+                self.explain_attempt(host, event.since, &Reason::Unknown, chain);
             }
             Occurrence::Started(host) => {
-                self.downtime(host, event.at);
+                self.explain_downtime(host, event.at);
                 return None;
             }
             Occurrence::Outside | Occurrence::Paused(_) | Occurrence::Resumed(_) => {
@@ -228,7 +228,7 @@ impl<'a> Walk<'a> {
         } else if self.now.since(from) <= SCHEDULING {
             self.give(from, |past| Reason::Scheduling { host: past.name(host) });
         } else {
-            self.unexplained(from, &Reason::Unknown);
+            self.mark_unexplained(from, &Reason::Unknown);
         }
     }
 
@@ -241,13 +241,13 @@ impl<'a> Walk<'a> {
     fn let_go(&mut self, host: HostId, at: Time) {
         for condition in self.conditions.of_link(host, host, at) {
             if condition.at == at {
-                self.meet(condition);
+                self.explain_condition(condition);
             }
         }
     }
 
     /// Explains the time until a condition was met.
-    fn meet(&mut self, condition: Condition) {
+    fn explain_condition(&mut self, condition: Condition) {
         if !self.followed.insert(condition) {
             return;
         }
@@ -258,7 +258,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Explains the time until a process started.
-    fn downtime(&mut self, host: HostId, started: Time) {
+    fn explain_downtime(&mut self, host: HostId, started: Time) {
         let name = self.past.name(host);
         let mut events = self.past.milestones(Time::ZERO, started).iter();
         let Some(end) = events.rfind(|it| it.host == name && matches!(it.what, Observation::ProcessEnded { .. }))
@@ -279,7 +279,7 @@ impl<'a> Walk<'a> {
         self.give(ended, |_| Reason::Down { host: name });
     }
 
-    fn retransmission(&mut self, event: &CausedEvent, way: Way, chain: &mut Chain) {
+    fn explain_retransmission(&mut self, event: &CausedEvent, way: Way, chain: &mut Chain) {
         let Way { from, to, .. } = way;
         chain.host = Some(from);
         let of_link = self.conditions.of_link(from, to, event.at);
@@ -289,7 +289,7 @@ impl<'a> Walk<'a> {
         conditions.dedup();
         let fault = self.past.fault_that_lost(way, event.since);
         let reason = Reason::Retransmission { from: self.past.name(from), to: self.past.name(to), fault };
-        self.attempt(from, event.since, &reason, chain);
+        self.explain_attempt(from, event.since, &reason, chain);
     }
 
     fn timer(&mut self, event: &CausedEvent, ended: &EndedTimer, chain: &mut Chain) -> Option<&'a CausedEvent> {
@@ -298,12 +298,12 @@ impl<'a> Walk<'a> {
         let reason = timer_reason::of(self.past, ended, &chain.contacts, self.load);
         match timer.kind {
             TimerKind::Silence => {
-                self.silence(ended, &reason);
+                self.explain_silence(ended, &reason);
                 return None;
             }
             // What a load did before the record that has ended an outage was due is not what that waited for.
             TimerKind::Delay if event.at <= self.due && self.past.load(host).is_some() => {
-                self.attempt(host, began, &Reason::Unknown, chain);
+                self.explain_attempt(host, began, &Reason::Unknown, chain);
             }
             TimerKind::Delay => match self.past.decision_during(ended, event.at) {
                 Some(decision) => {
@@ -312,10 +312,10 @@ impl<'a> Walk<'a> {
                 }
                 None => self.give(began, |_| reason),
             },
-            TimerKind::Timeout => self.attempt(host, began, &reason, chain),
+            TimerKind::Timeout => self.explain_attempt(host, began, &reason, chain),
             // On a host that is behind with its tasks, a period only happens to be what woke one of them first.
             TimerKind::Repeat if self.was_busy(host, began.max(self.time.start)) => {
-                self.attempt(host, began, &Reason::Cores { host: self.past.name(host) }, chain);
+                self.explain_attempt(host, began, &Reason::Cores { host: self.past.name(host) }, chain);
             }
             TimerKind::Repeat => {
                 let rounds = chain.rounds.entry((host, timer)).or_default();
@@ -325,7 +325,7 @@ impl<'a> Walk<'a> {
                 if rounds == ROUNDS + 1 && self.conditions_of(host, chain).is_empty() {
                     self.take_back(&reason);
                 }
-                self.attempt(host, began, if rounds <= ROUNDS { &reason } else { &attempts }, chain);
+                self.explain_attempt(host, began, if rounds <= ROUNDS { &reason } else { &attempts }, chain);
             }
         }
         if event.since.since(began).max(began.since(event.since)) <= ROUNDING {
@@ -352,19 +352,19 @@ impl<'a> Walk<'a> {
     }
 
     /// Explains the time for which a host has waited, from `began` on, before it tried again.
-    fn attempt(&mut self, host: HostId, began: Time, reason: &Reason, chain: &mut Chain) {
+    fn explain_attempt(&mut self, host: HostId, began: Time, reason: &Reason, chain: &mut Chain) {
         while let Some(condition) = self.conditions_of(host, chain).pop_if(|it| it.at > began) {
             if !self.followed.contains(&condition) {
                 self.give(condition.at, |_| reason.clone());
-                self.meet(condition);
+                self.explain_condition(condition);
                 chain.is_blocked = true;
             }
         }
         // Before a condition was met, the attempts were in vain, unless the wait had begun with another condition.
         if chain.is_blocked && self.conditions_of(host, chain).is_empty() {
-            self.unexplained(began, &Reason::Unknown);
+            self.mark_unexplained(began, &Reason::Unknown);
         } else if !reason.is_named() {
-            self.unexplained(began, reason);
+            self.mark_unexplained(began, reason);
         } else {
             self.give(began, |_| reason.clone());
         }
@@ -377,7 +377,7 @@ impl<'a> Walk<'a> {
         self.time.start = start.max(period.began);
         let outer = self.late_attempt.replace(period.event);
         self.follow(period.event, self.now);
-        self.unexplained(period.began, &Reason::Unknown);
+        self.mark_unexplained(period.began, &Reason::Unknown);
         self.late_attempt = outer;
         self.time.start = start;
         // While a fault held the attempt up, a shorter timer would have changed nothing.
@@ -390,7 +390,7 @@ impl<'a> Walk<'a> {
 
     /// Explains the time until a host decided that another one was gone. The last sign of life is no cause of that. But
     /// a host that has just taken on its role could not have begun earlier.
-    fn silence(&mut self, ended: &EndedTimer, reason: &Reason) {
+    fn explain_silence(&mut self, ended: &EndedTimer, reason: &Reason) {
         if let Some(period) = self.past.period_after(ended) {
             self.attempt_after(period);
         }
@@ -401,12 +401,12 @@ impl<'a> Walk<'a> {
         let Some(role) = silence::role_before(self.past, ended) else { return };
         self.give(Time(role.at_ns), |_| reason.clone());
         let (Some(node), Observation::QuorumState { .. }) = (ended.node, &role.what) else {
-            return self.meet(Condition::of(role));
+            return self.explain_condition(Condition::of(role));
         };
         // The election explains the time since the last controller was heard. That one had waited for the same broker.
         let start = self.time.start;
         self.time.start = silence::of_last_controller(self.past, role, ended.host, start..self.now);
-        self.meet(Condition::of(role));
+        self.explain_condition(Condition::of(role));
         self.time.start = start;
         self.give(silence::of_broker(self.past, NodeId(node), start..self.now), |_| reason.clone());
     }

@@ -46,7 +46,7 @@ enum AccessError {
 }
 
 /// How a request that may take long has ended.
-enum Waited {
+enum WaitOutcome {
     Response(Result<Value, Error>),
     ClientGone,
 }
@@ -72,8 +72,8 @@ impl Api {
             Ok(Route::Events(after)) => return self.stream(after, responder).await,
             Ok(Route::Command(Request::Verdict)) => return self.verdict(responder).await,
             Ok(Route::Command(wait @ Request::Wait { .. })) => match self.unless_gone(&wait, &mut responder).await {
-                Waited::Response(response) => response,
-                Waited::ClientGone => return,
+                WaitOutcome::Response(response) => response,
+                WaitOutcome::ClientGone => return,
             },
             Ok(Route::Command(command)) => self.commands.ask(&command).await,
         };
@@ -99,10 +99,10 @@ impl Api {
         Ok(rest)
     }
 
-    async fn unless_gone(&self, request: &Request, responder: &mut Responder) -> Waited {
+    async fn unless_gone(&self, request: &Request, responder: &mut Responder) -> WaitOutcome {
         match select(pin!(self.commands.ask(request)), pin!(responder.closed())).await {
-            Either::Left((response, _)) => Waited::Response(response),
-            Either::Right(_) => Waited::ClientGone,
+            Either::Left((response, _)) => WaitOutcome::Response(response),
+            Either::Right(_) => WaitOutcome::ClientGone,
         }
     }
 
@@ -111,7 +111,8 @@ impl Api {
         let mut goes_on = responder.begin("200 OK", HEADERS, "application/x-ndjson").await;
         while goes_on {
             let request = Request::Events { after, timeout_ns: nanos(STREAM_WAIT) };
-            let Waited::Response(Ok(Value::Array(events))) = self.unless_gone(&request, &mut responder).await else {
+            let WaitOutcome::Response(Ok(Value::Array(events))) = self.unless_gone(&request, &mut responder).await
+            else {
                 return;
             };
             after = events.last().and_then(|event| event["number"].as_u64()).unwrap_or(after);

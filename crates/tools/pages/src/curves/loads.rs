@@ -9,7 +9,7 @@ use report::measure::Bin;
 use report::svg::{BAD, IDLE, SERIES};
 
 /// The most files of loads that produce, of groups, and of other readers.
-const MOST: usize = 24;
+const MAX_FILES: usize = 24;
 /// The most letters of a user's name in that of a file.
 const LETTERS: usize = 60;
 
@@ -37,13 +37,13 @@ pub fn of_loads(result: &RunResult) -> Vec<PlotFile> {
     let mut loads: Vec<&[Bin]> = run.bins.chunk_by(|one, next| one.load == next.load).collect();
     loads.retain(|bins| bins.iter().any(|bin| bin.offered > 0));
     loads.sort_by_cached_key(|bins| Reverse(bins.iter().map(|bin| bin.offered).sum::<u64>()));
-    for bins in loads.iter().take(MOST) {
+    for bins in loads.iter().take(MAX_FILES) {
         add("load", &bins[0].load, producer_panels(&run, Part::Load(&bins[0].load)));
     }
 
     let mut groups = Vec::from_iter(run.groups);
     groups.sort_by_cached_key(|row| Reverse(row.lag_max()));
-    for row in groups.iter().take(MOST) {
+    for row in groups.iter().take(MAX_FILES) {
         let panels = [Series::Lag, Series::Consumers].map(|series| single_curve(&run, series, Part::Group(&row.group)));
         add("group", &row.group, panels.into());
     }
@@ -80,7 +80,7 @@ fn lag_without_group<'a>(result: &'a RunResult, run: &Run<'_>) -> SortedMap<&'a 
     let mut consumers: SortedMap<&str, Vec<Curve>> = SortedMap::new();
     for row in result.delivery.slowest_readers(usize::MAX) {
         let is_group = run.groups.iter().any(|group| group.group == row.reader);
-        if is_group || consumers.len() == MOST && !consumers.contains_key(row.reader.as_str()) {
+        if is_group || consumers.len() == MAX_FILES && !consumers.contains_key(row.reader.as_str()) {
             continue;
         }
         let curves = consumers.entry(&row.reader).or_default();

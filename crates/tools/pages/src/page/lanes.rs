@@ -2,7 +2,7 @@
 
 use audit::event::{Stamped, describe, nodes};
 use collections::SortedMap;
-use explain::played::Played;
+use explain::played::RecordedRun;
 use history::hosts::{is_broker, node_name};
 use history::{Transaction, counted};
 use protocol::run_time::Time;
@@ -70,7 +70,7 @@ struct Lanes {
 
 /// The lanes of a run, and the number of those for which there was no room. Those of a failure come first, then hot
 /// partitions. A lane that is too long keeps what is nearest to the failure.
-pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usize) {
+pub fn lanes(played: &RecordedRun, failure: Option<&ViolationRow>) -> (Vec<Lane>, usize) {
     let mut lanes = Lanes::default();
     for host in played.plan.cluster.hosts() {
         lanes.lane(Section::Hosts, &host, "").states.push(item(Time::ZERO, "idle", "down"));
@@ -79,7 +79,7 @@ pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usi
         lanes.observe(event);
     }
     for transaction in &played.evidence.history.transactions {
-        lanes.transaction(transaction);
+        lanes.add_transaction(transaction);
     }
     lanes.high_watermarks(played);
     let failed = failure.and_then(|failure| failure.partition.as_ref());
@@ -149,7 +149,7 @@ impl Lanes {
     }
 
     /// The high watermarks of the leaders. In a run that has not kept all its events, those that clients saw.
-    fn high_watermarks(&mut self, played: &Played) {
+    fn high_watermarks(&mut self, played: &RecordedRun) {
         let mut add = |partition: &TopicPartition, at: Time, offset: Offset| {
             self.lane(Section::Partitions, &partition.to_string(), "high watermark").curve.push((at.0, offset.0));
         };
@@ -171,7 +171,7 @@ impl Lanes {
     }
 
     /// A transaction as its producer knows it. One without a commit is shown until the next one begins.
-    fn transaction(&mut self, transaction: &Transaction) {
+    fn add_transaction(&mut self, transaction: &Transaction) {
         let Transaction { id, producer: (producer, epoch), began_ns, asked_ns, committed_ns, sends, .. } = transaction;
         let (tone, end) = match (asked_ns, committed_ns) {
             (_, Some(_)) => ("good", "committed"),

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use audit::event::describe;
 use collections::StableSort;
 use explain::diagnosis::Diagnosis;
-use explain::played::{AROUND, Played};
+use explain::played::{AROUND, RecordedRun};
 use protocol::run_time::Time;
 use report::RunResult;
 use report::measure::{BIN_NS, Bin, GroupRow, GroupSize, Latency};
@@ -18,11 +18,11 @@ use super::lanes::lanes;
 /// The most points of a curve.
 const POINTS: u64 = 2_000;
 /// The most messages, and the most events, before a failure.
-const MOST_BEFORE: usize = 400;
+const MAX_BEFORE: usize = 400;
 /// The same after it.
-const MOST_AFTER: usize = 100;
+const MAX_AFTER: usize = 100;
 
-pub fn timeline(played: &Played, failure: Option<&Diagnosis>) -> Value {
+pub fn timeline(played: &RecordedRun, failure: Option<&Diagnosis>) -> Value {
     let result = &played.result;
     let failure = failure.map(|diagnosis| &diagnosis.failure);
     let (lanes, left_out) = lanes(played, failure);
@@ -173,11 +173,11 @@ fn group(row: &GroupRow) -> Value {
 /// The items that are nearest to a time.
 fn near<T>(items: &[T], at: Time, time: fn(&T) -> Time) -> &[T] {
     let middle = items.partition_point(|item| time(item) <= at);
-    &items[middle.saturating_sub(MOST_BEFORE)..items.len().min(middle + MOST_AFTER)]
+    &items[middle.saturating_sub(MAX_BEFORE)..items.len().min(middle + MAX_AFTER)]
 }
 
 /// The events and messages around a time.
-fn around(played: &Played, at: Time) -> Value {
+fn around(played: &RecordedRun, at: Time) -> Value {
     let time = at.0.saturating_sub(AROUND)..at.0 + AROUND;
     let events: Vec<_> = played.events().into_iter().filter(|event| time.contains(&event.at_ns)).collect();
     let events = near(&events, at, |event| Time(event.at_ns)).iter();

@@ -89,7 +89,7 @@ impl<'a> Brokers<'a> {
         self.connections.keys().copied().collect()
     }
 
-    /// Reads the metadata anew, and connects to the brokers that have no connection.
+    /// Reads the metadata again, and connects to the brokers that have no connection.
     pub async fn refresh(&mut self) -> Result<(), Unread> {
         self.reconnect().await;
         let all = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };

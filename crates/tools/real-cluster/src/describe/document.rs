@@ -29,11 +29,11 @@ pub struct Document {
 }
 
 impl Document {
-    pub fn comment(&mut self, text: &str) {
+    pub fn write_comment(&mut self, text: &str) {
         self.text.push_str(&format!("# {}\n", printable(text)));
     }
 
-    pub fn table(&mut self, path: &[&str]) {
+    pub fn write_table(&mut self, path: &[&str]) {
         self.table = path.iter().map(|part| toml_key(part)).collect::<Vec<_>>().join(".");
         self.text.push_str(&format!("\n[{}]\n", self.table));
     }
@@ -54,23 +54,23 @@ impl Document {
             number += 1;
             name = format!("{stem}_{number}");
         }
-        self.table(&["load", &name]);
+        self.write_table(&["load", &name]);
         name
     }
 
     /// `key` and `value` are TOML.
-    pub fn value(&mut self, key: &str, value: impl ToString) {
+    pub fn write_value(&mut self, key: &str, value: impl ToString) {
         self.text.push_str(&format!("{key} = {}\n", value.to_string()));
     }
 
-    pub fn explained(&mut self, key: &str, value: impl ToString, comment: &str) {
+    pub fn write_explained(&mut self, key: &str, value: impl ToString, comment: &str) {
         let line = format!("{key} = {}", value.to_string());
         self.text.push_str(&format!("{line:<COLUMN$} # {}\n", printable(comment)));
     }
 
-    pub fn assumed(&mut self, key: &str, value: impl ToString, why: &str) {
+    pub fn write_assumed(&mut self, key: &str, value: impl ToString, why: &str) {
         let value = value.to_string();
-        self.explained(key, &value, &format!("assumed: {why}"));
+        self.write_explained(key, &value, &format!("assumed: {why}"));
         self.assumptions.push(Assumption {
             table: self.table.clone(),
             key: key.to_owned(),
@@ -82,8 +82,8 @@ impl Document {
     /// A value that is assumed if there is a reason for that.
     pub fn assumed_if(&mut self, key: &str, value: impl ToString, why: Option<&str>) {
         match why {
-            Some(why) => self.assumed(key, value, why),
-            None => self.value(key, value),
+            Some(why) => self.write_assumed(key, value, why),
+            None => self.write_value(key, value),
         }
     }
 }

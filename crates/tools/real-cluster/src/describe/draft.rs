@@ -156,21 +156,23 @@ impl Draft<'_> {
     fn write(&mut self, name: &str, left_out: &[String]) -> (String, Option<String>) {
         let Self { observed, hosts, selection, .. } = *self;
         let seconds = observed.length.as_secs_f64().round();
+        self.document.write_comment(&format!(
+            "Written by `simctl init --from {}`, which watched for {seconds}s:",
+            observed.address
+        ));
+        self.document.write_comment(&format!("{}.", summary(observed)));
         self.document
-            .comment(&format!("Written by `simctl init --from {}`, which watched for {seconds}s:", observed.address));
-        self.document.comment(&format!("{}.", summary(observed)));
-        self.document
-            .comment("Correct the values that are marked as assumed. The manual's docs/init.md explains each.");
+            .write_comment("Correct the values that are marked as assumed. The manual's docs/init.md explains each.");
         for part in left_out {
-            self.document.comment(&format!("Left out: {part}"));
+            self.document.write_comment(&format!("Left out: {part}"));
         }
         self.document.text.push('\n');
-        self.document.value("schema", 2);
-        self.document.value("name", quoted(name));
-        self.document.value("about", quoted(&format!("The cluster at {} under its own load.", observed.address)));
-        self.cluster();
-        self.hardware();
-        self.scale();
+        self.document.write_value("schema", 2);
+        self.document.write_value("name", quoted(name));
+        self.document.write_value("about", quoted(&format!("The cluster at {} under its own load.", observed.address)));
+        self.write_cluster();
+        self.write_hardware();
+        self.write_scale();
         for kept in &selection.topics {
             self.topic(kept);
         }
@@ -202,7 +204,7 @@ impl Draft<'_> {
             None => {}
         }
         for group in &selection.groups {
-            loads.group(group);
+            loads.write_group(group);
         }
         let Loads { quiet, backlogs, first_writer, first_reader, .. } = loads;
         self.timeline(backlogs);
@@ -210,21 +212,29 @@ impl Draft<'_> {
         (first_writer.expect("the first topic has a writer"), first_reader)
     }
 
-    fn cluster(&mut self) {
+    fn write_cluster(&mut self) {
         let Self { observed, hosts, .. } = *self;
-        self.document.table(&["cluster"]);
+        self.document.write_table(&["cluster"]);
         let down = observed.brokers.iter().filter(|broker| broker.is_down).count();
         if hosts.each > 1 {
-            self.document.explained("brokers", hosts.brokers, &format!("for {}: see [scale]", observed.brokers.len()));
+            self.document.write_explained(
+                "brokers",
+                hosts.brokers,
+                &format!("for {}: see [scale]", observed.brokers.len()),
+            );
         } else if down > 0 {
-            self.document.assumed("brokers", hosts.brokers, &format!("with {down} that are down and have replicas"));
+            self.document.write_assumed(
+                "brokers",
+                hosts.brokers,
+                &format!("with {down} that are down and have replicas"),
+            );
         } else {
             let ids: Vec<String> = observed.brokers.iter().map(|broker| broker.id.to_string()).collect();
-            self.document.explained("brokers", hosts.brokers, &format!("from b1 on, the ids {}", ids.join(", ")));
+            self.document.write_explained("brokers", hosts.brokers, &format!("from b1 on, the ids {}", ids.join(", ")));
         }
         self.document.assumed_if("controllers", hosts.controllers, hosts.why_controllers);
-        self.document.value("conduct", "\"kafka\"");
-        self.document.value("timers", "\"kafka\"");
+        self.document.write_value("conduct", "\"kafka\"");
+        self.document.write_value("timers", "\"kafka\"");
         if !hosts.racks.is_empty() {
             let racks = hosts.racks.iter().map(|(rack, hosts)| format!("{} = {}", toml_key(rack), list(hosts)));
             self.document.assumed_if(
@@ -235,20 +245,22 @@ impl Draft<'_> {
         }
         let settings = match &observed.settings {
             Ok(settings) => settings,
-            Err(why) => return self.document.assumed("config", "{}", &format!("DescribeConfigs of a broker {why}")),
+            Err(why) => {
+                return self.document.write_assumed("config", "{}", &format!("DescribeConfigs of a broker {why}"));
+            }
         };
         for (name, setting) in settings {
             match observed.offsets_replicas {
                 // The topic keeps the replicas with which it was created.
                 Some(replicas) if name == OFFSETS_REPLICAS => {
-                    self.setting(name, &replicas.min(hosts.brokers as u32).to_string());
+                    self.write_setting(name, &replicas.min(hosts.brokers as u32).to_string());
                 }
-                _ if differs_from_default(name, setting) => self.setting(name, &setting.value),
+                _ if differs_from_default(name, setting) => self.write_setting(name, &setting.value),
                 _ => {}
             }
         }
         if self.selection.records >= SHARDS_FROM && !self.taken.contains("wavetank.shards") {
-            self.document.assumed(
+            self.document.write_assumed(
                 "config.\"wavetank.shards\"",
                 8,
                 "partitions share eight threads, as with num.io.threads",
@@ -256,7 +268,7 @@ impl Draft<'_> {
         }
     }
 
-    fn setting(&mut self, name: &str, value: &str) {
+    fn write_setting(&mut self, name: &str, value: &str) {
         if NOT_TAKEN.contains(&name) || self.refused.contains_key(name) || value.is_empty() {
             return;
         }
@@ -264,60 +276,64 @@ impl Draft<'_> {
         let is_plain =
             value.parse::<i64>().is_ok_and(|it| it.to_string() == value) || matches!(value, "true" | "false");
         self.document
-            .value(&format!("config.{}", quoted(name)), if is_plain { value.to_owned() } else { quoted(value) });
+            .write_value(&format!("config.{}", quoted(name)), if is_plain { value.to_owned() } else { quoted(value) });
     }
 
-    fn hardware(&mut self) {
-        self.document.table(&["hardware"]);
-        self.document.assumed(
+    fn write_hardware(&mut self) {
+        self.document.write_table(&["hardware"]);
+        self.document.write_assumed(
             "profile",
             "\"kafka\"",
             "8 cores, NVMe and 10 Gbit/s; brokers do not show their machines",
         );
         if self.hosts.racks.len() > 1 {
-            self.document.table(&["hardware", "between_racks"]);
-            self.document.assumed("latency", "\"1ms\"", "usual between the zones of a cloud");
-            self.document.assumed("price", "\"0.02/GB\"", "usual between the zones of a cloud");
+            self.document.write_table(&["hardware", "between_racks"]);
+            self.document.write_assumed("latency", "\"1ms\"", "usual between the zones of a cloud");
+            self.document.write_assumed("price", "\"0.02/GB\"", "usual between the zones of a cloud");
         }
     }
 
-    fn scale(&mut self) {
+    fn write_scale(&mut self) {
         let records = self.selection.records;
         if records == 1 && self.hosts.each == 1 {
             return;
         }
-        self.document.table(&["scale"]);
-        self.document.explained(
+        self.document.write_table(&["scale"]);
+        self.document.write_explained(
             "records",
             records,
             "a simulated record stands for so many; this file has the real rates",
         );
         if self.hosts.each > 1 {
-            self.document.explained("brokers", self.hosts.each, "a broker of this file stands for so many");
+            self.document.write_explained("brokers", self.hosts.each, "a broker of this file stands for so many");
         }
     }
 
     fn topic(&mut self, kept: &Kept<'_>) {
         let topic = kept.topic;
-        self.document.table(&["topics", &topic.name]);
+        self.document.write_table(&["topics", &topic.name]);
         if !kept.has_load && kept.traffic.rate > 0.0 {
-            self.document.comment("Too quiet for a load of its own at this scale; --topic describes it alone.");
+            self.document.write_comment("Too quiet for a load of its own at this scale; --topic describes it alone.");
         } else if kept.traffic.rate == 0.0 && kept.traffic.unread == 0 {
-            self.document.comment("No record came during the watch.");
+            self.document.write_comment("No record came during the watch.");
         }
         if kept.partitions < topic.partitions.len() {
-            self.document.assumed("partitions", kept.partitions, &format!("they stand for {}", topic.partitions.len()));
+            self.document.write_assumed(
+                "partitions",
+                kept.partitions,
+                &format!("they stand for {}", topic.partitions.len()),
+            );
         } else {
-            self.document.value("partitions", kept.partitions);
+            self.document.write_value("partitions", kept.partitions);
         }
-        self.document.value("replicas", topic.replicas.min(self.hosts.brokers as u32));
+        self.document.write_value("replicas", topic.replicas.min(self.hosts.brokers as u32));
         match &topic.settings {
-            Err(why) => self.document.assumed("config", "{}", &format!("DescribeConfigs of a topic {why}")),
+            Err(why) => self.document.write_assumed("config", "{}", &format!("DescribeConfigs of a topic {why}")),
             Ok(settings) => {
                 for (name, setting) in settings {
                     let is_unseen = setting.origin == Origin::Broker && self.observed.settings.is_err();
                     if setting.origin == Origin::Topic || is_unseen {
-                        self.setting(name, &setting.value);
+                        self.write_setting(name, &setting.value);
                     }
                 }
             }
@@ -336,16 +352,16 @@ impl Draft<'_> {
         }
         let brokers = self.hosts.brokers;
         let replicas = if rest.topics > 0 { rest.replicas as usize } else { 3 };
-        self.document.table(&["topics", &name]);
-        self.document.assumed("partitions", 2 * brokers, "the real cluster has no such topic");
-        self.document.value("replicas", replicas.min(brokers));
+        self.document.write_table(&["topics", &name]);
+        self.document.write_assumed("partitions", 2 * brokers, "the real cluster has no such topic");
+        self.document.write_value("replicas", replicas.min(brokers));
         Some(name)
     }
 
     /// Each group with a backlog pauses for as long as its topics take to bring that.
     fn timeline(&mut self, mut backlogs: Vec<Backlog>) {
         backlogs.stable_sort_by_key(|backlog| Reverse(backlog.pause));
-        // A group that begins anew waits for further members, and its backlog grows meanwhile.
+        // A group that starts over waits for further members, and its backlog grows meanwhile.
         let settings = self.observed.settings.as_ref().ok();
         let delay = settings.and_then(|it| it.get("group.initial.rebalance.delay.ms")?.value.parse().ok());
         let delay_ms: u128 = delay.unwrap_or(3_000);
@@ -365,19 +381,23 @@ impl Draft<'_> {
             let loads = list(backlogs.iter().map(|backlog| &backlog.load));
             phases.push(format!(r#"{{ name = "steady", for = "40s", resume = {loads} }}"#));
         }
-        self.document.table(&["timeline"]);
-        self.document.value("phases", format!("[\n  {},\n]", phases.join(",\n  ")));
-        self.document.explained("early_end", true, "a run ends as soon as the cluster is whole");
+        self.document.write_table(&["timeline"]);
+        self.document.write_value("phases", format!("[\n  {},\n]", phases.join(",\n  ")));
+        self.document.write_explained("early_end", true, "a run ends as soon as the cluster is whole");
     }
 
     fn expect(&mut self, quiet: &[String]) {
-        self.document.table(&["expect"]);
-        self.document.assumed("slo", r#"["errors == 0"]"#, "add your own, like \"lag <= 10000\" or \"e2e.p99 <= 1s\"");
+        self.document.write_table(&["expect"]);
+        self.document.write_assumed(
+            "slo",
+            r#"["errors == 0"]"#,
+            "add your own, like \"lag <= 10000\" or \"e2e.p99 <= 1s\"",
+        );
         if !quiet.is_empty() {
             let allow = |load: &String| {
                 format!("  {{ what = \"work({load})\", why = \"a run may be too short for its records\" }},\n")
             };
-            self.document.value("allow", format!("[\n{}]", quiet.iter().map(allow).collect::<String>()));
+            self.document.write_value("allow", format!("[\n{}]", quiet.iter().map(allow).collect::<String>()));
         }
     }
 }

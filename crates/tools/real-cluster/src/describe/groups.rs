@@ -59,7 +59,7 @@ pub async fn list(brokers: &Brokers<'_>) -> Listings {
 }
 
 /// A group during the watch.
-pub struct Followed {
+pub struct WatchedGroup {
     pub group: Group,
     listing: Listing,
     /// Why its members were never described.
@@ -72,7 +72,7 @@ pub struct Followed {
     has_new_tracks: bool,
 }
 
-impl Followed {
+impl WatchedGroup {
     pub fn new(name: String, listing: Listing) -> Self {
         let mut followed = Self {
             group: Group { name, no_offsets: Some(Unread::NoResponse), ..Group::default() },
@@ -169,7 +169,7 @@ impl Followed {
 }
 
 /// Learns where the groups are now, and which members they have.
-pub async fn describe(brokers: &Brokers<'_>, listings: &Listings, groups: &mut [Followed]) {
+pub async fn describe(brokers: &Brokers<'_>, listings: &Listings, groups: &mut [WatchedGroup]) {
     let mut classic = Vec::new();
     let mut modern = Vec::new();
     for followed in groups.iter_mut() {
@@ -243,7 +243,7 @@ fn of_modern(group: Option<&ModernGroup>) -> Result<Membership, Unread> {
 }
 
 /// Reads the ends of the groups' topics, and then their offsets.
-pub async fn read_offsets(brokers: &Brokers<'_>, groups: &mut [Followed]) {
+pub async fn read_offsets(brokers: &Brokers<'_>, groups: &mut [WatchedGroup]) {
     let topics: SortedSet<&str> = groups.iter().flat_map(|it| &it.group.topics).map(String::as_str).collect();
     let partitions = ByLeader::of(brokers, |topic, _| topics.contains(topic));
     let ends: SortedMap<Partition, Listed> = logs::offsets(brokers, &partitions, logs::END).await;

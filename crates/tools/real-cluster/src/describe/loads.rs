@@ -61,7 +61,7 @@ impl Loads<'_> {
                     "no record came during the watch"
                 };
                 self.begin_writer("write", &topic.name);
-                self.document.assumed("rate", rate(1.0), why);
+                self.document.write_assumed("rate", rate(1.0), why);
                 self.records(kept, 1.0);
             }
             return;
@@ -71,15 +71,19 @@ impl Loads<'_> {
         let has_even = traffic.skew.is_none() || excess < 0.99 && !self.is_quiet(even);
         if has_even {
             let name = self.begin_writer("write", &topic.name);
-            self.rate(name, even, traffic);
+            self.write_rate(name, even, traffic);
             self.records(kept, even);
         }
         if let Some(Skew { partitions, .. }) = traffic.skew {
             let hot = if has_even { traffic.rate - even } else { traffic.rate };
             let name = self.begin_writer(if has_even { "hot" } else { "write" }, &topic.name);
-            self.rate(name, hot, traffic);
+            self.write_rate(name, hot, traffic);
             let partitions = (partitions * kept.partitions).div_ceil(topic.partitions.len());
-            self.document.explained("partitions", partitions, "so many get these records beyond what the others get");
+            self.document.write_explained(
+                "partitions",
+                partitions,
+                "so many get these records beyond what the others get",
+            );
             self.records(kept, hot);
         }
     }
@@ -90,8 +94,8 @@ impl Loads<'_> {
         if self.is_quiet(per_second) {
             self.quiet.push(name);
         }
-        self.document.assumed("rate", rate(per_second), why);
-        self.document.assumed("record", size_text(size), why);
+        self.document.write_assumed("rate", rate(per_second), why);
+        self.document.write_assumed("record", size_text(size), why);
         self.clients(None);
     }
 
@@ -101,8 +105,12 @@ impl Loads<'_> {
         if self.is_quiet(per_second) {
             self.quiet.push(name);
         }
-        self.document.assumed("consume", quoted(topic), "it stands for the groups of those topics, and takes no time");
-        self.racks();
+        self.document.write_assumed(
+            "consume",
+            quoted(topic),
+            "it stands for the groups of those topics, and takes no time",
+        );
+        self.write_racks();
     }
 
     fn is_quiet(&self, per_second: f64) -> bool {
@@ -111,23 +119,23 @@ impl Loads<'_> {
 
     fn begin_writer(&mut self, verb: &str, topic: &str) -> String {
         let name = self.document.load(verb, topic);
-        self.document.value("produce", quoted(topic));
+        self.document.write_value("produce", quoted(topic));
         self.first_writer.get_or_insert_with(|| name.clone());
         name
     }
 
-    fn rate(&mut self, load: String, per_second: f64, traffic: &Traffic) {
+    fn write_rate(&mut self, load: String, per_second: f64, traffic: &Traffic) {
         if self.is_quiet(per_second) {
             self.quiet.push(load);
         }
         if traffic.unread > 0 {
             let why = format!("{} could not be read, and count like the others", counted(traffic.unread, "partition"));
-            self.document.assumed("rate", rate(per_second), &why);
+            self.document.write_assumed("rate", rate(per_second), &why);
         } else if traffic.markers > 0.0 {
             let comment = format!("without the {:.0} % of offsets that end transactions", 100.0 * traffic.markers);
-            self.document.explained("rate", rate(per_second), &comment);
+            self.document.write_explained("rate", rate(per_second), &comment);
         } else {
-            self.document.value("rate", rate(per_second));
+            self.document.write_value("rate", rate(per_second));
         }
     }
 
@@ -135,57 +143,61 @@ impl Loads<'_> {
     fn records(&mut self, Kept { topic, traffic, .. }: &Kept<'_>, per_second: f64) {
         let size = size_text(traffic.size);
         match (&topic.sample, traffic.size_from) {
-            _ if traffic.size > SIZE_MAX => self.document.assumed("record", size, "a scenario has no larger records"),
-            (Some(sample), _) => self.sampled(sample),
+            _ if traffic.size > SIZE_MAX => {
+                self.document.write_assumed("record", size, "a scenario has no larger records")
+            }
+            (Some(sample), _) => self.write_sampled(sample),
             (None, SizeFrom::Growth) => {
-                self.document.explained(
+                self.document.write_explained(
                     "record",
                     size,
                     "by the growth of the logs: with key and headers, as compressed",
                 );
             }
-            (None, SizeFrom::WholeLog) => self.document.assumed("record", size, "the mean of all that the logs hold"),
+            (None, SizeFrom::WholeLog) => {
+                self.document.write_assumed("record", size, "the mean of all that the logs hold")
+            }
             (None, _) => {
                 let why = match self.observed.no_sizes {
                     Some(why) => format!("DescribeLogDirs {why}; --sample-records measures it"),
                     None => "the logs show no size".to_owned(),
                 };
-                self.document.assumed("record", size, &why);
+                self.document.write_assumed("record", size, &why);
             }
         }
         match &topic.sample {
             Some(sample) if topic.is_compacted() => {
                 let keys = format!("\"uniform({})\"", sample.distinct_keys.max(100 * topic.partitions.len() as u64));
-                self.document.assumed("keys", keys, "a sample does not show all keys");
+                self.document.write_assumed("keys", keys, "a sample does not show all keys");
             }
             None if topic.is_compacted() => {
-                self.document.assumed("keys", "\"uniform(10000)\"", "a compacted topic has keys")
+                self.document.write_assumed("keys", "\"uniform(10000)\"", "a compacted topic has keys")
             }
             Some(sample) if 2 * sample.keyed > sample.sizes.len() as u64 => {
-                self.document.assumed("keys", "\"seq\"", "the records have keys; these spread evenly");
+                self.document.write_assumed("keys", "\"seq\"", "the records have keys; these spread evenly");
             }
-            Some(_) => self.document.value("keys", "\"none\""),
-            None => self.document.assumed("keys", "\"none\"", "only --sample-records shows keys and compression"),
+            Some(_) => self.document.write_value("keys", "\"none\""),
+            None => self.document.write_assumed("keys", "\"none\"", "only --sample-records shows keys and compression"),
         }
         let clients = self.clients(traffic.producers);
         if traffic.markers > 0.0 {
             let least = per_second / clients as f64 / TRANSACTIONS_PER_S;
             let records = (1.0 / traffic.markers - 1.0).max(least).clamp(1.0, 10_000.0).round();
-            self.document.assumed("transaction", records, "a log shows only its own part of a transaction");
+            self.document.write_assumed("transaction", records, "a log shows only its own part of a transaction");
         }
         if traffic.producers.is_some() {
-            self.document.explained("acks", "\"all\"", "its producers are idempotent");
+            self.document.write_explained("acks", "\"all\"", "its producers are idempotent");
         } else {
-            self.document.assumed("acks", "\"all\"", "brokers do not show it");
+            self.document.write_assumed("acks", "\"all\"", "brokers do not show it");
         }
-        self.document.assumed(
+        self.document.write_assumed(
             "arrivals",
             "\"poisson\"",
             "only the mean rate is seen; batch and linger are Java's defaults",
         );
     }
 
-    fn sampled(&mut self, sample: &Sample) {
+    fn write_sampled(&mut self, sample: &Sample) {
         let sizes = &sample.sizes;
         let at = |percent: usize| sizes[(sizes.len() - 1) * percent / 100] as f64;
         let all: u64 = sizes.iter().sum();
@@ -196,7 +208,7 @@ impl Loads<'_> {
             let points = percents.map(|percent| format!("p{percent}={}B", whole_size(at(percent))));
             format!("\"quantiles({})\"", points.join(", "))
         };
-        self.document.explained(
+        self.document.write_explained(
             "record",
             record,
             &format!("of {}, with key and headers", counted(sizes.len(), "record")),
@@ -209,8 +221,8 @@ impl Loads<'_> {
             // A simulated record keeps 16 bytes.
             let most = (at(50) / SIZE_MIN).clamp(1.0, 20.0);
             let ratio = (plain / sample.stored.values().sum::<u64>() as f64).clamp(1.0, most);
-            self.document.value("compression", quoted(codec.name()));
-            self.document.value("compressible", format!("\"{:.1}x\"", (ratio * 10.0).floor() / 10.0));
+            self.document.write_value("compression", quoted(codec.name()));
+            self.document.write_value("compressible", format!("\"{:.1}x\"", (ratio * 10.0).floor() / 10.0));
         }
     }
 
@@ -220,29 +232,33 @@ impl Loads<'_> {
         let most = WRITERS_MAX / racks * racks;
         let clients = match producers {
             Some(producers) if producers <= most => {
-                self.document.value("clients", producers);
+                self.document.write_value("clients", producers);
                 producers
             }
             Some(producers) => {
-                self.document.assumed("clients", most, &format!("they stand for {producers} producers"));
+                self.document.write_assumed("clients", most, &format!("they stand for {producers} producers"));
                 most
             }
             None => {
-                self.document.assumed("clients", racks, "DescribeProducers has shown no producer");
+                self.document.write_assumed("clients", racks, "DescribeProducers has shown no producer");
                 racks
             }
         };
-        self.racks();
+        self.write_racks();
         clients
     }
 
-    fn racks(&mut self) {
+    fn write_racks(&mut self) {
         if self.hosts.racks.len() > 1 {
-            self.document.assumed("racks", list(self.hosts.racks.keys()), "brokers do not know where clients stand");
+            self.document.write_assumed(
+                "racks",
+                list(self.hosts.racks.keys()),
+                "brokers do not know where clients stand",
+            );
         }
     }
 
-    pub fn group(&mut self, group: &Group) {
+    pub fn write_group(&mut self, group: &Group) {
         let selection = self.selection;
         let topics: Vec<&Kept<'_>> = selection.read_by(group).collect();
         let name = self.document.load("read", &group.name);
@@ -251,15 +267,15 @@ impl Loads<'_> {
         let consume = if let [only] = names[..] { quoted(only) } else { list(&names) };
         let missing: Vec<&str> = group.topics.iter().map(String::as_str).filter(|it| !names.contains(it)).collect();
         if missing.is_empty() {
-            self.document.value("consume", consume);
+            self.document.write_value("consume", consume);
         } else {
             let why = format!("it also reads {}, so it has less to do here", some_of(&missing));
-            self.document.assumed("consume", consume, &why);
+            self.document.write_assumed("consume", consume, &why);
         }
-        self.document.value("group", quoted(&group.name));
+        self.document.write_value("group", quoted(&group.name));
         let each = self.members(group, &topics);
-        self.racks();
-        self.protocol(group);
+        self.write_racks();
+        self.write_protocol(group);
         let pace = pace::pace(group);
         self.commit(group, pace);
         self.process(group, pace, &topics, each);
@@ -268,7 +284,7 @@ impl Loads<'_> {
             self.quiet.push(name.clone());
         }
         if !matches!(pace, Pace::AtMost { .. }) || pace::backlog(group) as f64 > PAUSE_MAX_S * per_second {
-            self.backlog(name, pace::backlog(group), per_second);
+            self.write_backlog(name, pace::backlog(group), per_second);
         }
     }
 
@@ -276,30 +292,30 @@ impl Loads<'_> {
     fn members(&mut self, group: &Group, topics: &[&Kept<'_>]) -> f64 {
         let real = group.membership.members.len();
         if real == 0 {
-            self.document.assumed("clients", 1, "it commits without members that the cluster knows");
+            self.document.write_assumed("clients", 1, "it commits without members that the cluster knows");
             return 1.0;
         }
         let clients = real.min(MEMBERS_MAX);
         if clients < real {
-            self.document.assumed(
+            self.document.write_assumed(
                 "clients",
                 clients,
                 &format!("they stand for {real} members, and work faster; so do those that `size` counts"),
             );
         } else {
-            self.document.value("clients", clients);
+            self.document.write_value("clients", clients);
         }
         let real_partitions: usize = topics.iter().map(|kept| kept.topic.partitions.len()).sum();
         let partitions: usize = topics.iter().map(|kept| kept.partitions).sum();
         real.min(real_partitions) as f64 / clients.min(partitions) as f64
     }
 
-    fn protocol(&mut self, group: &Group) {
+    fn write_protocol(&mut self, group: &Group) {
         let membership = &group.membership;
         if membership.members.is_empty() {
             return;
         }
-        self.document.value("protocol", if membership.is_modern { "\"consumer\"" } else { "\"classic\"" });
+        self.document.write_value("protocol", if membership.is_modern { "\"consumer\"" } else { "\"classic\"" });
         let known = match (membership.assignor.as_str(), membership.is_modern) {
             (word @ "range", _) | (word @ "uniform", true) | (word @ "cooperative-sticky", false) => Some(word),
             ("roundrobin", false) => Some("round-robin"),
@@ -307,9 +323,9 @@ impl Loads<'_> {
             _ => None,
         };
         match known {
-            Some(word) => self.document.value("assignor", quoted(word)),
+            Some(word) => self.document.write_value("assignor", quoted(word)),
             None if membership.assignor.is_empty() => {
-                self.document.assumed("assignor", "\"range\"", "the group was in a rebalance")
+                self.document.write_assumed("assignor", "\"range\"", "the group was in a rebalance")
             }
             None => {
                 let word = match membership.assignor.as_str() {
@@ -317,14 +333,22 @@ impl Loads<'_> {
                     "stream" => "cooperative-sticky",
                     _ => "range",
                 };
-                self.document.assumed("assignor", quoted(word), &format!("`{}` is not simulated", membership.assignor));
+                self.document.write_assumed(
+                    "assignor",
+                    quoted(word),
+                    &format!("`{}` is not simulated", membership.assignor),
+                );
             }
         }
         let statics = membership.members.iter().filter(|member| member.is_static).count();
         if statics == 0 || statics == membership.members.len() {
-            self.document.value("static", statics > 0);
+            self.document.write_value("static", statics > 0);
         } else {
-            self.document.assumed("static", 2 * statics > membership.members.len(), "only some members are static");
+            self.document.write_assumed(
+                "static",
+                2 * statics > membership.members.len(),
+                "only some members are static",
+            );
         }
     }
 
@@ -340,15 +364,17 @@ impl Loads<'_> {
                 let shown = if seconds >= 1.0 { seconds.round() } else { (seconds * 10.0).ceil() / 10.0 };
                 let commit = format!("\"every {shown}s\"");
                 if 2.0 * poll_s > seconds {
-                    self.document.assumed("commit", commit, "its polls take long, so its setting may be shorter");
+                    self.document.write_assumed("commit", commit, "its polls take long, so its setting may be shorter");
                 } else {
-                    self.document.value("commit", commit);
+                    self.document.write_value("commit", commit);
                 }
             }
-            Some(_) => {
-                self.document.assumed("commit", "\"every 500ms\"", "it commits more often than its offsets were read")
-            }
-            None => self.document.assumed("commit", "\"every 5s\"", "too few commits were seen"),
+            Some(_) => self.document.write_assumed(
+                "commit",
+                "\"every 500ms\"",
+                "it commits more often than its offsets were read",
+            ),
+            None => self.document.write_assumed("commit", "\"every 5s\"", "too few commits were seen"),
         }
     }
 
@@ -360,16 +386,16 @@ impl Loads<'_> {
             Pace::Measured { seconds, members } => {
                 let seconds = of_a_record(seconds);
                 if topics.iter().any(|kept| kept.topic.is_compacted()) {
-                    self.document.assumed(
+                    self.document.write_assumed(
                         "process",
                         time(seconds),
                         "measured by offsets, of which compaction leaves some empty",
                     );
                 } else if group.membership.members.is_empty() {
-                    self.document.assumed("process", time(seconds), "measured for all its consumers together");
+                    self.document.write_assumed("process", time(seconds), "measured for all its consumers together");
                 } else {
                     let comment = format!("measured on {} with a backlog", counted(members, "member"));
-                    self.document.explained("process", time(seconds), &comment);
+                    self.document.write_explained("process", time(seconds), &comment);
                 }
                 seconds
             }
@@ -380,7 +406,7 @@ impl Loads<'_> {
                     "it keeps up, which shows only that it takes at most {}; {ADVICE}",
                     time(bound).trim_matches('"')
                 );
-                self.document.assumed("process", time(seconds), &why);
+                self.document.write_assumed("process", time(seconds), &why);
                 seconds
             }
             Pace::Unknown => {
@@ -390,17 +416,21 @@ impl Loads<'_> {
                 };
                 let per_second: f64 = topics.iter().map(|kept| kept.traffic.rate).sum();
                 let seconds = (0.5 / per_second).min(PROCESS_MAX_S);
-                self.document.assumed("process", time(seconds), &why);
+                self.document.write_assumed("process", time(seconds), &why);
                 seconds
             }
         };
         if POLL_RECORDS * seconds > POLL_MAX_S {
             let records = (POLL_MAX_S / seconds).floor().max(1.0);
-            self.document.assumed("config.\"max.poll.records\"", records, "with Java's 500 a poll would take minutes");
+            self.document.write_assumed(
+                "config.\"max.poll.records\"",
+                records,
+                "with Java's 500 a poll would take minutes",
+            );
         }
     }
 
-    fn backlog(&mut self, load: String, records: i64, per_second: f64) {
+    fn write_backlog(&mut self, load: String, records: i64, per_second: f64) {
         if records == 0 {
             return;
         }
@@ -408,9 +438,10 @@ impl Loads<'_> {
         let records = counted(records, "record");
         if seconds > PAUSE_MAX_S {
             self.document
-                .comment(&format!("Its backlog of {records} takes too long to build up, and is not simulated."));
+                .write_comment(&format!("Its backlog of {records} takes too long to build up, and is not simulated."));
         } else if seconds >= PAUSE_MIN_S {
-            self.document.comment(&format!("It has a backlog of {records}, which a pause in [timeline] builds up."));
+            self.document
+                .write_comment(&format!("It has a backlog of {records}, which a pause in [timeline] builds up."));
             self.backlogs.push(Backlog { load, pause: Duration::from_secs_f64(seconds) });
         }
     }

@@ -6,7 +6,7 @@ use collections::{SortedMap, SortedSet};
 use protocol::batch::Codec;
 
 use super::draft::{Description, description};
-use super::groups::{Followed, Listing};
+use super::groups::{Listing, WatchedGroup};
 use super::logs::partition;
 use super::observed::{
     Broker, Group, LogReading, Member, Membership, Observed, Origin, ProducerState, Sample, Setting, Settings, Topic,
@@ -69,7 +69,7 @@ fn group(name: &str, topic: &str, readers: &[Reader], idle: usize) -> Group {
     for (member, index) in members.iter_mut().zip(0..readers.len() as i32) {
         member.partitions.insert(partition(topic, index));
     }
-    let mut followed = Followed::new(name.to_owned(), Listing::default());
+    let mut followed = WatchedGroup::new(name.to_owned(), Listing::default());
     followed.note_members(Duration::ZERO, Membership { members, is_modern: false, assignor: "range".to_owned() });
     for round in 0..120 {
         let now = 10.0 + f64::from(round) / 2.0;

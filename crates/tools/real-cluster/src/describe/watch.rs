@@ -5,7 +5,7 @@ use std::time::Duration;
 use runtime::Env;
 
 use super::brokers::Brokers;
-use super::groups::{self, Followed};
+use super::groups::{self, WatchedGroup};
 use super::observed::{Observed, Topic};
 use super::options::{DescribeError, Options, check_patterns, is_wanted};
 use super::{layout, logs, sample};
@@ -111,7 +111,7 @@ async fn find_groups(
     brokers: &Brokers<'_>,
     options: &Options,
     unseen: &mut Vec<String>,
-) -> Result<Vec<Followed>, DescribeError> {
+) -> Result<Vec<WatchedGroup>, DescribeError> {
     let listings = groups::list(brokers).await;
     if let Some(why) = listings.failure {
         unseen.push(format!("some groups or all: ListGroups {why}"));
@@ -123,7 +123,7 @@ async fn find_groups(
     let mut found = Vec::new();
     for (name, listing) in &listings.consumers {
         if is_wanted(&options.groups, name) {
-            found.push(Followed::new(name.clone(), *listing));
+            found.push(WatchedGroup::new(name.clone(), *listing));
         }
     }
     groups::describe(brokers, &listings, &mut found).await;
@@ -136,7 +136,7 @@ async fn find_groups(
 }
 
 /// Keeps the topics that are asked for, the groups that read them, and all that these groups read.
-fn narrow(options: &Options, topics: &mut Vec<Topic>, groups: &mut Vec<Followed>) {
+fn narrow(options: &Options, topics: &mut Vec<Topic>, groups: &mut Vec<WatchedGroup>) {
     if !options.topics.is_empty() {
         groups.retain(|it| it.group.topics.iter().any(|topic| is_wanted(&options.topics, topic)));
     }

@@ -1,4 +1,4 @@
-//! What a run cannot judge on a cluster, as far as that is known before it begins.
+//! What a run cannot check on a cluster, as far as that is known before it begins.
 
 use protocol::ApiKey;
 use scenario::{Scenario, Work};
@@ -8,7 +8,7 @@ use crate::run::{MIN_ISR, NEWEST_LOOKUP_FROM, RETENTION_BYTES, Settings, Survey,
 /// The first version of Metadata with leader epochs (KIP-320).
 const EPOCHS_FROM: i16 = 7;
 
-/// What is not judged while a key of a topic is unknown.
+/// What is not checked while a key of a topic is unknown.
 const OF_KEYS: [(&str, &str); 4] = [
     (TIMESTAMP_TYPE, "a changed timestamp"),
     (RETENTION_BYTES, "a loss at the start of a log"),

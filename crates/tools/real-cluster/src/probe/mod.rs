@@ -1,7 +1,7 @@
 //! Asks a cluster of others, before a run, whether it will take that run. No request here creates or writes anything.
 
 mod limits;
-mod rights;
+mod permissions;
 mod topics;
 mod versions;
 
@@ -14,7 +14,7 @@ use scenario::Scenario;
 use transport::ApiRanges;
 
 use crate::run::{self, Names, Settings, Survey, SurveyError};
-use rights::Denial;
+use permissions::Denial;
 pub(crate) use topics::TopicDefaults;
 use versions::Shortfall;
 
@@ -32,7 +32,7 @@ pub enum ProbeError {
          on other names, give their beginning with --prefix",
         lines(denials)
     )]
-    Rights { denials: Vec<Denial>, prefix: String },
+    Permissions { denials: Vec<Denial>, prefix: String },
     #[error("the cluster would not create the topic {topic}: {error}")]
     Topic { topic: Str, error: AdminError },
     #[error("the name {topic} has more than {NAME_MAX} characters; shorten the topic's name, --prefix or --run")]
@@ -52,8 +52,8 @@ pub(crate) fn check_versions(plan: &Scenario, versions: &ApiRanges) -> Result<()
 }
 
 /// What a cluster has said about a run that it will take.
-pub(crate) struct Probed {
-    /// What cannot be judged there, each in a few words.
+pub(crate) struct ProbeResult {
+    /// What cannot be checked there, each in a few words.
     pub limits: Vec<String>,
     /// The settings that the topics will get and the plan does not expect.
     pub topics: String,
@@ -61,7 +61,7 @@ pub(crate) struct Probed {
     pub keeps_groups: bool,
 }
 
-/// A broker may take so long for all that it is asked about rights, beside the round trips.
+/// A broker may take so long for all that it is asked about permissions, beside the round trips.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) async fn probe(
@@ -70,7 +70,7 @@ pub(crate) async fn probe(
     survey: &Survey,
     plan: &Scenario,
     names: &Names,
-) -> Result<Probed, ProbeError> {
+) -> Result<ProbeResult, ProbeError> {
     let real = names.real_plan(plan);
     if let Some(topic) = real.topics.iter().find(|topic| topic.name.value.len() > NAME_MAX) {
         return Err(ProbeError::LongName { topic: topic.name.value.clone() });
@@ -88,18 +88,18 @@ pub(crate) async fn probe(
         }
     }
     let connection = run::connect(env, survey.first_broker()).await?;
-    _ = env.timeout(TIMEOUT + 20 * survey.round_trip, rights::ask(&connection, &real, &mut denials)).await;
+    _ = env.timeout(TIMEOUT + 20 * survey.round_trip, permissions::ask(&connection, &real, &mut denials)).await;
 
     // A group that is not deleted expires.
     let keeps_groups = denials.iter().any(Denial::is_of_group_deletion);
     denials.retain(|denial| !denial.is_of_group_deletion());
     if !denials.is_empty() {
         denials.dedup_by(|next, first| next.is_like(first));
-        return Err(ProbeError::Rights { denials, prefix: names.prefix_of_all().to_owned() });
+        return Err(ProbeError::Permissions { denials, prefix: names.prefix_of_all().to_owned() });
     }
     if let Some(refusal) = refusal {
         return Err(refusal);
     }
     settings.note_unknown(plan, &survey.properties.clone().unwrap_or_default());
-    Ok(Probed { limits: limits::of(plan, survey, &settings), topics: settings.note(plan), keeps_groups })
+    Ok(ProbeResult { limits: limits::of(plan, survey, &settings), topics: settings.note(plan), keeps_groups })
 }

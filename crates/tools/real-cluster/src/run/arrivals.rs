@@ -23,7 +23,7 @@ const STANDSTILL: Duration = Duration::from_secs(15);
 const WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// The time between two looks at the ends of the logs.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How many records the log of each partition may get, if one of them was sent with acks=0.
 pub(super) fn expected(sends: &Sends) -> SortedMap<TopicPartition, u64> {
@@ -64,7 +64,7 @@ pub(super) async fn await_arrivals(
             arrivals.note(partition, missing, cluster.now());
         }
         match arrivals.state(cluster.now()) {
-            State::Awaited => cluster.sleep(LOOK).await?,
+            State::Awaited => cluster.sleep(POLL_INTERVAL).await?,
             State::Over => return Ok(()),
             State::StillGrowing => {
                 cluster.state.are_logs_growing = true;

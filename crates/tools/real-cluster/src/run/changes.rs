@@ -17,7 +17,7 @@ use scenario::{Topic, TopicOrder};
 
 /// How long the creation of a topic waits for brokers, and the time between its attempts.
 const BROKERS_RETURN: Duration = Duration::from_secs(120);
-const AGAIN: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A change, or with `is_undone` its reverse.
 pub(super) struct Change {
@@ -124,7 +124,7 @@ impl Changes {
         loop {
             match carry_out(&self.admin, name, vec![TopicRequest::Create(topic.clone())], &self.recorder).await {
                 Err(AdminError::Code { code: ErrorCode::InvalidReplicationFactor, .. }) if env.mono() < deadline => {
-                    env.sleep(AGAIN).await;
+                    env.sleep(RETRY_INTERVAL).await;
                 }
                 result => return result,
             }

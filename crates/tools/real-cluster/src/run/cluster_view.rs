@@ -76,7 +76,7 @@ struct Generation {
 }
 
 impl ClusterView {
-    pub fn event(&mut self, at: Time, host: &str, what: Observation) {
+    pub fn record_event(&mut self, at: Time, host: &str, what: Observation) {
         let id = self.milestones.len() as u64 + 1;
         let event = Stamped { id, at_ns: at.0, host: host.into(), node: node_id(host), cause: 0, what };
         self.active_controllers.observe(&event);
@@ -118,7 +118,7 @@ impl ClusterView {
         }
         self.gauges.change(at.0, before, Some(&state));
         let what = state.committed(&partition, topic_id, Offset(self.milestones.len() as i64));
-        self.event(at, "cluster", what);
+        self.record_event(at, "cluster", what);
         self.partitions.insert(partition, state);
     }
 
@@ -140,7 +140,7 @@ impl ClusterView {
             self.elections.push(at.0);
             self.happened.push(Occurrence { kind: ReachKind::ControllerChanged, partition: None, at });
         }
-        self.event(at, &host_of(leader), state(QuorumRole::Leader));
+        self.record_event(at, &host_of(leader), state(QuorumRole::Leader));
     }
 
     /// That of a plan. Without the leader of the quorum nothing can be said about the voters, so it has no nodes then.
@@ -156,7 +156,7 @@ impl ClusterView {
     pub fn set_group(&mut self, at: Time, group: &str, shard: i32, is_stable: bool, generation: i32, members: u32) {
         let state = if is_stable { "Stable" } else { "Rebalancing" };
         let partition = TopicPartition::new("", shard);
-        self.event(
+        self.record_event(
             at,
             "its members",
             Observation::GroupState { partition, group: group.into(), state, generation, members },

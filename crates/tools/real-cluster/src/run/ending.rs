@@ -64,7 +64,7 @@ impl Ending for Recovering<'_, '_> {
     }
 
     async fn wait_until(&mut self, at: Time) -> Result<(), Halt> {
-        // No time brings a right, and the recovery is not judged without the read-back.
+        // No time brings a right, and the recovery is not checked without the read-back.
         let most = if self.is_denied { WRITTEN } else { Duration::MAX };
         self.cluster.sleep(most.min(at - self.now())).await
     }

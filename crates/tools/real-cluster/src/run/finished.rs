@@ -11,14 +11,14 @@ use history::counts::Counts;
 use history::exchanges::Exchanges;
 use history::topics::{is_first_of_its_name, named};
 use history::{History, Keep, PartitionRead, ReadBack, Run, SendOutcome};
-use load::record::JudgedResponses;
+use load::record::CheckedResponses;
 use protocol::run_time::{Time, nanos};
 use protocol::{Offset, TopicPartition};
-use report::conclusion::{self, Course};
+use report::conclusion::{self, RunTimeline};
 use report::measure::Logs;
 use report::{CheckOutcome, CheckRow, EventCount, RunResult, WorkRow, check_rows};
 use runtime::lock;
-use scenario::{Scenario, Unusual};
+use scenario::{FuzzerKind, Scenario};
 
 use super::cluster_view::{ClusterView, VISIBLE_GOALS};
 use super::machines::CpuTime;
@@ -59,7 +59,7 @@ pub struct Finished {
     cpu_time: CpuTime,
     /// For the report, each with its name.
     notes: Vec<(String, String)>,
-    responses: JudgedResponses,
+    responses: CheckedResponses,
     node_logs: String,
     /// Whether records with acks=0 still arrived when the logs were read.
     are_logs_growing: bool,
@@ -81,7 +81,7 @@ pub struct Evidence {
     pub inconclusive_reasons: Vec<String>,
     /// What the nodes on this machine have printed.
     pub node_logs: String,
-    /// Each response that an unusual client did not permit, as text.
+    /// Each response that a fuzzer client did not permit, as text.
     pub surprises: String,
 }
 
@@ -116,7 +116,7 @@ impl Finished {
         Self {
             records,
             notes,
-            responses: target.recorder.judged_responses(),
+            responses: target.recorder.checked_responses(),
             node_logs: target.machines.logs(),
             exchanges: exchanges(&target),
             played: target.timeline.finish(),
@@ -131,7 +131,7 @@ impl Finished {
         }
     }
 
-    /// Judges and measures the run, and writes both into a result.
+    /// Checks and measures the run, and writes both into a result.
     pub fn conclude(self, plan: &Scenario, result: &mut RunResult) -> Evidence {
         let origin = Time(self.played.windows[0].end_ns);
         let goals = plan.expect.reach.iter().filter(|goal| VISIBLE_GOALS.contains(&goal.kind));
@@ -154,7 +154,7 @@ impl Finished {
         }
 
         let setup = self.view.setup(plan);
-        let course = Course {
+        let course = RunTimeline {
             scenario: plan,
             setup: &setup,
             windows: &self.played.windows,
@@ -180,13 +180,13 @@ impl Finished {
             Records::Each { run, pending, is_read, epoch_starts } => {
                 let mut findings = if is_read { check::judge(&run) } else { Findings::default() };
                 if let Some(starts) = &epoch_starts {
-                    check::runs::judge_acks_one(&run, starts, &mut findings);
+                    check::runs::check_acks_one(&run, starts, &mut findings);
                 }
-                if plan.unusual().next().is_some() {
-                    let JudgedResponses { counts, surprises, .. } = &self.responses;
+                if plan.fuzzer().next().is_some() {
+                    let CheckedResponses { counts, surprises, .. } = &self.responses;
                     let changes = cluster_changes(plan, &self.played, &self.view);
                     evidence.surprises =
-                        audit::judge_from_outside(counts.iter().sum(), surprises, &changes, &mut findings);
+                        audit::check_from_outside(counts.iter().sum(), surprises, &changes, &mut findings);
                 }
                 add_checks(result, plan, &findings, course.milestones, &mut inconclusive_reasons);
                 let mut logs = logs(&run, &self.view, &self.deleted_ns);
@@ -210,7 +210,7 @@ impl Finished {
                     ramps: self.played.ramps,
                     last_looks: &self.played.last_looks,
                     recoveries: Vec::new(),
-                    judged_responses: &self.responses.counts,
+                    checked_responses: &self.responses.counts,
                 };
                 course.conclude(result, records, inconclusive_reasons);
                 evidence.judged = Some((*run, findings));
@@ -225,11 +225,11 @@ impl Finished {
     }
 }
 
-/// What may have happened in the cluster without the unusual clients' knowledge.
+/// What may have happened in the cluster without the fuzzer clients' knowledge.
 fn cluster_changes(plan: &Scenario, played: &Played, view: &ClusterView) -> ClusterChanges {
     let origin = Time(played.windows[0].end_ns);
     // Such an administrator moves replicas and elects leaders.
-    let moves_leaders = plan.cluster.brokers > 1 && plan.unusual().any(|kind| kind == Unusual::Admin);
+    let moves_leaders = plan.cluster.brokers > 1 && plan.fuzzer().any(|kind| kind == FuzzerKind::Admin);
     let settle_ns = Config::of(plan, scenario::setup::setup(plan)).settle_ns;
     let is_short = |name: &String| name.ends_with("expiration.ms") || name == "offsets.retention.minutes";
     let mut changes = ClusterChanges::default();
@@ -313,7 +313,7 @@ fn logs(run: &Run<'_>, view: &ClusterView, deleted_ns: &[Option<u64>]) -> Logs {
     logs
 }
 
-/// Gives a result the row of each check that concerns its plan. What they could not judge makes it inconclusive.
+/// Gives a result the row of each check that concerns its plan. What they could not check makes it inconclusive.
 fn add_checks(
     result: &mut RunResult,
     plan: &Scenario,

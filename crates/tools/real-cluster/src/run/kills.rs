@@ -8,7 +8,7 @@ use protocol::run_time::Time;
 const GRACE: Duration = Duration::from_secs(1);
 
 /// For so long after that, a connection that is still open is waited for.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A connection to a broker on which the observer asks again and again. It ends with the broker's process.
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +60,7 @@ impl Kill {
             (None, _) => Ok(is_in_session),
             (Some(_), None) => Ok(true),
             (Some(connection), Some(returned)) if connection.answered > returned + GRACE => Err(NoKill::Survived),
-            (Some(_), Some(returned)) => Ok(is_in_session || now < returned + PATIENCE),
+            (Some(_), Some(returned)) => Ok(is_in_session || now < returned + TIMEOUT),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Plays a plan on a real cluster: our own processes, or one that others run.
 //!
 //! `play` has the stages. The clients are those of simulated runs. `observer` asks the cluster for what simulated
-//! nodes would report, and `means` says who carries out a fault: the `Machines`, the `Proxy`, the clients
+//! nodes would report, and `fault_mechanism` says who carries out a fault: the `Machines`, the `Proxy`, the clients
 //! themselves, or an administrator (`changes`).
 
 mod arrivals;
@@ -11,11 +11,11 @@ mod clients;
 mod cluster_view;
 mod ending;
 mod error;
+mod fault_mechanism;
 mod finished;
 mod kills;
 mod links;
 mod machines;
-mod means;
 mod names;
 mod observer;
 mod old_shards;
@@ -33,12 +33,12 @@ mod watch;
 
 pub(crate) use cluster_view::VISIBLE_GOALS;
 pub use error::{RunError, StopReason};
+pub(crate) use fault_mechanism::check_plan;
+pub use fault_mechanism::{Abilities, FaultMechanism, UnsupportedFault, UnsupportedPlan};
 pub(crate) use finished::gaps;
 pub use finished::{Evidence, Finished};
 pub(crate) use machines::Machines;
 pub use machines::{CpuTime, MachinesError, Node, Step};
-pub(crate) use means::check_plan;
-pub use means::{Abilities, Means, UnsupportedFault, UnsupportedPlan};
 pub(crate) use names::PREFIX;
 pub use names::{Names, ShareError};
 pub(crate) use proxy::Proxy;

@@ -150,7 +150,7 @@ impl Names {
                         rename(&mut group.name);
                     }
                 }
-                Work::Echo { .. } | Work::Unusual { .. } => {}
+                Work::Echo { .. } | Work::Fuzzer { .. } => {}
             }
         }
         real
@@ -215,7 +215,7 @@ impl Names {
         }
     }
 
-    /// The same for the figures of a watch.
+    /// The same for the metrics of a watch.
     pub(crate) fn show_interval(&self, interval: &mut Interval) {
         let text = |name: &mut String| *name = self.shown(name).to_owned();
         for load in &mut interval.loads {

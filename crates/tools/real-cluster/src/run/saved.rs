@@ -89,10 +89,10 @@ impl SavedEvent {
             Self::Group { name, is_stable, generation, members, shard } => {
                 view.set_group(at, &name, shard, is_stable, generation, members);
             }
-            Self::Started { host } => view.event(at, &host, Observation::ProcessStarted),
+            Self::Started { host } => view.record_event(at, &host, Observation::ProcessStarted),
             Self::Ended { host, is_killed, why } => {
                 let how = if is_killed { ProcessEnd::Killed } else { ProcessEnd::Exited };
-                view.event(at, &host, Observation::ProcessEnded { how, why });
+                view.record_event(at, &host, Observation::ProcessEnded { how, why });
             }
         }
     }

@@ -7,10 +7,10 @@ use collections::StableSort;
 use history::counts::Counts;
 use history::exchanges::Exchanges;
 use protocol::run_time::Time;
-use report::conclusion::Course;
+use report::conclusion::RunTimeline;
 use report::measure::{FaultSpan, Window};
 use report::played::{MissedFault, PlayedFault, spans};
-use report::{CheckOutcome, CheckRow, Excuse, NotJudged, ReachRow, RunResult};
+use report::{CheckOutcome, CheckRow, Exemption, NotChecked, ReachRow, RunResult};
 use scenario::{Scenario, Sides};
 use serde::{Deserialize, Serialize};
 
@@ -22,11 +22,11 @@ pub struct Share {
     counts: Counts,
     #[serde(deserialize_with = "super::old_shards::read_checks")]
     checks: Vec<CheckRow>,
-    excused: Vec<Excuse>,
+    excused: Vec<Exemption>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    by_design: Vec<Excuse>,
+    by_design: Vec<Exemption>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    not_judged: Vec<NotJudged>,
+    not_judged: Vec<NotChecked>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     reasons: BTreeMap<String, String>,
     #[serde(rename = "misses")]
@@ -50,7 +50,7 @@ pub struct Share {
 impl Share {
     pub(super) fn of(
         result: &RunResult,
-        course: &Course<'_>,
+        course: &RunTimeline<'_>,
         counts: Counts,
         inconclusive_reasons: Vec<String>,
     ) -> Self {
@@ -111,7 +111,7 @@ impl Share {
         }
     }
 
-    /// Measures and judges the whole plan. `inconclusive_reasons` are added to those of the shards.
+    /// Measures and checks the whole plan. `inconclusive_reasons` are added to those of the shards.
     /// Returns what the shards saw.
     pub fn conclude(
         mut self,
@@ -124,8 +124,8 @@ impl Share {
         result.reached = self.reached;
         result.virtual_ns = self.end_ns;
         result.exchanges = self.exchanges;
-        for excuse in self.excused {
-            excuse.add_to(&mut result.excused);
+        for exemption in self.excused {
+            exemption.add_to(&mut result.excused);
         }
         for row in self.by_design {
             row.add_to(&mut result.by_design);
@@ -143,7 +143,7 @@ impl Share {
         for ((span, sides), hit_controller) in self.faults.into_iter().zip(self.sides).zip(self.controller_lost) {
             faults.push(PlayedFault { span, sides, hit_controller });
         }
-        let course = Course {
+        let course = RunTimeline {
             scenario: plan,
             setup: &view.setup(plan),
             windows: &self.windows,

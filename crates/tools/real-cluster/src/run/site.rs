@@ -7,17 +7,17 @@ use std::time::Duration;
 use protocol::Timestamp;
 use runtime::Address;
 
+use super::fault_mechanism::Abilities;
 use super::machines::Node;
-use super::means::Abilities;
 use super::names::Names;
 use super::proxy::Proxy;
 
 /// How a watch shows what happens, and learns of its end.
 #[derive(Clone)]
 pub struct WatchOptions {
-    /// The time between two lines of figures, and between two runs of the checks.
+    /// The time between two lines of metrics, and between two runs of the checks.
     pub every: Duration,
-    /// Where Prometheus gets the figures.
+    /// Where Prometheus gets the metrics.
     pub metrics: Option<Address>,
     /// Prints a line.
     pub print: fn(&str),

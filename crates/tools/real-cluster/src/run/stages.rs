@@ -58,7 +58,7 @@ const OBSERVE_IN_WATCH: Duration = Duration::from_millis(250);
 /// The same in other runs.
 const OBSERVE_RARELY: Duration = Duration::from_secs(1);
 
-/// Creates the topics of a plan and plays it. With `is_judged` it then heals everything and reads every partition. The
+/// Creates the topics of a plan and plays it. With `is_checked` it then heals everything and reads every partition. The
 /// plan has only faults that the site can do.
 pub(crate) async fn play(
     env: &Env,
@@ -66,7 +66,7 @@ pub(crate) async fn play(
     seed: u64,
     site: &Site,
     machines: &mut dyn Machines,
-    is_judged: bool,
+    is_checked: bool,
 ) -> Result<Finished, RunError> {
     let state = FaultState::default();
     if let Env::Os(process) = env {
@@ -105,7 +105,7 @@ pub(crate) async fn play(
         settings: Settings::default(),
         recorder,
     };
-    let played = target.play(&admin, &ids, is_judged).await;
+    let played = target.play(&admin, &ids, is_checked).await;
     // Whatever has happened, the cluster gets back what the faults took.
     faults::end_all(&mut target);
     target.clients.kill_all();
@@ -183,7 +183,7 @@ impl RealCluster<'_> {
         let env = self.env;
         for node in &self.site.nodes {
             self.machines.start(&node.host)?;
-            lock(&self.view).event(Time::ZERO, &node.host, Observation::ProcessStarted);
+            lock(&self.view).record_event(Time::ZERO, &node.host, Observation::ProcessStarted);
         }
         let brokers = self.plan.cluster.brokers as usize;
         let timeout = Duration::from_secs(1) + ROUND_TRIPS_TO_CONNECT * self.site.round_trip;
@@ -245,7 +245,7 @@ impl RealCluster<'_> {
         self.sleep(Duration::from_millis(ahead_ms)).await
     }
 
-    async fn play(&mut self, admin: &Admin, ids: &Topics, is_judged: bool) -> Result<Records, Halt> {
+    async fn play(&mut self, admin: &Admin, ids: &Topics, is_checked: bool) -> Result<Records, Halt> {
         let env = self.env;
         let listener = self.listen_for_metrics().await?;
         let within = self.site.start_timeout();
@@ -299,18 +299,18 @@ impl RealCluster<'_> {
         let broken = watch.map(Watch::end).transpose().map_err(|error| Halt::Failed(RunError::Spool(error)))?;
         self.unless_stopped(played)?;
         if let Some(generator) = generator {
-            return self.finish(&generator, admin, is_judged, broken.unwrap_or_default()).await;
+            return self.finish(&generator, admin, is_checked, broken.unwrap_or_default()).await;
         }
 
         let mut run = Run::default();
         run.setup = setup(&shown_plan);
         run.loads_ended_ns = self.recorder.ended_ns().unwrap_or(0);
-        let ended = if is_judged {
+        let ended = if is_checked {
             self.end(&mut run, admin, ids).await
         } else {
             self.wait_for(Duration::from_secs(1), |it| it.recorder.pending() == 0).await
         };
-        let is_read = self.unless_stopped(ended)? && is_judged;
+        let is_read = self.unless_stopped(ended)? && is_checked;
         let epoch_starts = if is_read { self.epoch_starts(admin, ids).await } else { None };
         // A task that is being polled ends a moment later.
         self.clients.kill_all();
@@ -375,17 +375,17 @@ impl RealCluster<'_> {
         &mut self,
         generator: &Generator,
         admin: &Admin,
-        is_judged: bool,
+        is_checked: bool,
         broken: Vec<Finding>,
     ) -> Result<Records, Halt> {
         let timeout = TIMEOUT + Duration::from_secs(generator.bytes_offered() / SLOWEST_READ);
         let is_interrupted = self.site.is_interrupted.unwrap_or(|| false);
         let env = self.env;
         let mut healed = Recovering::new(self, admin).heal_and_await_whole().await;
-        if healed.is_ok() && is_judged && !generator.expected_records().is_empty() {
+        if healed.is_ok() && is_checked && !generator.expected_records().is_empty() {
             healed = self.await_unanswered(generator, admin, timeout).await;
         }
-        let finished = if self.unless_stopped(healed)? && is_judged {
+        let finished = if self.unless_stopped(healed)? && is_checked {
             let interrupted = async {
                 while !is_interrupted() {
                     env.sleep(TICK).await;

@@ -125,7 +125,7 @@ fn no_answer(env: &Env, address: Address, error: RpcError) -> SurveyError {
     match credentials.last_failure() {
         Some(why) => SurveyError::Handshake { address, why },
         None if is_late => SurveyError::ResponseTimeout { address, error },
-        // With TLS 1.3 a client's handshake is over before the broker has judged its certificate.
+        // With TLS 1.3 a client's handshake is over before the broker has checked its certificate.
         None if credentials.encryption().is_some() => SurveyError::ClosedAfterHandshake { address, error },
         None => SurveyError::PlaintextRefused { address, error },
     }

@@ -21,10 +21,10 @@ use super::changes::{Change, ChangeOutcome, Changes};
 use super::clients::Clients;
 use super::cluster_view::ClusterView;
 use super::error::{Halt, RunError, StopReason};
+use super::fault_mechanism::{FaultMechanism, word_of};
 use super::kills::{BrokerState, Kill};
 use super::links::Rule;
 use super::machines::{CpuTime, Machines, Node, Step};
-use super::means::{Means, word_of};
 use super::settings::Settings;
 use super::site::Site;
 use player::Timeline;
@@ -176,7 +176,7 @@ impl RealCluster<'_> {
             return false;
         }
         let how = if step.word == "stop" { ProcessEnd::Exited } else { ProcessEnd::Killed };
-        lock(&self.view).event(self.now(), &host, Observation::ProcessEnded { how, why: step.label.clone() });
+        lock(&self.view).record_event(self.now(), &host, Observation::ProcessEnded { how, why: step.label.clone() });
         self.state.down.insert(host, step.clone());
         self.machines.act(step);
         true
@@ -404,7 +404,7 @@ impl<'a> Target<'a> for RealCluster<'a> {
         if node_id(host).is_none() {
             self.clients.start(&self.site.names.real(host));
         } else if let Some(step) = self.state.down.remove(host) {
-            lock(&self.view).event(self.now(), host, Observation::ProcessStarted);
+            lock(&self.view).record_event(self.now(), host, Observation::ProcessStarted);
             self.machines.act(step.end());
         }
     }
@@ -420,7 +420,7 @@ impl<'a> Target<'a> for RealCluster<'a> {
         let controller = lock(&self.view).controller();
         let hit_controller = involved.iter().any(|host| Some(node_id(host)) == controller);
         let (undo, hits) = match (means, &line.action, &self.site.proxy) {
-            (Means::Proxy, Action::Network(action), Some(proxy)) => {
+            (FaultMechanism::Proxy, Action::Network(action), Some(proxy)) => {
                 let rule = Rule {
                     action: action.clone(),
                     hosts: hosts.to_vec(),
@@ -433,7 +433,7 @@ impl<'a> Target<'a> for RealCluster<'a> {
                 proxy.begin(index, rule);
                 (Undo::Rule, 0)
             }
-            (Means::Administrator, Action::Topic(action), _) => {
+            (FaultMechanism::Administrator, Action::Topic(action), _) => {
                 let name = self.site.names.real(&action.topic.value);
                 let change = |is_undone| Change {
                     index,
@@ -447,7 +447,7 @@ impl<'a> Target<'a> for RealCluster<'a> {
                 self.order(change(false));
                 (if line.action.has_length() { Undo::Change(reverse) } else { Undo::Nothing }, 0)
             }
-            (Means::Clients, ..) => (self.on_clients(fault), hosts.len() as u64),
+            (FaultMechanism::Clients, ..) => (self.on_clients(fault), hosts.len() as u64),
             _ => self.on_machines(fault),
         };
         self.state.undo.push(undo);

@@ -8,7 +8,7 @@ use protocol::run_time::Time;
 use shrink::{Candidate, Failure, Runner, StartedFault, Trial};
 
 use crate::child::ChildRun;
-use crate::line::Line;
+use crate::run_summary::RunSummary;
 
 /// Gives each candidate a process of its own.
 pub struct ChildRunner {
@@ -55,7 +55,7 @@ impl Runner for ChildRunner {
 }
 
 /// What [`Failure::of`] gives for the result of which the line was made.
-pub fn failure_of(line: &Line) -> Option<Failure> {
+pub fn failure_of(line: &RunSummary) -> Option<Failure> {
     let symptom = line.symptoms.first()?.clone();
     let mut faults = Vec::new();
     for fault in &line.struck {

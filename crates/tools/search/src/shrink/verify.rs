@@ -7,25 +7,25 @@ use computer::{interrupt, pool};
 use shrink::Case;
 
 use crate::child::{ChildRun, Report};
-use crate::line::Line;
+use crate::run_summary::RunSummary;
 use crate::shrink::runner::failure_of;
 
 /// The number of runs that show how often a scenario fails.
 pub const RATE_RUNS: usize = 10;
 
 /// What the runs of the file have shown.
-pub struct Verified {
+pub struct Verification {
     /// A run that has failed and has a folder.
-    pub line: Line,
+    pub line: RunSummary,
     /// Its turn, if its seed had several runs.
     pub turn: Option<u32>,
     /// For people.
     pub facts: Vec<String>,
 }
 
-/// Runs the file twice, once without the planted bug, and with other seeds. `None` unless the first two runs repeat
+/// Runs the file twice, once without the injected bug, and with other seeds. `None` unless the first two runs repeat
 /// that of the case.
-pub fn twice(case: &Case, child: &ChildRun) -> io::Result<Option<Verified>> {
+pub fn twice(case: &Case, child: &ChildRun) -> io::Result<Option<Verification>> {
     let first = ChildRun { report: Report::Always, ..child.clone() }.run()?;
     if let Some(why) = first.write_error() {
         return Err(io::Error::other(why));
@@ -54,11 +54,11 @@ pub fn twice(case: &Case, child: &ChildRun) -> io::Result<Option<Verified>> {
         }
         facts.push(format!("{failed} of {RATE_RUNS} other seeds fail in the same way"));
     }
-    Ok(Some(Verified { line, turn: None, facts }))
+    Ok(Some(Verification { line, turn: None, facts }))
 }
 
 /// Counts how often the file fails with its programs, which no seed decides. `None` if it never does.
-pub fn rate(case: &Case, child: &ChildRun, at_once: usize) -> io::Result<Option<Verified>> {
+pub fn rate(case: &Case, child: &ChildRun, at_once: usize) -> io::Result<Option<Verification>> {
     let turn = |index: usize| Some(index as u32 + 1);
     let run = |index| ChildRun { turn: turn(index), report: Report::UnlessPassed, ..child.clone() }.run();
     let mut runs = 0;
@@ -75,13 +75,13 @@ pub fn rate(case: &Case, child: &ChildRun, at_once: usize) -> io::Result<Option<
         !interrupt::is_requested()
     })?;
     let facts = vec![format!("it failed {} of {runs} times in the same way", failed.len())];
-    Ok(failed.pop().map(|(index, line)| Verified { line, turn: turn(index), facts }))
+    Ok(failed.pop().map(|(index, line)| Verification { line, turn: turn(index), facts }))
 }
 
-fn fails_like(line: &Line, case: &Case) -> bool {
+fn fails_like(line: &RunSummary, case: &Case) -> bool {
     failure_of(line).is_some_and(|failure| failure.is_like(&case.failure))
 }
 
-fn repeats(line: &Line, case: &Case) -> bool {
+fn repeats(line: &RunSummary, case: &Case) -> bool {
     failure_of(line).is_some_and(|failure| failure.repeats(&case.failure))
 }

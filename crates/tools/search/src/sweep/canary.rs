@@ -1,4 +1,4 @@
-//! The canary: a planted bug that every sweep must find before its passing runs mean anything.
+//! The canary: an injected bug that every sweep must find before its passing runs mean anything.
 
 use std::io;
 use std::path::Path;

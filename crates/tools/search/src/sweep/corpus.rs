@@ -19,8 +19,8 @@ use super::record::{self, Done};
 use super::row::fault_words;
 use super::verdict::SweepVerdict;
 use crate::child::{ChildRun, Report};
-use crate::line::Line;
 use crate::plan::valid;
+use crate::run_summary::RunSummary;
 use crate::token::digest;
 
 /// Reads the file of a plan. `None` if it is none that can be run.
@@ -185,7 +185,7 @@ impl<'a> Corpus<'a> {
     }
 
     /// Keeps the plan of a run that had something new. `text` is the plan if it is not that of the seed.
-    fn learn(&self, line: &Line, text: Option<String>) -> io::Result<()> {
+    fn learn(&self, line: &RunSummary, text: Option<String>) -> io::Result<()> {
         let mut features = line.reached.clone();
         for (feature, word) in (probe::PROBES.len()..).zip(fault_words()) {
             if line.has_effect_of(word) {
@@ -230,7 +230,7 @@ mod tests {
         assert!((0..8).all(|seed| first.changed_plan(seed).is_none()));
         let runs = (0..ENOUGH).map(|branch| vec![branch]).chain([vec![3], vec![3, 4], vec![3, 4]]);
         for (seed, reached) in (1..).zip(runs) {
-            first.learn(&Line { seed, reached, ..Line::default() }, None).unwrap();
+            first.learn(&RunSummary { seed, reached, ..RunSummary::default() }, None).unwrap();
         }
         let later = Corpus::open(root.path(), &scenario, read).unwrap();
         assert_eq!(lock(&later.known).plans.len(), ENOUGH + 1);

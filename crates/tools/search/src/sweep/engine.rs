@@ -4,8 +4,8 @@ use std::io;
 use std::time::Duration;
 
 use computer::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
+use computer::job_limit::JobLimit;
 use computer::machine::{Stopwatch, children_cpu};
-use computer::room::Room;
 use computer::{interrupt, pool};
 
 use super::corpus::Corpus;
@@ -15,7 +15,7 @@ use super::table::Appender;
 use super::totals::SweepCost;
 use super::verdict::SweepVerdict;
 use crate::child::ChildRun;
-use crate::night::known::{Allowance, Known};
+use crate::nightly::known::{Allowance, KnownFailures};
 
 /// One seed of one scenario.
 struct Job {
@@ -73,11 +73,11 @@ pub struct Engine<'a> {
     pub corpora: &'a [Corpus<'a>],
     /// The run of a part's scenario with a seed.
     pub child: &'a (dyn Fn(usize, u64) -> ChildRun + Sync),
-    pub room: Room,
+    pub room: JobLimit,
     /// The number of runs that did not pass after which no more are started.
     pub max_fail: Option<usize>,
-    /// Its alarms do not count for `max_fail` while they are within their ceilings.
-    pub known: Option<&'a Known>,
+    /// Its failures do not count for `max_fail` while they are within their ceilings.
+    pub known: Option<&'a KnownFailures>,
     /// The wall time after which no more are started.
     pub budget: Option<Duration>,
     /// Whether records leave out what their runs cost.

@@ -13,7 +13,7 @@ use super::record::Record;
 use super::row::{Columns, Row};
 use super::summary::Summary;
 use super::verdict::SweepVerdict;
-use crate::night::book::Night;
+use crate::nightly::past_sweeps::NightlySweep;
 
 /// The description of a sweep.
 #[derive(Clone, Debug, Serialize)]
@@ -87,24 +87,24 @@ pub fn junit<'a>(
     incomplete: &[String],
     command: &str,
 ) -> Vec<u8> {
-    junit_of_night(scenario, runs, incomplete, command, None)
+    junit_of_nightly(scenario, runs, incomplete, command, None)
 }
 
-/// Like [`junit`]. A run that the night knows is skipped, and an entry past its last day is a failure.
-pub(crate) fn junit_of_night<'a>(
+/// Like [`junit`]. A run that the nightly sweep knows is skipped, and an entry past its last day is a failure.
+pub(crate) fn junit_of_nightly<'a>(
     scenario: &str,
     runs: impl IntoIterator<Item = (String, &'a Record)>,
     incomplete: &[String],
     command: &str,
-    night: Option<&Night<'_>>,
+    nightly: Option<&NightlySweep<'_>>,
 ) -> Vec<u8> {
     let mut suite = TestSuite::new(scenario);
     let mut total = Duration::ZERO;
-    let mut add = |name: &str, time: Duration, status: TestCaseStatus, not_judged: &[String]| {
+    let mut add = |name: &str, time: Duration, status: TestCaseStatus, not_checked: &[String]| {
         let mut case = TestCase::new(name, status);
         case.set_classname(scenario).set_time(time);
-        if !not_judged.is_empty() {
-            case.set_system_out(legal(&format!("not judged: {}", not_judged.join("\nnot judged: "))));
+        if !not_checked.is_empty() {
+            case.set_system_out(legal(&format!("not judged: {}", not_checked.join("\nnot judged: "))));
         }
         suite.add_test_case(case);
         total += time;
@@ -115,7 +115,7 @@ pub(crate) fn junit_of_night<'a>(
         let description = format!("{}\n{command}", story.trim_end());
         let status = if *verdict == SweepVerdict::Pass {
             TestCaseStatus::success()
-        } else if let Some(entry) = night.and_then(|night| night.entry_of(record)) {
+        } else if let Some(entry) = nightly.and_then(|nightly| nightly.entry_of(record)) {
             let mut status = TestCaseStatus::skipped();
             let message = format!("{}, known until {}: {why}", verdict.shown(), entry.until);
             status.set_type("known").set_message(legal(&message)).set_description(legal(description.trim()));
@@ -123,15 +123,15 @@ pub(crate) fn junit_of_night<'a>(
         } else {
             not_passed(verdict.name(), why, description.trim())
         };
-        let not_judged = line.as_ref().map_or(&[][..], |line| &line.not_judged);
-        add(&name, Duration::from_millis(wall_ms.unwrap_or(0)), status, not_judged);
+        let not_checked = line.as_ref().map_or(&[][..], |line| &line.not_judged);
+        add(&name, Duration::from_millis(wall_ms.unwrap_or(0)), status, not_checked);
     }
     if !incomplete.is_empty() {
         let message = incomplete.join("; ");
         let description = format!("{message}\n{command}");
         add("the whole sweep", Duration::ZERO, not_passed("incomplete", &message, &description), &[]);
     }
-    let expired = night.map(Night::expired).unwrap_or_default().join("; ");
+    let expired = nightly.map(NightlySweep::expired).unwrap_or_default().join("; ");
     if !expired.is_empty() {
         add("the known alarms", Duration::ZERO, not_passed("expired", &expired, &expired), &[]);
     }
@@ -191,9 +191,12 @@ mod tests {
     }
 
     #[test]
-    fn junit_says_what_a_run_that_passed_has_not_judged() {
+    fn junit_says_what_a_run_that_passed_has_not_checked() {
         let mut record = runs()[0].clone();
-        record.line = Some(crate::line::Line { not_judged: vec!["stalled: it left".to_owned()], ..Default::default() });
+        record.line = Some(crate::run_summary::RunSummary {
+            not_judged: vec!["stalled: it left".to_owned()],
+            ..Default::default()
+        });
         let xml = String::from_utf8(junit("echo", [("seed 1".to_owned(), &record)], &[], "")).unwrap();
         assert!(xml.contains("<system-out>not judged: stalled: it left</system-out>"), "{xml}");
     }

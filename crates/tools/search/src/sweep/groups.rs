@@ -1,14 +1,14 @@
 //! Groups the runs that did not pass by their cause.
 //!
-//! Runs are in one group if the same rule of the same check found their first wrong step. What broke later does not
-//! count, and neither do messages or the planted bug. A cluster that is stuck and a missed objective have no wrong
-//! step: those runs must also be linked by a kind of fault.
+//! Runs are in one group if the same rule of the same check found their first violation. What broke later does not
+//! count, and neither do messages or the injected bug. A cluster that is stuck and a missed SLO have no first
+//! violation: those runs must also be linked by a kind of fault.
 
 use std::path::Path;
 
 use collections::StableSort;
 use report::shell_word;
-use report::symptom::{OBJECTIVE, PROGRESS, Symptom};
+use report::symptom::{PROGRESS, SLO, Symptom};
 use serde_json::{Value, json};
 
 use super::part::Part;
@@ -25,7 +25,7 @@ pub struct Member<'a> {
 }
 
 impl<'a> Member<'a> {
-    /// The kind of each fault that had an effect before the first wrong step.
+    /// The kind of each fault that had an effect before the first violation.
     pub fn faults(self) -> impl Iterator<Item = &'a str> {
         let struck = self.record.line.iter().flat_map(|line| &line.struck);
         struck.filter(|struck| struck.hits > 0).map(|struck| struck.kind.as_str())
@@ -87,17 +87,17 @@ pub struct Group<'a> {
 }
 
 impl<'a> Group<'a> {
-    /// The run with the fewest faults before its first wrong step.
+    /// The run with the fewest faults before its first violation.
     pub fn simplest(&self) -> Member<'a> {
         *self.members.iter().min_by_key(|member| member.faults().count()).expect("a group has a member")
     }
 
-    /// Whether a check or an objective has failed, so that the runs can be shrunk.
-    pub fn is_judged(&self) -> bool {
+    /// Whether a check or an SLO has failed, so that the runs can be shrunk.
+    pub fn is_checked(&self) -> bool {
         !self.members[0].symptoms().is_empty()
     }
 
-    /// The kinds of faults that every run had before its first wrong step.
+    /// The kinds of faults that every run had before its first violation.
     pub fn common_faults(&self) -> Vec<&'a str> {
         let is_common = |kind: &&str| self.members.iter().all(|member| member.faults().any(|own| own == *kind));
         distinct(self.members[0].faults()).into_iter().filter(is_common).collect()
@@ -120,7 +120,7 @@ pub fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
     list
 }
 
-/// The groups: broken promises first, and among those the largest.
+/// The groups: violated guarantees first, and among those the largest.
 pub fn group(parts: &[Part]) -> Vec<Group<'_>> {
     let members = parts.iter().flat_map(|part| part.records.iter().map(move |record| Member { part, record }));
     let mut groups: Vec<Group<'_>> = Vec::new();
@@ -137,10 +137,10 @@ pub fn group(parts: &[Part]) -> Vec<Group<'_>> {
     groups
 }
 
-/// Splits a group without a wrong step into parts that share no kind of fault. A failure that also comes without any
-/// fault does not depend on them.
+/// Splits a group without a first violation into parts that share no kind of fault. A failure that also comes without
+/// any fault does not depend on them.
 fn split_by_faults(group: Group<'_>) -> Vec<Group<'_>> {
-    if ![PROGRESS, OBJECTIVE].contains(&&*group.cause.check)
+    if ![PROGRESS, SLO].contains(&&*group.cause.check)
         || group.members.iter().any(|member| member.faults().next().is_none())
     {
         return vec![group];
@@ -163,17 +163,17 @@ fn split_by_faults(group: Group<'_>) -> Vec<Group<'_>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::line::Line;
-    use crate::line::Struck;
+    use crate::run_summary::RunSummary;
+    use crate::run_summary::Struck;
     use crate::sweep::part::tests::part;
 
-    /// The seeds of each group of runs with this site, message, wrong step and these faults.
+    /// The seeds of each group of runs with this site, message, first violation and these faults.
     fn groups(runs: &[(&str, &str, Option<u64>, &[&str])]) -> Vec<Vec<u64>> {
         let lines = runs.iter().map(|&(site, claim, at_ns, kinds)| {
             let check = if at_ns.is_some() { "log-matching" } else { PROGRESS }.to_owned();
             let symptoms = vec![Symptom { check, site: site.into(), claim: claim.into(), at_ns, fingerprint: None }];
             let struck = kinds.iter().map(|&kind| Struck { kind: kind.into(), hits: 1, ..Struck::default() }).collect();
-            Some(Line { symptoms, struck, ..Line::default() })
+            Some(RunSummary { symptoms, struck, ..RunSummary::default() })
         });
         let parts = [part(lines.collect())];
         group(&parts).iter().map(|group| group.members.iter().map(|it| it.record.seed).collect()).collect()

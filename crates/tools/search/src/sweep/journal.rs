@@ -94,7 +94,7 @@ fn parse_head(file: &Path, text: &str) -> Result<Head, JournalError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::line::Line;
+    use crate::run_summary::RunSummary;
     use crate::sweep::part::HardwareProfile;
     use crate::sweep::part::tests::part;
 
@@ -104,7 +104,7 @@ mod tests {
 
     /// The journal of a build with two branches, whose second run has reached these.
     fn journal(reached: Vec<usize>) -> String {
-        let mut part = part(vec![None, Some(Line { reached, ..Line::default() })]);
+        let mut part = part(vec![None, Some(RunSummary { reached, ..RunSummary::default() })]);
         part.head.probes = vec!["of_another_build".to_owned(), probe::PROBES[5].name.to_owned()];
         text(&part)
     }

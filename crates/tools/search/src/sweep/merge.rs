@@ -168,14 +168,14 @@ pub fn absent_scenarios(sources: &[(PathBuf, Part)]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::line::Line;
+    use crate::run_summary::RunSummary;
     use crate::sweep::part::tests::part;
 
     #[test]
     fn only_runs_of_programs_may_have_two_traces_for_a_seed() {
         for (commands, verdict) in [(None, SweepVerdict::Nondeterministic), (Some(" -- app"), SweepVerdict::Fail)] {
             let sources = ["a", "b"].map(|trace| {
-                let mut part = part(vec![Some(Line { trace: trace.to_owned(), ..Line::default() })]);
+                let mut part = part(vec![Some(RunSummary { trace: trace.to_owned(), ..RunSummary::default() })]);
                 part.head.order.command_places = commands.map(str::to_owned);
                 (PathBuf::new(), part)
             });

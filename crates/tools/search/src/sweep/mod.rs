@@ -4,15 +4,15 @@
 //! alone, so it is the same for parts that were resumed, or merged from shards.
 
 pub mod canary;
+#[cfg(test)]
+mod consistency;
 pub mod corpus;
 pub mod engine;
 pub mod export;
-mod figures;
 pub mod groups;
 pub mod journal;
-#[cfg(test)]
-mod laws;
 pub mod merge;
+mod metrics;
 mod mutation;
 pub mod overview;
 pub mod part;

@@ -9,13 +9,13 @@ use report::{count, words_of, wrap};
 use serde_json::{Value, json};
 
 use super::canary::Canary;
-use super::figures::Figure;
 use super::groups::{Group, Member, distinct, group};
+use super::metrics::MetricSamples;
 use super::part::Part;
 use super::row::fault_words;
 use super::summary::Summary;
 use super::verdict::SweepVerdict;
-use crate::line::Line;
+use crate::run_summary::RunSummary;
 use crate::shrink::Shrunk;
 
 /// The most groups in a terminal, so that they fit on a screen.
@@ -88,7 +88,7 @@ impl<'a> Overview<'a> {
             put(&head, &format!("{} — {}", group.cause.check, group.cause.claim));
             let simplest = group.simplest();
             let common = group.common_faults();
-            if !group.is_judged() {
+            if !group.is_checked() {
                 put(&indent, &simplest.record.command);
                 continue;
             }
@@ -128,7 +128,7 @@ impl<'a> Overview<'a> {
 
     /// The command with which to go on, if something failed.
     pub fn next(&self, out: &Path) -> Option<String> {
-        let (group, shrunk) = self.groups.iter().zip(&self.shrunk).find(|(group, _)| group.is_judged())?;
+        let (group, shrunk) = self.groups.iter().zip(&self.shrunk).find(|(group, _)| group.is_checked())?;
         Some(group.simplest().next(shrunk.as_ref(), out))
     }
 
@@ -173,14 +173,14 @@ fn group_json(group: &Group<'_>, shrunk: Option<&Shrunk>) -> Value {
 }
 
 fn scenario_json(part: &Part) -> Value {
-    let figure = |key: &str, of: fn(&Line) -> Option<f64>, less_is_worse: bool| {
-        let mut figure = Figure::default();
+    let metric = |key: &str, of: fn(&RunSummary) -> Option<f64>, less_is_worse: bool| {
+        let mut metric = MetricSamples::default();
         for record in &part.records {
             let Some(line) = &record.line else { continue };
             let is_lower_bound = line.lower_bounds.contains(key);
-            figure.add(of(line).map(|value| Amount { value, is_lower_bound }), record.seed);
+            metric.add(of(line).map(|value| Amount { value, is_lower_bound }), record.seed);
         }
-        figure.spread(less_is_worse).map(|spread| spread.json_with_percentiles())
+        metric.spread(less_is_worse).map(|spread| spread.json_with_percentiles())
     };
     let runs =
         |verdict: &SweepVerdict| (verdict.name(), part.records.iter().filter(|it| it.verdict == *verdict).count());
@@ -202,9 +202,9 @@ fn scenario_json(part: &Part) -> Value {
         "run_twice": part.records.iter().filter(|record| record.compared).count(),
         "totals": SweepVerdict::ALL.iter().map(runs).collect::<Value>(),
         "strip": cells.collect::<Value>(),
-        "throughput_per_s": figure("throughput", |line| line.throughput, true),
-        "p99_ns": figure("p99", |line| Some(line.latency?.p99_us as f64 * 1e3), false),
-        "unavailable_ns": figure("outage", |line| Some(line.unavailable_ns? as f64), false),
+        "throughput_per_s": metric("throughput", |line| line.throughput, true),
+        "p99_ns": metric("p99", |line| Some(line.latency?.p99_us as f64 * 1e3), false),
+        "unavailable_ns": metric("outage", |line| Some(line.unavailable_ns? as f64), false),
     });
     Summary::of(&part.records, &part.head.order.metrics).add_to(&mut json);
     json

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use collections::{SortedSet, StableSort};
 use computer::folder::{self, marked};
 use computer::program::build;
-use report::{Build, Usage, Whose, command_options, shell_word};
+use report::{Build, SimulationMode, Usage, command_options, shell_word};
 use scenario::Scenario;
 use scenario::units::show_share;
 use serde::{Deserialize, Serialize};
@@ -169,8 +169,8 @@ pub struct Head {
     pub hardware: Option<HardwareProfile>,
     /// `None` without a cluster.
     #[serde(default)]
-    pub whose: Option<Whose>,
-    /// Whether each seed draws its own cluster or loads, so that the figures of two runs do not compare.
+    pub whose: Option<SimulationMode>,
+    /// Whether each seed draws its own cluster or loads, so that the metrics of two runs do not compare.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_swarm: bool,
     pub build: Build,
@@ -226,7 +226,7 @@ impl Part {
             digest: digest(&scenario.resolved()),
             timers: timers.to_owned(),
             hardware: HardwareProfile::of(scenario),
-            whose: Whose::of(scenario),
+            whose: SimulationMode::of(scenario),
             has_swarm: !scenario.swarm.is_empty(),
             build: build(),
             order: order.clone(),
@@ -236,7 +236,7 @@ impl Part {
         Self { head, records: Vec::new() }
     }
 
-    /// Whose conduct and CPU prices the runs of these parts have, if any has a cluster.
+    /// Whose behaviour and CPU prices the runs of these parts have, if any has a cluster.
     pub fn whose(parts: &[Self]) -> Option<String> {
         let all: SortedSet<&str> = parts.iter().filter_map(|part| Some(&*part.head.whose.as_ref()?.sentence)).collect();
         (!all.is_empty()).then(|| Vec::from_iter(all).join(" | "))
@@ -291,11 +291,11 @@ impl Part {
 #[cfg(test)]
 pub mod tests {
     use super::*;
-    use crate::line::Line;
+    use crate::run_summary::RunSummary;
     use crate::sweep::verdict::SweepVerdict;
 
     /// A part whose runs have failed with these lines, from seed 1 on.
-    pub fn part(lines: Vec<Option<Line>>) -> Part {
+    pub fn part(lines: Vec<Option<RunSummary>>) -> Part {
         let seeds = Seeds::read("1..9").unwrap();
         let order = Order::new(&[], &seeds, &[]);
         let record = |(seed, line)| {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::verdict::SweepVerdict;
 use crate::child::{ChildOutcome, ChildRun};
 use crate::divergence::{self, Divergence};
-use crate::line::Line;
+use crate::run_summary::RunSummary;
 
 /// What is kept of a run. Every report of a sweep is made of these.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -30,13 +30,13 @@ pub struct Record {
     /// `None` if the sweep leaves out what runs cost.
     pub wall_ms: Option<u64>,
     /// `None` if the run printed no result.
-    pub line: Option<Line>,
+    pub line: Option<RunSummary>,
 }
 
 impl Record {
     /// The record of a run in this process.
-    pub fn of(line: Line, verdict: SweepVerdict, turn: Option<u32>, wall_s: f64) -> Self {
-        let Line { seed, why, command, .. } = line.clone();
+    pub fn of(line: RunSummary, verdict: SweepVerdict, turn: Option<u32>, wall_s: f64) -> Self {
+        let RunSummary { seed, why, command, .. } = line.clone();
         let wall_ms = Some((wall_s * 1e3).round() as u64);
         Self { seed, turn, verdict, why, command, compared: false, mutated: false, wall_ms, line: Some(line) }
     }
@@ -46,7 +46,7 @@ impl Record {
         (self.seed, self.turn)
     }
 
-    /// The broken check or the missed objective.
+    /// The broken check or the missed SLO.
     pub fn signature(&self) -> &str {
         match (self.verdict, &self.line) {
             (SweepVerdict::Hung | SweepVerdict::Nondeterministic, _) => self.verdict.name(),
@@ -61,11 +61,13 @@ impl Record {
             (SweepVerdict::Pass, _) => return None,
             (SweepVerdict::Hung, _) => rules::HUNG,
             (SweepVerdict::Nondeterministic, _) => rules::NONDETERMINISTIC,
-            (SweepVerdict::Bug, Some(Line { fingerprint: Some(own), .. })) if own.rule == rules::BROKEN_LAW.name => {
-                rules::BROKEN_LAW
+            (SweepVerdict::Bug, Some(RunSummary { fingerprint: Some(own), .. }))
+                if own.rule == rules::BROKEN_CONSISTENCY_CHECK.name =>
+            {
+                rules::BROKEN_CONSISTENCY_CHECK
             }
             (SweepVerdict::Bug, _) | (_, None) => rules::NO_RESULT,
-            (_, Some(Line { fingerprint: Some(own), .. })) => return Some(own.clone()),
+            (_, Some(RunSummary { fingerprint: Some(own), .. })) => return Some(own.clone()),
             (_, Some(_)) => return Some(Fingerprint::from("unnamed".to_owned())),
         };
         Some(Fingerprint::of_rule(rule))
@@ -138,13 +140,13 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
         mutated: child.text.is_some(),
         compared: twice && outcome.line.is_some(),
         wall_ms: Some((outcome.wall.as_secs_f64() * 1e3).round() as u64),
-        line: outcome.line.map(|line| Line { checkpoints: Vec::new(), ..line }),
+        line: outcome.line.map(|line| RunSummary { checkpoints: Vec::new(), ..line }),
     };
     Ok(Some(Done { record, divergence, unwritten }))
 }
 
 /// Returns the first difference between two runs of a seed, if there is one.
-fn compare(child: &ChildRun, line: &Line, other: ChildOutcome) -> io::Result<Option<Divergence>> {
+fn compare(child: &ChildRun, line: &RunSummary, other: ChildOutcome) -> io::Result<Option<Divergence>> {
     Ok(match &other.line {
         _ if other.hung => None,
         Some(other) if other.trace != line.trace => Some(divergence::find(child, line, other)?),

@@ -12,8 +12,8 @@ pub(super) fn fault_words() -> impl Iterator<Item = &'static str> {
     scenario::fault_words().filter(|word| scenario::fault_is_here(word) && *word != "heal")
 }
 
-/// The columns after `mutated` that every table has, each with the key of its figure.
-const FIGURES: [(&str, &str); 7] = [
+/// The columns after `mutated` that every table has, each with the key of its metric.
+const METRICS: [(&str, &str); 7] = [
     ("e2e_p99_us", "e2e-p99"),
     ("lag", "lag"),
     ("errors", "errors"),
@@ -23,7 +23,7 @@ const FIGURES: [(&str, &str); 7] = [
     ("not_recovered", "not-recovered"),
 ];
 
-/// The columns before `mutated` that may have a lower bound, each with the key of its figure.
+/// The columns before `mutated` that may have a lower bound, each with the key of its metric.
 const BOUNDED: [(&str, &str); 4] =
     [("p50_us", "p50"), ("p99_us", "p99"), ("p999_us", "p99.9"), ("unavailable_s", "outage")];
 
@@ -31,7 +31,7 @@ const BOUNDED: [(&str, &str); 4] =
 pub(super) struct Columns {
     /// In the order of the cells of [`Self::row`].
     names: Vec<String>,
-    /// Among them: the keys of the figures of loads and objectives.
+    /// Among them: the keys of the metrics of loads and SLOs.
     parts: Vec<String>,
     /// The last columns: all other metrics that the runs have, under their own names.
     others: Vec<String>,
@@ -102,7 +102,7 @@ impl Columns {
         for kind in metrics::all_in(&[&seen]) {
             if !kind.is_of_run() && kind.is_shown(View::Compare, &[]) {
                 parts.push(kind.key);
-            } else if !BOUNDED.iter().chain(&FIGURES).any(|(_, key)| *key == kind.key) {
+            } else if !BOUNDED.iter().chain(&METRICS).any(|(_, key)| *key == kind.key) {
                 others.push(kind.key);
             }
         }
@@ -112,7 +112,7 @@ impl Columns {
         let mut names: Vec<String> = first.split(' ').map(str::to_owned).collect();
         names.extend(fault_words().map(|word| format!("faults_{word}")));
         names.extend(["reached", "group", "mutated"].map(str::to_owned));
-        names.extend(FIGURES.map(|(name, _)| name.to_owned()));
+        names.extend(METRICS.map(|(name, _)| name.to_owned()));
         names.extend(["recover_after_s", "lower_bounds"].map(str::to_owned));
         names.extend(parts.iter().cloned());
         names.extend(["rule", "fingerprint"].map(str::to_owned));
@@ -159,24 +159,24 @@ impl Columns {
         cells.push(Cell::count(line.map(|line| line.reached.len() as u64)));
         cells.push(Cell::text(group));
         cells.push(Cell::Count(u64::from(record.mutated)));
-        let figure =
+        let metric =
             |key: &str| line.and_then(|line| line.figures.get(key)).map_or(Cell::Empty, |it| Cell::number(*it));
-        cells.extend(FIGURES.map(|(_, key)| figure(key)));
+        cells.extend(METRICS.map(|(_, key)| metric(key)));
         cells.push(Cell::decimal(recover_after));
         let mut bounds = Vec::new();
         let named_by_key = self.parts.iter().chain(&self.others).map(|key| (&**key, &**key));
-        for (name, key) in BOUNDED.into_iter().chain(FIGURES).chain(named_by_key) {
+        for (name, key) in BOUNDED.into_iter().chain(METRICS).chain(named_by_key) {
             if is_bound(key) {
                 bounds.push(name);
             }
         }
         cells.push(Cell::text(&bounds.join("; ")));
-        cells.extend(self.parts.iter().map(|key| figure(key)));
+        cells.extend(self.parts.iter().map(|key| metric(key)));
         match record.fingerprint() {
             Some(fingerprint) => cells.extend([Cell::text(&fingerprint.rule), Cell::Text(fingerprint.to_string())]),
             None => cells.extend([Cell::Empty, Cell::Empty]),
         }
-        cells.extend(self.others.iter().map(|key| figure(key)));
+        cells.extend(self.others.iter().map(|key| metric(key)));
         Row(cells)
     }
 
@@ -189,17 +189,17 @@ impl Columns {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::line::{Line, Percentiles};
+    use crate::run_summary::{Percentiles, RunSummary};
     use crate::sweep::part::tests::part;
 
-    fn row(line: Option<Line>) -> Row {
+    fn row(line: Option<RunSummary>) -> Row {
         Columns::of(&[]).row(&part(vec![line]).records[0], "")
     }
 
     #[test]
     fn each_row_has_every_column() {
         let columns = Columns::of(&[]);
-        for line in [None, Some(Line::default())] {
+        for line in [None, Some(RunSummary::default())] {
             assert_eq!(row(line).0.len(), columns.names.len());
         }
         assert!(columns.csv_head().starts_with("seed,verdict,signature,trace_hash,"));
@@ -209,8 +209,8 @@ mod tests {
 
     #[test]
     fn a_recovery_that_was_not_seen_is_not_in_the_column_of_recoveries() {
-        let mut line = Line { recover_ns: Some(25_000_000_000), ..Line::default() };
-        let cells = |line: &Line| {
+        let mut line = RunSummary { recover_ns: Some(25_000_000_000), ..RunSummary::default() };
+        let cells = |line: &RunSummary| {
             let json = Columns::of(&[]).json(&row(Some(line.clone())));
             ["recover_s", "recover_after_s"].map(|column| json[column].as_f64())
         };
@@ -221,13 +221,13 @@ mod tests {
 
     #[test]
     fn both_files_have_the_same_values_and_hashes_are_text() {
-        let row = row(Some(Line {
+        let row = row(Some(RunSummary {
             signature: "a, \"b\"".into(),
             trace: "12345678".into(),
             virtual_ns: 63_500_000_000,
             latency: Some(Percentiles { p50_us: 1, p99_us: 2, p999_us: 3 }),
             faults: [("kill".to_owned(), 0)].into(),
-            ..Line::default()
+            ..RunSummary::default()
         }));
         assert!(row.csv().starts_with("1,fail,\"a, \"\"b\"\"\",12345678,63.500000000,,,,0,0,,1,2,3,"), "{}", row.csv());
         let json = Columns::of(&[]).json(&row);

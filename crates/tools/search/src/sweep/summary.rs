@@ -1,12 +1,12 @@
-//! The spread of each figure over the runs of one scenario. The terminal, `sweep.json` and the page all show this.
+//! The spread of each metric over the runs of one scenario. The terminal, `sweep.json` and the page all show this.
 
 use report::metrics::{self, Amount, Amounts, Kind, NotRecovered};
 use scenario::metric::{Metric, View};
 use serde_json::{Value, json};
 
-use super::figures::{Figure, Spread};
+use super::metrics::{MetricSamples, Spread};
 use super::record::Record;
-use crate::line::Line;
+use crate::run_summary::RunSummary;
 
 #[derive(Clone, Debug)]
 pub struct SummaryRow {
@@ -22,8 +22,8 @@ pub struct Summary {
     pub not_recovered: NotRecovered,
 }
 
-/// The figures of a line. One of the first release has only three, under other keys.
-fn amounts_of(line: &Line) -> Amounts {
+/// The metrics of a line. One of the first release has only three, under other keys.
+fn amounts_of(line: &RunSummary) -> Amounts {
     let mut amounts = line.amounts();
     for (key, value) in [
         ("throughput", line.throughput),
@@ -54,11 +54,11 @@ impl Summary {
         let all: Vec<&Amounts> = runs.iter().map(|(_, amounts)| amounts).collect();
         let mut rows = Vec::new();
         for kind in metrics::distinct_in(&all).into_iter().filter(|kind| kind.is_shown(View::Sweep, &requested)) {
-            let mut figure = Figure::default();
+            let mut metric = MetricSamples::default();
             for (seed, amounts) in &runs {
-                figure.add(amounts.get(&kind.key).copied(), *seed);
+                metric.add(amounts.get(&kind.key).copied(), *seed);
             }
-            if let Some(spread) = figure.spread(kind.is_more_better()) {
+            if let Some(spread) = metric.spread(kind.is_more_better()) {
                 rows.push(SummaryRow { kind, spread });
             }
         }
@@ -75,7 +75,7 @@ impl Summary {
         (runs > 0).then(|| format!("{runs} of {of} runs did not recover from their last fault before the loads ended"))
     }
 
-    /// Adds the keys `figures` and `not_recovered` to an object. Only figures of whole runs and of objectives have
+    /// Adds the keys `figures` and `not_recovered` to an object. Only metrics of whole runs and of SLOs have
     /// their percentiles.
     pub fn add_to(&self, object: &mut Value) {
         let mut rows = Vec::new();

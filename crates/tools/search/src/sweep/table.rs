@@ -12,13 +12,13 @@ use super::journal::{self, json_line};
 use super::part::Part;
 use super::record::{Record, title};
 use super::row::{Columns, Row};
-use crate::night::book::Night;
+use crate::nightly::past_sweeps::NightlySweep;
 
 /// Appends the runs of a sweep to its files as they end.
 pub struct Appender {
     journal: Box<dyn Write>,
     table: Box<dyn Write>,
-    /// Those of the head that was written. The columns of further loads and objectives come when the sweep ends.
+    /// Those of the head that was written. The columns of further loads and SLOs come when the sweep ends.
     columns: Columns,
 }
 
@@ -46,7 +46,7 @@ pub fn finish(
     part: &Part,
     groups: &[Group<'_>],
     gaps: &[String],
-    night: Option<&Night<'_>>,
+    nightly: Option<&NightlySweep<'_>>,
 ) -> io::Result<()> {
     let mut ids = vec![""; part.records.len()];
     for group in groups {
@@ -73,5 +73,5 @@ pub fn finish(
     save("sweep.csv", table.as_bytes())?;
     save("sweep.json", &export::json(&about, &part.records, &columns, &rows))?;
     let cases = part.records.iter().map(|record| (title(record.key()), record));
-    save("junit.xml", &export::junit_of_night(&about.scenario, cases, &about.incomplete, &about.command, night))
+    save("junit.xml", &export::junit_of_nightly(&about.scenario, cases, &about.incomplete, &about.command, nightly))
 }

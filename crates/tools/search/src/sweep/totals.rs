@@ -9,13 +9,13 @@ use report::metrics::{Amount, Unit};
 use report::times::clock;
 use report::{bytes, columns, count, duration, words_of, wrap};
 
-use super::figures::{Figure, Spread};
+use super::metrics::{MetricSamples, Spread};
 use super::part::Part;
 use super::record::Record;
 use super::row::fault_words;
 use super::summary::Summary;
 use super::verdict::SweepVerdict;
-use crate::judged::JudgedItems;
+use crate::checked_items::CheckedItems;
 
 /// The exit codes from the worst to the best.
 const WORST_FIRST: [u8; 7] = [70, 5, 1, 6, 4, 3, 0];
@@ -87,8 +87,8 @@ struct OfScenario {
     trust: Option<String>,
     counts: SortedMap<SweepVerdict, usize>,
     summary: Summary,
-    memory: Figure,
-    cpu: Figure,
+    memory: MetricSamples,
+    cpu: MetricSamples,
 }
 
 /// The numbers of runs in which a kind of fault began, and in which it had an effect.
@@ -110,7 +110,7 @@ pub struct Totals {
     /// For each of `probe::PROBES` whether a run reached it.
     reached: Vec<bool>,
     stuck: SortedMap<String, usize>,
-    pub checks: JudgedItems,
+    pub checks: CheckedItems,
 }
 
 impl Totals {
@@ -181,7 +181,7 @@ impl Totals {
     /// Statistics, faults and branches; with `never` also the names of those that did not occur, and every load.
     pub fn details(&self, never: bool) -> Vec<String> {
         let mut lines = Vec::new();
-        self.figures(&mut lines, never);
+        self.metrics(&mut lines, never);
         self.faults(&mut lines, never);
         self.stuck(&mut lines);
         lines.extend(self.checks.lines(never, WIDTH));
@@ -189,7 +189,7 @@ impl Totals {
         lines
     }
 
-    /// The one figure of the short form, if there is one scenario.
+    /// The one metric of the short form, if there is one scenario.
     pub fn unavailable(&self) -> Option<String> {
         let [only] = &self.scenarios[..] else { return None };
         let spread = only.summary.spread("outage")?;
@@ -235,7 +235,7 @@ impl Totals {
         lines
     }
 
-    fn figures(&self, lines: &mut Vec<String>, with_all_loads: bool) {
+    fn metrics(&self, lines: &mut Vec<String>, with_all_loads: bool) {
         let [only] = &self.scenarios[..] else { return };
         let of_loads = only.summary.rows.iter().filter(|row| row.kind.is_of_load()).count();
         let has_loads = with_all_loads || of_loads <= LOAD_ROWS;
@@ -243,13 +243,13 @@ impl Totals {
         for row in only.summary.rows.iter().filter(|row| has_loads || !row.kind.is_of_load()) {
             let unit = row.kind.unit;
             let show = |value| if unit == Unit::Micros { micros(value) } else { unit.show(value) };
-            rows.push(FigureRow::new(&row.name(), &row.spread, self.done, show));
+            rows.push(MetricRow::new(&row.name(), &row.spread, self.done, show));
         }
         if let Some(spread) = only.cpu.spread(false) {
-            rows.push(FigureRow::new("CPU", &spread, self.done, |ns| duration(ns as u64)));
+            rows.push(MetricRow::new("CPU", &spread, self.done, |ns| duration(ns as u64)));
         }
         if let Some(spread) = only.memory.spread(false) {
-            rows.push(FigureRow::new("memory", &spread, self.done, |size| bytes(size as u64)));
+            rows.push(MetricRow::new("memory", &spread, self.done, |size| bytes(size as u64)));
         }
         if rows.is_empty() {
             return;
@@ -257,7 +257,7 @@ impl Totals {
         lines.extend(only.trust.iter().flat_map(|trust| wrap("  ", &words_of(trust), " ", WIDTH)));
         let head = format!("{:>10} {:>10} {:>10}  seed", "median", "p99", "worst");
         let mut table = vec![vec![columns::pad("  figure", 14), head]];
-        for FigureRow { name, cells: [median, p99, worst], seed, note } in rows {
+        for MetricRow { name, cells: [median, p99, worst], seed, note } in rows {
             table.push(vec![format!("  {name}"), format!("{median:>10} {p99:>10} {worst:>10}  {seed:<4}  {note}")]);
         }
         let mut table = columns::align(&table, " ", 0..0);
@@ -347,8 +347,8 @@ fn micros(micros: f64) -> String {
     duration((micros * 1e3).round() as u64)
 }
 
-/// A row of the table of figures.
-struct FigureRow {
+/// A row of the table of metrics.
+struct MetricRow {
     name: String,
     /// The median, the p99 and the worst.
     cells: [String; 3],
@@ -357,7 +357,7 @@ struct FigureRow {
     note: String,
 }
 
-impl FigureRow {
+impl MetricRow {
     fn new(name: &str, spread: &Spread, all_runs: usize, show: impl Fn(f64) -> String) -> Self {
         let note = match (spread.bounded_runs, spread.runs) {
             (0, runs) if runs == all_runs => String::new(),
@@ -377,7 +377,7 @@ fn conditions(scenario: &OfScenario) -> String {
     }
 }
 
-/// The number of figures of single loads up to which each has a row.
+/// The number of metrics of single loads up to which each has a row.
 const LOAD_ROWS: usize = 24;
 /// The number of kinds of faults up to which each is named.
 const FAULTS: usize = 15;
@@ -388,10 +388,10 @@ const SENTENCES: usize = 20;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::line::Line;
+    use crate::run_summary::RunSummary;
     use crate::sweep::part::tests::part;
 
-    fn table(lines: Vec<Line>) -> String {
+    fn table(lines: Vec<RunSummary>) -> String {
         let lines = Totals::of(&[part(lines.into_iter().map(Some).collect())]).details(false);
         lines.join(" ").split_whitespace().collect::<Vec<_>>().join(" ")
     }
@@ -401,7 +401,7 @@ mod tests {
         let line = |recovered: Amount| {
             let not_recovered = Amount::exact(u8::from(recovered.is_lower_bound).into());
             let amounts = [("recovered".to_owned(), recovered), ("not-recovered".to_owned(), not_recovered)];
-            Line::default().with_amounts(amounts.into())
+            RunSummary::default().with_amounts(amounts.into())
         };
         let text = table([Amount::exact(4e6), Amount::at_least(25e6), Amount::exact(5e6)].map(line).into());
         assert!(text.contains("recovered 5.00s > 25.0s > 25.0s 2 a lower bound in 1 of 3"), "{text}");
@@ -410,7 +410,11 @@ mod tests {
 
     #[test]
     fn a_line_of_an_earlier_release_has_no_recovery_since_it_may_be_a_bound() {
-        let text = table(vec![Line { recover_ns: Some(25), unavailable_ns: Some(2_000_000_000), ..Line::default() }]);
+        let text = table(vec![RunSummary {
+            recover_ns: Some(25),
+            unavailable_ns: Some(2_000_000_000),
+            ..RunSummary::default()
+        }]);
         assert!(text.contains("outage 2.00s 2.00s 2.00s 1") && !text.contains("recover"), "{text}");
     }
 

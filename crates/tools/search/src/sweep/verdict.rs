@@ -12,7 +12,7 @@ pub enum SweepVerdict {
     Pass,
     /// A guarantee was broken, or a process crashed.
     Fail,
-    /// All guarantees held, and an objective was missed.
+    /// All guarantees held, and an SLO was missed.
     Slo,
     /// Nothing was checked, or something was not reached.
     Inconclusive,

@@ -1,4 +1,4 @@
-//! A node of madsim as a host of the seam, for clients.
+//! A node of madsim as a host of the runtime interface, for clients.
 
 use std::io;
 use std::pin::pin;

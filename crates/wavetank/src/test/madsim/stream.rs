@@ -1,4 +1,4 @@
-//! A connection of madsim as a connection of the seam.
+//! A connection of madsim as a connection of the runtime interface.
 
 use std::collections::VecDeque;
 use std::io;

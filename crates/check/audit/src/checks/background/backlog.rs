@@ -1,5 +1,5 @@
-//! The open work items. A work item is something undone that each state snapshot shows again; it is a breach once its
-//! time is over.
+//! The open work items. A work item is something undone that each state snapshot shows again; it is a violation once
+//! its time is over.
 
 use std::cell::RefCell;
 use std::fmt::Arguments;
@@ -19,12 +19,12 @@ use crate::snapshot::StateSnapshot;
 
 check::reasons! {
     /// Used by C-OWED, which derives pending work from the committed metadata.
-    FORKED: Unjudged = "metadata-log-diverged", "the nodes have not applied one sound metadata log";
+    FORKED: Unchecked = "metadata-log-diverged", "the nodes have not applied one sound metadata log";
     /// Used by C-OWED. Covers pending work that ended before its deadline: the log was truncated; a role, a setting or
     /// a clock changed; or the process ended or began to stop.
     NOT_DUE: ByDesign = "work-not-due", "the work was not due yet when its circumstances changed or the run ended";
     /// Used by C-OWED. Like `work-not-due`, but only a fault had kept the work from becoming due.
-    HINDERED: Unjudged = "work-delayed-by-fault", "a fault held the work up until its circumstances changed or the run ended";
+    HINDERED: Unchecked = "work-delayed-by-fault", "a fault held the work up until its circumstances changed or the run ended";
 }
 
 /// How long a host that nothing hinders may work on what has become due.
@@ -81,7 +81,7 @@ impl Backlog {
             } else if pending.circumstances == present {
                 self.tally.judged += 1;
             } else {
-                self.tally.excuse(1, pending.why_unfinished());
+                self.tally.exempt(1, pending.why_unfinished());
             }
         }
         self.open.retain(|_, pending| pending.seen_at == snapshot.at);
@@ -90,7 +90,7 @@ impl Backlog {
     /// Closes the work items that are open at the end of the run.
     pub fn close_all(&mut self) {
         for pending in std::mem::take(&mut self.open).values().filter(|pending| !pending.is_counted) {
-            self.tally.excuse(1, pending.why_unfinished());
+            self.tally.exempt(1, pending.why_unfinished());
         }
     }
 }
@@ -183,7 +183,7 @@ impl<'a> Worker<'a> {
         Self { known_until: self.known_until.min(at), ..self }
     }
 
-    /// If the condition holds, a work item whose time is over is counted for this reason, and is no breach.
+    /// If the condition holds, a work item whose time is over is counted for this reason, and is no violation.
     pub fn unless(self, condition: bool, why: Reason) -> Self {
         Self { unknown: self.unknown.or(condition.then_some(why)), ..self }
     }
@@ -263,11 +263,11 @@ impl<'a> Worker<'a> {
         let pending = open.entry(self.identity).or_insert_with(|| self.new_pending_work(Duration::ZERO));
         pending.seen_at = self.snapshot.at;
         if !std::mem::replace(&mut pending.is_counted, true) {
-            tally.excuse(1, why);
+            tally.exempt(1, why);
         }
     }
 
-    /// Notes something undone, which the host may leave so for `period`. `detail` has the figures that show it.
+    /// Notes something undone, which the host may leave so for `period`. `detail` has the values that show it.
     #[track_caller]
     pub fn must_finish(&self, period: Duration, rule: &Rule, detail: Arguments<'_>) {
         let now = self.snapshot.at;
@@ -287,7 +287,7 @@ impl<'a> Worker<'a> {
             && pending.times_put_off < PUT_OFF_AT_MOST
         {
             *pending = PendingWork { times_put_off: pending.times_put_off + 1, ..self.new_pending_work(period) };
-            return tally.excuse(1, why);
+            return tally.exempt(1, why);
         }
         pending.is_counted = true;
         let mut violation = Violation::of(rule);
@@ -302,7 +302,7 @@ impl<'a> Worker<'a> {
         let has_failed = self
             .tried_once_in
             .is_some_and(|directory| self.model.hosts[self.host].has_failed(directory, pending.since));
-        tally.count_breach(self.unknown.or(has_failed.then_some(DISK_FAILED)), || violation);
+        tally.count_violation(self.unknown.or(has_failed.then_some(DISK_FAILED)), || violation);
     }
 }
 

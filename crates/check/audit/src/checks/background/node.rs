@@ -23,9 +23,9 @@ use crate::snapshot::{HostSnapshot, StateSnapshot};
 
 check::reasons! {
     /// Used by C-OWED. Covers overdue work if the process may have read corrupt bytes of the log or checkpoint.
-    pub DAMAGED: Unjudged = "work-needs-corrupt-file", "a fault has changed bytes that the work may need";
+    pub DAMAGED: Unchecked = "work-needs-corrupt-file", "a fault has changed bytes that the work may need";
     /// Used by C-OWED. Covers overdue work that needs a file descriptor, if `hardware.open_files` is set.
-    pub FEW_FILES: Unjudged = "file-descriptors-limited", "the process may have had no file descriptor left";
+    pub FEW_FILES: Unchecked = "file-descriptors-limited", "the process may have had no file descriptor left";
 }
 
 /// The longest pause between two attempts to connect: `reconnect.backoff.max.ms` with its jitter.
@@ -133,7 +133,7 @@ impl<'a> Node<'a> {
             let Some(state) = self.model.partitions.get(partition) else { continue };
             let Some(replica) = state.replica(self.process.node) else { continue };
             let name = directory_of(partition);
-            // The rule of assignments judges a replica that is left out here.
+            // The rule of assignments checks a replica that is left out here.
             let Some(registered) = self.model.metadata.partition(*topic_id, partition.partition) else {
                 continue;
             };

@@ -60,7 +60,7 @@ impl Checker for Acknowledged {
     fn finish(&mut self, _: &Model, end: &RunEnd) -> Vec<Judgement> {
         let mut tally = Tally::default();
         let judgement =
-            check::acknowledged::judge_and_explain(&end.black_box(), &mut tally, |violation, send, offset| {
+            check::acknowledged::check_and_explain(&end.black_box(), &mut tally, |violation, send, offset| {
                 self.explain(violation, send, offset)
             });
         self.tally = tally;

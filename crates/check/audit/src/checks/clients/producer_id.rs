@@ -30,7 +30,7 @@ impl Checker for ProducerIdUnique {
         let Observation::ProducerIdGiven { id } = event.what else { return };
         self.tally.judged += 1;
         let Some(first) = self.given.insert(id, event.clone()) else { return };
-        self.tally.breach(|| {
+        self.tally.record_violation(|| {
             let mut violation = Violation::of(GIVEN_TWICE)
                 .with("id", id.to_string())
                 .with("first", format!("by {} at {}", first.host, Seconds(first.at_ns)))

@@ -16,7 +16,7 @@ use crate::run_end::RunEnd;
 
 check::reasons! {
     /// Used by C-LIVE. Covers one partition and its sends. Tested by `idle_follower_leaves_isr_after_damage`.
-    OUT_OF_SYNC_REPLICA_CORRUPT: Excuse = "out-of-sync-replica-corrupt", "a replica outside the ISR cannot start from its damaged disk";
+    OUT_OF_SYNC_REPLICA_CORRUPT: Exemption = "out-of-sync-replica-corrupt", "a replica outside the ISR cannot start from its damaged disk";
 }
 
 impl CommittedState {
@@ -49,7 +49,7 @@ impl Checker for Progress {
         let states = run.setup.partitions().filter_map(|partition| model.committed_log(&partition)?.states.last());
         let without = states.filter(|state| state.is_well(&run.spoilt) && !state.is_well(&[]));
         for _ in without {
-            tally.excuse_judged(OUT_OF_SYNC_REPLICA_CORRUPT);
+            tally.exempt_checked(OUT_OF_SYNC_REPLICA_CORRUPT);
         }
         vec![judgement]
     }

@@ -26,7 +26,7 @@ use crate::model::partition::committed::CommittedLog;
 check::reasons! {
     /// Used by C-API. Covers one response that a loss would explain. The border must have been open at some time since
     /// the client relied on the partition.
-    DATA_LOSS: Unjudged = "client-partition-lost-data", "a partition that the client relied on has had a border";
+    DATA_LOSS: Unchecked = "client-partition-lost-data", "a partition that the client relied on has had a border";
 }
 
 /// What has happened to the requests of one host. Each time is that of the last such event.
@@ -164,7 +164,7 @@ impl Evidence {
     }
 
     /// Whether an event of this kind concerns the surprise of a client.
-    pub fn has(&self, model: &Model, excuse: Excuse, client: &str, surprise: &Surprise) -> bool {
+    pub fn has(&self, model: &Model, exemption: Excuse, client: &str, surprise: &Surprise) -> bool {
         let Surprise { breach, subject, exchanges, .. } = surprise;
         let since = Time(breach.since_ns);
         let is_since = |at: Option<Time>| at.is_some_and(|at| at >= since);
@@ -182,12 +182,12 @@ impl Evidence {
             let mut terms = leaders().flat_map(|leaders| leaders.terms_since(from));
             terms.any(|term| term.from >= from || self.disk_errors.get(&term.node) >= Some(&from))
         };
-        match excuse {
+        match exemption {
             Excuse::Expiry => is_since(self.last_expiry(model, subject)),
             Excuse::LateRequest => is_since(requests.and_then(|it| it.late_at)),
             Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_at)),
             Excuse::TurnedAway { .. } => {
-                requests.is_some_and(|it| it.turned_away.iter().any(|(of, at)| *of == excuse && *at >= since))
+                requests.is_some_and(|it| it.turned_away.iter().any(|(of, at)| *of == exemption && *at >= since))
             }
             Excuse::DamagedSegment => {
                 let damaged = last.first().and_then(|exchange| self.damaged.get(&exchange.node));
@@ -250,7 +250,7 @@ impl Evidence {
         }
     }
 
-    /// Why a surprise that rests on the history of its subject cannot be judged: its transactional id has crossed a
+    /// Why a surprise that rests on the history of its subject cannot be checked: its transactional id has crossed a
     /// data-loss event, or one of its partitions has had a data-loss event since.
     pub fn data_loss(&self, model: &Model, surprise: &Surprise) -> Option<Reason> {
         let Surprise { breach, subject, .. } = surprise;

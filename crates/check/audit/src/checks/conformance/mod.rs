@@ -28,29 +28,29 @@ use crate::run_end::RunEnd;
 check::reasons! {
     /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
     /// event.
-    CLIENT_STATE_EXPIRED: Excuse = "client-state-expired", "what the client relied on had expired";
+    CLIENT_STATE_EXPIRED: Exemption = "client-state-expired", "what the client relied on had expired";
     /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
     /// event.
-    REQUESTS_REORDERED: Excuse = "requests-reordered", "a request arrived behind a later one";
+    REQUESTS_REORDERED: Exemption = "requests-reordered", "a request arrived behind a later one";
     /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
     /// event.
-    SLOW_REQUEST: Excuse = "slow-request", "a request was long on its way";
+    SLOW_REQUEST: Exemption = "slow-request", "a request was long on its way";
     /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
     /// event.
-    REQUEST_FORWARDED_TWICE: Excuse = "request-forwarded-twice", "a controller got a forwarded request twice";
+    REQUEST_FORWARDED_TWICE: Exemption = "request-forwarded-twice", "a controller got a forwarded request twice";
     /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
     /// event.
-    STALE_LEADER_RESPONDED: Excuse = "stale-leader-responded", "a leader that had been replaced responded";
+    STALE_LEADER_RESPONDED: Exemption = "stale-leader-responded", "a leader that had been replaced responded";
     /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
     /// event.
-    NEW_LEADER_BEHIND: Excuse = "new-leader-behind", "the high watermark of a new leader was behind";
+    NEW_LEADER_BEHIND: Exemption = "new-leader-behind", "the high watermark of a new leader was behind";
     /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
     /// event.
-    STATE_LOST_IN_FAILOVER: Excuse = "state-lost-in-failover", "a failover took what was only in memory";
+    STATE_LOST_IN_FAILOVER: Exemption = "state-lost-in-failover", "a failover took what was only in memory";
     /// Used by C-API. Covers one response by which a member has lost its place or its partitions. Since the member's
     /// admission, the coordinator must have written GROUP_MAX_SIZE_REACHED in response to a JoinGroup with that
     /// member's id, and no fault may have forced that error. Whether the group was full is not checked.
-    GROUP_FULL: Excuse = "group-full", "a full group had refused the JoinGroup of that member";
+    GROUP_FULL: Exemption = "group-full", "a full group had refused the JoinGroup of that member";
 }
 
 #[derive(Default)]
@@ -62,35 +62,37 @@ pub(crate) struct ApiConformance {
 impl ApiConformance {
     fn judge(&mut self, model: &Model, fact: &StampedFact, surprise: &Surprise) {
         let is_in_time =
-            |excuse: &Excuse| is_of_timer(*excuse) && self.evidence.has(model, *excuse, &fact.host, surprise);
+            |exemption: &Excuse| is_of_timer(*exemption) && self.evidence.has(model, *exemption, &fact.host, surprise);
         if surprise.breach.excuses.iter().any(is_in_time) {
             self.tally.judged += 1;
             return;
         }
-        let mut excuses = surprise.breach.excuses.iter();
-        if let Some(excuse) = excuses.find(|excuse| self.evidence.has(model, **excuse, &fact.host, surprise)) {
-            if matches!(excuse, Excuse::LeaveUndone { .. }) {
+        let mut exemptions = surprise.breach.excuses.iter();
+        if let Some(exemption) =
+            exemptions.find(|exemption| self.evidence.has(model, **exemption, &fact.host, surprise))
+        {
+            if matches!(exemption, Excuse::LeaveUndone { .. }) {
                 instrument::sometimes!("failover_undid_leave");
             }
-            return self.tally.excuse(1, reason(*excuse));
+            return self.tally.exempt(1, reason(*exemption));
         }
         if let Some(why) = self.evidence.data_loss(model, surprise) {
-            return self.tally.excuse(1, why);
+            return self.tally.exempt(1, why);
         }
         self.tally.judged += 1;
         let partition = self.evidence.partitions(&surprise.subject).pop();
-        self.tally.breach(|| Violation { partition, ..violation(&fact.host, fact.at_ns, surprise) });
+        self.tally.record_violation(|| Violation { partition, ..violation(&fact.host, fact.at_ns, surprise) });
     }
 }
 
-/// Whether it asks what a leader's fault-adjusted clock showed. What is in time by that needs no excuse.
-const fn is_of_timer(excuse: Excuse) -> bool {
+/// Whether it asks what a leader's fault-adjusted clock showed. What is in time by that needs no exemption.
+const fn is_of_timer(exemption: Excuse) -> bool {
     use Excuse::{FastTimer, SessionRenewed, SlowSession, SlowTimer};
-    matches!(excuse, FastTimer { .. } | SlowTimer { .. } | SlowSession { .. } | SessionRenewed { .. })
+    matches!(exemption, FastTimer { .. } | SlowTimer { .. } | SlowSession { .. } | SessionRenewed { .. })
 }
 
-const fn reason(excuse: Excuse) -> Reason {
-    match excuse {
+const fn reason(exemption: Excuse) -> Reason {
+    match exemption {
         Excuse::Expiry => CLIENT_STATE_EXPIRED,
         Excuse::LateRequest => REQUESTS_REORDERED,
         Excuse::SlowRequest => SLOW_REQUEST,

@@ -1,4 +1,4 @@
-//! C-API on real brokers. Their events are not visible, so nothing is excused. A surprise is not judged if an event
+//! C-API on real brokers. Their events are not visible, so nothing is exempted. A surprise is not checked if an event
 //! that would explain it may have happened, by what its client saw and by what was done to the cluster.
 
 use std::ops::RangeInclusive;
@@ -12,13 +12,13 @@ use crate::checks::conformance::violation::violation;
 
 check::reasons! {
     /// Used by C-API on a real cluster. Covers one unexpected response.
-    CHANGED: Unjudged = "possible-leader-change", "a change of leaders would explain the response, and there may have been one";
+    CHANGED: Unchecked = "possible-leader-change", "a change of leaders would explain the response, and there may have been one";
     /// Used by C-API on a real cluster. Covers one unexpected response.
-    DAMAGED: Unjudged = "possible-data-loss", "a loss of data would explain the response, and a fault may have caused one";
+    DAMAGED: Unchecked = "possible-data-loss", "a loss of data would explain the response, and a fault may have caused one";
     /// Used by C-API on a real cluster. Covers one unexpected response.
-    DELAYED: Unjudged = "possible-delay", "a delay would explain the response, and the client has seen one";
+    DELAYED: Unchecked = "possible-delay", "a delay would explain the response, and the client has seen one";
     /// Used by C-API on a real cluster. Covers one unexpected response.
-    EXPIRED: Unjudged = "possible-expiry", "an expiry would explain the response, and the scenario shortens a lifetime";
+    EXPIRED: Unchecked = "possible-expiry", "an expiry would explain the response, and the scenario shortens a lifetime";
 }
 
 /// What may have happened in a real cluster beside the requests of its clients.
@@ -35,7 +35,7 @@ pub struct ClusterChanges {
 
 /// Adds the judgement of `responses` responses, among which are the surprises, each with its client. Returns
 /// all surprises as a text, since a report shows only the first.
-pub fn judge_from_outside(
+pub fn check_from_outside(
     responses: u64,
     surprises: &[(Str, Arc<Surprise>)],
     changes: &ClusterChanges,
@@ -46,7 +46,7 @@ pub fn judge_from_outside(
     tally.judged = responses;
     for (client, surprise) in surprises {
         let at_ns = surprise.exchanges.last().map_or(0, |last| last.heard_ns);
-        let doubt = surprise.breach.excuses.iter().find_map(|excuse| doubt(*excuse, surprise, at_ns, changes));
+        let doubt = surprise.breach.excuses.iter().find_map(|exemption| doubt(*exemption, surprise, at_ns, changes));
         let violation = violation(client, at_ns, surprise);
         match doubt {
             Some(reason) => text += &format!("not judged: {} ({})\n", violation.claim, reason.why),
@@ -55,7 +55,7 @@ pub fn judge_from_outside(
         for (label, words) in violation.details() {
             text += &format!("  {label:<12}{words}\n");
         }
-        tally.breach_unless(doubt, || violation);
+        tally.violation_unless(doubt, || violation);
     }
     let judgement = tally.verdict("no unusual client got a response");
     findings.add("C-API", judgement, tally.excused);
@@ -63,14 +63,14 @@ pub fn judge_from_outside(
 }
 
 /// Why an event of this kind may have happened.
-fn doubt(excuse: Excuse, surprise: &Surprise, at_ns: u64, changes: &ClusterChanges) -> Option<Reason> {
+fn doubt(exemption: Excuse, surprise: &Surprise, at_ns: u64, changes: &ClusterChanges) -> Option<Reason> {
     let since_ns = surprise.breach.since_ns;
     let mut exchanges = surprise.exchanges.iter().filter(|exchange| exchange.heard_ns >= since_ns);
     let changed_since = |from_ns: u64| {
         let mut times = changes.unsettled_ns.iter();
         times.any(|time| *time.start() <= at_ns && from_ns <= *time.end()).then_some(CHANGED)
     };
-    match excuse {
+    match exemption {
         Excuse::Expiry => changes.has_short_lifetimes.then_some(EXPIRED),
         // The client would have seen a refusal that arrived.
         Excuse::LateRequest | Excuse::TurnedAway { .. } => exchanges.any(|it| !it.is_answered).then_some(DELAYED),
@@ -118,14 +118,14 @@ mod tests {
     use super::*;
 
     /// Whether a surprise at 1 s about the time since 300 ms fails, after a request that took so long.
-    fn fails(excuses: &[Excuse], took_ms: u64, changes: &ClusterChanges) -> bool {
-        let mut breach = Breach::new("it is wrong", String::new());
-        breach.excuses = excuses.to_vec();
-        breach.since_ns = 300 * MS;
+    fn fails(exemptions: &[Excuse], took_ms: u64, changes: &ClusterChanges) -> bool {
+        let mut violation = Breach::new("it is wrong", String::new());
+        violation.excuses = exemptions.to_vec();
+        violation.since_ns = 300 * MS;
         let exchanges = vec![Exchange::new(NodeId(1), (1_000 - took_ms) * MS, 1_000 * MS, true)];
-        let surprise = Surprise::new(breach, Subject::default(), exchanges, Default::default());
+        let surprise = Surprise::new(violation, Subject::default(), exchanges, Default::default());
         let mut findings = Findings::default();
-        judge_from_outside(5, &[("odd-1".into(), Arc::new(surprise))], changes, &mut findings);
+        check_from_outside(5, &[("odd-1".into(), Arc::new(surprise))], changes, &mut findings);
         let has_failed = findings.broken().next().is_some();
         if !has_failed {
             assert_eq!(findings.checks[0].judgement, Judgement::Held { judged: 4 });

@@ -11,7 +11,7 @@ use crate::run_end::{HostDisk, RunEnd};
 check::reasons! {
     /// Used by C-META, C-ISR. Covers the states behind the part of the log that can be read. Tested by
     /// `snapshot_lacks_last_change_after_damage`.
-    pub(super) BEYOND: Unjudged = "metadata-log-incomplete", "no disk has the committed metadata log that far";
+    pub(super) METADATA_LOG_INCOMPLETE: Unchecked = "metadata-log-incomplete", "no disk has the committed metadata log that far";
 }
 
 /// The committed batches of the metadata log, and whether these are all.

@@ -1,7 +1,7 @@
 //! The active controller elects the leaders that can be elected, and ends the reassignments that are complete.
 //!
 //! Only what it has committed can be seen. So a work item is over its time when the controller has committed a batch
-//! which it wrote after that time, and no fault of the network needs an excuse.
+//! which it wrote after that time, and no fault of the network needs an exemption.
 
 use std::time::Duration;
 

@@ -23,7 +23,7 @@ use protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPa
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
-use crate::checks::controller::committed::{BEYOND, CommittedBatches};
+use crate::checks::controller::committed::{CommittedBatches, METADATA_LOG_INCOMPLETE};
 use crate::checks::controller::{moves, unclean};
 use crate::event::Stamped;
 use crate::known;
@@ -116,7 +116,7 @@ impl IsrSound {
         let back = leader < said.leader_epoch || state.is_some_and(|state| state < said.partition_epoch);
         if back {
             let before = (said.leader_epoch, said.partition_epoch);
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(OLDER_STATE)
                     .with("replica", format!("{partition} on {}", event.host))
                     .with("before", format!("leader epoch {}, partition epoch {}", before.0, before.1))
@@ -138,7 +138,7 @@ impl IsrSound {
     fn leads(&mut self, event: &Stamped, partition: &TopicPartition, epoch: LeaderEpoch) {
         let leader = *self.leaders.entry((partition.clone(), epoch)).or_insert(event.node);
         if leader != event.node {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(TWO_LEADERS)
                     .with("partition", format!("{partition}, epoch {epoch}: nodes {leader} and {}", event.node))
                     .at(event)
@@ -191,7 +191,7 @@ impl IsrSound {
         }
         self.tally.judged += 1;
         if let Some(missing) = known.isr.iter().find(|member| !said.maximal.contains(member)) {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(MEMBER_NOT_COUNTED)
                     .with("partition", format!("{partition}, epoch {}", known.leader_epoch))
                     .with("controller's ISR", hosts(&known.isr).to_string())
@@ -270,8 +270,9 @@ impl IsrSound {
                     let is_proposed = |partition: &_, before: &_, node| self.join(partition, before, node).is_some();
                     for violation in unclean::needless(&state, &run.topics, &history, is_proposed) {
                         let commit = self.commits.iter().find(|(at, _)| *at == batch.last);
-                        self.tally
-                            .breach(|| commit.iter().fold(violation, |violation, (_, event)| violation.at(event)));
+                        self.tally.record_violation(|| {
+                            commit.iter().fold(violation, |violation, (_, event)| violation.at(event))
+                        });
                     }
                 }
             }
@@ -279,7 +280,7 @@ impl IsrSound {
             for (partition, states) in &history {
                 for rule in [moves::ended_early, moves::removed_last_copy] {
                     for violation in states.windows(2).filter_map(|pair| rule(partition, &pair[0], &pair[1])) {
-                        self.tally.breach(|| violation);
+                        self.tally.record_violation(|| violation);
                     }
                 }
             }
@@ -292,7 +293,7 @@ impl IsrSound {
 const NOTHING: &str = "no partition was created";
 
 impl IsrSound {
-    /// Judges the state after a batch.
+    /// Checks the state after a batch.
     fn sound(&mut self, state: &MetadataState, offset: Offset) {
         for (id, topic) in &state.topics {
             for (number, partition) in &topic.partitions {
@@ -308,7 +309,7 @@ impl IsrSound {
                 self.kept_last.extend((keeps_last && !has_elr).then_some(place));
                 if let Some(why) = unsound(state, topic, partition, has_elr).or_else(|| self.unproven(state, partition))
                 {
-                    self.tally.breach(|| {
+                    self.tally.record_violation(|| {
                         let mut violation = Violation::of(COMMITTED_ISR)
                             .with("partition", format!("{}/{number} at offset {}", topic.name, offset.0))
                             .with(
@@ -369,7 +370,7 @@ impl IsrSound {
                     let (Some(asked_at), Some(since)) = (asked_at, since) else { continue };
                     self.tally.judged += 1;
                     if asked_at < *since {
-                        self.tally.breach(|| {
+                        self.tally.record_violation(|| {
                             let mut violation = Violation::of(FORMER_PROCESS)
                                 .with("partition", format!("{partition}, leader epoch {}", after.leader_epoch))
                                 .with("asked for", format!("at {}", Seconds(asked_at.0)))
@@ -407,7 +408,7 @@ impl IsrSound {
                 };
                 if states.iter().find(same).is_none() {
                     let is_later = states.last().is_some_and(|last| last.leader_epoch <= applied.leader_epoch.0);
-                    self.tally.breach_unless((is_later && !is_all).then_some(BEYOND), || {
+                    self.tally.violation_unless((is_later && !is_all).then_some(METADATA_LOG_INCOMPLETE), || {
                         Violation::of(UNCOMMITTED_STATE)
                             .with("replica", format!("{partition} on {}", applied.event.host))
                             .at(&applied.event)

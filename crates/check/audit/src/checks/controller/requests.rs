@@ -9,7 +9,7 @@ use protocol::{NodeId, Offset, TopicPartition, Uuid};
 use runtime::Observation;
 
 use crate::checks::requests::exchange::{Exchange, Paired};
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::event::Stamped;
 use crate::words::{Both, Or};
@@ -114,17 +114,17 @@ impl Controller {
         }
     }
 
-    /// Judges that the request of a broker was rightly accepted.
+    /// Checks that the request of a broker was rightly accepted.
     pub fn accepted(&self, x: &Exchange<'_>, broker: i32, epoch: i64) {
         let is_active = x.node.voter.leads.ever(x.read_at, Option::is_some);
-        x.require(Promise::Fence, is_active, NOT_CONTROLLER, format_args!("for broker {broker}"));
-        self.judge_epoch(x, broker, epoch);
+        x.require(Guarantee::Fence, is_active, NOT_CONTROLLER, format_args!("for broker {broker}"));
+        self.check_epoch(x, broker, epoch);
     }
 
-    fn judge_epoch(&self, x: &Exchange<'_>, broker: i32, epoch: i64) {
+    fn check_epoch(&self, x: &Exchange<'_>, broker: i32, epoch: i64) {
         let known = self.brokers.get(&NodeId(broker)).and_then(|records| records.known(x));
         x.require(
-            Promise::Fence,
+            Guarantee::Fence,
             self.given.contains(&(broker, epoch)) && known.is_none_or(|known| known.epoch <= epoch),
             BROKER_EPOCH,
             format_args!("epoch {epoch} of broker {broker}, which is {}", Or(known, "not registered")),
@@ -136,7 +136,7 @@ impl Controller {
         only_accepted(response.error_code)?;
         self.given.insert((request.broker_id, response.broker_epoch));
         self.accepted(x, request.broker_id, response.broker_epoch);
-        judge_committed(x, Offset(response.broker_epoch));
+        check_committed(x, Offset(response.broker_epoch));
         Ok(())
     }
 
@@ -148,7 +148,7 @@ impl Controller {
         let end = start + i64::from(response.producer_id_len);
         let before = self.blocks.range(..end).next_back();
         x.require(
-            Promise::Step,
+            Guarantee::Step,
             before.is_none_or(|(_, end)| *end <= start),
             PRODUCER_ID_BLOCK,
             format_args!(
@@ -157,7 +157,7 @@ impl Controller {
             ),
         );
         self.blocks.insert(start, end);
-        judge_committed(x, *x.node.voter.end.at(x.read_at).or_unjudged(Promise::Early, Unknown::Past)?);
+        check_committed(x, *x.node.voter.end.at(x.read_at).or_unchecked(Guarantee::Early, Unknown::Past)?);
         Ok(())
     }
 
@@ -169,7 +169,7 @@ impl Controller {
             x.paired(request, response).into_iter().filter(|it| it.result.error_code == 0)
         {
             let Some(topic) = x.model.topics.get(&key.id) else {
-                x.unjudged(Promise::Fence, Unknown::Topic);
+                x.unchecked(Guarantee::Fence, Unknown::Topic);
                 continue;
             };
             let partition = TopicPartition::new(topic.clone(), key.partition);
@@ -181,7 +181,7 @@ impl Controller {
             };
             let steps = result.partition_epoch - asked.partition_epoch;
             x.require(
-                Promise::Fence,
+                Guarantee::Fence,
                 known.is_none_or(is_current) && result.leader_epoch >= asked.leader_epoch && matches!(steps, 0 | 1),
                 ISR_CHANGE,
                 format_args!(
@@ -194,10 +194,10 @@ impl Controller {
                 ),
             );
             for member in asked.new_isr_with_epochs.iter().filter(|member| member.broker_epoch >= 0) {
-                self.judge_epoch(&x, member.broker_id, member.broker_epoch);
+                self.check_epoch(&x, member.broker_id, member.broker_epoch);
             }
             if steps > 0 {
-                judge_committed(&x, *x.node.voter.end.at(x.read_at).or_unjudged(Promise::Early, Unknown::Past)?);
+                check_committed(&x, *x.node.voter.end.at(x.read_at).or_unchecked(Guarantee::Early, Unknown::Past)?);
             }
         }
         Ok(())
@@ -210,10 +210,10 @@ pub const fn only_accepted(code: i16) -> Ruling {
 }
 
 /// The response rests on a record at this offset, or behind it.
-fn judge_committed(x: &Exchange<'_>, offset: Offset) {
+fn check_committed(x: &Exchange<'_>, offset: Offset) {
     let high_watermark = *x.node.voter.high_watermark.now();
     x.require(
-        Promise::Early,
+        Guarantee::Early,
         high_watermark > offset,
         CONTROLLER_RESPONSE,
         format_args!("the record is at {offset} or later, and the high watermark is {high_watermark}"),

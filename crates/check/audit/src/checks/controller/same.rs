@@ -8,7 +8,7 @@ use history::topics::name_of;
 use protocol::{Offset, Uuid};
 use runtime::Observation;
 
-use crate::checks::controller::committed::{Archive, BEYOND, CommittedBatches};
+use crate::checks::controller::committed::{Archive, CommittedBatches, METADATA_LOG_INCOMPLETE};
 use crate::disk::metadata_records::{self, Batch, Snapshot};
 use crate::event::Stamped;
 use crate::model::metadata::replay::{self, MetadataState};
@@ -73,7 +73,7 @@ impl SameMetadata {
         let batches = match log {
             Ok((batches, _)) => batches,
             Err(why) => {
-                tally.breach(|| Violation::of(LOG_UNREADABLE).with("log", why.to_string()));
+                tally.record_violation(|| Violation::of(LOG_UNREADABLE).with("log", why.to_string()));
                 return tally.verdict(nothing);
             }
         };
@@ -94,7 +94,9 @@ impl SameMetadata {
             state.begin();
             for (offset, record) in &batch.records {
                 if let Err(why) = state.apply(record) {
-                    tally.breach(|| Violation::of(CONTRADICTION).with("record", format!("offset {}: {why}", offset.0)));
+                    tally.record_violation(|| {
+                        Violation::of(CONTRADICTION).with("record", format!("offset {}: {why}", offset.0))
+                    });
                     return tally.verdict(nothing);
                 }
             }
@@ -106,7 +108,7 @@ impl SameMetadata {
             for (host, snapshot) in snapshots.remove(&batch.last).into_iter().flatten() {
                 tally.judged += 1;
                 if let Err(why) = holds(&snapshot, &state) {
-                    tally.breach(|| {
+                    tally.record_violation(|| {
                         let violation = Violation::of(SNAPSHOT)
                             .with("snapshot", format!("{} on {host}", snapshot.path))
                             .with("but", why.to_string());
@@ -120,14 +122,14 @@ impl SameMetadata {
             for claim in claims.remove(&batch.last).into_iter().flatten() {
                 tally.judged += 1;
                 if claim.digest != state.digest() {
-                    tally.breach(|| differs(claim));
+                    tally.record_violation(|| differs(claim));
                 }
             }
         }
         let end = batches.last().map_or(Offset::NONE, |batch| batch.last);
         for claim in claims.into_values().flatten() {
             tally.judged += 1;
-            tally.breach_unless((claim.offset > end).then_some(BEYOND), || {
+            tally.violation_unless((claim.offset > end).then_some(METADATA_LOG_INCOMPLETE), || {
                 Violation::of(INSIDE_BATCH)
                     .with("node", format!("{}: its {} ends at offset {}", claim.event.host, claim.what, claim.offset.0))
                     .at(&claim.event)
@@ -165,7 +167,7 @@ fn half_created(state: &MetadataState, batch: &Batch, run: &RunEnd, tally: &mut 
         let numbered = topic.partitions.keys().copied().eq(0..topic.partitions.len() as i32);
         let all = wanted.is_none_or(|wanted| topic.partitions.len() as i32 >= wanted.partitions);
         if !numbered || !all {
-            tally.breach(|| {
+            tally.record_violation(|| {
                 Violation::of(HALF_CREATED_TOPIC).with(
                     "topic",
                     format!(
@@ -183,7 +185,7 @@ fn half_created(state: &MetadataState, batch: &Batch, run: &RunEnd, tally: &mut 
         && !state.in_transaction()
         && let Some(topic) = state.topics.values().find(empty)
     {
-        tally.breach(|| {
+        tally.record_violation(|| {
             Violation::of(HALF_CREATED_TOPIC)
                 .with("topic", format!("{} has no partition at offset {}", topic.name, batch.last.0))
         });

@@ -11,7 +11,7 @@ use protocol::{NodeId, Offset};
 
 use crate::checks::controller::requests::{Broker, Controller, Records, only_accepted};
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Judge, Promise, SLACK};
+use crate::checks::requests::judge::{Guarantee, Judge, SLACK};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::model::track::Track;
 use crate::reasons::UNANSWERED;
@@ -33,7 +33,7 @@ check::rules! {
 check::reasons! {
     /// Used by C-VALID. Covers one fencing before the end of a session. The registration must have been in the log that
     /// the voter opened, and the voter must have read no heartbeat with that epoch.
-    OWN_FORMER: Excuse = "only-voter-restarted", "the only voter had started again, and the broker was its own former process";
+    OWN_FORMER: Exemption = "only-voter-restarted", "the only voter had started again, and the broker was its own former process";
 }
 
 /// What one controller has heard from one registration of a broker.
@@ -103,16 +103,16 @@ impl BrokerSessions {
         only_accepted(response.error_code)?;
         controller.accepted(x, request.broker_id, request.broker_epoch);
         if !request.want_fence && !request.want_shut_down && !response.should_shut_down {
-            x.count(judge_unfencing(x, controller, request, response.is_fenced));
+            x.count(check_unfencing(x, controller, request, response.is_fenced));
         }
         let term = self.term(x)?;
         if term.since >= x.read_at {
-            return Err(Skip::Unjudged(Promise::Prompt, Unknown::Change));
+            return Err(Skip::Unchecked(Guarantee::Prompt, Unknown::Change));
         }
         term.active_since.get_or_insert(x.now);
         let key = (NodeId(request.broker_id), request.broker_epoch);
         if request.want_shut_down {
-            x.count(term.judge_shutdown(x, controller, key, response.should_shut_down));
+            x.count(term.check_shutdown(x, controller, key, response.should_shut_down));
         }
         let session = term.sessions.get_mut(&key).or_no_item()?;
         session.renewed.set(x.now, x.read_at.max(*session.renewed.now()));
@@ -126,14 +126,14 @@ impl BrokerSessions {
     pub fn fenced(&mut self, judge: &Judge<'_>, controller: &Controller, broker: (NodeId, i64), at: Offset) -> Ruling {
         let before = controller.brokers.get(&broker.0).and_then(|records| records.below(at));
         before.filter(|before| !before.is_fenced && before.epoch == broker.1).or_no_item()?;
-        let limits = judge.limits(Promise::Valid)?;
+        let limits = judge.limits(Guarantee::Valid)?;
         let term = self.term(judge)?;
         let written_at = judge.node.voter.end.holds_since(term.since, |end| *end > at);
         // A new leader reports the records of former ones again.
         let written_at = written_at.filter(|written_at| *written_at > term.since).or_no_item()?;
         let decided_at = judge.clock().decided_from(written_at, limits.quorum_linger + SLACK);
         if decided_at <= term.since {
-            return Err(Skip::Unjudged(Promise::Valid, Unknown::Change));
+            return Err(Skip::Unchecked(Guarantee::Valid, Unknown::Change));
         }
         let session = term.sessions.get(&broker);
         let renewed = session.and_then(|it| it.renewed.during(Time::ZERO).find(|read_at| **read_at < decided_at));
@@ -145,7 +145,7 @@ impl BrokerSessions {
             && voter.last.at(term.since) == Some(&None)
             && voter.end.at(term.since).is_some_and(|end| broker.1 < end.0);
         judge.require_unless(
-            Promise::Valid,
+            Guarantee::Valid,
             has_asked || judge.clock().has_passed(renewed_at, limits.broker_session, written_at),
             is_own_former.then_some(OWN_FORMER),
             BROKER_FENCED,
@@ -154,19 +154,19 @@ impl BrokerSessions {
         Ok(())
     }
 
-    /// Judges that the brokers are fenced whose sessions have ended.
+    /// Checks that the brokers are fenced whose sessions have ended.
     pub fn tick(&mut self, judge: &Judge<'_>, controller: &Controller) -> Ruling {
         let term = self.term(judge)?;
-        let limits = judge.limits(Promise::Prompt)?;
+        let limits = judge.limits(Guarantee::Prompt)?;
         let voter = &judge.node.voter;
         // Kafka looks at the sessions eight times in each.
         let bound = limits.broker_session * 9 / 8 + limits.quorum_linger;
         let committed = *voter
             .high_watermark
             .at(judge.now - Duration::from_millis(500))
-            .or_unjudged(Promise::Prompt, Unknown::Past)?;
+            .or_unchecked(Guarantee::Prompt, Unknown::Past)?;
         for (id, broker) in unfenced(controller, *voter.high_watermark.now()) {
-            let active_since = term.active_since.or_unjudged(Promise::Prompt, Unknown::Past)?;
+            let active_since = term.active_since.or_unchecked(Guarantee::Prompt, Unknown::Past)?;
             let heard_at = term.sessions.get(&(id, broker.epoch)).map_or(Time::ZERO, |it| it.read_at).max(active_since);
             // A record that is written when the session has ended would be committed by now.
             let ended_at = judge.deadline(heard_at, bound).at;
@@ -185,14 +185,14 @@ impl BrokerSessions {
 
 impl Term {
     /// A broker may shut down if, and only if, all others know that its partitions have moved.
-    fn judge_shutdown(&self, x: &Exchange<'_>, controller: &Controller, key: (NodeId, i64), may: bool) -> Ruling {
+    fn check_shutdown(&self, x: &Exchange<'_>, controller: &Controller, key: (NodeId, i64), may: bool) -> Ruling {
         let (leaving, _) = key;
-        let promise = if may { Promise::Early } else { Promise::Prompt };
-        let own = self.sessions.get(&key).or_unjudged(promise, Unknown::Past)?;
+        let guarantee = if may { Guarantee::Early } else { Guarantee::Prompt };
+        let own = self.sessions.get(&key).or_unchecked(guarantee, Unknown::Past)?;
         // Its first request moves its partitions.
         let (_, moved_below) = own.moved_below.filter(|(at, _)| *at < x.read_at).or_no_item()?;
-        let timeout = x.limits(promise)?.broker_session;
-        let committed = *x.node.voter.high_watermark.at(x.read_at).or_unjudged(promise, Unknown::Past)?;
+        let timeout = x.limits(guarantee)?.broker_session;
+        let committed = *x.node.voter.high_watermark.at(x.read_at).or_unchecked(guarantee, Unknown::Past)?;
         let others = unfenced(controller, committed)
             .filter(|(id, _)| *id != leaving)
             .map(|(id, broker)| (id, self.sessions.get(&(id, broker.epoch))));
@@ -201,7 +201,7 @@ impl Term {
             // A fenced broker may go at once.
             let known = controller.brokers.get(&leaving).and_then(|records| records.known(x));
             known.filter(|broker| !broker.is_fenced).or_no_item()?;
-            let from = own.moves_from.or_unjudged(promise, Unknown::Past)?;
+            let from = own.moves_from.or_unchecked(guarantee, Unknown::Past)?;
             if !is_alive(own) {
                 return Err(Skip::NoItem);
             }
@@ -215,7 +215,7 @@ impl Term {
             let certain = unaware.iter().find(|(_, session)| session.is_some_and(has_shown));
             let node = certain.map_or(NodeId::NONE, |(id, _)| *id);
             x.require_unless(
-                Promise::Early,
+                Guarantee::Early,
                 unaware.is_empty(),
                 certain.is_none().then_some(UNANSWERED),
                 EARLY_SHUTDOWN,
@@ -227,7 +227,7 @@ impl Term {
             let heard = self.sessions.iter().filter(|(of, it)| **of != key && x.read_at < it.read_at + timeout);
             let all = Vec::from_iter(others.map(|(_, it)| it).chain(heard.map(|(_, it)| Some(it))));
             x.require_unless(
-                Promise::Prompt,
+                Guarantee::Prompt,
                 !all.iter().all(|session| session.is_some_and(|it| it.offset.always(x.read_at, is_enough))),
                 all.iter().flatten().any(|it| !it.has_shown(x.read_at, is_enough)).then_some(UNANSWERED),
                 LATE_SHUTDOWN,
@@ -239,16 +239,17 @@ impl Term {
 }
 
 /// A broker that wants to serve may do so once it has read all records about itself.
-fn judge_unfencing(x: &Exchange<'_>, controller: &Controller, request: &BrokerHeartbeatRequest, stays: bool) -> Ruling {
+fn check_unfencing(x: &Exchange<'_>, controller: &Controller, request: &BrokerHeartbeatRequest, stays: bool) -> Ruling {
     let id = NodeId(request.broker_id);
-    let newest = controller.brokers.get(&id).and_then(Records::newest).or_unjudged(Promise::Prompt, Unknown::Past)?;
+    let newest =
+        controller.brokers.get(&id).and_then(Records::newest).or_unchecked(Guarantee::Prompt, Unknown::Past)?;
     let holds = !stays || request.current_metadata_offset < newest.0;
     // A response may leave before the records that it has waited for are reported, such as a repeated registration.
     if !holds && x.node.voter.high_watermark.since() >= x.read_at {
-        return Err(Skip::Unjudged(Promise::Prompt, Unknown::Change));
+        return Err(Skip::Unchecked(Guarantee::Prompt, Unknown::Change));
     }
     x.require(
-        Promise::Prompt,
+        Guarantee::Prompt,
         holds,
         UNFENCING,
         format_args!(

@@ -1,4 +1,4 @@
-//! C-META and C-ISR find each breach in a log that is made for it, and report nothing where there is none.
+//! C-META and C-ISR find each violation in a log that is made for it, and report nothing where there is none.
 
 use std::sync::Arc;
 

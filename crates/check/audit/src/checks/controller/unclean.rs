@@ -1,4 +1,4 @@
-//! A part of C-ISR: an unclean election is the last resort. It excuses the loss of records, so it must not happen while
+//! A part of C-ISR: an unclean election is the last resort. It exempts the loss of records, so it must not happen while
 //! a replica that is in sync or eligible could lead.
 
 use check::Violation;

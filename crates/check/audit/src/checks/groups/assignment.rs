@@ -6,7 +6,7 @@ use collections::SortedMap;
 use protocol::messages::{GroupMetadataValue, SyncGroupRequest};
 use protocol::run_time::Time;
 
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::model::replica::Replica;
 
 check::rules! {
@@ -18,7 +18,7 @@ check::reasons! {
     /// Used by C-STATE. Covers the one record with the generation and assignment of a SyncGroup that got
     /// COORDINATOR_NOT_AVAILABLE. At that response, the node must have applied a leader epoch that its replica had not
     /// begun. The record must come within 50 ms of the replica's next role.
-    LATE: Excuse = "sync-group-timed-out", "the SyncGroup had timed out while the log was beginning an epoch";
+    LATE: Exemption = "sync-group-timed-out", "the SyncGroup had timed out while the log was beginning an epoch";
 }
 
 /// The requests that have timed out while their records waited for the log, with the times of their responses.
@@ -37,7 +37,7 @@ impl Assignments {
         let has_just_begun = judge.is_in_time(judge.now, replica.role.since(), Duration::ZERO);
         self.0.retain(|(at, _)| has_just_begun && replica.role.during(*at).count() == 2);
         judge.require_unless(
-            Promise::State,
+            Guarantee::State,
             judge.node.waiting.about(group).any(|request| is_record_of(request, new)),
             self.0.iter().any(|(_, request)| is_record_of(request, new)).then_some(LATE),
             ASSIGNMENT,

@@ -13,7 +13,7 @@ use runtime::WireMessage;
 use crate::checks::groups::generation::{Announced, Generation, InPhase, Phase};
 use crate::checks::groups::state::{AtCoordinator, Group, Groups};
 use crate::checks::requests::exchange::{Exchange, Led};
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::model::node::limits::millis;
 use crate::model::partition::lineage::View;
@@ -89,14 +89,14 @@ impl Classic {
     fn at(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Ruling<&mut Generation> {
         let replica = judge.replica(&group.home).or_no_item()?;
         let since = replica.leads_since().or_no_item()?;
-        let (_, view) = judge.log_of(Promise::Step, replica)?;
+        let (_, view) = judge.log_of(Guarantee::Step, replica)?;
         let key = (judge.node.id, name.clone());
         if self.0.get(&key).is_none_or(|known| known.leads_since != since) {
             // Whatever this coordinator has written came after its own changes, which were not followed.
             let record = group.classic.newest(view).filter(|it| it.is_none_or(|(stamp, _)| stamp.at < since));
             let gone = record.flatten().and_then(|_| group.classic.why_gone(view, |_| true));
             if let Some(why) = gone {
-                judge.excuse(Promise::Step, why);
+                judge.exempt(Guarantee::Step, why);
             }
             let record = if gone.is_none() { record } else { None };
             let loaded = Generation::loaded(since, record.map(|record| record.map(|(_, record)| record)));
@@ -146,7 +146,7 @@ impl Classic {
             }
         };
         let judge = judge.on(&group.home).about("group", name);
-        if let Some((before, old)) = judge.count(known.present(Promise::Step)) {
+        if let Some((before, old)) = judge.count(known.present(Guarantee::Step)) {
             let step = i32::from(matches!(phase, Phase::Completing | Phase::Empty));
             // A consumer that replaces the only member makes a stable consumer group. Its records follow this event.
             let mut heartbeats = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
@@ -160,13 +160,13 @@ impl Classic {
             if is_upgraded && joined().all(|it| it.instance.is_none()) {
                 instrument::sometimes!("group_upgraded_before_join_response");
             }
-            // The tombstone of a removed group may follow this event, too. The rule of its record judges that.
+            // The tombstone of a removed group may follow this event, too. The rule of its record checks that.
             let is_new = before == Phase::Empty && generation == 0;
             if is_new && generation != old + step {
                 instrument::sometimes!("group_recreated_before_tombstone");
             }
             judge.require_unless(
-                Promise::Step,
+                Guarantee::Step,
                 generation == old + step || is_new,
                 is_upgraded.then_some(STATIC_MEMBER_UPGRADES_GROUP),
                 STEP_GENERATION,
@@ -181,7 +181,7 @@ impl Classic {
             let is_too_large = known.began_at == known.leads_since
                 && judge.node.limits.is_some_and(|limits| known.members.len() > limits.group_size);
             judge.require(
-                Promise::Valid,
+                Guarantee::Valid,
                 is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(&judge)),
                 NEEDLESS_REBALANCE,
                 format_args!("its members are {}", Listed(known.members.keys())),
@@ -223,10 +223,10 @@ impl Classic {
         if *known.phase.now() == Some((Phase::Stable, new.generation)) {
             known.take_members(new);
         }
-        let old = stored(Promise::Step, group.classic.newest(view))?.1.generation;
+        let old = stored(Guarantee::Step, group.classic.newest(view))?.1.generation;
         let detail = format_args!("generation {} after {old}", new.generation);
         let gone = group.classic.why_gone(view, |_| true);
-        judge.require_unless(Promise::Step, new.generation >= old, gone, RECORDED_GENERATION, detail);
+        judge.require_unless(Guarantee::Step, new.generation >= old, gone, RECORDED_GENERATION, detail);
         if new.generation > old && !new.members.is_empty() {
             known.assignments.written(judge, judge.replica(&group.home).or_no_item()?, name, new);
         }
@@ -285,9 +285,9 @@ impl Classic {
         Ok(())
     }
 
-    /// Judges that only a member of the present generation is accepted, and that it is. `renews` says that the request
+    /// Checks that only a member of the present generation is accepted, and that it is. `renews` says that the request
     /// renews the member's session.
-    pub fn judge_claim(
+    pub fn check_claim(
         &mut self,
         x: &Exchange<'_>,
         (group, led): (&Group, &Led<'_>),
@@ -296,9 +296,9 @@ impl Classic {
     ) -> Ruling<&mut Generation> {
         let Claim { member: id, generation, error, .. } = *claim;
         let known = self.at(x, claim.group, group)?;
-        known.present(Promise::Fence)?;
+        known.present(Guarantee::Fence)?;
         if known.leads_since >= x.read_at {
-            return Err(Skip::Unjudged(Promise::Fence, Unknown::Change));
+            return Err(Skip::Unchecked(Guarantee::Fence, Unknown::Change));
         }
         let is_stable = known.always(x.read_at, |phase, _| phase == Phase::Stable);
         let state = InPhase(*known.phase.now());
@@ -307,7 +307,7 @@ impl Classic {
             ErrorCode::None | ErrorCode::RebalanceInProgress => {
                 let is_other = known.always(x.read_at, |_, present| present != generation);
                 x.require(
-                    Promise::Fence,
+                    Guarantee::Fence,
                     !is_other,
                     STALE_GENERATION,
                     format_args!("accepts generation {generation}, while the group is {state}"),
@@ -315,10 +315,10 @@ impl Classic {
                 let is_listed = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
                 let is_stranger = known.left.get(id).is_some_and(|at| *at < x.read_at)
                     || is_stable
-                        && x.count(led.states(Promise::Fence, &group.classic))
+                        && x.count(led.states(Guarantee::Fence, &group.classic))
                             .is_some_and(|records| !records.ever(is_listed));
-                x.require(Promise::Fence, !is_stranger, NO_MEMBER, detail);
-                x.require(Promise::Valid, error.is_ok() || !is_stable, NEEDLESS_REJOIN, detail);
+                x.require(Guarantee::Fence, !is_stranger, NO_MEMBER, detail);
+                x.require(Guarantee::Valid, error.is_ok() || !is_stable, NEEDLESS_REJOIN, detail);
                 if renews && let Some(member) = known.members.get_mut(id) {
                     member.renewed_at = member.renewed_at.max(x.read_at);
                 }
@@ -326,7 +326,7 @@ impl Classic {
             ErrorCode::IllegalGeneration => {
                 let is_present =
                     known.always(x.read_at, |phase, present| phase != Phase::Empty && present == generation);
-                x.require(Promise::Valid, !is_present, PRESENT_GENERATION, detail);
+                x.require(Guarantee::Valid, !is_present, PRESENT_GENERATION, detail);
             }
             // A SyncGroup request also gets this when its member has sent a later one.
             ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId if x.request.frame.api != ApiKey::SyncGroup => {
@@ -336,7 +336,7 @@ impl Classic {
                     .or_no_item()?;
                 // The member may have been admitted after this request had been handled.
                 x.require(
-                    Promise::Valid,
+                    Guarantee::Valid,
                     member.may_be_removed(x) || known.began_at >= x.read_at,
                     CLASSIC_MEMBER_REMOVED,
                     format_args!("{detail}; its session was renewed at {}", Seconds(member.renewed_at.0)),
@@ -356,9 +356,9 @@ impl Classic {
         let instance = request.group_instance_id.as_ref();
         let generation = request.generation_id;
         let claim = Claim { group: &request.group_id, member: &request.member_id, instance, generation, error };
-        let known = self.judge_claim(&x, (group, &led), &claim, true)?;
+        let known = self.check_claim(&x, (group, &led), &claim, true)?;
         x.require(
-            Promise::State,
+            Guarantee::State,
             !error.is_ok() || !known.always(x.read_at, |phase, _| phase == Phase::Preparing),
             HEARTBEAT_IN_REBALANCE,
             format_args!("the group has waited for its members since {}", Seconds(known.phase.since().0)),
@@ -375,18 +375,18 @@ impl Classic {
             self.at(&x, &request.group_id, group)?.assignments.timed_out(&x, led.replica, request);
         }
         let generation = request.generation_id;
-        if error.is_ok() && x.count(group.is_consumer_group(Promise::Early, &led)) == Some(false) {
+        if error.is_ok() && x.count(group.is_consumer_group(Guarantee::Early, &led)) == Some(false) {
             let has_it = |record: &GroupMetadataValue| {
                 let mut members = record.members.iter();
                 record.generation == generation
                     && members.any(|it| it.member_id == *id && it.assignment == response.assignment)
             };
-            let is_committed = led.states(Promise::Early, &group.classic)?.committed(has_it);
-            x.require(Promise::Early, is_committed, CLASSIC_ASSIGNMENT, format_args!("generation {generation}"));
+            let is_committed = led.states(Guarantee::Early, &group.classic)?.committed(has_it);
+            x.require(Guarantee::Early, is_committed, CLASSIC_ASSIGNMENT, format_args!("generation {generation}"));
         }
         let instance = request.group_instance_id.as_ref();
         let claim = Claim { group: &request.group_id, member: id, instance, generation, error };
-        let known = self.judge_claim(&x, (group, &led), &claim, false)?;
+        let known = self.check_claim(&x, (group, &led), &claim, false)?;
         if error.is_ok() && *known.phase.now() == Some((Phase::Stable, generation)) {
             known.members.get_mut(id).or_no_item()?.awaited_since = None;
         }
@@ -413,7 +413,7 @@ impl Classic {
         let generation = response.generation_id;
         let AtCoordinator { x, group, led } = groups.find(x, (&request.group_id, id), true)?;
         let known = self.at(&x, &request.group_id, group)?;
-        known.present(Promise::State)?;
+        known.present(Guarantee::State)?;
         let state = InPhase(*known.phase.now());
         let protocol = response.protocol_name.as_ref().map(Str::detached);
         let announced = Announced { generation, protocol, leader: response.leader.detached() };
@@ -423,7 +423,7 @@ impl Classic {
         let is_offered = request.protocols.iter().any(|it| Some(&it.name) == response.protocol_name.as_ref());
         let has_list = response.members.iter().any(|member| member.member_id == *id);
         x.require(
-            Promise::State,
+            Guarantee::State,
             !known.always(x.read_at, |_, present| present != generation)
                 && others.is_none_or(|others| others == announced)
                 && is_offered
@@ -433,12 +433,12 @@ impl Classic {
         );
         if request.member_id.is_empty() {
             let is_late = known.always(x.read_at, |phase, _| phase == Phase::Completing);
-            x.require(Promise::State, !is_late, UNKNOWN_TO_LEADER, detail);
+            x.require(Guarantee::State, !is_late, UNKNOWN_TO_LEADER, detail);
             if known.always(x.read_at, |phase, _| phase == Phase::Stable) {
                 let has_it = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
                 x.require(
-                    Promise::Early,
-                    led.states(Promise::Early, &group.classic)?.committed(has_it),
+                    Guarantee::Early,
+                    led.states(Guarantee::Early, &group.classic)?.committed(has_it),
                     STATIC_MEMBER_ID,
                     detail,
                 );
@@ -460,26 +460,26 @@ impl Classic {
         for id in listed.chain([&request.member_id]).filter(|id| !id.is_empty()) {
             let AtCoordinator { x, group, .. } = groups.find(x, (&request.group_id, id), true)?;
             let known = self.at(&x, &request.group_id, group)?;
-            known.present(Promise::State)?;
+            known.present(Guarantee::State)?;
             known.joins.left(id);
             if known.members.contains_key(id) {
                 let stays = known.always(x.read_at, |phase, _| phase == Phase::Stable);
                 let detail = format_args!("it is {}", InPhase(*known.phase.now()));
-                x.require(Promise::State, !stays, MEMBER_LEFT, detail);
+                x.require(Guarantee::State, !stays, MEMBER_LEFT, detail);
                 known.left.insert(id.detached(), x.now);
             }
         }
         Ok(())
     }
 
-    /// Judges that the node removes the members of a stable group whose sessions have ended.
+    /// Checks that the node removes the members of a stable group whose sessions have ended.
     pub fn tick(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Ruling {
         let replica = judge.replica(&group.home).filter(|replica| replica.role.now().leads()).or_no_item()?;
         let loaded_at = replica.loaded_at.or_no_item()?;
-        let (_, view) = judge.log_of(Promise::Prompt, replica)?;
-        let (stamp, record) = stored(Promise::Prompt, group.classic.newest(view))?;
+        let (_, view) = judge.log_of(Guarantee::Prompt, replica)?;
+        let (stamp, record) = stored(Guarantee::Prompt, group.classic.newest(view))?;
         let known = self.at(judge, name, group)?;
-        if record.members.is_empty() || known.present(Promise::Prompt)? != (Phase::Stable, record.generation) {
+        if record.members.is_empty() || known.present(Guarantee::Prompt)? != (Phase::Stable, record.generation) {
             return Err(Skip::NoItem);
         }
         for member in &record.members {

@@ -8,7 +8,7 @@ use protocol::{ErrorCode, Str};
 
 use crate::checks::groups::state::{Assignment, AtCoordinator, Contact, Group, Groups, Partition};
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::model::node::limits::millis;
 use crate::words::Or;
@@ -62,12 +62,12 @@ impl Groups {
         if epoch < 0 || !error.is_ok() && !FATAL.contains(&error) {
             return Err(Skip::NoItem);
         }
-        let promise = if error.is_ok() { Promise::Early } else { Promise::Valid };
+        let guarantee = if error.is_ok() { Guarantee::Early } else { Guarantee::Valid };
         let Some(member) = group.members.get(id) else {
             // It is right to refuse a member that has no record.
-            return Err(if error.is_ok() { Skip::Unjudged(promise, Unknown::Unwritten) } else { Skip::NoItem });
+            return Err(if error.is_ok() { Skip::Unchecked(guarantee, Unknown::Unwritten) } else { Skip::NoItem });
         };
-        let states = led.states(promise, &member.assignment)?;
+        let states = led.states(guarantee, &member.assignment)?;
         // A member has the epoch before if a response was lost. Then it owns no more than it was assigned.
         let fits = |state: &Assignment| {
             let owns_no_more =
@@ -80,7 +80,7 @@ impl Groups {
             Or(states.newest(), "no assignment")
         );
         if error.is_ok() {
-            x.require(Promise::Fence, epoch == 0 || states.ever(fits), HEARTBEAT_EPOCH, detail);
+            x.require(Guarantee::Fence, epoch == 0 || states.ever(fits), HEARTBEAT_EPOCH, detail);
             let given: Option<SortedSet<Partition>> = response.assignment.as_ref().map(|assignment| {
                 let topics = assignment.topic_partitions.iter();
                 topics.flat_map(|it| it.partitions.iter().map(|number| (it.topic_id, *number))).collect()
@@ -89,36 +89,36 @@ impl Groups {
                 state.epoch == response.member_epoch
                     && given.as_ref().is_none_or(|it| it.iter().eq(state.assigned.keys()))
             });
-            x.require(Promise::Early, is_committed, CONSUMER_ASSIGNMENT, detail);
+            x.require(Guarantee::Early, is_committed, CONSUMER_ASSIGNMENT, detail);
         } else {
             let is_same_instance = |instance: &Str| {
                 member.subscription.value(led.view).is_some_and(|it| it.instance_id.as_ref() == Some(instance))
             };
             let is_valid = states.always(fits) && request.instance_id.as_ref().is_none_or(is_same_instance);
-            x.require_unless(Promise::Valid, !is_valid, group.why_unassigned(&x, member), MEMBER_EPOCH, detail);
+            x.require_unless(Guarantee::Valid, !is_valid, group.why_unassigned(&x, member), MEMBER_EPOCH, detail);
         }
         Ok(())
     }
 }
 
 impl Group {
-    /// Judges that the node removes the members whose time is over.
-    pub fn judge_consumers(&self, judge: &Judge<'_>) -> Ruling {
+    /// Checks that the node removes the members whose time is over.
+    pub fn check_consumers(&self, judge: &Judge<'_>) -> Ruling {
         let replica = judge.replica(&self.home).filter(|replica| replica.role.now().leads()).or_no_item()?;
         // A coordinator gives all members new timeouts when it has loaded its log.
         let loaded_at = replica.loaded_at.or_no_item()?;
-        let (_, view) = judge.log_of(Promise::Prompt, replica)?;
+        let (_, view) = judge.log_of(Guarantee::Prompt, replica)?;
         for (id, member) in &self.members {
-            let assignment = judge.count(stored(Promise::Prompt, member.assignment.newest(view)));
+            let assignment = judge.count(stored(Guarantee::Prompt, member.assignment.newest(view)));
             let Some((stamp, assignment)) = assignment else { continue };
-            let subscription = judge.count(stored(Promise::Prompt, member.subscription.newest(view)));
+            let subscription = judge.count(stored(Guarantee::Prompt, member.subscription.newest(view)));
             let Some((_, subscription)) = subscription.filter(|(_, it)| it.classic_member_metadata.is_none()) else {
                 continue;
             };
             let judge = judge.about("member", id);
             let written_at = loaded_at.max(stamp.at);
             let heard_at = member.contacts.get(&judge.node.id).map_or(Time::ZERO, |it| it.heard_at).max(written_at);
-            let session = judge.limits(Promise::Prompt)?.consumer_session;
+            let session = judge.limits(Guarantee::Prompt)?.consumer_session;
             let gone = self.why_unknown(&judge, view, member);
             judge.within_unless(
                 heard_at,

@@ -11,7 +11,7 @@ use protocol::run_time::Time;
 use crate::checks::groups::assignment::Assignments;
 use crate::checks::groups::join_phase::JoinPhase;
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::{Ruling, Skip, Unknown};
 use crate::event::MessageTimes;
 use crate::model::node::limits::millis;
@@ -190,12 +190,12 @@ impl Generation {
         self.announced = None;
     }
 
-    /// The phase and the generation now, for a rule of this promise.
-    pub fn present(&self, promise: Promise) -> Ruling<(Phase, i32)> {
+    /// The phase and the generation now, for a rule of this guarantee.
+    pub fn present(&self, guarantee: Guarantee) -> Ruling<(Phase, i32)> {
         match *self.phase.now() {
             Some(present) => Ok(present),
             None if self.is_consumer_group => Err(Skip::NoItem),
-            None => Err(Skip::Unjudged(promise, Unknown::Phase)),
+            None => Err(Skip::Unchecked(guarantee, Unknown::Phase)),
         }
     }
 

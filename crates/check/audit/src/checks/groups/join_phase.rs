@@ -51,7 +51,7 @@ impl JoinPhase {
         self.offered.remove(id);
     }
 
-    /// The phase ends now. It is judged if none of the former members is missing.
+    /// The phase ends now. It is checked if none of the former members is missing.
     pub fn end<'a>(&mut self, judge: &Judge<'_>, group: &Str, mut members: impl Iterator<Item = &'a Str>) {
         let joined = std::mem::take(&mut self.joined);
         self.offered.retain(|id, _| !joined.contains(id));

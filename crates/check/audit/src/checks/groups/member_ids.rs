@@ -5,7 +5,7 @@ use protocol::messages::JoinGroupRequest;
 use protocol::{ErrorCode, Str};
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::{Ruling, Skip};
 
 check::rules! {
@@ -23,7 +23,7 @@ const TELLS_LEADER_FROM: i16 = 9;
 pub struct MemberIds(SortedMap<(Str, Str), Option<Str>>);
 
 impl MemberIds {
-    /// Judges the response to a JoinGroup that asks for an id. Only a new id fences the former process of a static
+    /// Checks the response to a JoinGroup that asks for an id. Only a new id fences the former process of a static
     /// member.
     pub fn given(&mut self, x: &Exchange<'_>) -> Ruling {
         let (request, response) = x.decode::<JoinGroupRequest>()?;
@@ -37,14 +37,14 @@ impl MemberIds {
         let instance = request.group_instance_id.as_ref().map(Str::detached);
         if instance.is_some() && error.is_ok() && x.request.version >= TELLS_LEADER_FROM {
             x.require(
-                Promise::State,
+                Guarantee::State,
                 response.leader == *id || self.0.get(&key(&response.leader)) != Some(&instance),
                 FORMER_ID_LEADS,
                 format_args!("the leader is {}", response.leader),
             );
         }
         let is_new = self.0.insert(key(id), instance).is_none();
-        x.require(Promise::Step, is_new, MEMBER_ID, format_args!("{id}"));
+        x.require(Guarantee::Step, is_new, MEMBER_ID, format_args!("{id}"));
         Ok(())
     }
 }

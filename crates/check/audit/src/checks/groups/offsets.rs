@@ -7,7 +7,7 @@ use protocol::{ErrorCode, Offset, Str, TopicPartition, Uuid};
 use crate::checks::groups::classic::{Claim, Classic};
 use crate::checks::groups::state::{Assignment, AtCoordinator, Commit, Group, Groups};
 use crate::checks::requests::exchange::{Exchange, Led};
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::parts::Key;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::disk::coordinator_log::NO_PRODUCER;
@@ -60,7 +60,7 @@ pub fn commit(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Rulin
         generation: request.generation_id_or_member_epoch,
         error: ErrorCode::None,
     };
-    judge_commit(x, groups, classic, claim, NO_PRODUCER, &parts)
+    check_commit(x, groups, classic, claim, NO_PRODUCER, &parts)
 }
 
 pub fn commit_in_transaction(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Ruling {
@@ -76,11 +76,11 @@ pub fn commit_in_transaction(x: &Exchange<'_>, groups: &Groups, classic: &mut Cl
         generation: request.generation_id,
         error: ErrorCode::None,
     };
-    judge_commit(x, groups, classic, claim, request.producer_id, &parts)
+    check_commit(x, groups, classic, claim, request.producer_id, &parts)
 }
 
 /// `parts` has each partition with its offset and its error code.
-fn judge_commit(
+fn check_commit(
     x: &Exchange<'_>,
     groups: &Groups,
     classic: &mut Classic,
@@ -99,15 +99,15 @@ fn judge_commit(
     claim.error = errors.filter(|error| !is_own(error)).last().or_no_item()?;
     let AtCoordinator { x, group, led } = groups.find(x, (claim.group, claim.member), claim.error.is_ok())?;
     for PartitionOffset { key, offset, .. } in parts.iter().filter(|part| part.code == 0) {
-        let Some(partition) = x.count(key.resolve(x.model).or_unjudged(Promise::Early, Unknown::Topic)) else {
+        let Some(partition) = x.count(key.resolve(x.model).or_unchecked(Guarantee::Early, Unknown::Topic)) else {
             continue;
         };
         let is_it = |commit: &Commit| commit.offset == *offset && commit.producer == producer;
         let none = Versions::default();
         let versions = group.offsets.get(&partition).unwrap_or(&none);
-        let Some(states) = x.count(led.states(Promise::Early, versions)) else { continue };
+        let Some(states) = x.count(led.states(Guarantee::Early, versions)) else { continue };
         x.require(
-            Promise::Early,
+            Guarantee::Early,
             states.committed(is_it),
             OFFSET_COMMIT,
             format_args!("offset {offset} of {partition}; the high watermark is {}", led.view.epoch.committed),
@@ -116,15 +116,15 @@ fn judge_commit(
     if claim.generation < 0 {
         return Err(Skip::NoItem);
     }
-    if group.is_consumer_group(Promise::Fence, &led)? {
-        return judge_member_epoch(&x, group, &led, &claim, parts);
+    if group.is_consumer_group(Guarantee::Fence, &led)? {
+        return check_member_epoch(&x, group, &led, &claim, parts);
     }
     let renews = producer == NO_PRODUCER && claim.error.is_ok();
-    classic.judge_claim(&x, (group, &led), &claim, renews).map(drop)
+    classic.check_claim(&x, (group, &led), &claim, renews).map(drop)
 }
 
 /// KIP-1251: an older epoch is good for the partitions that the member has had since then.
-fn judge_member_epoch(
+fn check_member_epoch(
     x: &Exchange<'_>,
     group: &Group,
     led: &Led<'_>,
@@ -133,7 +133,7 @@ fn judge_member_epoch(
 ) -> Ruling {
     let epoch = claim.generation;
     let states = match group.members.get(claim.member) {
-        Some(member) => Some(led.states(Promise::Fence, &member.assignment)?),
+        Some(member) => Some(led.states(Guarantee::Fence, &member.assignment)?),
         None => None,
     };
     let is_of = |key: &Key, id: &Uuid| {
@@ -142,14 +142,14 @@ fn judge_member_epoch(
     let has_had = |state: &Assignment, key: &Key| {
         state.owned().any(|((id, number), since)| *number == key.partition && is_of(key, id) && *since <= epoch)
     };
-    let judged = || parts.iter().filter(|part| part.code == claim.error.code()).map(|part| &part.key);
+    let checked = || parts.iter().filter(|part| part.code == claim.error.code()).map(|part| &part.key);
     let fits =
-        |state: &Assignment| epoch == state.epoch || epoch < state.epoch && judged().all(|key| has_had(state, key));
+        |state: &Assignment| epoch == state.epoch || epoch < state.epoch && checked().all(|key| has_had(state, key));
     let newest = states.as_ref().and_then(|states| states.newest());
     let detail = format_args!("{} for epoch {epoch}; the member has {}", claim.error, Or(newest, "no assignment"));
     if claim.error.is_ok() {
         let is_owner = states.as_ref().is_some_and(|states| states.ever(fits));
-        x.require(Promise::Fence, is_owner, COMMIT_EPOCH, detail);
+        x.require(Guarantee::Fence, is_owner, COMMIT_EPOCH, detail);
     } else if STALE.contains(&claim.error) {
         let states = states.as_ref().or_no_item()?;
         let gone = group.why_unassigned(x, group.members.get(claim.member).or_no_item()?);
@@ -159,9 +159,9 @@ fn judge_member_epoch(
                 || states.ever(|state| state.owned().any(|((id, _), _)| is_former(key, id)))
         };
         x.require_unless(
-            Promise::Valid,
+            Guarantee::Valid,
             !states.always(fits),
-            judged().any(is_deleted).then_some(DELETED).or(gone),
+            checked().any(is_deleted).then_some(DELETED).or(gone),
             COMMIT_OF_OWNER,
             detail,
         );
@@ -179,17 +179,17 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Ruling {
         let AtCoordinator { x, group, led } =
             groups.find(x, (name, member.0.map_or("", Str::as_str)), error.is_ok())?;
         if let Some(known) = member.0.and_then(|id| group.members.get(id))
-            && x.count(group.is_consumer_group(Promise::Fence, &led)) == Some(true)
-            && let Some(states) = x.count(led.states(Promise::Fence, &known.assignment))
+            && x.count(group.is_consumer_group(Guarantee::Fence, &led)) == Some(true)
+            && let Some(states) = x.count(led.states(Guarantee::Fence, &known.assignment))
         {
             let is_current = |state: &Assignment| state.epoch == member.1;
             let detail =
                 format_args!("{error} for epoch {}; the member has {}", member.1, Or(states.newest(), "no assignment"));
             if error.is_ok() {
-                x.require(Promise::Fence, states.ever(is_current), STALE_OFFSET_FETCH_EPOCH, detail);
+                x.require(Guarantee::Fence, states.ever(is_current), STALE_OFFSET_FETCH_EPOCH, detail);
             } else if STALE.contains(&error) {
                 let gone = group.why_unassigned(&x, known);
-                x.require_unless(Promise::Valid, !states.always(is_current), gone, VALID_OFFSET_FETCH_EPOCH, detail);
+                x.require_unless(Guarantee::Valid, !states.always(is_current), gone, VALID_OFFSET_FETCH_EPOCH, detail);
             }
         }
         if !error.is_ok() {
@@ -199,7 +199,7 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Ruling {
             if code != 0 && code != ErrorCode::UnstableOffsetCommit.code() {
                 continue;
             }
-            let Some(partition) = x.count(key.resolve(x.model).or_unjudged(Promise::State, Unknown::Topic)) else {
+            let Some(partition) = x.count(key.resolve(x.model).or_unchecked(Guarantee::State, Unknown::Topic)) else {
                 continue;
             };
             let Some(possible) = x.count(Possible::of(&led, group, &partition)) else { continue };
@@ -280,7 +280,7 @@ impl Possible {
                 // An unknown transaction may be pending behind the offset that counts.
                 possible.was_pending = true;
                 possible.older.extend(is_uncovered.then_some(-1));
-                return is_replaced.then_some(possible).or_unjudged(Promise::State, Unknown::Log);
+                return is_replaced.then_some(possible).or_unchecked(Guarantee::State, Unknown::Log);
             };
             let is_transactional = commit.is_some_and(|commit| commit.producer != NO_PRODUCER);
             possible.was_pending |= is_transactional && end.is_none_or(|(offset, _)| offset >= led.from);
@@ -324,19 +324,19 @@ impl Possible {
             // The offsets of a former topic are not those of the present one.
             let is_other_topic = self.topics.iter().chain([&id]).any(|id| x.model.deleted.contains_key(id))
                 || x.model.has_lacked(x.node, &partition.topic, x.read_at);
-            let excuse = (offset == -1 && is_other_topic).then_some(DELETED);
+            let exemption = (offset == -1 && is_other_topic).then_some(DELETED);
             let why_gone = if self.older.contains(&offset) { self.why_gone } else { None };
             x.require_unless(
-                Promise::State,
+                Guarantee::State,
                 self.offsets.contains(&offset),
-                excuse.or(why_gone),
+                exemption.or(why_gone),
                 FETCHED_OFFSET,
                 detail,
             );
-            let excuse = excuse.or((!self.is_pending_kept).then_some(COMPACTED_AND_LOST));
-            x.require_unless(Promise::Early, !(stable && self.is_pending), excuse, PENDING_OFFSET, detail);
+            let exemption = exemption.or((!self.is_pending_kept).then_some(COMPACTED_AND_LOST));
+            x.require_unless(Guarantee::Early, !(stable && self.is_pending), exemption, PENDING_OFFSET, detail);
         } else if error == ErrorCode::UnstableOffsetCommit {
-            x.require(Promise::Valid, self.was_pending, OFFSET_FETCH_WAITS, detail);
+            x.require(Guarantee::Valid, self.was_pending, OFFSET_FETCH_WAITS, detail);
         }
     }
 }

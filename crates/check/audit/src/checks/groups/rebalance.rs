@@ -100,7 +100,7 @@ impl RebalanceEnds {
         let deadline = model.clocks.of(&place.host).deadline(since, most, None);
         self.tally.judged += 1;
         if at > deadline.at {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 let took = format!("{}, the timeouts allow {}", Seconds(nanos(at - since)), Seconds(nanos(most)));
                 Violation::of(LONG_WAIT)
                     .with("took", format!("{took}; the host's stopwatch {deadline}"))

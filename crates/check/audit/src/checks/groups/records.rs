@@ -1,4 +1,4 @@
-//! Takes the records of groups, and judges what a coordinator may write for a consumer group (KIP-848).
+//! Takes the records of groups, and checks what a coordinator may write for a consumer group (KIP-848).
 
 use bytes::Buf;
 use collections::SortedSet;
@@ -15,7 +15,7 @@ use protocol::{Str, TopicPartition};
 use crate::checks::groups::classic::Classic;
 use crate::checks::groups::consumer::reported;
 use crate::checks::groups::state::{Assignment, Commit, Group, Groups, Member, Partition, key};
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::checks::requests::write::{RecordKey, Write, text};
 use crate::model::node::client_topic;
@@ -79,13 +79,13 @@ impl Groups {
             3 => {
                 let new = write.value().map(|value: ConsumerGroupMetadataValue| value.epoch);
                 if let (Some(judge), Some(new)) = (judge, new)
-                    && let Some((_, old)) = judge.count(stored(Promise::Step, group.epoch.newest(view)))
+                    && let Some((_, old)) = judge.count(stored(Guarantee::Step, group.epoch.newest(view)))
                 {
-                    let excuse = if new <= *old { group.epoch.why_gone(view, |_| true) } else { None };
+                    let exemption = if new <= *old { group.epoch.why_gone(view, |_| true) } else { None };
                     judge.require_unless(
-                        Promise::Step,
+                        Guarantee::Step,
                         new == old + 1,
-                        excuse,
+                        exemption,
                         GROUP_EPOCH,
                         format_args!("{new} after {old}"),
                     );
@@ -98,7 +98,7 @@ impl Groups {
                     && new.is_some()
                     && !converts
                 {
-                    judge.count(group.judge_target(&judge, view));
+                    judge.count(group.check_target(&judge, view));
                 }
                 group.target_epoch.push(stamp, new);
             }
@@ -125,9 +125,9 @@ impl Group {
         if kind == 5 {
             let new = write.value();
             if let (Some(judge), Some(new)) = (write.judge, &new)
-                && let Some((_, old)) = judge.count(stored(Promise::Step, member.subscription.newest(view)))
+                && let Some((_, old)) = judge.count(stored(Guarantee::Step, member.subscription.newest(view)))
             {
-                judge_subscription(&judge, old, new, write.has_group_epoch);
+                check_subscription(&judge, old, new, write.has_group_epoch);
             }
             return member.subscription.push(stamp, new);
         }
@@ -140,8 +140,8 @@ impl Group {
         }
         let new = write.value().map(|value: ConsumerGroupCurrentMemberAssignmentValue| Assignment::of(&value));
         match (write.judge, &new) {
-            (Some(judge), Some(new)) => _ = judge.count(self.judge_assignment(&judge, view, (name, id), new)),
-            (Some(judge), None) => _ = judge.count(self.judge_removal(&judge, view, (name, id))),
+            (Some(judge), Some(new)) => _ = judge.count(self.check_assignment(&judge, view, (name, id), new)),
+            (Some(judge), None) => _ = judge.count(self.check_removal(&judge, view, (name, id))),
             (None, _) => {}
         }
         for (partition, _) in new.iter().flat_map(Assignment::owned) {
@@ -153,30 +153,30 @@ impl Group {
         self.members.entry(id.clone()).or_default().assignment.push(stamp, new);
     }
 
-    /// Judges the target assignment that the records so far make.
-    fn judge_target(&self, judge: &Judge<'_>, view: View<'_>) -> Ruling {
+    /// Checks the target assignment that the records so far make.
+    fn check_target(&self, judge: &Judge<'_>, view: View<'_>) -> Ruling {
         let mut all = SortedSet::<Partition>::new();
         let mut shares = Vec::new();
         // The partitions of the members that the coordinator must know, and why it may not know the others.
         let mut certain = SortedSet::new();
         let mut why = None;
         for (id, member) in &self.members {
-            let subscription = member.subscription.newest(view).or_unjudged(Promise::State, Unknown::Log)?;
+            let subscription = member.subscription.newest(view).or_unchecked(Guarantee::State, Unknown::Log)?;
             let Some((_, subscription)) = subscription else { continue };
             let target =
-                member.target.newest(view).or_unjudged(Promise::State, Unknown::Log)?.map(|(_, target)| target);
+                member.target.newest(view).or_unchecked(Guarantee::State, Unknown::Log)?.map(|(_, target)| target);
             let partitions = || target.into_iter().flatten().copied();
             let twice = partitions().find(|partition| !all.insert(*partition));
             all.extend(partitions());
             let unknown = self.why_unknown(judge, view, member);
             why = why.or(unknown);
             let is_explained = unknown.is_some() || partitions().all(|partition| certain.insert(partition));
-            let excuse = if is_explained { why } else { None };
+            let exemption = if is_explained { why } else { None };
             let judge = judge.about("member", id);
             judge.require_unless(
-                Promise::State,
+                Guarantee::State,
                 twice.is_none(),
-                excuse,
+                exemption,
                 TARGET_TWO_OWNERS,
                 format_args!("{}", Or(twice.map(key), "none")),
             );
@@ -190,7 +190,7 @@ impl Group {
         let known = || shares.iter().filter(|(.., is_known)| *is_known).map(|(_, size, _)| *size);
         let are_known_balanced = known().max().unwrap_or(0) - known().min().unwrap_or(0) <= topics;
         judge.require_unless(
-            Promise::State,
+            Guarantee::State,
             most - least <= topics || shares.iter().any(|(subscription, ..)| *subscription != shares[0].0),
             if are_known_balanced { why } else { None },
             TARGET_UNBALANCED,
@@ -199,28 +199,28 @@ impl Group {
         Ok(())
     }
 
-    fn judge_assignment(&self, judge: &Judge<'_>, view: View<'_>, ids: (&Str, &Str), new: &Assignment) -> Ruling {
+    fn check_assignment(&self, judge: &Judge<'_>, view: View<'_>, ids: (&Str, &Str), new: &Assignment) -> Ruling {
         let (name, id) = ids;
         let member = &self.members[id];
-        let old = member.assignment.newest(view).or_unjudged(Promise::Step, Unknown::Log)?.map(|(_, old)| old);
-        let (_, subscription) = stored(Promise::Step, member.subscription.newest(view))?;
+        let old = member.assignment.newest(view).or_unchecked(Guarantee::Step, Unknown::Log)?.map(|(_, old)| old);
+        let (_, subscription) = stored(Guarantee::Step, member.subscription.newest(view))?;
         let detail = format_args!("{new} after {}", Or(old, "no assignment"));
         // A group begins in the epoch 1, which has no record.
         let target_epoch =
-            self.target_epoch.newest(view).or_unjudged(Promise::Step, Unknown::Log)?.map_or(1, |(_, epoch)| *epoch);
+            self.target_epoch.newest(view).or_unchecked(Guarantee::Step, Unknown::Log)?.map_or(1, |(_, epoch)| *epoch);
         let rises = new.epoch <= 0 || old.is_none_or(|old| old.epoch <= new.epoch);
-        let excuse = if new.epoch <= target_epoch { member.assignment.why_gone(view, |_| true) } else { None };
-        judge.require_unless(Promise::Step, rises && new.epoch <= target_epoch, excuse, MEMBER_EPOCH, detail);
+        let exemption = if new.epoch <= target_epoch { member.assignment.why_gone(view, |_| true) } else { None };
+        judge.require_unless(Guarantee::Step, rises && new.epoch <= target_epoch, exemption, MEMBER_EPOCH, detail);
         let has_regex = subscription.subscribed_topic_regex.as_ref().is_some_and(|regex| !regex.is_empty());
         for partition in new.assigned.keys().filter(|partition| old.is_none_or(|old| !old.owns(partition))) {
             let owner = self.owners.get(partition).and_then(|owners| owners.value(view)).filter(|owner| *owner != id);
             let owns = |owner: &&Str| self.members[*owner].assignment.value(view).is_some_and(|it| it.owns(partition));
             let owner = owner.filter(owns);
-            let excuse = owner.and_then(|owner| self.why_unassigned(judge, &self.members[owner]));
+            let exemption = owner.and_then(|owner| self.why_unassigned(judge, &self.members[owner]));
             judge.require_unless(
-                Promise::Early,
+                Guarantee::Early,
                 owner.is_none(),
-                excuse,
+                exemption,
                 PARTITION_STILL_OWNED,
                 format_args!("{} of {}", key(*partition), Or(owner, "nobody")),
             );
@@ -228,7 +228,7 @@ impl Group {
             let topic = if !has_regex && new.epoch > 0 { judge.model.topics.get(&partition.0) } else { None };
             let is_wanted =
                 topic.is_none_or(|topic| subscription.subscribed_topic_names.contains(&client_topic(topic)));
-            judge.require(Promise::State, is_wanted, UNSUBSCRIBED_TOPIC, detail);
+            judge.require(Guarantee::State, is_wanted, UNSUBSCRIBED_TOPIC, detail);
         }
         if new.epoch >= 0 && subscription.classic_member_metadata.is_none() {
             for (partition, _) in old.or_no_item()?.owned().filter(|(partition, _)| !new.owns(partition)) {
@@ -238,20 +238,20 @@ impl Group {
                     let is_own = request.member_id == *id || request.member_id.is_empty();
                     is_own && reported(request).is_some_and(|owned| !owned.contains(partition))
                 });
-                judge.require(Promise::Early, is_released, REVOCATION, detail);
+                judge.require(Guarantee::Early, is_released, REVOCATION, detail);
             }
         }
         Ok(())
     }
 
-    fn judge_removal(&self, judge: &Judge<'_>, view: View<'_>, (name, id): (&Str, &Str)) -> Ruling {
+    fn check_removal(&self, judge: &Judge<'_>, view: View<'_>, (name, id): (&Str, &Str)) -> Ruling {
         let Member { subscription, assignment, contacts, .. } = &self.members[id];
         let gone = subscription.why_gone(view, |_| true).or(self.why_unassigned(judge, &self.members[id]));
-        let (_, subscription) = stored(Promise::Valid, subscription.newest(view))?;
+        let (_, subscription) = stored(Guarantee::Valid, subscription.newest(view))?;
         if subscription.classic_member_metadata.is_some() {
             return Err(Skip::NoItem);
         }
-        let (stamp, old) = stored(Promise::Valid, assignment.newest(view))?;
+        let (stamp, old) = stored(Guarantee::Valid, assignment.newest(view))?;
         let waiting = &judge.node.waiting;
         let has_asked =
             waiting.about::<ConsumerGroupHeartbeatRequest>(name).any(|request| match request.member_epoch {
@@ -266,12 +266,12 @@ impl Group {
         }
         let renewed_at = contacts.get(&judge.node.id).map_or(Time::ZERO, |contact| contact.renewed_at);
         let leads_since = judge.replica(&self.home).and_then(|replica| replica.leads_since());
-        let renewed_at = renewed_at.max(leads_since.or_unjudged(Promise::Valid, Unknown::Change)?);
+        let renewed_at = renewed_at.max(leads_since.or_unchecked(Guarantee::Valid, Unknown::Change)?);
         let is_too_slow =
             !old.revoking.is_empty() && judge.has_passed(stamp.at, millis(subscription.rebalance_timeout_ms));
-        let session_timeout = judge.limits(Promise::Valid)?.consumer_session;
+        let session_timeout = judge.limits(Guarantee::Valid)?.consumer_session;
         judge.require_unless(
-            Promise::Valid,
+            Guarantee::Valid,
             is_too_slow || judge.has_passed(renewed_at, session_timeout),
             gone,
             CONSUMER_MEMBER_REMOVED,
@@ -282,13 +282,13 @@ impl Group {
 }
 
 /// The epoch for a new regular expression may wait until that is resolved.
-fn judge_subscription(judge: &Judge<'_>, old: &Subscription, new: &Subscription, has_group_epoch: bool) {
+fn check_subscription(judge: &Judge<'_>, old: &Subscription, new: &Subscription, has_group_epoch: bool) {
     let has_regex = |it: &Subscription| it.subscribed_topic_regex.as_ref().is_some_and(|regex| !regex.is_empty());
     let before = &old.subscribed_topic_names;
     let after = &new.subscribed_topic_names;
     let has_changed = before != after || has_regex(old) && !has_regex(new);
     judge.require(
-        Promise::Step,
+        Guarantee::Step,
         has_group_epoch || !has_changed,
         SUBSCRIPTION_CHANGE,
         format_args!(

@@ -12,7 +12,7 @@ use protocol::run_time::Time;
 use protocol::{NodeId, Str, TopicPartition, Uuid};
 
 use crate::checks::requests::exchange::{Exchange, Led};
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::parts::Key;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::model::partition::lineage::{Stamp, View};
@@ -153,10 +153,10 @@ impl Group {
     }
 
     /// Whether it was a consumer group throughout a window, or never in it.
-    pub fn is_consumer_group(&self, promise: Promise, led: &Led<'_>) -> Ruling<bool> {
-        let epochs = led.states(promise, &self.epoch)?;
+    pub fn is_consumer_group(&self, guarantee: Guarantee, led: &Led<'_>) -> Ruling<bool> {
+        let epochs = led.states(guarantee, &self.epoch)?;
         let always = epochs.always(|_| true);
-        (always || !epochs.ever(|_| true)).then_some(always).or_unjudged(promise, Unknown::Change)
+        (always || !epochs.ever(|_| true)).then_some(always).or_unchecked(guarantee, Unknown::Change)
     }
 }
 
@@ -164,7 +164,7 @@ impl Group {
 pub struct Groups(pub SortedMap<Str, Group>);
 
 impl Groups {
-    /// Judges the coordinator's role in an exchange about a group. Returns the exchange with the group's names, the
+    /// Checks the coordinator's role in an exchange about a group. Returns the exchange with the group's names, the
     /// group, and its log.
     pub fn find<'a>(
         &'a self,
@@ -173,7 +173,7 @@ impl Groups {
         is_accepted: bool,
     ) -> Ruling<AtCoordinator<'a>> {
         let Some(group) = self.0.get(name) else {
-            return Err(if is_accepted { Skip::Unjudged(Promise::Fence, Unknown::Unwritten) } else { Skip::NoItem });
+            return Err(if is_accepted { Skip::Unchecked(Guarantee::Fence, Unknown::Unwritten) } else { Skip::NoItem });
         };
         let x = x.on(&group.home).about("group", name).about("member", member);
         Ok(AtCoordinator { x, group, led: x.coordinator(&group.home, is_accepted)? })

@@ -179,7 +179,7 @@ impl CoordinatorState {
                         }
                     }
                     Err(why) => {
-                        self.tally.breach(|| Violation::of(LOG_UNREADABLE).with("where", why.to_string()));
+                        self.tally.record_violation(|| Violation::of(LOG_UNREADABLE).with("where", why.to_string()));
                     }
                 }
             }
@@ -208,7 +208,7 @@ impl Checker for CoordinatorState {
             let key = if record.is_control { None } else { Key::read(OFFSETS_TOPIC, record) };
             let is_readable = key.zip(record.value.as_ref()).is_none_or(|(key, bytes)| is_readable(&key.item, bytes));
             if table.take(OFFSETS_TOPIC, record).is_none() || !is_readable {
-                self.tally.breach(|| {
+                self.tally.record_violation(|| {
                     Violation::of(RECORD_UNREADABLE).with_place("record", (partition, Offset(record.offset)))
                 });
             }
@@ -222,7 +222,7 @@ impl Checker for CoordinatorState {
             };
             let deleted = Self::lacks_only_deleted(model, &table, end).then_some(DESCRIBED_TOPIC_DELETED);
             let offsets = offsets_differ(&table, end).map(|difference| (difference, None));
-            let Some((difference, excuse)) = offsets.or(members.map(|difference| (difference, deleted))) else {
+            let Some((difference, exemption)) = offsets.or(members.map(|difference| (difference, deleted))) else {
                 self.tally.judged += 1;
                 continue;
             };
@@ -232,7 +232,7 @@ impl Checker for CoordinatorState {
                     run.disks.iter().any(|disk| Some(disk.node) == leader && has_damaged_log(disk, partition));
                 is_damaged && logs.get(partition).is_none_or(|(leads, _)| !leads)
             });
-            self.tally.count_breach(excuse.or(is_damaged.then_some(DAMAGED)), || {
+            self.tally.count_violation(exemption.or(is_damaged.then_some(DAMAGED)), || {
                 Violation::of(RESPONSE_DIFFERS).with("group", end.name.as_str()).with("difference", difference)
             });
         }
@@ -248,7 +248,7 @@ mod tests {
     use crate::disk::coordinator_log::NO_PRODUCER;
 
     /// The member has partition 0 of topic 1 and partitions 0 and 1 of topic 2. The group is asked for at 200 ns.
-    fn is_excused(deletions: &[(u64, u64)], topics: &[(u64, &[i32])], member_epoch: i32) -> bool {
+    fn is_exempted(deletions: &[(u64, u64)], topics: &[(u64, &[i32])], member_epoch: i32) -> bool {
         let id = |topic: u64| Uuid::from_halves(7, topic);
         let mut own = ConsumerGroupCurrentMemberAssignmentValue { member_epoch: 3, ..Default::default() };
         own.assigned_partitions.resize_with(2, Default::default);
@@ -283,13 +283,13 @@ mod tests {
 
     #[test]
     fn a_response_may_lack_a_deleted_topic_and_nothing_else() {
-        assert!(is_excused(&[(2, 200)], &[(1, &[0])], 3));
-        assert!(is_excused(&[(2, 200), (2, 300)], &[(1, &[0])], 3), "the deletion is reported again");
-        assert!(is_excused(&[(2, 100), (1, 200)], &[(1, &[0])], 3), "the coordinator knows only of the first");
-        assert!(!is_excused(&[(2, 201)], &[(1, &[0])], 3), "it was deleted later");
-        assert!(!is_excused(&[(3, 200)], &[(1, &[0])], 3), "another topic of that name was deleted");
-        assert!(!is_excused(&[(2, 200)], &[], 3), "a topic that exists is missing too");
-        assert!(!is_excused(&[(2, 200)], &[(1, &[0]), (2, &[0])], 3), "only a part of it is missing");
-        assert!(!is_excused(&[(2, 200)], &[(1, &[0])], 4), "the epoch differs too");
+        assert!(is_exempted(&[(2, 200)], &[(1, &[0])], 3));
+        assert!(is_exempted(&[(2, 200), (2, 300)], &[(1, &[0])], 3), "the deletion is reported again");
+        assert!(is_exempted(&[(2, 100), (1, 200)], &[(1, &[0])], 3), "the coordinator knows only of the first");
+        assert!(!is_exempted(&[(2, 201)], &[(1, &[0])], 3), "it was deleted later");
+        assert!(!is_exempted(&[(3, 200)], &[(1, &[0])], 3), "another topic of that name was deleted");
+        assert!(!is_exempted(&[(2, 200)], &[], 3), "a topic that exists is missing too");
+        assert!(!is_exempted(&[(2, 200)], &[(1, &[0]), (2, &[0])], 3), "only a part of it is missing");
+        assert!(!is_exempted(&[(2, 200)], &[(1, &[0])], 4), "the epoch differs too");
     }
 }

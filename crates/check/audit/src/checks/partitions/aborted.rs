@@ -8,7 +8,7 @@ use protocol::batch::{BatchError, BatchHeader, Batches};
 use protocol::messages::fetch_response::PartitionData;
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::{Ruling, Skip, Unknown};
 use crate::model::partition::written::{Kind, Marker, TransactionEnd, Written};
 use crate::model::replica::Replica;
@@ -27,10 +27,10 @@ check::rules! {
 
 check::reasons! {
     /// Used by C-STATE. Covers one transaction in the list of aborted transactions of a Fetch response.
-    CUT: Excuse = "truncated-during-fetch", "the replica cut its log at or below the marker during the Fetch";
+    CUT: Exemption = "truncated-during-fetch", "the replica cut its log at or below the marker during the Fetch";
 }
 
-/// Reads a response to a Fetch at this offset as a consumer does, and judges for each of its transactions that this
+/// Reads a response to a Fetch at this offset as a consumer does, and checks for each of its transactions that this
 /// drops the batches exactly if the marker in the replica's log aborts.
 pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &PartitionData) {
     let Some(records) = &data.records else { return };
@@ -46,8 +46,8 @@ pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &Partiti
         let batch = match batch {
             Ok(batch) => batch,
             // A log that Kafka wrote may have the older formats.
-            Err(BatchError::Magic(0 | 1)) => return x.unjudged(Promise::State, Unknown::Message),
-            Err(error) => return judge_unreadable(x, replica, next, &error),
+            Err(BatchError::Magic(0 | 1)) => return x.unchecked(Guarantee::State, Unknown::Message),
+            Err(error) => return check_unreadable(x, replica, next, &error),
         };
         let header = &batch.header;
         let producer = header.producer_id;
@@ -61,7 +61,7 @@ pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &Partiti
             continue;
         }
         let Some(written) = Written::of(&batch) else {
-            return judge_unreadable(x, replica, header.base_offset, &"it lacks the producer or the marker");
+            return check_unreadable(x, replica, header.base_offset, &"it lacks the producer or the marker");
         };
         if let Kind::Marker { commits, .. } = written.kind {
             if !commits {
@@ -69,15 +69,15 @@ pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &Partiti
             }
             counted_below.remove(&producer);
         } else if counted_below.get(&producer).is_none_or(|below| *below <= header.base_offset) {
-            let marker = x.count(judge_transaction(x, replica, header, dropped.contains(&producer)));
+            let marker = x.count(check_transaction(x, replica, header, dropped.contains(&producer)));
             counted_below.insert(producer, marker.map_or(Offset(i64::MAX), |marker| marker.stamp.offset));
         }
     }
 }
 
-fn judge_unreadable(x: &Exchange<'_>, replica: &Replica, offset: Offset, error: &dyn Display) {
+fn check_unreadable(x: &Exchange<'_>, replica: &Replica, offset: Offset, error: &dyn Display) {
     x.require_unless(
-        Promise::State,
+        Guarantee::State,
         false,
         replica.damage.at(offset, x.read_at),
         UNREADABLE_BATCH,
@@ -85,22 +85,22 @@ fn judge_unreadable(x: &Exchange<'_>, replica: &Replica, offset: Offset, error: 
     );
 }
 
-/// Judges the transaction of a batch, and returns its marker.
-fn judge_transaction(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader, is_dropped: bool) -> Ruling<Marker> {
+/// Checks the transaction of a batch, and returns its marker.
+fn check_transaction(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader, is_dropped: bool) -> Ruling<Marker> {
     let producer = batch.producer_id;
-    let (log, view) = x.log_of(Promise::State, replica)?;
+    let (log, view) = x.log_of(Guarantee::State, replica)?;
     if view.epoch_at(batch.base_offset) != Some(batch.leader_epoch) {
-        return Err(Skip::Unjudged(Promise::State, Unknown::Log));
+        return Err(Skip::Unchecked(Guarantee::State, Unknown::Log));
     }
     let marker = match log.end_of(view, producer, batch.last_offset(), *replica.end.now()) {
         TransactionEnd::Marker(marker) => marker,
-        // The rules of the last stable offset judge that it was served.
-        TransactionEnd::Open => return Err(Skip::Unjudged(Promise::State, Unknown::Marker)),
-        TransactionEnd::Unknown => return Err(Skip::Unjudged(Promise::State, Unknown::Log)),
+        // The rules of the last stable offset check that it was served.
+        TransactionEnd::Open => return Err(Skip::Unchecked(Guarantee::State, Unknown::Marker)),
+        TransactionEnd::Unknown => return Err(Skip::Unchecked(Guarantee::State, Unknown::Log)),
     };
     let marker_at = marker.stamp.offset;
     let holds = is_dropped != marker.commits;
-    let excuse = if holds {
+    let exemption = if holds {
         None
     } else if log.may_have_missed(x.node.id, marker) {
         Some(REMOVED)
@@ -112,9 +112,9 @@ fn judge_transaction(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader, i
     };
     let detail = format_args!("offset {} of producer {producer}, whose marker is at {marker_at}", batch.base_offset);
     if marker.commits {
-        x.require_unless(Promise::State, holds, excuse, COMMITTED_LISTED_ABORTED, detail);
+        x.require_unless(Guarantee::State, holds, exemption, COMMITTED_LISTED_ABORTED, detail);
     } else {
-        x.require_unless(Promise::State, holds, excuse, ABORTED_NOT_LISTED, detail);
+        x.require_unless(Guarantee::State, holds, exemption, ABORTED_NOT_LISTED, detail);
     }
     Ok(marker)
 }

@@ -12,11 +12,11 @@ use protocol::run_time::nanos;
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 use crate::checks::partitions::aborted;
-use crate::checks::partitions::offsets::{diverges, epoch_end, judge_epoch_end, judge_last_stable};
+use crate::checks::partitions::offsets::{check_epoch_end, check_last_stable, diverges, epoch_end};
 use crate::checks::partitions::roles::Roles;
 use crate::checks::partitions::sessions::{Answered, Asked, Fetched, Reader, is_plain, size};
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::Ruling;
 use crate::model::node::limits::millis;
 use crate::model::replica::Replica;
@@ -58,7 +58,7 @@ check::rules! {
 check::reasons! {
     /// Used by C-PROMPT. Covers a Fetch whose session was gone when it was woken, and that is answered early with
     /// nothing. The reason ends when that replica has its role.
-    WOKEN: Excuse = "new-epoch-in-evicted-session", "the broker had learnt of a new leader epoch of a partition in the evicted fetch session";
+    WOKEN: Exemption = "new-epoch-in-evicted-session", "the broker had learnt of a new leader epoch of a partition in the evicted fetch session";
 }
 
 /// A broker that is short of memory lets no Fetch wait longer.
@@ -82,15 +82,15 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
         let error = x.partition_error(data.error_code);
         let Some(replica) = roles.judge(x, key, error, reader.demand(asked)) else { continue };
         let part = Part { x: x.on(&replica.partition), reader, replica, asked, data };
-        part.judge_range(error);
+        part.check_range(error);
         if error.is_ok() {
-            part.judge_offsets();
-            x.count(part.judge_divergence());
-            part.judge_records(room, is_first, fetched);
+            part.check_offsets();
+            x.count(part.check_divergence());
+            part.check_records(room, is_first, fetched);
             if reader.reads_committed {
                 aborted::judge(&part.x, replica, asked.offset, data);
             }
-            part.judge_wait(request);
+            part.check_wait(request);
         }
         room = room.saturating_sub(size(data));
         is_first &= size(data) == 0;
@@ -100,7 +100,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
     // A Fetch waits for no more bytes than it may get.
     if request.min_bytes.min(request.max_bytes) > 0 && is_idle(x, fetched) {
         x.require_unless(
-            Promise::Prompt,
+            Guarantee::Prompt,
             x.has_passed(x.read_at, max_wait.min(SCARCE_WAIT)),
             why_woken(x, fetched),
             EARLY_EMPTY_FETCH,
@@ -143,7 +143,7 @@ struct Part<'a> {
 }
 
 impl Part<'_> {
-    fn judge_range(&self, error: ErrorCode) {
+    fn check_range(&self, error: ErrorCode) {
         let Self { x, replica, asked, .. } = self;
         let offset = asked.offset;
         let detail = format_args!("{error} for offset {offset} of {}..{}", replica.start.now(), replica.end.now());
@@ -151,34 +151,34 @@ impl Part<'_> {
         let below_end = |end: &Offset| offset <= *end;
         if is_plain(self.data) {
             let is_inside = replica.start.ever(x.read_at, above_start) && replica.end.ever(x.read_at, below_end);
-            x.require(Promise::State, is_inside, OFFSET_OUTSIDE_LOG, detail);
+            x.require(Guarantee::State, is_inside, OFFSET_OUTSIDE_LOG, detail);
         } else if error == ErrorCode::OffsetOutOfRange {
             let knows_epoch = asked.last_epoch < 0
                 || replica.role.always(x.read_at, |role| role.leads() && asked.last_epoch <= role.epoch.0);
             let is_inside = replica.start.always(x.read_at, above_start) && replica.end.always(x.read_at, below_end);
-            x.require(Promise::Valid, !is_inside || !knows_epoch, OFFSET_IN_RANGE, detail);
+            x.require(Guarantee::Valid, !is_inside || !knows_epoch, OFFSET_IN_RANGE, detail);
         }
     }
 
-    fn judge_offsets(&self) {
+    fn check_offsets(&self) {
         let Self { x, replica, data, .. } = self;
         x.require(
-            Promise::State,
+            Guarantee::State,
             replica.high_watermark.ever(x.read_at, |it| it.0 == data.high_watermark),
             FETCH_HIGH_WATERMARK,
             format_args!("{} instead of {}", data.high_watermark, replica.high_watermark.now()),
         );
         x.require(
-            Promise::State,
+            Guarantee::State,
             x.request.version < 5 || replica.start.ever(x.read_at, |it| it.0 == data.log_start_offset),
             FETCH_LOG_START,
             format_args!("{} instead of {}", data.log_start_offset, replica.start.now()),
         );
         let high_watermark = Offset(data.high_watermark);
-        x.count(judge_last_stable(x, replica, Offset(data.last_stable_offset), high_watermark..=high_watermark));
+        x.count(check_last_stable(x, replica, Offset(data.last_stable_offset), high_watermark..=high_watermark));
         if data.preferred_read_replica >= 0 {
             x.require(
-                Promise::State,
+                Guarantee::State,
                 replica.isr.ever(x.read_at, |isr| isr.contains(&NodeId(data.preferred_read_replica))),
                 READ_REPLICA,
                 format_args!("to {}; the ISR is {}", HostOf(data.preferred_read_replica), hosts(replica.isr.now())),
@@ -186,7 +186,7 @@ impl Part<'_> {
         }
     }
 
-    fn judge_divergence(&self) -> Ruling {
+    fn check_divergence(&self) -> Ruling {
         let Self { x, reader, replica, asked, data } = self;
         let last_epoch = LeaderEpoch(asked.last_epoch);
         let (epoch, end) = epoch_end(x, replica, last_epoch)?;
@@ -198,22 +198,22 @@ impl Part<'_> {
         );
         let diverges = diverges(x, replica, last_epoch, asked.offset);
         if said.epoch < 0 {
-            x.require(Promise::State, !diverges, DIVERGENCE_MISSED, detail);
+            x.require(Guarantee::State, !diverges, DIVERGENCE_MISSED, detail);
             return Ok(());
         }
         // A follower that may have missed a marker or a tombstone has to copy the whole log again.
         let is_behind_compaction = x.led(replica)?.log.is_removed(asked.offset);
         if is_behind_compaction && !reader.replica.is_none() && said.epoch == asked.last_epoch && said.end_offset == 0 {
-            x.excuse(Promise::State, REMOVED);
+            x.exempt(Guarantee::State, REMOVED);
             return Ok(());
         }
         let may_diverge = diverges || end.is_none() && replica.end.ever(x.read_at, |end| *end < asked.offset);
-        x.require(Promise::State, may_diverge, FALSE_DIVERGENCE, detail);
-        judge_epoch_end(x, replica, last_epoch, (LeaderEpoch(said.epoch), Offset(said.end_offset)))
+        x.require(Guarantee::State, may_diverge, FALSE_DIVERGENCE, detail);
+        check_epoch_end(x, replica, last_epoch, (LeaderEpoch(said.epoch), Offset(said.end_offset)))
     }
 
     /// `room` is what the partitions before have left of the response's size. `is_first`: they had no records.
-    fn judge_records(&self, room: usize, is_first: bool, fetched: &Fetched<'_>) {
+    fn check_records(&self, room: usize, is_first: bool, fetched: &Fetched<'_>) {
         let Self { x, reader, replica, asked, data } = self;
         let offset = asked.offset;
         let Some(records) = data.records.as_ref().filter(|records| !records.is_empty()) else {
@@ -231,7 +231,7 @@ impl Part<'_> {
                 instrument::sometimes!("stable_offset_in_compacted_gap");
             }
             return x.require_unless(
-                Promise::State,
+                Guarantee::State,
                 !reads_beyond(offset) || !is_plain(data) || is_crowded_out(),
                 removed.or(replica.damage.at(offset, x.read_at)).or(reader.throttled(replica, x.read_at)),
                 EMPTY_FETCH,
@@ -240,11 +240,11 @@ impl Part<'_> {
         };
         let mut batches = Batches::new(records.clone()).map_while(Result::ok).map(|batch| batch.header);
         let first = batches.next();
-        let excuse = replica.damage.at(offset, x.read_at);
+        let exemption = replica.damage.at(offset, x.read_at);
         x.require_unless(
-            Promise::State,
+            Guarantee::State,
             first.map_or(!is_first, |first| first.last_offset() >= offset),
-            excuse,
+            exemption,
             FIRST_BATCH,
             format_args!(
                 "offset {offset}; the first batch ends at {}",
@@ -253,9 +253,9 @@ impl Part<'_> {
         );
         let limit = room.min(usize::try_from(asked.max_bytes).unwrap_or(0));
         x.require_unless(
-            Promise::State,
+            Guarantee::State,
             records.len() <= limit || is_first && first.is_some_and(|first| first.total_size() == records.len()),
-            excuse,
+            exemption,
             FETCH_SIZE,
             format_args!("{} bytes instead of {limit}", records.len()),
         );
@@ -263,16 +263,16 @@ impl Part<'_> {
             && let Some(last) = batches.last().or(first)
         {
             x.require_unless(
-                Promise::State,
+                Guarantee::State,
                 last.base_offset.0 < data.last_stable_offset,
-                excuse,
+                exemption,
                 BEYOND_LAST_STABLE,
                 format_args!("offset {}; the last stable one is {}", last.base_offset, data.last_stable_offset),
             );
         }
     }
 
-    fn judge_wait(&self, request: &FetchRequest) {
+    fn check_wait(&self, request: &FetchRequest) {
         let Self { x, reader, replica, asked, data } = self;
         let offset = replica.last_possible_gap(asked.offset);
         if request.min_bytes > 1 || size(data) == 0 {

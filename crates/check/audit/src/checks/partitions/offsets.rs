@@ -8,7 +8,7 @@ use protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
 use crate::checks::partitions::roles::{Demand, Roles};
 use crate::checks::requests::exchange::{Exchange, Paired};
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::model::partition::lineage::View;
 use crate::model::partition::written::WrittenLog;
@@ -52,32 +52,32 @@ const CONSUMER: i32 = -1;
 const DEBUGGING: i32 = -2;
 
 /// The log of a replica that has kept its role and its records since the request was read.
-fn steady_log<'a>(x: &Exchange<'a>, promise: Promise, replica: &Replica) -> Ruling<(&'a WrittenLog, View<'a>)> {
+fn steady_log<'a>(x: &Exchange<'a>, guarantee: Guarantee, replica: &Replica) -> Ruling<(&'a WrittenLog, View<'a>)> {
     if replica.cut_at >= x.read_at || replica.role.since() >= x.read_at {
-        return Err(Skip::Unjudged(promise, Unknown::Change));
+        return Err(Skip::Unchecked(guarantee, Unknown::Change));
     }
     if *replica.end.now() == Offset::ZERO && !replica.role.now().leads() {
         return Err(Skip::NoItem);
     }
-    x.log_of(promise, replica)
+    x.log_of(guarantee, replica)
 }
 
-/// Judges a last stable offset that was read with one of these high watermarks.
-pub fn judge_last_stable(
+/// Checks a last stable offset that was read with one of these high watermarks.
+pub fn check_last_stable(
     x: &Exchange<'_>,
     replica: &Replica,
     said: Offset,
     high_watermark: RangeInclusive<Offset>,
 ) -> Ruling {
-    let (log, view) = steady_log(x, Promise::State, replica)?;
-    let last_stable = |end| log.last_stable(view, end).or_unjudged(Promise::State, Unknown::Log);
+    let (log, view) = steady_log(x, Guarantee::State, replica)?;
+    let last_stable = |end| log.last_stable(view, end).or_unchecked(Guarantee::State, Unknown::Log);
     if let Some(least) = x.count(last_stable(*high_watermark.start())) {
-        x.require(Promise::State, said >= least, LAST_STABLE_BEHIND, format_args!("{said} instead of {least}"));
+        x.require(Guarantee::State, said >= least, LAST_STABLE_BEHIND, format_args!("{said} instead of {least}"));
     }
     // A log that was opened or cut does not wait for the commit of markers that it has.
     let open = last_stable(*replica.end.now())?.max(*replica.start.now());
     x.require_unless(
-        Promise::State,
+        Guarantee::State,
         said <= open.min(*high_watermark.end()),
         log.is_removed(open.plus(-1)).then_some(REMOVED),
         LAST_STABLE_AHEAD,
@@ -94,17 +94,17 @@ pub fn epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch) -> Rul
         return Err(Skip::NoItem);
     }
     if replica.role.since() >= x.read_at {
-        return Err(Skip::Unjudged(Promise::State, Unknown::Change));
+        return Err(Skip::Unchecked(Guarantee::State, Unknown::Change));
     }
     if asked < role.epoch && replica.damage.has_misread_epochs() {
-        return Err(Skip::Unjudged(Promise::State, Unknown::Damage));
+        return Err(Skip::Unchecked(Guarantee::State, Unknown::Damage));
     }
     let view = x.led(replica)?.view;
     match view.end_of(asked) {
         Some((_, Some(end))) if end <= *replica.start.now() => Err(Skip::NoItem),
         Some(found) => Ok(found),
         None if view.is_whole() => Err(Skip::NoItem),
-        None => Err(Skip::Unjudged(Promise::State, Unknown::Log)),
+        None => Err(Skip::Unchecked(Guarantee::State, Unknown::Log)),
     }
 }
 
@@ -114,11 +114,11 @@ pub fn diverges(x: &Exchange<'_>, replica: &Replica, last_epoch: LeaderEpoch, of
         .is_ok_and(|(epoch, end)| epoch < last_epoch || end.is_some_and(|end| end < offset))
 }
 
-/// Judges what a leader says about the end of an epoch.
-pub fn judge_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, said: (LeaderEpoch, Offset)) -> Ruling {
+/// Checks what a leader says about the end of an epoch.
+pub fn check_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, said: (LeaderEpoch, Offset)) -> Ruling {
     let (epoch, end) = epoch_end(x, replica, asked)?;
     x.require(
-        Promise::State,
+        Guarantee::State,
         said.0 == epoch && end.map_or(replica.end.ever(x.read_at, |end| *end == said.1), |end| end == said.1),
         EPOCH_END,
         format_args!(
@@ -139,7 +139,7 @@ pub fn offset_for_leader_epoch(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             && error.is_ok()
         {
             let said = (LeaderEpoch(result.leader_epoch), Offset(result.end_offset));
-            x.count(judge_epoch_end(&x.on(&replica.partition), replica, LeaderEpoch(asked.leader_epoch), said));
+            x.count(check_epoch_end(&x.on(&replica.partition), replica, LeaderEpoch(asked.leader_epoch), said));
         }
     }
     Ok(())
@@ -155,7 +155,7 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
         let x = x.on(&replica.partition);
         let said = Offset(result.offset);
         if asked.timestamp == LATEST && request.replica_id == CONSUMER {
-            x.count(judge_certainty(&x, replica, error));
+            x.count(check_certainty(&x, replica, error));
         }
         let track = match asked.timestamp {
             _ if !error.is_ok() => continue,
@@ -164,17 +164,17 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             LATEST if request.isolation_level != 1 => &replica.high_watermark,
             LATEST => {
                 let first = replica.high_watermark.at(x.read_at).copied().unwrap_or(Offset::ZERO);
-                x.count(judge_last_stable(&x, replica, said, first..=*replica.high_watermark.now()));
+                x.count(check_last_stable(&x, replica, said, first..=*replica.high_watermark.now()));
                 continue;
             }
             _ if request.replica_id == CONSUMER && asked.timestamp >= NEWEST => {
-                x.count(judge_lookup(&x, replica, said, request.isolation_level == 1));
+                x.count(check_lookup(&x, replica, said, request.isolation_level == 1));
                 continue;
             }
             _ => continue,
         };
         x.require(
-            Promise::State,
+            Guarantee::State,
             track.ever(x.read_at, |offset| *offset == said),
             LIST_OFFSETS,
             format_args!("{said} instead of {} for timestamp {}", track.now(), asked.timestamp),
@@ -184,17 +184,17 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
 }
 
 /// A lookup by time finds only a record that the consumer may read.
-fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_committed: bool) -> Ruling {
-    let (log, view) = steady_log(x, Promise::Early, replica)?;
-    let stable = || x.count(log.last_stable(view, *replica.end.now()).or_unjudged(Promise::Early, Unknown::Log));
+fn check_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_committed: bool) -> Ruling {
+    let (log, view) = steady_log(x, Guarantee::Early, replica)?;
+    let stable = || x.count(log.last_stable(view, *replica.end.now()).or_unchecked(Guarantee::Early, Unknown::Log));
     let open = if reads_committed { stable() } else { None };
     let committed = *replica.high_watermark.now();
     let end = open.map_or(committed, |open| open.min(committed));
-    let excuse = (found < committed && log.is_removed(end.plus(-1))).then_some(REMOVED);
+    let exemption = (found < committed && log.is_removed(end.plus(-1))).then_some(REMOVED);
     x.require_unless(
-        Promise::Early,
+        Guarantee::Early,
         found < end,
-        excuse,
+        exemption,
         LOOKUP_BY_TIME,
         format_args!("offset {found}; it may read below {end}"),
     );
@@ -202,17 +202,17 @@ fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_commit
 }
 
 /// KIP-207: a leader names the end of its partition if, and only if, it has committed what former leaders may have.
-fn judge_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) -> Ruling {
+fn check_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) -> Ruling {
     let led = x.led(replica)?;
     if replica.role.since() >= x.read_at {
-        return Err(Skip::Unjudged(Promise::Early, Unknown::Change));
+        return Err(Skip::Unchecked(Guarantee::Early, Unknown::Change));
     }
     let start = led.view.epoch.start;
     let detail = format_args!("{error} with high watermark {}; its epoch begins at {start}", led.view.epoch.committed);
     if error.is_ok() {
-        x.require(Promise::Early, led.view.epoch.committed >= start, END_OF_NEW_LEADER, detail);
+        x.require(Guarantee::Early, led.view.epoch.committed >= start, END_OF_NEW_LEADER, detail);
     } else if error == ErrorCode::OffsetNotAvailable {
-        x.require(Promise::Valid, led.from < start, LOG_END_WITHHELD, detail);
+        x.require(Guarantee::Valid, led.from < start, LOG_END_WITHHELD, detail);
     }
     Ok(())
 }
@@ -225,7 +225,7 @@ pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
         let judge = x.judge.on(&replica.partition);
         if error == ErrorCode::OffsetOutOfRange {
             judge.require(
-                Promise::Valid,
+                Guarantee::Valid,
                 asked.offset < 0 || replica.high_watermark.ever(x.read_at, |end| end.0 < asked.offset),
                 VALID_DELETE_RECORDS,
                 format_args!("{} with high watermark {}", asked.offset, replica.high_watermark.now()),
@@ -236,7 +236,7 @@ pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             let behind =
                 members.find(|id| x.model.replica(**id, &replica.partition).is_some_and(|it| it.peaks.start < start));
             judge.require(
-                Promise::Early,
+                Guarantee::Early,
                 behind.is_none(),
                 EARLY_DELETE_RECORDS,
                 format_args!("the log of {} begins below {start}", HostOf(behind.map_or(-1, |id| id.0))),
@@ -252,7 +252,7 @@ pub fn metadata(x: &Exchange<'_>) -> Ruling {
         let Some(name) = x.model.topics.get(&topic.topic_id) else {
             // Before version 10 a response has only the name, which several topics may have had.
             if !topic.partitions.is_empty() {
-                x.unjudged(Promise::State, Unknown::Topic);
+                x.unchecked(Guarantee::State, Unknown::Topic);
             }
             continue;
         };
@@ -263,11 +263,11 @@ pub fn metadata(x: &Exchange<'_>) -> Ruling {
             let detail = format_args!("leader {} in epoch {epoch}", said.leader_id);
             if let Some(replica) = x.model.replica(x.node.id, &partition) {
                 let is_behind = replica.role.always(x.read_at, |role| role.topic == *name && role.epoch > epoch);
-                judge.require(Promise::Step, !is_behind, METADATA_LEADER_EPOCH, detail);
+                judge.require(Guarantee::Step, !is_behind, METADATA_LEADER_EPOCH, detail);
             }
             if let Some(view) = x.model.written_log(&partition).and_then(|log| log.lineage.view(epoch)) {
                 let is_right = said.leader_id < 0 || said.leader_id == view.epoch.leader.0;
-                judge.require(Promise::State, is_right, METADATA_LEADER, detail);
+                judge.require(Guarantee::State, is_right, METADATA_LEADER, detail);
             }
         }
     }

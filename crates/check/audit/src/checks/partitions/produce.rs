@@ -13,7 +13,7 @@ use runtime::observation::ProducerBatch;
 
 use crate::checks::partitions::roles::{Demand, Roles};
 use crate::checks::requests::exchange::{Exchange, Paired};
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown, stored};
 use crate::disk::damage::DISK_FAILED;
 use crate::model::node::limits::millis;
@@ -63,12 +63,12 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
         let end = Offset(result.base_offset + i64::from(batch.last_offset_delta) + 1);
         let is_appended = result.base_offset >= 0;
         match error {
-            ErrorCode::None => _ = x.count(judge_acknowledgement(&x, replica, request.acks, end)),
+            ErrorCode::None => _ = x.count(check_acknowledgement(&x, replica, request.acks, end)),
             ErrorCode::InvalidProducerEpoch if !batch.is_transactional() => {
-                _ = x.count(judge_fencing(&x, replica, &batch))
+                _ = x.count(check_fencing(&x, replica, &batch))
             }
             ErrorCode::RequestTimedOut if is_appended => x.require(
-                Promise::Valid,
+                Guarantee::Valid,
                 x.has_passed(x.read_at, millis(request.timeout_ms)),
                 PRODUCE_TIMEOUT,
                 format_args!("it allows {}", Seconds(nanos(millis(request.timeout_ms)))),
@@ -91,7 +91,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
         }
     }
     last.or_no_item()?.within(
-        due_at.or_unjudged(Promise::Prompt, Unknown::Past)?,
+        due_at.or_unchecked(Guarantee::Prompt, Unknown::Past)?,
         Duration::ZERO,
         WAITING_PRODUCE,
         format_args!("acks {}", request.acks),
@@ -116,10 +116,10 @@ fn is_badly_compressed(part: &PartitionProduceData) -> bool {
     numbered.any(|(record, offset)| !record.is_ok_and(|record| record.offset == Offset(offset)))
 }
 
-fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Offset) -> Ruling {
+fn check_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Offset) -> Ruling {
     if acks != ALL {
         x.require(
-            Promise::Early,
+            Guarantee::Early,
             replica.end.ever(x.read_at, |written| *written >= end),
             ACK_BEFORE_WRITE,
             format_args!("it ends at {end}, and the log at {}", replica.end.now()),
@@ -127,7 +127,7 @@ fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Of
     } else {
         let led = x.led(replica)?;
         x.require(
-            Promise::Early,
+            Guarantee::Early,
             led.view.epoch.committed >= end,
             ACK_BEFORE_COMMIT,
             format_args!("it ends at {end}, and the leader's high watermark is {}", led.view.epoch.committed),
@@ -136,12 +136,12 @@ fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Of
     Ok(())
 }
 
-fn judge_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) -> Ruling {
+fn check_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) -> Ruling {
     let led = x.led(replica)?;
-    let versions = led.log.producers.get(&batch.producer_id).or_unjudged(Promise::Valid, Unknown::Unwritten)?;
-    let states = led.states(Promise::Valid, versions)?;
+    let versions = led.log.producers.get(&batch.producer_id).or_unchecked(Guarantee::Valid, Unknown::Unwritten)?;
+    let states = led.states(Guarantee::Valid, versions)?;
     x.require_unless(
-        Promise::Valid,
+        Guarantee::Valid,
         states.ever(|written| written.epoch > batch.producer_epoch),
         (x.clock().failing_until() > x.read_at).then_some(DISK_FAILED),
         PRODUCER_FENCED,
@@ -152,13 +152,13 @@ fn judge_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) -> Ru
 
 /// A leader has refused a batch for its sequence number. `next` is the end of its log.
 pub fn out_of_order(judge: &Judge<'_>, partition: &TopicPartition, batch: ProducerBatch, next: Offset) -> Ruling {
-    let replica = judge.model.replica(judge.node.id, partition).or_unjudged(Promise::Valid, Unknown::Log)?;
-    let (log, view) = judge.log_of(Promise::Valid, replica)?;
-    let (stamp, last) = stored(Promise::Valid, log.last_of(view, batch.id, next))?;
+    let replica = judge.model.replica(judge.node.id, partition).or_unchecked(Guarantee::Valid, Unknown::Log)?;
+    let (log, view) = judge.log_of(Guarantee::Valid, replica)?;
+    let (stamp, last) = stored(Guarantee::Valid, log.last_of(view, batch.id, next))?;
     let expected = log.next_sequence(view, (batch.id, batch.epoch), next);
-    let (sequence, told_at) = expected.or_unjudged(Promise::Valid, Unknown::Log)?;
+    let (sequence, told_at) = expected.or_unchecked(Guarantee::Valid, Unknown::Log)?;
     judge.on(partition).require_unless(
-        Promise::Valid,
+        Guarantee::Valid,
         batch.epoch < last.epoch || batch.base_sequence != sequence,
         log.why_forgotten(batch.id, told_at),
         NEXT_BATCH,
@@ -177,14 +177,14 @@ pub fn submitted(
 ) -> Ruling {
     let (log, view) = log;
     let producer = batch.producer_id;
-    let (stamp, last) = stored(Promise::Fence, log.last_of(view, producer, Offset(i64::MAX)))?;
-    let excuse = log.why_forgotten(producer, stamp);
+    let (stamp, last) = stored(Guarantee::Fence, log.last_of(view, producer, Offset(i64::MAX)))?;
+    let exemption = log.why_forgotten(producer, stamp);
     let detail = format_args!(
         "producer {producer}: {new}, from sequence {}, behind {last} at offset {}",
         batch.base_sequence, stamp.offset
     );
     if new.epoch < last.epoch {
-        judge.require_unless(Promise::Fence, false, excuse, PRODUCER_EPOCH, detail);
+        judge.require_unless(Guarantee::Fence, false, exemption, PRODUCER_EPOCH, detail);
     } else if let Kind::Marker { coordinator_epoch, .. } = new.kind {
         let mut held = log.producers[&producer].held(view).map_while(|version| version);
         let newer = held.find_map(|(stamp, written)| match written.as_ref()?.kind {
@@ -192,14 +192,14 @@ pub fn submitted(
             Kind::Records { .. } => None,
         });
         let newer = newer.flatten();
-        let excuse = newer.and_then(|stamp| log.why_forgotten(producer, stamp));
-        judge.require_unless(Promise::Fence, newer.is_none(), excuse, COORDINATOR_EPOCH, detail);
+        let exemption = newer.and_then(|stamp| log.why_forgotten(producer, stamp));
+        judge.require_unless(Guarantee::Fence, newer.is_none(), exemption, COORDINATOR_EPOCH, detail);
     } else if partition.topic != OFFSETS_TOPIC {
         let expected = log.next_sequence(view, (producer, new.epoch), Offset(i64::MAX));
-        let (sequence, told_at) = expected.or_unjudged(Promise::Fence, Unknown::Log)?;
+        let (sequence, told_at) = expected.or_unchecked(Guarantee::Fence, Unknown::Log)?;
         let follows = batch.base_sequence == sequence;
-        let excuse = log.why_forgotten(producer, told_at);
-        judge.require_unless(Promise::Fence, follows, excuse, SEQUENCE, detail);
+        let exemption = log.why_forgotten(producer, told_at);
+        judge.require_unless(Guarantee::Fence, follows, exemption, SEQUENCE, detail);
     }
     Ok(())
 }

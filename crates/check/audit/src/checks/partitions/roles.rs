@@ -12,7 +12,7 @@ use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::parts::Key;
 use crate::checks::requests::ruling::Unknown;
 use crate::disk::damage::DISK_FAILED;
@@ -99,11 +99,11 @@ impl Roles {
             && self.unknown_at.get(&(x.node.id, partition.clone())).is_some_and(|at| *at >= x.read_at)
     }
 
-    /// Judges the error code of a partition, and returns the replica.
+    /// Checks the error code of a partition, and returns the replica.
     pub fn judge<'a>(&mut self, x: &Exchange<'a>, key: &Key, error: ErrorCode, demand: Demand) -> Option<&'a Replica> {
         let Some(partition) = key.resolve(x.model) else {
             if error.is_ok() {
-                x.unjudged(Promise::Fence, Unknown::Topic);
+                x.unchecked(Guarantee::Fence, Unknown::Topic);
             }
             return None;
         };
@@ -125,22 +125,22 @@ impl Roles {
             {
                 if error == ErrorCode::NotLeaderOrFollower && hides_storage_error(x) {
                     instrument::sometimes!("storage_error_in_old_version");
-                    judge.require_unless(Promise::Valid, false, Some(DISK_FAILED), OWN_EPOCH, detail);
+                    judge.require_unless(Guarantee::Valid, false, Some(DISK_FAILED), OWN_EPOCH, detail);
                 } else {
                     let violation = judge.violation(OWN_EPOCH, detail);
                     self.refusals.entry((x.node.id, replica.partition.clone())).or_insert((x.now, violation));
                 }
             }
         } else if !ever(&|role| demand.allows_role(role)) {
-            judge.require(Promise::Fence, false, ROLE, detail);
+            judge.require(Guarantee::Fence, false, ROLE, detail);
         } else if !ever(&|role| demand.is_met_by(role)) {
-            judge.require(Promise::Fence, false, LEADER_EPOCH, detail);
+            judge.require(Guarantee::Fence, false, LEADER_EPOCH, detail);
         } else {
-            judge.require(Promise::Fence, ever(&is_of_topic), TOPIC_ID, detail);
+            judge.require(Guarantee::Fence, ever(&is_of_topic), TOPIC_ID, detail);
             let leader = replica.filter(|replica| replica.role.now().leads());
             if let Some(since) = leader.and_then(|leader| x.model.outdated_since(x.node, leader)) {
                 judge.require(
-                    Promise::Fence,
+                    Guarantee::Fence,
                     x.clock().is_in_time(x.read_at, since, Duration::ZERO),
                     ENDED_EPOCH,
                     format_args!("{detail}; its metadata have had a later one since {}", Seconds(since.0)),
@@ -162,7 +162,7 @@ impl Roles {
                     && self.refusals.get(&key).is_some_and(is_proof)
                     && let Some((_, violation)) = self.refusals.remove(&key)
                 {
-                    judge.breach(Promise::Valid, violation);
+                    judge.record_violation(Guarantee::Valid, violation);
                 }
             }
             _ => {}

@@ -14,7 +14,7 @@ use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 use crate::checks::partitions::offsets::diverges;
 use crate::checks::partitions::roles::Demand;
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::parts::{Key, Partitioned};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::model::replica::Replica;
@@ -46,7 +46,7 @@ check::reasons! {
 /// How many of the partitions that a response leaves out are examined. They take turns.
 const EXAMINED: usize = 16;
 
-const LOST: Skip = Skip::Unjudged(Promise::Session, Unknown::Session);
+const LOST: Skip = Skip::Unchecked(Guarantee::Session, Unknown::Session);
 
 /// A partition of a Fetch response, and what the request or its session had asked of it.
 pub struct Answered<'a> {
@@ -76,7 +76,7 @@ impl Reader {
         Demand { epoch: asked.epoch, needs_leader: self.needs_leader, may_refuse: !self.replica.is_none() }
     }
 
-    /// The excuse, if the replica has withheld records from it since this time.
+    /// The exemption, if the replica has withheld records from it since this time.
     pub fn throttled(self, replica: &Replica, from: Time) -> Option<Reason> {
         let is_throttled = replica.throttled_at.get(&self.replica).is_some_and(|at| *at >= from);
         is_throttled.then_some(THROTTLED)
@@ -132,14 +132,14 @@ pub const fn is_plain(data: &PartitionData) -> bool {
     data.error_code == 0 && data.diverging_epoch.epoch < 0 && data.preferred_read_replica < 0
 }
 
-/// Whether the client has got a wait in place of its partitions. C-QUOTA judges that it was due.
+/// Whether the client has got a wait in place of its partitions. C-QUOTA checks that it was due.
 const fn is_withheld(response: &FetchResponse) -> bool {
     response.throttle_time_ms > 0 && response.responses.is_empty()
 }
 
-/// Counts such a response. Its time is still judged.
+/// Counts such a response. Its time is still checked.
 fn withheld<'a>(x: &Exchange<'a>, asked: impl Iterator<Item = (Key, Asked)>) -> Fetched<'a> {
-    x.excuse(Promise::Session, FETCH_THROTTLED_BY_QUOTA);
+    x.exempt(Guarantee::Session, FETCH_THROTTLED_BY_QUOTA);
     Fetched { omitted: asked.map(|(key, asked)| (key.replica(x), asked)).collect(), ..Fetched::default() }
 }
 
@@ -179,7 +179,7 @@ struct Session {
     responses: u64,
     /// The last partition that had its turn to be examined.
     examined: Option<Key>,
-    /// A breach in the last response. It counts if the next one shows that the session was not evicted.
+    /// A violation in the last response. It counts if the next one shows that the session was not evicted.
     suspected: Option<Violation>,
 }
 
@@ -202,7 +202,7 @@ impl Sessions {
         }
     }
 
-    /// Judges a response, and returns its partitions if the model knows what was asked for.
+    /// Checks a response, and returns its partitions if the model knows what was asked for.
     pub fn answered<'a>(
         &mut self,
         x: &Exchange<'a>,
@@ -222,7 +222,7 @@ impl Sessions {
             Or(expected, "none: there is no such session")
         );
         let is_known = session.is_some() || !error.is_ok();
-        x.require(Promise::Fence, is_known, UNKNOWN_SESSION, detail);
+        x.require(Guarantee::Fence, is_known, UNKNOWN_SESSION, detail);
         let session = session.or_no_item()?;
         if session.is_lost {
             return Err(if error.is_ok() { LOST } else { Skip::NoItem });
@@ -232,17 +232,17 @@ impl Sessions {
         let is_next = request.session_epoch == session.epoch;
         if !error.is_ok() {
             let is_wrong = is_alone && is_next && error == ErrorCode::InvalidFetchSessionEpoch;
-            x.require(Promise::Session, !is_wrong, NEXT_EPOCH, detail);
+            x.require(Guarantee::Session, !is_wrong, NEXT_EPOCH, detail);
             return Err(Skip::NoItem);
         }
         let may_be_next = is_next || !is_alone && request.session_epoch > session.epoch;
-        x.require(Promise::Fence, may_be_next, SESSION_EPOCH, detail);
+        x.require(Guarantee::Fence, may_be_next, SESSION_EPOCH, detail);
         if !is_alone || !is_next {
             *session = Session { is_lost: true, ..Session::default() };
             return Err(LOST);
         }
         if let Some(violation) = session.suspected.take() {
-            x.breach(Promise::Session, violation);
+            x.record_violation(Guarantee::Session, violation);
         }
         Ok(session.advance(x, request, response))
     }
@@ -286,7 +286,7 @@ impl Session {
         let has_records = response.parts().any(|(_, data)| size(data) > 0);
         for (key, data) in response.parts() {
             let entry = self.entries.get_mut(&key).filter(|entry| entry.answered < self.responses);
-            x.require(Promise::Session, entry.is_some(), FOREIGN_PARTITION, format_args!("{key}"));
+            x.require(Guarantee::Session, entry.is_some(), FOREIGN_PARTITION, format_args!("{key}"));
             let Some(entry) = entry else { continue };
             entry.answered = self.responses;
             entry.known =
@@ -303,7 +303,7 @@ impl Session {
         fetched
     }
 
-    /// Judges that the partitions which are left out have no news, and that none starves.
+    /// Checks that the partitions which are left out have no news, and that none starves.
     fn examine<'a>(&mut self, x: &Exchange<'a>, reader: Reader, has_records: bool, fetched: &mut Fetched<'a>) {
         let partitions = self.entries.len();
         fetched.is_complete = partitions <= EXAMINED;
@@ -329,7 +329,7 @@ impl Session {
             }
             let most = 2 * wait.partitions + 2;
             judge.require_unless(
-                Promise::Session,
+                Guarantee::Session,
                 !has_records || wait.passed_over <= most,
                 (wait.passed_over - wait.throttled <= most).then_some(THROTTLED),
                 STARVATION,
@@ -357,13 +357,13 @@ impl Session {
                     replica.high_watermark.now(),
                     replica.end.now()
                 );
-                let excuse = if has_other_news { None } else { throttled.or(replica.damage.at(offset, x.read_at)) };
-                match excuse {
+                let exemption = if has_other_news { None } else { throttled.or(replica.damage.at(offset, x.read_at)) };
+                match exemption {
                     None => self.suspected = Some(judge.violation(NEWS_LEFT_OUT, detail)),
-                    excuse => judge.require_unless(Promise::Session, false, excuse, NEWS_LEFT_OUT, detail),
+                    exemption => judge.require_unless(Guarantee::Session, false, exemption, NEWS_LEFT_OUT, detail),
                 }
             } else if !has_records && reads_beyond(offset) {
-                judge.excuse(Promise::Session, REMOVED);
+                judge.exempt(Guarantee::Session, REMOVED);
             }
         }
     }

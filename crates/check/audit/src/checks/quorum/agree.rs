@@ -48,7 +48,7 @@ impl LogsEqual {
                     .with("first", format!("{known} on {}", line.host))
                     .with("then", format!("{batch} on {}", event.host));
                 violation.story.push(line.clone());
-                self.tally.breach(|| violation.at(event));
+                self.tally.record_violation(|| violation.at(event));
             }
         }
     }
@@ -69,7 +69,7 @@ impl LogsEqual {
                         .with("first", format!("{known} committed on {}", line.host))
                         .with("then", format!("{batch} committed on {}", event.host));
                     violation.story.push(line.clone());
-                    self.tally.breach(|| violation.at(event));
+                    self.tally.record_violation(|| violation.at(event));
                 }
             }
         }
@@ -100,7 +100,7 @@ impl Checker for LogsEqual {
             if end < known {
                 let violation = Violation::of(CUT_BELOW_HIGH_WATERMARK)
                     .with("node", format!("{} cut to {end}, its high watermark was {known}", event.host));
-                self.tally.breach(|| violation.at(event));
+                self.tally.record_violation(|| violation.at(event));
             }
         }
         match event.what {

@@ -58,7 +58,7 @@ impl Durable {
                 .with("record", format!("{batch}, committed on {}", line.host))
                 .with("durable on", format!("{} of {} voters, {when}", hosts(&have), voters.len()));
             violation.story.push(line.clone());
-            self.tally.breach(|| violation.at(event));
+            self.tally.record_violation(|| violation.at(event));
         }
     }
 
@@ -78,7 +78,7 @@ impl Durable {
         for batch in std::mem::take(&mut self.all) {
             let on: Vec<NodeId> = logs.iter().filter(|(_, log)| log.has(&batch)).map(|(node, _)| *node).collect();
             if on.len() <= voters.len() / 2 {
-                self.tally.breach(|| {
+                self.tally.record_violation(|| {
                     Violation::of(MISSING_AT_END)
                         .with("record", batch.to_string())
                         .with("on the disks of", format!("{} of {} voters", hosts(&on), voters.len()))

@@ -25,7 +25,7 @@ check::rules! {
 
 check::reasons! {
     /// Used by C-RAFT-ELECT. Covers the epoch and the votes of one node. Tested by `vote_not_persisted_after_wipe`.
-    QUORUM_STATE_LOST: Excuse = "quorum-state-lost", "the file with a node's epoch and vote was damaged or replaced";
+    QUORUM_STATE_LOST: Exemption = "quorum-state-lost", "the file with a node's epoch and vote was damaged or replaced";
 }
 
 #[derive(Debug, Default)]
@@ -64,7 +64,7 @@ impl OneLeader {
             let mut violation = Violation::of(EPOCH_BACK)
                 .with("node", format!("{} was in epoch {}, now {epoch}", event.host, before.epoch));
             violation.story.push(before.line);
-            self.tally.breach(|| violation.at(event));
+            self.tally.record_violation(|| violation.at(event));
         }
     }
 
@@ -82,21 +82,21 @@ impl OneLeader {
                 let mut violation = Violation::of(rule)
                     .with("vote", format!("{} voted for {former} in epoch {epoch}, now for {voted}", event.host));
                 violation.story.push(line.clone());
-                self.tally.breach(|| violation.at(event));
+                self.tally.record_violation(|| violation.at(event));
             }
         }
     }
 
     fn forgets(&mut self, node: NodeId) {
         let had_state = self.nodes.remove(&node).is_some();
-        self.tally.excuse(usize::from(had_state), QUORUM_STATE_LOST);
+        self.tally.exempt(usize::from(had_state), QUORUM_STATE_LOST);
         self.votes.retain(|(voter, _), _| *voter != node);
     }
 
     fn leads(&mut self, event: &Stamped, epoch: LeaderEpoch) {
         // The process before may have written records in this epoch that are lost here, and that others have.
         if self.written.contains(&(event.node, epoch)) {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(LEADS_AFTER_RESTART).with("epoch", format!("{epoch} on {}", event.host)).at(event)
             });
         }
@@ -109,7 +109,7 @@ impl OneLeader {
             let mut violation =
                 Violation::of(TWO_LEADERS).with("epoch", format!("{epoch}: nodes {leader} and {}", event.node));
             violation.story.push(first.clone());
-            self.tally.breach(|| violation.at(event));
+            self.tally.record_violation(|| violation.at(event));
         }
     }
 }
@@ -129,14 +129,14 @@ impl Checker for OneLeader {
     }
 
     fn observe(&mut self, model: &Model, event: &Stamped) {
-        if let Some((violation, excuse)) = self.pre_votes.observe(event, &model.voters) {
-            self.tally.count_breach(excuse, || violation);
+        if let Some((violation, exemption)) = self.pre_votes.observe(event, &model.voters) {
+            self.tally.count_violation(exemption, || violation);
         }
         if let Some(violation) = self.changes.observe(event, model) {
-            self.tally.breach(|| violation);
+            self.tally.record_violation(|| violation);
         }
         if let Some(violation) = self.ballots.observe(event, model) {
-            self.tally.breach(|| violation);
+            self.tally.record_violation(|| violation);
         }
         match event.what {
             Observation::QuorumState { role, epoch, leader, voted } => {
@@ -166,7 +166,7 @@ impl Checker for OneLeader {
     fn observe_fact(&mut self, model: &Model, fact: &StampedFact) {
         self.tally.judged += u64::from(Changes::is_change(fact, model));
         if let Some(violation) = self.changes.observe_fact(fact, model) {
-            self.tally.breach(|| violation);
+            self.tally.record_violation(|| violation);
         }
     }
 

@@ -11,7 +11,7 @@ use runtime::WireMessage;
 use runtime::observation::QuorumRole;
 
 use crate::checks::quorum::raft::is_of_quorum;
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::event::MessageTimes;
 
@@ -27,7 +27,7 @@ check::rules! {
 check::reasons! {
     /// The request is older than the voter's role as a follower, or than the fetch timeout by the voter's own clock.
     /// The previous response still counts.
-    GIVEN_UP: Unjudged = "voter-request-abandoned", "the voter may have given up the request before it read the response";
+    GIVEN_UP: Unchecked = "voter-request-abandoned", "the voter may have given up the request before it read the response";
 }
 
 /// A node that follows in one epoch.
@@ -54,8 +54,8 @@ impl Followers {
         }
         let heard_at = before.and_then(|follower| follower.heard_at).or_no_item()?;
         judge.require(
-            Promise::Valid,
-            judge.has_passed(heard_at, judge.limits(Promise::Valid)?.quorum_fetch),
+            Guarantee::Valid,
+            judge.has_passed(heard_at, judge.limits(Guarantee::Valid)?.quorum_fetch),
             LEADER_GIVEN_UP,
             format_args!("the leader had last answered it at {}", Seconds(heard_at.0)),
         );
@@ -88,14 +88,14 @@ impl Followers {
         if epoch != follower.epoch.0 {
             return Err(Skip::NoItem);
         }
-        let timeout = judge.limits(Promise::Valid)?.quorum_fetch;
+        let timeout = judge.limits(Guarantee::Valid)?.quorum_fetch;
         let written_at = request.written_at();
         let has_timed_out =
             written_at + timeout < judge.now && judge.shown(written_at) + timeout < judge.shown(judge.now);
         if written_at >= follower.since && !has_timed_out {
             follower.read_at = Some(judge.now);
         } else if judge.model.voters.configured.contains_key(&judge.node.id) {
-            judge.excuse(Promise::Valid, GIVEN_UP);
+            judge.exempt(Guarantee::Valid, GIVEN_UP);
         }
         Ok(())
     }
@@ -106,17 +106,17 @@ fn served_epoch(judge: &Judge<'_>, request: &WireMessage, response: &WireMessage
     let Served { epoch, error, partition_error } = Served::of(request, response)?;
     if error != 0 {
         judge.require(
-            Promise::Valid,
+            Guarantee::Valid,
             partition_error != Some(0),
             REFUSED_AND_SERVED,
             format_args!("its error is {}", ErrorCode::from_code(error)),
         );
         return Err(Skip::NoItem);
     }
-    if partition_error.or_unjudged(Promise::Valid, Unknown::Topic)? != 0 {
+    if partition_error.or_unchecked(Guarantee::Valid, Unknown::Topic)? != 0 {
         return Err(Skip::NoItem);
     }
-    epoch.or_unjudged(Promise::Valid, Unknown::Topic)
+    epoch.or_unchecked(Guarantee::Valid, Unknown::Topic)
 }
 
 /// A Fetch of the metadata log or a FetchSnapshot, with its response. A field is `None` if no partition is named.

@@ -28,14 +28,14 @@ impl TrueHighWatermark {
         self.tally.judged += 1;
         if offset < before {
             let violation = Violation::of(BACK).with("node", format!("{}: {before} -> {offset}", event.host));
-            self.tally.breach(|| violation.at(event));
+            self.tally.record_violation(|| violation.at(event));
         }
         let last = model.metadata_logs.node(event.node).and_then(|log| log.at(offset.plus(-1)));
         if let Some(last) = last.filter(|last| last.epoch != epoch) {
             let violation = Violation::of(OLDER_EPOCH)
                 .with("high watermark", format!("{offset} on {}, which leads epoch {epoch}", event.host))
                 .with("last record below", last.to_string());
-            self.tally.breach(|| violation.at(event));
+            self.tally.record_violation(|| violation.at(event));
         }
         let voters = model.voters.at(epoch, offset.plus(-1));
         let members = voters.keys().filter(|node| model.voters.is_among(**node, voters));
@@ -44,7 +44,7 @@ impl TrueHighWatermark {
             let violation = Violation::of(ABOVE_MAJORITY)
                 .with("high watermark", format!("{offset} on {}", event.host))
                 .with("logs", format!("{have} of {} voters have that much", voters.len()));
-            self.tally.breach(|| violation.at(event));
+            self.tally.record_violation(|| violation.at(event));
         }
     }
 }

@@ -21,7 +21,7 @@ check::rules! {
 
 check::reasons! {
     /// Used by C-OWED. Covers one overdue metadata snapshot.
-    FAILED: Unjudged = "snapshot-may-have-failed", "an error of the disk may have ended the snapshot";
+    FAILED: Unchecked = "snapshot-may-have-failed", "an error of the disk may have ended the snapshot";
 }
 
 fn directory_name() -> String {

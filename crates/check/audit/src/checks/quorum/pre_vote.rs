@@ -18,7 +18,7 @@ check::rules! {
 check::reasons! {
     /// Used by C-RAFT-ELECT. Covers an epoch that a leader begins itself while the log does not name the voters, until
     /// that process has committed again as the next leader. Tested by `no_prevote_after_naming`.
-    KRAFT_VERSION_UPGRADE: Excuse = "kraft-version-upgrade", "the leader was ordered to name the voters in the log";
+    KRAFT_VERSION_UPGRADE: Exemption = "kraft-version-upgrade", "the leader was ordered to name the voters in the log";
 }
 
 #[derive(Debug, Default)]
@@ -56,7 +56,7 @@ impl PreVotes {
         Self { voters: voters.configured.keys().map(voter).collect(), naming: Naming::NotOrdered }
     }
 
-    /// Takes an event. Returns the violation if it is one, and its excuse if it has one.
+    /// Takes an event. Returns the violation if it is one, and its exemption if it has one.
     pub fn observe(&mut self, event: &Stamped, sets: &VoterSets) -> Option<(Violation, Option<Reason>)> {
         if is_kraft_upgrade(&event.what) && self.naming == Naming::NotOrdered {
             self.naming = Naming::Ordered;

@@ -1,4 +1,4 @@
-//! The messages of KRaft: old epochs are refused, and nothing is promised before it is durable.
+//! The messages of KRaft: old epochs are refused, and nothing is guaranteed before it is durable.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::WireMessage;
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip};
 use crate::model::node::limits::millis;
 use crate::model::node::voter::Election;
@@ -54,22 +54,22 @@ pub fn is_of_quorum(request: &FetchRequest) -> bool {
     request.topics.first().is_some_and(|topic| topic.topic_id == Uuid::METADATA_TOPIC || topic.topic == METADATA_TOPIC)
 }
 
-/// Judges a response of the quorum.
+/// Checks a response of the quorum.
 pub fn answered(x: &Exchange<'_>) -> Ruling {
     match x.request.frame.api {
         ApiKey::Vote => return vote(x),
         ApiKey::Fetch => return fetch(x),
         ApiKey::BeginQuorumEpoch => {
             let (request, response) = x.decode::<BeginQuorumEpochRequest>()?;
-            judge_epoch(x, only!(request.topics).leader_epoch, only!(response.topics).error_code);
+            check_epoch(x, only!(request.topics).leader_epoch, only!(response.topics).error_code);
         }
         ApiKey::EndQuorumEpoch => {
             let (request, response) = x.decode::<EndQuorumEpochRequest>()?;
-            judge_epoch(x, only!(request.topics).leader_epoch, only!(response.topics).error_code);
+            check_epoch(x, only!(request.topics).leader_epoch, only!(response.topics).error_code);
         }
         _ => {
             let (request, response) = x.decode::<FetchSnapshotRequest>()?;
-            judge_leader(x, only!(request.topics).current_leader_epoch, only!(response.topics).error_code);
+            check_leader(x, only!(request.topics).current_leader_epoch, only!(response.topics).error_code);
         }
     }
     Ok(())
@@ -78,22 +78,22 @@ pub fn answered(x: &Exchange<'_>) -> Ruling {
 /// What a voter has until its process has read `quorum-state`.
 const UNREAD: &str = "a state that it has not read";
 
-fn judge_epoch(x: &Exchange<'_>, epoch: i32, code: i16) {
+fn check_epoch(x: &Exchange<'_>, epoch: i32, code: i16) {
     let error = ErrorCode::from_code(code);
     let election = &x.node.voter.election;
     let is_old = |known: &Option<Election>| known.is_some_and(|known| known.epoch.0 > epoch);
     let detail = format_args!("{error} for epoch {epoch}, while it has {}", Or(*election.now(), UNREAD));
     if error.is_ok() {
-        x.require(Promise::Fence, !election.always(x.read_at, is_old), STALE_QUORUM_EPOCH, detail);
+        x.require(Guarantee::Fence, !election.always(x.read_at, is_old), STALE_QUORUM_EPOCH, detail);
     } else if error == ErrorCode::FencedLeaderEpoch {
-        x.require(Promise::Valid, election.ever(x.read_at, is_old), VALID_QUORUM_EPOCH, detail);
+        x.require(Guarantee::Valid, election.ever(x.read_at, is_old), VALID_QUORUM_EPOCH, detail);
     }
 }
 
-fn judge_leader(x: &Exchange<'_>, epoch: i32, code: i16) {
-    judge_epoch(x, epoch, code);
+fn check_leader(x: &Exchange<'_>, epoch: i32, code: i16) {
+    check_epoch(x, epoch, code);
     x.require(
-        Promise::Fence,
+        Guarantee::Fence,
         code != 0 || x.node.voter.leads.ever(x.read_at, |leads| *leads == Some(LeaderEpoch(epoch))),
         STALE_METADATA_FETCH,
         format_args!("epoch {epoch}, while the epoch that it leads is {}", Or(*x.node.voter.leads.now(), "none")),
@@ -104,7 +104,7 @@ fn vote(x: &Exchange<'_>) -> Ruling {
     let (request, response) = x.decode::<VoteRequest>()?;
     let asked = only!(request.topics);
     let result = only!(response.topics);
-    judge_epoch(x, asked.replica_epoch, result.error_code);
+    check_epoch(x, asked.replica_epoch, result.error_code);
     if !result.vote_granted {
         return Err(Skip::NoItem);
     }
@@ -114,7 +114,7 @@ fn vote(x: &Exchange<'_>) -> Ruling {
     let last = |last: (LeaderEpoch, Offset)| Both(["last epoch", "end"], last);
     let is_repeated = !asked.pre_vote && voter.election.at(x.read_at) == Some(&vote);
     x.require(
-        Promise::Fence,
+        Guarantee::Fence,
         is_repeated || voter.last.ever(x.read_at, |own| own.is_none_or(|own| own <= candidate)),
         VOTE_FOR_OLDER_LOG,
         format_args!(
@@ -124,7 +124,7 @@ fn vote(x: &Exchange<'_>) -> Ruling {
         ),
     );
     x.require(
-        Promise::Early,
+        Guarantee::Early,
         asked.pre_vote || voter.election.ever(x.read_at, |election| *election == vote),
         VOTE,
         format_args!("{}, while its disk has {}", Or(vote, "no vote"), Or(*voter.election.now(), UNREAD)),
@@ -137,9 +137,9 @@ fn fetch(x: &Exchange<'_>) -> Ruling {
     let asked = only!(request.topics);
     let data = only!(response.responses);
     let voter = &x.node.voter;
-    judge_leader(x, asked.current_leader_epoch, data.error_code);
+    check_leader(x, asked.current_leader_epoch, data.error_code);
     x.require(
-        Promise::Early,
+        Guarantee::Early,
         data.high_watermark <= voter.high_watermark.now().0,
         QUORUM_HIGH_WATERMARK,
         format_args!("{} instead of {}", data.high_watermark, voter.high_watermark.now()),
@@ -150,7 +150,7 @@ fn fetch(x: &Exchange<'_>) -> Ruling {
     Ok(())
 }
 
-/// Judges a request that a node writes.
+/// Checks a request that a node writes.
 pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Ruling {
     let voter = &judge.node.voter;
     let epoch = match request.frame.api {
@@ -164,7 +164,7 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Ruling {
             let is_present = voter.election.now().is_some_and(|it| it.epoch.0 == asked.current_leader_epoch);
             if is_present && judge.model.voters.configured.contains_key(&judge.node.id) {
                 judge.require(
-                    Promise::Early,
+                    Guarantee::Early,
                     voter.durable.ever(voter.election.since(), |end| end.0 >= asked.fetch_offset),
                     VOTER_FETCH,
                     format_args!("offset {}; its log is durable below {}", asked.fetch_offset, voter.durable.now()),
@@ -174,7 +174,7 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Ruling {
         }
     };
     judge.require(
-        Promise::Early,
+        Guarantee::Early,
         voter.election.now().is_none_or(|election| election.epoch.0 >= epoch),
         EARLY_QUORUM_EPOCH,
         format_args!("epoch {epoch}, while its disk has {}", Or(*voter.election.now(), UNREAD)),
@@ -191,7 +191,7 @@ impl Contacts {
         self.0.insert((at, by), now);
     }
 
-    /// Judges that a leader resigns when no majority fetches. Its timer of one and a half fetch timeouts begins again
+    /// Checks that a leader resigns when no majority fetches. Its timer of one and a half fetch timeouts begins again
     /// whenever a majority has fetched since the last time, so the last but one may have begun before that.
     pub fn tick(&self, judge: &Judge<'_>) -> Ruling {
         let leads = &judge.node.voter.leads;
@@ -206,7 +206,7 @@ impl Contacts {
         fetches.stable_sort();
         let needed = voters.len() / 2 + usize::from(!voters.contains_key(&judge.node.id));
         let since = *fetches.get(fetches.len().saturating_sub(needed)).or_no_item()?;
-        let timeout = judge.limits(Promise::Prompt)?.quorum_fetch * 3 / 2;
+        let timeout = judge.limits(Guarantee::Prompt)?.quorum_fetch * 3 / 2;
         judge.within(
             since,
             if needed > 1 { 2 * timeout } else { timeout },

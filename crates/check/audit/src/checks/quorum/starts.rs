@@ -22,7 +22,7 @@ check::rules! {
 
 check::reasons! {
     /// Used by C-RAFT-CFG. Covers one start of a metadata log. The twin is a duplicate broker.
-    SNAPSHOTS_BEFORE_TAKEOVER: Excuse = "snapshots-before-takeover", "the process wrote snapshots before it took over from its twin";
+    SNAPSHOTS_BEFORE_TAKEOVER: Exemption = "snapshots-before-takeover", "the process wrote snapshots before it took over from its twin";
 }
 
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ pub struct SnapshotAtStart {
 }
 
 impl SnapshotAtStart {
-    /// Judges the start of a log. If `exactly`, the log begins at the end of the snapshot, not only at a segment
+    /// Checks the start of a log. If `exactly`, the log begins at the end of the snapshot, not only at a segment
     /// below it.
     fn begins(&mut self, event: &Stamped, start: Offset, exactly: bool) {
         if start == Offset::ZERO {
@@ -48,11 +48,11 @@ impl SnapshotAtStart {
         if !is_known {
             let is_unseen = self.unseen.get(&event.node).is_some_and(|seen| seen.is_none_or(|seen| start < seen));
             let is_trimmed = matches!(event.what, Observation::QuorumTrimmed { .. });
-            let excuse = (is_unseen && is_trimmed).then_some(SNAPSHOTS_BEFORE_TAKEOVER);
+            let exemption = (is_unseen && is_trimmed).then_some(SNAPSHOTS_BEFORE_TAKEOVER);
             let violation = Violation::of(MISSING)
                 .with("log", format!("that of {} begins at {}", event.host, start.0))
                 .with("snapshots", format!("end at {}", Listed(&*known)));
-            self.tally.breach_unless(excuse, || violation.at(event));
+            self.tally.violation_unless(exemption, || violation.at(event));
         }
     }
 }
@@ -84,7 +84,7 @@ impl Checker for SnapshotAtStart {
                 if model.nodes[&event.node].voter.leads.now().is_some() {
                     let violation = Violation::of(LEADER_REPLACED_LOG)
                         .with("leader", format!("{}, log from {}", event.host, start.0));
-                    self.tally.breach(|| violation.at(event));
+                    self.tally.record_violation(|| violation.at(event));
                 }
             }
             _ => {}
@@ -97,8 +97,8 @@ impl Checker for SnapshotAtStart {
             self.tally.judged += 1;
             if disk::snapshots(disk).all(|(end, _)| end < first) {
                 let mut dirs = disk.damage.iter().filter_map(|damage| Some(damage.path.rsplit_once('/')?.0));
-                let excuse = dirs.any(is_metadata_dir).then_some(DAMAGED);
-                self.tally.breach_unless(excuse, || {
+                let exemption = dirs.any(is_metadata_dir).then_some(DAMAGED);
+                self.tally.violation_unless(exemption, || {
                     Violation::of(MISSING_AT_END).with("log", format!("that of {} begins at {}", disk.host, first.0))
                 });
             }

@@ -1,4 +1,4 @@
-//! Each checker of the quorum finds a breach that is made for it, and reports nothing where there is none.
+//! Each checker of the quorum finds a violation that is made for it, and reports nothing where there is none.
 
 use std::sync::Arc;
 
@@ -82,7 +82,7 @@ impl QuorumFixture {
 fn a_sound_quorum_is_accepted() {
     let mut fixture = QuorumFixture::committed();
     fixture.high_watermark(2, 5);
-    // Without a snapshot every log is whole, and C-RAFT-CFG has nothing to judge.
+    // Without a snapshot every log is whole, and C-RAFT-CFG has nothing to check.
     for finding in fixture.auditor.finish(&fixture.run).into_iter().filter(|finding| finding.id != "C-RAFT-CFG") {
         let judgement = finding.judgement;
         assert!(matches!(judgement, Judgement::Held { judged } if judged > 0), "{}: {judgement:?}", finding.id);
@@ -90,7 +90,7 @@ fn a_sound_quorum_is_accepted() {
 }
 
 #[test]
-fn no_events_mean_nothing_to_judge() {
+fn no_events_mean_nothing_to_check() {
     let mut fixture = QuorumFixture::new();
     for finding in fixture.auditor.finish(&fixture.run) {
         assert!(matches!(finding.judgement, Judgement::NothingToJudge { .. }), "{}", finding.id);
@@ -335,7 +335,7 @@ impl QuorumFixture {
     }
 }
 
-/// What is found in a story that begins with three committed voters.
+/// What is found in a failure timeline that begins with three committed voters.
 fn claims_after(story: impl Fn(&mut QuorumFixture) -> &mut QuorumFixture) -> Vec<String> {
     let mut fixture = QuorumFixture::new();
     fixture.state(1, QuorumRole::Leader, 1, 1, -1).names(1, 0, &[1, 2, 3], &[1, 2, 3]).high_watermark(1, 1);

@@ -1,7 +1,7 @@
 //! C-ACK1: a record that was acknowledged with acks=1 is in its leader's log, and is lost only with that leader.
 //!
 //! Before the record is committed, it is lost if a leader is elected that does not have it. The probe
-//! `acks_one_lost` counts such records. C-DUP and C-ORD judge what is promised with acks=0.
+//! `acks_one_lost` counts such records. C-DUP and C-ORD check what is guaranteed with acks=0.
 
 use check::fate::{RecordOutcome, RecordOutcomes};
 use check::{Reason, Violation};
@@ -22,14 +22,14 @@ check::rules! {
 
 check::reasons! {
     /// Used by C-ACK1. Covers an uncommitted record. Tested by `wrong_offset_with_acks_one`.
-    ACKNOWLEDGEMENT_NOT_OBSERVED: Unjudged = "acknowledgement-not-observed", "no leader was seen to acknowledge it";
+    ACKNOWLEDGEMENT_NOT_OBSERVED: Unchecked = "acknowledgement-not-observed", "no leader was seen to acknowledge it";
     /// Used by C-ACK1. Covers an uncommitted record. Tested by `wrong_offset_with_acks_one`.
     ELECTED_BEFORE_REPLICATION: ByDesign = "elected-before-replication", "a leader was elected before it had copied the record";
 }
 
 /// Whether a record with `acks=1` may be gone.
 enum Absence {
-    Excused(Reason),
+    Exempted(Reason),
     /// Its acknowledgement, and why it should be there.
     Wrong(Acked, &'static str),
 }
@@ -50,7 +50,7 @@ impl Replication {
         // appended.
         let seen = partition.committed.first_seen.get(&(base, epoch));
         if seen.is_none_or(|seen| seen.last != last) {
-            self.acks_one.breach(|| {
+            self.acks_one.record_violation(|| {
                 Violation::of(NOT_IN_LOG)
                     .with("batch", format!("{partition} offsets {} to {}, epoch {epoch}", base.0, last.0))
                     .at(event)
@@ -66,17 +66,17 @@ impl Replication {
             self.acks_one.judged += 1;
             let lost = match fates.of(send, offset) {
                 RecordOutcome::There => continue,
-                RecordOutcome::Excused(why) => Absence::Excused(why),
+                RecordOutcome::Exempted(why) => Absence::Exempted(why),
                 RecordOutcome::DeletedEarly(_) | RecordOutcome::Gone(_) => self.absence(model, send, offset),
             };
             let (acked, why) = match lost {
                 Absence::Wrong(acked, why) => (acked, why),
-                Absence::Excused(excuse) => {
-                    self.acks_one.excuse_judged(excuse);
+                Absence::Exempted(exemption) => {
+                    self.acks_one.exempt_checked(exemption);
                     continue;
                 }
             };
-            self.acks_one.breach(|| {
+            self.acks_one.record_violation(|| {
                 let mut violation = Violation::of(GONE_WITHOUT_REASON)
                     .with("record", format!("{} offset {}", send.partition, offset.0))
                     .with(
@@ -91,9 +91,9 @@ impl Replication {
         }
     }
 
-    /// Judges an acknowledged record that is gone.
+    /// Checks an acknowledged record that is gone.
     fn absence(&self, model: &Model, send: SendRef<'_>, offset: Offset) -> Absence {
-        let unseen = Absence::Excused(ACKNOWLEDGEMENT_NOT_OBSERVED);
+        let unseen = Absence::Exempted(ACKNOWLEDGEMENT_NOT_OBSERVED);
         let Some(known) = self.partitions.get(send.partition) else { return unseen };
         let batches = known.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
         let mut timely = batches.filter(|acked| (Time(send.sent_ns)..=Time(send.done_ns)).contains(&acked.at));
@@ -105,7 +105,7 @@ impl Replication {
         let mut later = log.began.iter().filter(|(epoch, _)| **epoch > acked.epoch);
         if later.any(|(_, began)| *began <= (acked.epoch, offset)) {
             instrument::sometimes!("acks_one_lost");
-            return Absence::Excused(ELECTED_BEFORE_REPLICATION);
+            return Absence::Exempted(ELECTED_BEFORE_REPLICATION);
         }
         Absence::Wrong(acked, "every leader since has had it")
     }

@@ -31,7 +31,7 @@ pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>
         if !state.replicas.contains(&id) || !node.has_read(*changed) {
             continue;
         }
-        // The rules of directories judge a replica that is offline.
+        // The rules of directories check a replica that is offline.
         if !node.host.directories.is_empty()
             && node.process.disks.offline_replicas.contains(&(*topic_id, partition.partition))
         {

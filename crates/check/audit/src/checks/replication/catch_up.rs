@@ -23,7 +23,7 @@ check::rules! {
 
 check::reasons! {
     /// Used by C-OWED. Covers overdue replication. The throttle's rate is not checked.
-    THROTTLED: Unjudged = "replication-throttled", "the replication of the topic is throttled";
+    THROTTLED: Unchecked = "replication-throttled", "the replication of the topic is throttled";
     /// Used by C-OWED. A follower takes no high watermark from a response with a diverging epoch, and a fetch session
     /// does not send the value again.
     TOLD_ONCE: ByDesign = "high-watermark-sent-with-divergence", "the leader's high watermark has not moved since it told of a divergence";

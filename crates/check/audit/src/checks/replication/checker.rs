@@ -24,7 +24,7 @@ use crate::run_end::RunEnd;
 check::reasons! {
     /// Used by C-LOGMATCH. Covers the batches of one replica when a duplicate broker or the original takes over. It
     /// begins at the first batch that this process was seen to hold in another epoch.
-    pub(super) OTHER_DISK: Excuse = "takeover-with-other-batch", "a process took over whose disk had another batch there";
+    pub(super) OTHER_DISK: Exemption = "takeover-with-other-batch", "a process took over whose disk had another batch there";
 }
 
 /// A batch that a leader acknowledged.
@@ -62,7 +62,7 @@ pub(super) struct PartitionMemory {
     /// Batches acknowledged with acks=1, by base offset.
     pub(super) acks_one: SortedMap<Offset, Vec<Acked>>,
     /// What clients were told to be committed.
-    pub(super) shown: shown::Shown,
+    pub(super) shown: shown::ReportedEnds,
     /// The facts so far, without the elections. Each forgotten producer still lacks its client.
     pub(super) facts: PartitionFacts,
     /// The id of each of those producers.
@@ -220,7 +220,7 @@ impl Checker for Replication {
         }
 
         if let Change::OtherDisk { replaced_batches, .. } = model.change {
-            self.matching.excuse(replaced_batches, OTHER_DISK);
+            self.matching.exempt(replaced_batches, OTHER_DISK);
         }
         match &event.what {
             Observation::DiskReplaced => self.starts.forget(event.node, event.at(), |_| true),
@@ -275,8 +275,8 @@ impl Checker for Replication {
         let run = end.black_box();
         self.judge_acks_one(model, &run);
         self.report_lowered_start(Time::NEVER);
-        self.judge_deletions(model, end);
-        self.judge_expiries(model, &run);
+        self.check_deletions(model, end);
+        self.check_expiries(model, &run);
 
         // No end offset is lower than what clients had seen committed when they sent their request.
         let shown = |partition: &TopicPartition| self.partitions.get(partition).map(|known| &known.shown);

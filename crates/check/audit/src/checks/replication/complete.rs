@@ -27,22 +27,22 @@ impl Replication {
     ) {
         let Some(replica) = partition.replica(event.node) else { return };
         let known = &partition.committed;
-        // An election that lost offsets is counted as excused, though its leader must have those below them.
+        // An election that lost offsets is counted as exempted, though its leader must have those below them.
         let required_end = elected.required_end;
         match &elected.loss {
-            Some(loss) if !loss.offsets.is_empty() => self.complete.excuse(1, reason(loss)),
+            Some(loss) if !loss.offsets.is_empty() => self.complete.exempt(1, reason(loss)),
             _ => self.complete.judged += u64::from(required_end > Offset::ZERO),
         }
         let missing = known.contradicts(replica, ..required_end);
         if end < required_end {
-            self.complete.breach(|| {
+            self.complete.record_violation(|| {
                 Violation::of(LACKS_RECORDS)
                     .with("election", format!("{partition}: {} leads epoch {epoch}", event.host))
                     .with("missing", format!("offsets {} to {}", end.0, required_end.0 - 1))
                     .at(event)
             });
         } else if let Some(Contradiction { base, mark, held }) = missing {
-            self.complete.breach(|| {
+            self.complete.record_violation(|| {
                 Violation::of(OTHER_RECORDS)
                     .with("election", format!("{partition}: {} leads epoch {epoch}", event.host))
                     .with("committed", committed(base, mark))

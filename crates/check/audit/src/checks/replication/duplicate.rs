@@ -2,7 +2,7 @@
 //! sequence number, since Kafka's clients would then send it again with another number. And a replica lets a producer
 //! expire only when that is due by its clock.
 //!
-//! It also notes when a leader stores or refuses a batch of a producer that it has forgotten. Only that excuses a
+//! It also notes when a leader stores or refuses a batch of a producer that it has forgotten. Only that exempts a
 //! duplicate, or records out of order.
 
 use check::Violation;
@@ -109,13 +109,13 @@ impl Replication {
             return;
         };
         self.no_duplicate.judged += 1;
-        let excuse = forgotten.filter(|(below, _)| at < *below).map(|(_, cause)| reason(cause));
+        let exemption = forgotten.filter(|(below, _)| at < *below).map(|(_, cause)| reason(cause));
         let ends_elsewhere = |records: u32| match replica.stored.held(at) {
             Held::Batch(held) => held.last.plus(1) != at.plus(records.into()),
             Held::Unseen | Held::Nothing => false,
         };
         let other = records.is_some_and(ends_elsewhere).then_some(DIFFERENT_LAST_SEQUENCE);
-        self.no_duplicate.breach_unless(excuse.or(other), || {
+        self.no_duplicate.violation_unless(exemption.or(other), || {
             Violation::of(REPEAT_REFUSED)
                 .with(
                     "batch",
@@ -140,7 +140,7 @@ impl Replication {
     }
 
     /// Checks that each producer expired no sooner than the first record of its last batch was old enough.
-    pub(super) fn judge_expiries(&mut self, model: &Model, run: &Run<'_>) {
+    pub(super) fn check_expiries(&mut self, model: &Model, run: &Run<'_>) {
         let mut by_batch: SortedMap<(&TopicPartition, Offset), Vec<&Expiry>> = SortedMap::new();
         for (partition, known) in self.partitions.iter() {
             let Some(log) = model.committed_log(partition) else { continue };
@@ -162,7 +162,7 @@ impl Replication {
                 {
                     continue;
                 }
-                self.no_duplicate.breach(|| Violation {
+                self.no_duplicate.record_violation(|| Violation {
                     at_ns: Some(at.0),
                     ..Violation::of(PRODUCER_FORGOTTEN)
                         .with_place("batch", (send.partition, offset))

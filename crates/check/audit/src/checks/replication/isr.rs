@@ -13,7 +13,7 @@ use runtime::Observation;
 
 use crate::checks::partitions::sessions::{Asked, Fetched, is_plain};
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Judge, Promise, SLACK};
+use crate::checks::requests::judge::{Guarantee, Judge, SLACK};
 use crate::checks::requests::parts::{Key, Partitioned};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::event::Stamped;
@@ -99,7 +99,7 @@ impl Leader {
 
     /// Takes a Fetch that was served. The leader has to ask for the follower to be added to the ISR when it reads one
     /// that has all which may be committed, if `is_eligible` and no other change is under way.
-    fn judge_joining(&mut self, x: &Exchange<'_>, replica: &Replica, from: NodeId, asked: &Asked, is_eligible: bool) {
+    fn check_joining(&mut self, x: &Exchange<'_>, replica: &Replica, from: NodeId, asked: &Asked, is_eligible: bool) {
         let is_joinable = is_eligible
             && !replica.isr.now().contains(&from)
             && self.is_idle(replica)
@@ -107,14 +107,14 @@ impl Leader {
             && needed(x, replica).is_some_and(|needed| asked.offset >= needed);
         let joinable_since = &mut self.followers.entry(from).or_default().joinable_since;
         let since = joinable_since.filter(|since| *since > self.reported_at).unwrap_or(x.read_at);
-        let excuse =
+        let exemption =
             if is_joinable { why_uncompared(x, replica, asked).or(x.model.why_ineligible(from)) } else { None };
-        *joinable_since = (is_joinable && excuse.is_none()).then_some(since);
+        *joinable_since = (is_joinable && exemption.is_none()).then_some(since);
         if is_joinable {
             x.on(&replica.partition).require_unless(
-                Promise::Prompt,
+                Guarantee::Prompt,
                 x.is_in_time(x.now, since, Duration::ZERO),
-                excuse,
+                exemption,
                 ISR_EXPAND,
                 format_args!("{} has had all that it needs since {}", HostOf(from.0), Seconds(since.0)),
             );
@@ -164,10 +164,10 @@ impl Leaders {
                     hosts(&before),
                     hosts(maximal)
                 );
-                judge.require(Promise::Step, *partition_epoch >= epoch, PARTITION_EPOCH, detail);
+                judge.require(Guarantee::Step, *partition_epoch >= epoch, PARTITION_EPOCH, detail);
                 let keeps_all = before.iter().all(|member| maximal.contains(member));
                 judge.require(
-                    Promise::Early,
+                    Guarantee::Early,
                     keeps_all || *partition_epoch != epoch || leader.was_refused,
                     MAXIMAL_ISR,
                     detail,
@@ -230,35 +230,35 @@ impl Leaders {
                 before.filter(|before| asked.offset >= before.end).map(|before| before.read_at)
             };
             follower.caught_up_at = follower.caught_up_at.max(caught_up_at);
-            leader.judge_joining(x, replica, from, &asked, is_eligible);
+            leader.check_joining(x, replica, from, &asked, is_eligible);
         }
     }
 
     pub fn proposed(&mut self, judge: &Judge<'_>, partition: &TopicPartition, isr: &[NodeId]) -> Ruling {
-        let replica = judge.model.replica(judge.node.id, partition).or_unjudged(Promise::Early, Unknown::Log)?;
-        let leader = self.of(judge.node.id, client_name(partition)).or_unjudged(Promise::Early, Unknown::Past)?;
+        let replica = judge.model.replica(judge.node.id, partition).or_unchecked(Guarantee::Early, Unknown::Log)?;
+        let leader = self.of(judge.node.id, client_name(partition)).or_unchecked(Guarantee::Early, Unknown::Past)?;
         if std::mem::replace(&mut leader.has_proposed, true) {
-            // It repeats what was judged.
+            // It repeats what was checked.
             return Err(Skip::NoItem);
         }
         let needed = needed(judge, replica).unwrap_or(*replica.high_watermark.now());
         for id in isr.iter().filter(|id| !replica.isr.now().contains(id)) {
             let Some((_, highest)) = leader.followers.get(id).and_then(|follower| follower.asked) else {
-                judge.unjudged(Promise::Early, Unknown::Past);
+                judge.unchecked(Guarantee::Early, Unknown::Past);
                 continue;
             };
             judge.on(partition).require(
-                Promise::Early,
+                Guarantee::Early,
                 highest >= needed,
                 ISR_JOIN,
                 format_args!("{} has fetched at offset {highest}; it needs all below {needed}", HostOf(id.0)),
             );
         }
-        let lag = judge.limits(Promise::Valid)?.replica_lag;
+        let lag = judge.limits(Guarantee::Valid)?.replica_lag;
         let end = *replica.end.now();
         for id in replica.isr.now().iter().filter(|id| !isr.contains(id)) {
             let Some(follower) = leader.followers.get(id) else {
-                judge.unjudged(Promise::Valid, Unknown::Past);
+                judge.unchecked(Guarantee::Valid, Unknown::Past);
                 continue;
             };
             let has_all = follower.served.is_some_and(|served| served.offset == end)
@@ -268,7 +268,7 @@ impl Leaders {
             let seen_at = judge.clock().decided_from(caught_up_at, SLACK);
             let was_recent = follower.caught_up_at.is_some() && !judge.clock().has_passed(seen_at, lag, judge.now);
             judge.on(partition).require(
-                Promise::Valid,
+                Guarantee::Valid,
                 !has_all && !was_recent,
                 FOLLOWER_REMOVED,
                 format_args!(
@@ -282,9 +282,9 @@ impl Leaders {
         Ok(())
     }
 
-    /// Judges that the node asks in time to remove the followers that lag.
+    /// Checks that the node asks in time to remove the followers that lag.
     pub fn tick(&self, judge: &Judge<'_>) -> Ruling {
-        let lag = judge.limits(Promise::Prompt)?.replica_lag;
+        let lag = judge.limits(Guarantee::Prompt)?.replica_lag;
         for (name, _) in judge.node.partitions.iter() {
             let Some(replica) = judge.replica(name).filter(|replica| replica.role.now().leads()) else { continue };
             let Some(leader) = self.0.get(&(judge.node.id, name.clone())) else { continue };
@@ -308,7 +308,7 @@ impl Leaders {
     }
 }
 
-/// Judges a Fetch that a follower writes: the leader will count its offsets as replicated.
+/// Checks a Fetch that a follower writes: the leader will count its offsets as replicated.
 pub fn fetch_written(judge: &Judge<'_>, request: &FetchRequest) {
     for (key, part) in request.parts() {
         let replica = key.replica(judge);
@@ -318,7 +318,7 @@ pub fn fetch_written(judge: &Judge<'_>, request: &FetchRequest) {
         };
         let Some(replica) = replica.filter(is_present) else { continue };
         judge.on(&replica.partition).require(
-            Promise::Early,
+            Guarantee::Early,
             replica.end.ever(replica.role.since(), |end| end.0 >= part.fetch_offset),
             FOLLOWER_FETCH,
             format_args!("offset {}; its log ends at {}", part.fetch_offset, replica.end.now()),
@@ -326,8 +326,8 @@ pub fn fetch_written(judge: &Judge<'_>, request: &FetchRequest) {
     }
 }
 
-/// Judges that a leader does not serve the former process of a follower (KIP-903).
-pub fn judge_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fetched<'_>) {
+/// Checks that a leader does not serve the former process of a follower (KIP-903).
+pub fn check_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fetched<'_>) {
     let replica = NodeId(request.replica_state.replica_id);
     let epoch = request.replica_state.replica_epoch;
     let is_listed = |key: &Key| request.parts().any(|(listed, _)| listed == *key);
@@ -335,7 +335,7 @@ pub fn judge_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fe
     if epoch >= 0 && served.is_some_and(|it| is_listed(&it.key)) {
         let since = x.model.superseded_since(x.node, replica, epoch).unwrap_or(x.read_at);
         x.require(
-            Promise::Fence,
+            Guarantee::Fence,
             x.clock().is_in_time(x.read_at, since, Duration::ZERO),
             FOLLOWER_BROKER_EPOCH,
             format_args!("epoch {epoch} of {}; a later one is known since {}", HostOf(replica.0), Seconds(since.0)),

@@ -13,7 +13,7 @@ check::rules! {
 }
 
 impl Replication {
-    /// Judges a leader's high watermark. This is called before the model applies the event.
+    /// Checks a leader's high watermark. This is called before the model applies the event.
     pub(super) fn check_high_watermark_rises(
         &mut self,
         event: &Stamped,
@@ -28,7 +28,7 @@ impl Replication {
             .filter(|replica| replica.current_role() == ReplicaRole::Leader && replica.stored.leader_epoch == epoch);
         let before = known.map_or(from, |replica| replica.current_high_watermark().max(from));
         if to < before {
-            self.latest.breach(|| {
+            self.latest.record_violation(|| {
                 Violation::of(HIGH_WATERMARK)
                     .with("leader", format!("{partition} at {}, epoch {epoch}", event.host))
                     .with("high watermark", format!("{} -> {}", before.0, to.0))

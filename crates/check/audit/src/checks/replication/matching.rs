@@ -31,7 +31,7 @@ impl Replication {
         }
         self.matching.judged += 1;
         if (last, crc) != (mark.last, mark.crc) {
-            self.matching.breach(|| {
+            self.matching.record_violation(|| {
                 Violation::of(OTHER_BYTES)
                     .with("batch", format!("{partition} offset {} epoch {}", base.0, mark.epoch))
                     .with("first", format!("on {}: up to {}, crc {crc:08x}", HostOf(node.0), last.0))
@@ -62,11 +62,11 @@ impl Replication {
             }
         }
         if let Some((base, mark, held)) = wrong {
-            let excuse = known
+            let exemption = known
                 .replaced(replica.stored.leader_epoch, base)
                 .map(reason)
                 .or(replica.stored.is_damaged().then_some(DAMAGED));
-            self.matching.breach_unless(excuse, || {
+            self.matching.violation_unless(exemption, || {
                 Violation::of(REPLICAS_DIFFER)
                     .with("batch", format!("{partition} offset {}", base.0))
                     .with("committed", format!("up to {}, epoch {}, crc {:08x}", mark.last.0, mark.epoch, mark.crc))

@@ -19,7 +19,7 @@ pub(crate) mod checker;
 pub(crate) mod complete;
 pub(crate) mod duplicate;
 #[cfg(test)]
-mod excuse_tests;
+mod exemption_tests;
 pub(crate) mod facts;
 pub(crate) mod isr;
 pub(crate) mod latest;

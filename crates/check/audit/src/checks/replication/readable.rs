@@ -22,7 +22,7 @@ check::rules! {
 }
 
 impl Replication {
-    /// Judges a fetch: a consumer got the batches with these offsets while the high watermark was this one.
+    /// Checks a fetch: a consumer got the batches with these offsets while the high watermark was this one.
     pub(super) fn check_fetch(
         &mut self,
         event: &Stamped,
@@ -37,12 +37,12 @@ impl Replication {
         let fetch = || format!("{partition} offsets {} to {} from {}", from.0, to.0 - 1, event.host);
         let own = high_watermark.min(replica.process_peak);
         if to > own {
-            return self.readable.breach(|| {
+            return self.readable.record_violation(|| {
                 Violation::of(SERVED_ABOVE).with("fetch", fetch()).with("high watermark", own.0.to_string()).at(event)
             });
         }
         if to > readable_end {
-            return self.readable.breach_unless(replica.stored.is_damaged().then_some(DAMAGED), || {
+            return self.readable.violation_unless(replica.stored.is_damaged().then_some(DAMAGED), || {
                 Violation::of(UNCOMMITTED)
                     .with("fetch", fetch())
                     .with("committed", format!("below {}", readable_end.0))
@@ -50,7 +50,7 @@ impl Replication {
             });
         }
         if let Some(Contradiction { base, mark, held }) = known.contradicts(replica, from..to) {
-            self.readable.breach_unless(known.replaced(replica.stored.last_epoch(), base).map(reason), || {
+            self.readable.violation_unless(known.replaced(replica.stored.last_epoch(), base).map(reason), || {
                 Violation::of(OTHER_RECORDS)
                     .with("fetch", fetch())
                     .with("committed", committed(base, mark))

@@ -23,13 +23,13 @@ check::rules! {
 check::reasons! {
     /// Used by C-HWSAFE. Covers a member of the ISR that lacks committed offsets. Tested by
     /// `diverging_fetch_counts_after_wipe`.
-    LOST: Excuse = "isr-member-lost-disk", "the member had the offsets until its disk lost them";
+    LOST: Exemption = "isr-member-lost-disk", "the member had the offsets until its disk lost them";
     /// Used by C-HWSAFE. Covers a member of the ISR that lacks committed offsets. Tested by
     /// `diverging_fetch_counts_after_wipe`.
-    ISR_MEMBER_REMOVED: Excuse = "isr-member-removed", "the member's replica was removed";
+    ISR_MEMBER_REMOVED: Exemption = "isr-member-removed", "the member's replica was removed";
     /// Used by C-HWSAFE. Covers a member whose duplicate broker lacks committed offsets. The former process must have
     /// appended them in the leader's epoch after the takeover, and the controller's ISR must be without that node.
-    FORMER: Excuse = "copied-by-former-process", "the member's former process had copied the offsets";
+    FORMER: Exemption = "copied-by-former-process", "the member's former process had copied the offsets";
 }
 
 impl Replication {
@@ -73,8 +73,8 @@ impl Replication {
                 (lost.or(former).or(has_left().then_some(ISR_MEMBER_REMOVED)), *node, end)
             })
         });
-        if let Some((excuse, node, end)) = behind.min() {
-            self.safe.breach_unless(excuse, || {
+        if let Some((exemption, node, end)) = behind.min() {
+            self.safe.violation_unless(exemption, || {
                 Violation::of(PASSED_MEMBER)
                     .with("advance", format!("{partition} to {} at {} in epoch {epoch}", to.0, event.host))
                     .with("member", format!("{}, whose log ends at {}", HostOf(node.0), end.0))
@@ -83,7 +83,7 @@ impl Replication {
         }
         if members.clone().count() < min_isr as usize {
             let members: Vec<NodeId> = members.copied().collect();
-            self.safe.breach(|| {
+            self.safe.record_violation(|| {
                 Violation::of(BELOW_MIN_ISR)
                     .with("advance", format!("{partition} to {} in epoch {epoch}", to.0))
                     .with("isr", format!("{}, min.insync.replicas {min_isr}", hosts(&members)))
@@ -106,7 +106,7 @@ impl Replication {
         let committed = known.committed_end.0;
         if to < committed.min(replica.stored.end) {
             self.safe.judged += 1;
-            self.safe.breach_unless(replica.stored.is_damaged().then_some(DAMAGED), || {
+            self.safe.violation_unless(replica.stored.is_damaged().then_some(DAMAGED), || {
                 Violation::of(COMMITTED_CUT)
                     .with("member", format!("{partition}: {} in epoch {}", event.host, replica.stored.leader_epoch))
                     .with("log", format!("cut to {}, offsets below {} are committed", to.0, committed.0))
@@ -136,7 +136,7 @@ impl Replication {
             self.safe.judged += 1;
             let end = replica.stored.end;
             if end < committed {
-                self.safe.breach_unless(replica.stored.has_lost(committed).then_some(LOST), || {
+                self.safe.violation_unless(replica.stored.has_lost(committed).then_some(LOST), || {
                     Violation::of(INCOMPLETE_MEMBER)
                         .with("member", format!("{partition}: {} in epoch {epoch}", HostOf(node.0)))
                         .with("log", format!("ends at {}, offsets below {} are committed", end.0, committed.0))

@@ -4,7 +4,7 @@
 //! Exceptions for the log start: a log that begins again, because its leader's log begins elsewhere, may begin
 //! anywhere. So may a log whose process did not stop cleanly, since Kafka writes the start only once a minute, and a
 //! log whose files were damaged or replaced. A log that is cut below its start takes the start along (other checkers
-//! judge whether the cut was allowed).
+//! evaluate whether the cut was allowed).
 //!
 //! Deleted records may come back only from a replica that was not in sync when they were deleted, or whose start has
 //! gone back since. The leader that confirmed the deletion does not forget it in a crash.
@@ -39,16 +39,16 @@ check::rules! {
 check::reasons! {
     /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
     /// `log_start_not_stored`. This never covers the leader that confirmed the deletion.
-    UNCLEAN_STOP: Excuse = "log-start-lost-in-crash", "the replica had forgotten its log start in an unclean stop";
+    UNCLEAN_STOP: Exemption = "log-start-lost-in-crash", "the replica had forgotten its log start in an unclean stop";
     /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
     /// `log_start_not_stored`. No replica may have served the record since.
-    FETCHED_BEFORE_DELETION: Excuse = "fetched-before-deletion", "the consumer had fetched the record before it was deleted";
+    FETCHED_BEFORE_DELETION: Exemption = "fetched-before-deletion", "the consumer had fetched the record before it was deleted";
     /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
     /// `log_start_not_stored`.
-    OUT_OF_SYNC_DURING_DELETION: Excuse = "out-of-sync-during-deletion", "the replica was not in sync when the records were deleted";
+    OUT_OF_SYNC_DURING_DELETION: Exemption = "out-of-sync-during-deletion", "the replica was not in sync when the records were deleted";
     /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
     /// `log_start_not_stored`.
-    LOG_CHANGED_SINCE_DELETION: Excuse = "log-changed-since-deletion", "the replica's log was damaged, replaced or cut since";
+    LOG_CHANGED_SINCE_DELETION: Exemption = "log-changed-since-deletion", "the replica's log was damaged, replaced or cut since";
 }
 
 /// A deletion that was confirmed.
@@ -90,12 +90,15 @@ impl Replication {
             );
             // A process that exits may have had no space for the marker of a clean shutdown or for the log starts.
             let is_clean = clean && self.starts.clean.contains(&event.node);
-            self.log_start.breach_unless(is_damaged.then_some(DAMAGED).or((!is_clean).then_some(UNCLEAN_STOP)), || {
-                Violation::of(BACK_OVER_CLEAN_STOP)
-                    .with("log", format!("{partition} on {}", event.host))
-                    .with("start", format!("{} -> {}", before.0, start.0))
-                    .at(event)
-            });
+            self.log_start.violation_unless(
+                is_damaged.then_some(DAMAGED).or((!is_clean).then_some(UNCLEAN_STOP)),
+                || {
+                    Violation::of(BACK_OVER_CLEAN_STOP)
+                        .with("log", format!("{partition} on {}", event.host))
+                        .with("start", format!("{} -> {}", before.0, start.0))
+                        .at(event)
+                },
+            );
         }
     }
 
@@ -109,7 +112,7 @@ impl Replication {
         }
         let high_watermark = replica.map_or(Offset::NONE, |replica| replica.current_high_watermark());
         if to > high_watermark {
-            self.log_start.breach(|| {
+            self.log_start.record_violation(|| {
                 Violation::of(ABOVE_HIGH_WATERMARK)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("start", format!("{}, high watermark {}", to.0, high_watermark.0))
@@ -126,8 +129,8 @@ impl Replication {
         }
     }
 
-    /// Judges what clients got, and where the logs begin at the end, after successful deletions.
-    pub(super) fn judge_deletions(&mut self, model: &Model, run: &RunEnd) {
+    /// Checks what clients got, and where the logs begin at the end, after successful deletions.
+    pub(super) fn check_deletions(&mut self, model: &Model, run: &RunEnd) {
         let mut deletions: SortedMap<&TopicPartition, Vec<Confirmed<'_>>> = SortedMap::new();
         for deletion in &run.history.deletions {
             let Some(answered_at) = deletion.answered_ns.map(Time) else { continue };
@@ -143,7 +146,7 @@ impl Replication {
             let Some(deletions) = deletions.get(partition) else { return };
             tally.judged += 1;
             let broken = deletions.iter().filter(|it| it.answered_at < asked_at && offset < it.deletion.below);
-            let excused = broken.map(|it| {
+            let exempted = broken.map(|it| {
                 let sources = |from| self.sources(model, partition, offset, from..=at, at == Time(run.ended_ns));
                 let mut raises = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.raises);
                 // Retention may have deleted more already.
@@ -152,8 +155,8 @@ impl Replication {
                 let buffered = is_buffered.then_some(FETCHED_BEFORE_DELETION);
                 (sources(Time::ZERO).find_map(|node| self.unaware(model, node, it, at)).or(buffered), it)
             });
-            if let Some((excuse, confirmed)) = excused.min_by_key(|(excuse, _)| *excuse) {
-                tally.breach_unless(excuse, || Violation {
+            if let Some((exemption, confirmed)) = exempted.min_by_key(|(exemption, _)| *exemption) {
+                tally.violation_unless(exemption, || Violation {
                     at_ns: Some(at.0),
                     ..confirmed
                         .about(Violation::of(DELETED_RECORDS_BACK))
@@ -229,7 +232,7 @@ impl Replication {
         };
         let fall = self.fall(leader, confirmed).filter(|fall| fall.is_forgotten && fall.at > confirmed.answered_at);
         if let Some(&Fall { at, to, .. }) = fall {
-            self.log_start.breach(|| Violation {
+            self.log_start.record_violation(|| Violation {
                 at_ns: Some(at.0),
                 ..confirmed
                     .about(Violation::of(DELETION_FORGOTTEN))
@@ -241,7 +244,8 @@ impl Replication {
     /// A start that went back before `now` did not belong to a log that begins again.
     pub(super) fn report_lowered_start(&mut self, now: Time) {
         if let Some((before, event)) = self.starts.back.take_if(|(_, event)| event.at() < now) {
-            self.log_start.breach(|| Violation::of(BACK).with("start", format!("it was {}", before.0)).at(&event));
+            self.log_start
+                .record_violation(|| Violation::of(BACK).with("start", format!("it was {}", before.0)).at(&event));
         }
     }
 }

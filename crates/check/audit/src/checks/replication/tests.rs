@@ -1,4 +1,4 @@
-//! C-ACK1, C-READ-HW, C-HWMONO and C-START find each breach, and report nothing where there is none.
+//! C-ACK1, C-READ-HW, C-HWMONO and C-START find each violation, and report nothing where there is none.
 
 use check::Judgement;
 use history::{Deletion, Keep, Loss, SendOutcome};

@@ -27,7 +27,7 @@ use crate::checks::quorum::raft::{self, Contacts};
 use crate::checks::replication::isr::{self, Leaders};
 use crate::checks::requests::connections::Connections;
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Judge, Overdue, Promise, Tallies};
+use crate::checks::requests::judge::{Guarantee, Judge, Overdue, Tallies};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::checks::requests::unanswered;
 use crate::checks::requests::write::Write;
@@ -47,40 +47,40 @@ check::reasons! {
     /// Used by C-VALID. Covers one response that [`force_error`](docs/faults.md#forced-errors) has made. The other
     /// rules pass over the response and its request. For the checks of groups and transactions that request exempts
     /// nothing, since no coordinator saw it.
-    FORCED_RESPONSE: Unjudged = "forced-response", "a fault forced the response";
+    FORCED_RESPONSE: Unchecked = "forced-response", "a fault forced the response";
 }
 
 /// How often the rules look for what is overdue.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Each check with its id, and with why it may have nothing to judge.
+/// Each check with its id, and with why it may have nothing to evaluate.
 const CHECKS: [RuleCheck; 19] = [
-    RuleCheck { promise: Promise::Fence, id: "C-FENCE", nothing: "no node accepted a request" },
-    RuleCheck { promise: Promise::Valid, id: "C-VALID", nothing: "no node answered a request" },
-    RuleCheck { promise: Promise::Early, id: "C-EARLY", nothing: "no node confirmed anything" },
-    RuleCheck { promise: Promise::Step, id: "C-STEP", nothing: "no epoch was changed or named" },
-    RuleCheck { promise: Promise::Prompt, id: "C-PROMPT", nothing: "nothing waited" },
-    RuleCheck { promise: Promise::Session, id: "C-SESSION", nothing: "no broker began a fetch session" },
-    RuleCheck { promise: Promise::State, id: "C-STATE", nothing: "no replica or coordinator answered a request" },
-    RuleCheck { promise: Promise::Acl, id: "C-ACL", nothing: "no ordinary user made a request to an authorizer" },
-    RuleCheck { promise: Promise::Login, id: "C-LOGIN", nothing: "no listener has SASL" },
-    RuleCheck { promise: Promise::Quota, id: "C-QUOTA", nothing: "no client had a quota" },
-    RuleCheck { promise: Promise::ShareDone, id: "C-SHR-DONE", nothing: "no share group got a record" },
-    RuleCheck { promise: Promise::ShareExclusive, id: "C-SHR-EXCL", nothing: "no share group got a record" },
-    RuleCheck { promise: Promise::ShareOwner, id: "C-SHR-OWNER", nothing: "no share group acknowledged a record" },
-    RuleCheck { promise: Promise::ShareCount, id: "C-SHR-COUNT", nothing: "no share group got a record" },
-    RuleCheck { promise: Promise::ShareComplete, id: "C-SHR-ALL", nothing: "no share group fetched" },
-    RuleCheck { promise: Promise::ShareStart, id: "C-SHR-START", nothing: "no share group stored a start offset" },
-    RuleCheck { promise: Promise::ShareTrue, id: "C-SHR-TRUE", nothing: "no share group got a record" },
-    RuleCheck { promise: Promise::ShareWindow, id: "C-SHR-WINDOW", nothing: "no share group got a record" },
-    RuleCheck { promise: Promise::ShareReplay, id: "C-SHR-REPLAY", nothing: "no share group has a stored state" },
+    RuleCheck { guarantee: Guarantee::Fence, id: "C-FENCE", nothing: "no node accepted a request" },
+    RuleCheck { guarantee: Guarantee::Valid, id: "C-VALID", nothing: "no node answered a request" },
+    RuleCheck { guarantee: Guarantee::Early, id: "C-EARLY", nothing: "no node confirmed anything" },
+    RuleCheck { guarantee: Guarantee::Step, id: "C-STEP", nothing: "no epoch was changed or named" },
+    RuleCheck { guarantee: Guarantee::Prompt, id: "C-PROMPT", nothing: "nothing waited" },
+    RuleCheck { guarantee: Guarantee::Session, id: "C-SESSION", nothing: "no broker began a fetch session" },
+    RuleCheck { guarantee: Guarantee::State, id: "C-STATE", nothing: "no replica or coordinator answered a request" },
+    RuleCheck { guarantee: Guarantee::Acl, id: "C-ACL", nothing: "no ordinary user made a request to an authorizer" },
+    RuleCheck { guarantee: Guarantee::Login, id: "C-LOGIN", nothing: "no listener has SASL" },
+    RuleCheck { guarantee: Guarantee::Quota, id: "C-QUOTA", nothing: "no client had a quota" },
+    RuleCheck { guarantee: Guarantee::ShareDone, id: "C-SHR-DONE", nothing: "no share group got a record" },
+    RuleCheck { guarantee: Guarantee::ShareExclusive, id: "C-SHR-EXCL", nothing: "no share group got a record" },
+    RuleCheck { guarantee: Guarantee::ShareOwner, id: "C-SHR-OWNER", nothing: "no share group acknowledged a record" },
+    RuleCheck { guarantee: Guarantee::ShareCount, id: "C-SHR-COUNT", nothing: "no share group got a record" },
+    RuleCheck { guarantee: Guarantee::ShareComplete, id: "C-SHR-ALL", nothing: "no share group fetched" },
+    RuleCheck { guarantee: Guarantee::ShareStart, id: "C-SHR-START", nothing: "no share group stored a start offset" },
+    RuleCheck { guarantee: Guarantee::ShareTrue, id: "C-SHR-TRUE", nothing: "no share group got a record" },
+    RuleCheck { guarantee: Guarantee::ShareWindow, id: "C-SHR-WINDOW", nothing: "no share group got a record" },
+    RuleCheck { guarantee: Guarantee::ShareReplay, id: "C-SHR-REPLAY", nothing: "no share group has a stored state" },
 ];
 
-/// The check under which the rules of a promise are reported.
+/// The check under which the rules of a guarantee are reported.
 struct RuleCheck {
-    promise: Promise,
+    guarantee: Guarantee,
     id: &'static str,
-    /// Why there was nothing to judge.
+    /// Why there was nothing to check.
     nothing: &'static str,
 }
 
@@ -111,7 +111,7 @@ struct Rules {
     markers: Markers,
 }
 
-/// The judge of a node's step; `None` for a client, and for a duplicate broker that is not the node.
+/// The checker of a node's step; `None` for a client, and for a duplicate broker that is not the node.
 fn judge<'a>(model: &'a Model, tallies: &'a Tallies, node: NodeId, at: Time, step: &'a dyn Event) -> Option<Judge<'a>> {
     Some(Judge::new(model, model.nodes.get(&node)?, at, tallies, step))
 }
@@ -119,7 +119,7 @@ fn judge<'a>(model: &'a Model, tallies: &'a Tallies, node: NodeId, at: Time, ste
 impl Checker for Dispatcher {
     fn tallies(&self, _: &Model, visit: Visit<'_>) {
         for check in &CHECKS {
-            visit(check.id, &self.tallies.borrow()[check.promise as usize]);
+            visit(check.id, &self.tallies.borrow()[check.guarantee as usize]);
         }
     }
 
@@ -139,7 +139,7 @@ impl Checker for Dispatcher {
         if let Observation::LogStart { partition, to, .. } = &event.what
             && partition.topic == SHARE_GROUPS_TOPIC
         {
-            self.judge_shares(model, event.node, &event.host, event.at(), event, |shares, step| {
+            self.check_shares(model, event.node, &event.host, event.at(), event, |shares, step| {
                 shares.pruned(step, partition, *to)
             });
         }
@@ -165,11 +165,11 @@ impl Checker for Dispatcher {
         }
         if let Some(judge) = judge(model, &self.tallies, fact.node, fact.at(), fact) {
             judge.count(self.rules.observe_fact(&judge, &fact.what));
-            judge.count(self.access.judge_fact(&judge, &fact.what));
+            judge.count(self.access.check_fact(&judge, &fact.what));
         }
         self.access.observe_fact(fact, model);
         if Shares::follows(&fact.what) {
-            self.judge_shares(model, fact.node, &fact.host, fact.at(), fact, |shares, step| {
+            self.check_shares(model, fact.node, &fact.host, fact.at(), fact, |shares, step| {
                 shares.observe_fact(step, &fact.what)
             });
         }
@@ -180,8 +180,8 @@ impl Checker for Dispatcher {
     }
 
     fn finish(&mut self, model: &Model, run: &RunEnd) -> Vec<Judgement> {
-        self.judge_drains(model, run);
-        CHECKS.iter().map(|check| self.tallies.get_mut()[check.promise as usize].verdict(check.nothing)).collect()
+        self.check_drains(model, run);
+        CHECKS.iter().map(|check| self.tallies.get_mut()[check.guarantee as usize].verdict(check.nothing)).collect()
     }
 }
 
@@ -192,13 +192,13 @@ impl Dispatcher {
         dispatcher
     }
 
-    pub fn judge_drains(&mut self, model: &Model, run: &RunEnd) {
-        self.shares.finish(End { run, model }, &mut self.tallies.get_mut()[Promise::ShareComplete as usize]);
+    pub fn check_drains(&mut self, model: &Model, run: &RunEnd) {
+        self.shares.finish(End { run, model }, &mut self.tallies.get_mut()[Guarantee::ShareComplete as usize]);
     }
 
     /// Gives a step to the rules of share groups, which also follow a process that is not its node.
     #[inline(never)]
-    fn judge_shares(
+    fn check_shares(
         &mut self,
         model: &Model,
         node: NodeId,
@@ -212,7 +212,7 @@ impl Dispatcher {
         let ruling = rule(&mut self.shares, step);
         match judge {
             Some(judge) => _ = judge.count(ruling),
-            None => self.tallies.borrow_mut()[Promise::ShareDone as usize].excuse(1, Unknown::Superseded),
+            None => self.tallies.borrow_mut()[Guarantee::ShareDone as usize].exempt(1, Unknown::Superseded),
         }
     }
 
@@ -244,7 +244,7 @@ impl Dispatcher {
         match &fact.what {
             Fact::MessageWritten(message) if message.frame.is_answer => {
                 self.connections.written(message);
-                self.tallies.get_mut()[Promise::Valid as usize].excuse(1, FORCED_RESPONSE);
+                self.tallies.get_mut()[Guarantee::Valid as usize].exempt(1, FORCED_RESPONSE);
             }
             Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at()),
             _ => {}
@@ -255,14 +255,14 @@ impl Dispatcher {
         let free_at = self.connections.written(response);
         let Some(judge) = judge(model, &self.tallies, fact.node, fact.at(), fact) else {
             if model.hosts.get(&fact.host).is_some_and(|host| host.was_node) {
-                self.tallies.get_mut()[Promise::Valid as usize].excuse(1, Unknown::Superseded);
+                self.tallies.get_mut()[Guarantee::Valid as usize].exempt(1, Unknown::Superseded);
             }
             return;
         };
-        let Some(request) = &response.request else { return judge.unjudged(Promise::Valid, Unknown::Message) };
+        let Some(request) = &response.request else { return judge.unchecked(Guarantee::Valid, Unknown::Message) };
         // A duplicate broker may have read the request before it became the node.
         let Some(read_at) = request.read_at().filter(|read_at| *read_at >= judge.node.started_at) else {
-            return judge.unjudged(Promise::Valid, Unknown::Superseded);
+            return judge.unchecked(Guarantee::Valid, Unknown::Superseded);
         };
         let judge = judge.answering(request);
         let judge = judge.restarted(self.access.unmuted(&judge, request));
@@ -276,11 +276,11 @@ impl Dispatcher {
         let ((stamp, written), log) = model.writing.zip(model.written_log(partition)).expect("the model has the batch");
         let judge = judge(model, &self.tallies, fact.node, fact.at(), fact).map(|judge| judge.on(partition));
         if judge.is_none() {
-            self.tallies.borrow_mut()[Promise::Fence as usize].excuse(1, Unknown::Superseded);
+            self.tallies.borrow_mut()[Guarantee::Fence as usize].exempt(1, Unknown::Superseded);
         }
         let Some(view) = log.lineage.view(stamp.epoch) else {
             if let Some(judge) = judge {
-                judge.unjudged(Promise::Fence, Unknown::Log);
+                judge.unchecked(Guarantee::Fence, Unknown::Log);
             }
             return;
         };
@@ -294,7 +294,7 @@ impl Dispatcher {
         if [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC].contains(&&*partition.topic) {
             let records = written::records(batch);
             if let (Some(judge), None) = (judge, &records) {
-                judge.unjudged(Promise::Step, Unknown::Message);
+                judge.unchecked(Guarantee::Step, Unknown::Message);
             }
             let records = records.unwrap_or_default();
             let has_kind = |kind: u8| records.iter().any(|record| record.key.starts_with(&[0, kind]));
@@ -359,7 +359,7 @@ impl Rules {
         self.transactions.tick(judge);
         for (name, group) in &self.groups.0 {
             let judge = judge.on(&group.home).about("group", name);
-            judge.count(group.judge_consumers(&judge));
+            judge.count(group.check_consumers(&judge));
             judge.count(self.classic.tick(&judge, name, group));
         }
     }
@@ -500,7 +500,7 @@ impl Rules {
         fetch::judge(x, &mut self.roles, request, &fetched);
         let replica = Reader::of(request, x.request.version).replica;
         if !replica.is_none() {
-            isr::judge_broker_epoch(x, request, &fetched);
+            isr::check_broker_epoch(x, request, &fetched);
             self.leaders.fetch_answered(x, replica, request.replica_state.replica_epoch, &fetched);
         }
         Ok(())

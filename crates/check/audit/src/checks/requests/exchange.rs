@@ -8,7 +8,7 @@ use protocol::run_time::Time;
 use protocol::{ErrorCode, Offset, Request, TopicPartition};
 use runtime::WireMessage;
 
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::parts::{Key, Partitioned};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::model::partition::lineage::View;
@@ -86,24 +86,24 @@ impl<'a> Exchange<'a> {
         Self { judge: self.judge.about(label, name), ..self }
     }
 
-    /// Reads and judges an error code of a partition's replica.
+    /// Reads and checks an error code of a partition's replica.
     pub fn partition_error(&self, code: i16) -> ErrorCode {
         self.error(code, OF_COORDINATORS, None)
     }
 
-    /// Reads and judges an error code of a coordinator.
+    /// Reads and checks an error code of a coordinator.
     pub fn coordinator_error(&self, code: i16) -> ErrorCode {
         let is_too_large = code == ErrorCode::UnknownServerError.code() && self.node.too_large_at >= Some(self.read_at);
         self.error(code, OF_PARTITIONS, is_too_large.then_some(TOO_LARGE))
     }
 
-    fn error(&self, code: i16, foreign: &[ErrorCode], excuse: Option<Reason>) -> ErrorCode {
+    fn error(&self, code: i16, foreign: &[ErrorCode], exemption: Option<Reason>) -> ErrorCode {
         let error = ErrorCode::from_code(code);
         if !error.is_ok() {
             self.require_unless(
-                Promise::Valid,
+                Guarantee::Valid,
                 error != ErrorCode::UnknownServerError && !foreign.contains(&error),
-                excuse,
+                exemption,
                 UNKNOWN_ERROR,
                 format_args!("{error}"),
             );
@@ -111,7 +111,7 @@ impl<'a> Exchange<'a> {
         error
     }
 
-    /// Judges that the response names the partitions of its request, and returns what both say of each. A partition
+    /// Checks that the response names the partitions of its request, and returns what both say of each. A partition
     /// that the request names twice is left out.
     pub fn paired<A: Partitioned, B: Partitioned>(
         &self,
@@ -135,7 +135,7 @@ impl<'a> Exchange<'a> {
         }
         let wrong = wrong.or_else(|| asked.into_iter().find(|(_, (_, is_answered))| !is_answered).map(|(key, _)| key));
         self.require(
-            Promise::Valid,
+            Guarantee::Valid,
             wrong.is_none(),
             PARTITIONS_OF_RESPONSE,
             format_args!("{}", Or(wrong.as_ref(), "none")),
@@ -147,20 +147,20 @@ impl<'a> Exchange<'a> {
     pub fn led(&self, replica: &'a Replica) -> Ruling<Led<'a>> {
         let role = replica.role.during(self.read_at).find(|role| role.leads()).or_no_item()?;
         if role.topic != replica.partition.topic {
-            return Err(Skip::Unjudged(Promise::State, Unknown::Change));
+            return Err(Skip::Unchecked(Guarantee::State, Unknown::Change));
         }
-        let log = self.model.written_log(&replica.partition).or_unjudged(Promise::State, Unknown::Log)?;
-        let view = log.lineage.view(role.epoch).or_unjudged(Promise::State, Unknown::Log)?;
+        let log = self.model.written_log(&replica.partition).or_unchecked(Guarantee::State, Unknown::Log)?;
+        let view = log.lineage.view(role.epoch).or_unchecked(Guarantee::State, Unknown::Log)?;
         let from = replica.high_watermark.at(self.read_at).copied().unwrap_or(Offset::ZERO);
         Ok(Led { replica, log, view, from: from.min(*replica.high_watermark.now()) })
     }
 
-    /// Judges that only the leader of a coordinator's partition accepts a request, and returns its log.
+    /// Checks that only the leader of a coordinator's partition accepts a request, and returns its log.
     pub fn coordinator(&self, home: &TopicPartition, is_accepted: bool) -> Ruling<Led<'a>> {
         let replica = self.replica(home);
         if is_accepted {
             self.require(
-                Promise::Fence,
+                Guarantee::Fence,
                 replica.is_some_and(|replica| replica.role.ever(self.read_at, Role::leads)),
                 NOT_COORDINATOR,
                 format_args!("it does not lead {home}"),
@@ -181,8 +181,8 @@ pub struct Led<'a> {
 }
 
 impl Led<'_> {
-    /// The states of a key in the window, for a rule of this promise.
-    pub fn states<'v, T>(&self, promise: Promise, versions: &'v Versions<T>) -> Ruling<States<'v, T>> {
-        versions.since(self.view, self.from).or_unjudged(promise, Unknown::Log)
+    /// The states of a key in the window, for a rule of this guarantee.
+    pub fn states<'v, T>(&self, guarantee: Guarantee, versions: &'v Versions<T>) -> Ruling<States<'v, T>> {
+        versions.since(self.view, self.from).or_unchecked(guarantee, Unknown::Log)
     }
 }

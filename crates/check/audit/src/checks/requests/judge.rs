@@ -1,4 +1,4 @@
-//! Counts what the rules judge, and describes the first breach of each check.
+//! Counts what the rules evaluate, and describes the first violation of each check.
 
 use std::cell::RefCell;
 use std::fmt::Arguments;
@@ -21,12 +21,12 @@ pub use crate::model::clock::SLACK;
 
 check::reasons! {
     /// Used by C-PROMPT. Covers a step that comes late while the disk is full.
-    DISK_FULL: Unjudged = "disk-full", "a wait has no bound while the host's disk is full";
+    DISK_FULL: Unchecked = "disk-full", "a wait has no bound while the host's disk is full";
 }
 
 /// The checks of this folder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Promise {
+pub enum Guarantee {
     Fence,
     Valid,
     Early,
@@ -48,10 +48,10 @@ pub enum Promise {
     ShareReplay,
 }
 
-/// By [`Promise`].
+/// By [`Guarantee`].
 pub type Tallies = RefCell<[Tally; 19]>;
 
-/// Judges one step of one node. It knows what the step is about, so a rule gives only its constant and its figures.
+/// Checks one step of one node. It knows what the step is about, so a rule gives only its constant and its numbers.
 #[derive(Clone, Copy)]
 pub struct Judge<'a> {
     pub model: &'a Model,
@@ -109,71 +109,71 @@ impl<'a> Judge<'a> {
         self.clock().timers.shown(at)
     }
 
-    /// Counts an item that is not judged.
-    pub fn excuse(&self, promise: Promise, why: Reason) {
-        self.tallies.borrow_mut()[promise as usize].excuse(1, why);
+    /// Counts an item that is not checked.
+    pub fn exempt(&self, guarantee: Guarantee, why: Reason) {
+        self.tallies.borrow_mut()[guarantee as usize].exempt(1, why);
     }
 
-    /// Judges one rule. `detail` has the figures that show a breach.
+    /// Checks one rule. `detail` has the values that show a violation.
     #[track_caller]
-    pub fn require(&self, promise: Promise, holds: bool, rule: &Rule, detail: Arguments<'_>) {
-        self.require_unless(promise, holds, None, rule, detail);
+    pub fn require(&self, guarantee: Guarantee, holds: bool, rule: &Rule, detail: Arguments<'_>) {
+        self.require_unless(guarantee, holds, None, rule, detail);
     }
 
-    /// Like [`Self::require`]. `excuse` names an observed event that allows a breach.
+    /// Like [`Self::require`]. `exemption` names an observed event that allows a violation.
     #[track_caller]
     pub fn require_unless(
         &self,
-        promise: Promise,
+        guarantee: Guarantee,
         holds: bool,
-        excuse: Option<Reason>,
+        exemption: Option<Reason>,
         rule: &Rule,
         detail: Arguments<'_>,
     ) {
         if holds {
-            self.tallies.borrow_mut()[promise as usize].judged += 1;
+            self.tallies.borrow_mut()[guarantee as usize].judged += 1;
         } else {
-            self.breach_unless(promise, excuse, rule, detail);
+            self.violation_unless(guarantee, exemption, rule, detail);
         }
     }
 
     #[cold]
     #[track_caller]
-    fn breach_unless(&self, promise: Promise, excuse: Option<Reason>, rule: &Rule, detail: Arguments<'_>) {
-        match excuse {
-            Some(why) => self.excuse(promise, why),
-            None => self.breach(promise, self.violation(rule, detail)),
+    fn violation_unless(&self, guarantee: Guarantee, exemption: Option<Reason>, rule: &Rule, detail: Arguments<'_>) {
+        match exemption {
+            Some(why) => self.exempt(guarantee, why),
+            None => self.record_violation(guarantee, self.violation(rule, detail)),
         }
     }
 
-    /// Judges that the host's fault-adjusted clock shows no more than `bound` and [`SLACK`] since a time.
+    /// Checks that the host's fault-adjusted clock shows no more than `bound` and [`SLACK`] since a time.
     #[track_caller]
     pub fn within(&self, since: Time, bound: Duration, rule: &Rule, detail: Arguments<'_>) {
         self.within_unless(since, bound, None, rule, detail);
     }
 
-    /// Like [`Self::within`]. `excuse` names an observed event after which the node need not act.
+    /// Like [`Self::within`]. `exemption` names an observed event after which the node need not act.
     #[track_caller]
     pub fn within_unless(
         &self,
         since: Time,
         bound: Duration,
-        excuse: Option<Reason>,
+        exemption: Option<Reason>,
         rule: &Rule,
         detail: Arguments<'_>,
     ) {
         if self.now > since + bound + SLACK && self.clock().is_disk_full() {
-            return self.excuse(Promise::Prompt, DISK_FULL);
+            return self.exempt(Guarantee::Prompt, DISK_FULL);
         }
         if self.is_in_time(self.now, since, bound) {
             if self.node.too_large_at >= Some(since) && self.now > self.clock().deadline(since, bound, []).at {
                 instrument::sometimes!("deadline_extended_by_large_change");
             }
-            return self.require(Promise::Prompt, true, rule, detail);
+            return self.require(Guarantee::Prompt, true, rule, detail);
         }
         let deadline = self.deadline(since, bound);
         let detail = format_args!("{detail}; due at {}; the host's stopwatch {deadline}", Seconds((since + bound).0));
-        self.require_unless(Promise::Prompt, false, excuse, rule, detail);
+        self.require_unless(Guarantee::Prompt, false, exemption, rule, detail);
     }
 
     /// Whether the node may act as late as `at` on a wait that began at `since` and may take `bound`.
@@ -195,7 +195,7 @@ impl<'a> Judge<'a> {
         self.clock().has_passed(since, timeout.saturating_sub(TIMER_STEP), self.now)
     }
 
-    /// Describes a breach. Only a later step may prove it: see [`Self::breach`].
+    /// Describes a violation. Only a later step may prove it: see [`Self::record_violation`].
     #[cold]
     #[track_caller]
     pub fn violation(&self, rule: &Rule, detail: Arguments<'_>) -> Violation {
@@ -219,10 +219,10 @@ impl<'a> Judge<'a> {
     }
 
     #[cold]
-    pub fn breach(&self, promise: Promise, violation: Violation) {
-        let tally = &mut self.tallies.borrow_mut()[promise as usize];
+    pub fn record_violation(&self, guarantee: Guarantee, violation: Violation) {
+        let tally = &mut self.tallies.borrow_mut()[guarantee as usize];
         tally.judged += 1;
-        tally.breach(|| violation);
+        tally.record_violation(|| violation);
     }
 }
 
@@ -250,7 +250,7 @@ impl Event for StampedFact {
                 let last = offsets.end.plus(-1);
                 format!("gives offsets {} to {last} to {member} as delivery {delivery_count}", offsets.start)
             }
-            // No rule judges the other facts.
+            // No rule checks the other facts.
             _ => "acts".to_owned(),
         };
         StoryLine { id: self.after, at_ns: self.at_ns, host: Arc::clone(&self.host), text }

@@ -1,11 +1,11 @@
-//! How a rule ends before it has judged: it has no item, or it cannot know.
+//! How a rule ends before it has checked: it has no item, or it cannot know.
 //!
 //! A rule returns a [`Ruling`], so `?` needs one of the methods of [`OrSkip`] on each `Option`. The caller gives the
 //! result to [`Judge::count`].
 
 use check::Reason;
 
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::model::node::limits::Limits;
 use crate::model::node::takeovers::SUPERSEDED;
 use crate::model::partition::lineage::View;
@@ -15,32 +15,32 @@ use crate::model::replica::Replica;
 check::reasons! {
     /// The log was there before the run, a duplicate broker leads before it has copied a batch, a damaged replica has
     /// led, or the key has had more than 128 values since.
-    LOG_CONTENT_UNKNOWN: Unjudged = "log-content-unknown", "it is not known which batches the log had there";
+    LOG_CONTENT_UNKNOWN: Unchecked = "log-content-unknown", "it is not known which batches the log had there";
     /// See `corrupt-file-read`.
-    STATE_FROM_CORRUPT_FILE: Unjudged = "state-from-corrupt-file", "the replica had derived its state from damaged bytes";
+    STATE_FROM_CORRUPT_FILE: Unchecked = "state-from-corrupt-file", "the replica had derived its state from damaged bytes";
     /// The rule needs one state for the whole window.
-    CHANGED_DURING_REQUEST: Unjudged = "changed-during-request", "a role, a log, a protocol or a quota changed during the step";
+    CHANGED_DURING_REQUEST: Unchecked = "changed-during-request", "a role, a log, a protocol or a quota changed during the step";
     /// Nothing tells which partition stores the group or producer.
-    COORDINATOR_PARTITION_UNKNOWN: Unjudged = "coordinator-partition-unknown", "no record of the group or the producer had been written";
+    COORDINATOR_PARTITION_UNKNOWN: Unchecked = "coordinator-partition-unknown", "no record of the group or the producer had been written";
     /// For the transaction's entry in the list of aborted ones. The rules of the last stable offset judge that the
     /// transaction was served.
-    MARKER_UNKNOWN: Unjudged = "marker-unknown", "the replica has no marker of the transaction";
+    MARKER_UNKNOWN: Unchecked = "marker-unknown", "the replica has no marker of the transaction";
     /// From a failed append of the group's coordinator to the group's next rebalance.
-    GROUP_PHASE_UNKNOWN: Unjudged = "group-phase-unknown", "the phase of the classic group is not known";
+    GROUP_PHASE_UNKNOWN: Unchecked = "group-phase-unknown", "the phase of the classic group is not known";
     /// For the rest of that session.
-    FETCH_SESSION_UNKNOWN: Unjudged = "fetch-session-unknown", "requests of the fetch session overlapped, or one got no response";
+    FETCH_SESSION_UNKNOWN: Unchecked = "fetch-session-unknown", "requests of the fetch session overlapped, or one got no response";
     /// The message has no topic id, or an id that no record has. Or a response of the quorum names no partition and no
     /// error.
-    TOPIC_UNKNOWN: Unjudged = "topic-unknown", "it is not known which topic the message means";
+    TOPIC_UNKNOWN: Unchecked = "topic-unknown", "it is not known which topic the message means";
     /// For example, when the other partitions of a Produce request were refused.
-    EARLIER_STEP_UNKNOWN: Unjudged = "earlier-step-unknown", "the step on which the rule rests was not observed";
+    EARLIER_STEP_UNKNOWN: Unchecked = "earlier-step-unknown", "the step on which the rule rests was not observed";
     /// Covers one message or record that a protocol rule needs.
-    UNDECODABLE: Unjudged = "undecodable", "the message or the record cannot be decoded";
+    UNDECODABLE: Unchecked = "undecodable", "the message or the record cannot be decoded";
     /// Covers a protocol rule that needs a timeout or a limit of the node.
-    NODE_PROPERTIES_UNKNOWN: Unjudged = "node-properties-unknown", "the properties of the node are not known";
+    NODE_PROPERTIES_UNKNOWN: Unchecked = "node-properties-unknown", "the properties of the node are not known";
     /// An acknowledgement of a share group has failed in its write or at a change of leaders, or the response lacks its
     /// partition.
-    REQUEST_OUTCOME_UNKNOWN: Unjudged = "request-outcome-unknown", "the response does not tell whether the request has acted";
+    REQUEST_OUTCOME_UNKNOWN: Unchecked = "request-outcome-unknown", "the response does not tell whether the request has acted";
 }
 
 pub type Ruling<T = ()> = Result<T, Skip>;
@@ -49,8 +49,8 @@ pub type Ruling<T = ()> = Result<T, Skip>;
 pub enum Skip {
     /// The rule does not apply.
     NoItem,
-    /// It applies, and needs something that the model lacks. This check counts one item as unjudged.
-    Unjudged(Promise, Unknown),
+    /// It applies, and needs something that the model lacks. This check counts one item as unchecked.
+    Unchecked(Guarantee, Unknown),
 }
 
 /// What the model lacks.
@@ -95,11 +95,11 @@ impl From<Unknown> for Reason {
 pub trait OrSkip<T>: Sized {
     fn or_no_item(self) -> Ruling<T>;
 
-    fn or_unjudged(self, promise: Promise, unknown: Unknown) -> Ruling<T>;
+    fn or_unchecked(self, guarantee: Guarantee, unknown: Unknown) -> Ruling<T>;
 
     /// For a message or a record that was decoded.
     fn or_undecoded(self) -> Ruling<T> {
-        self.or_unjudged(Promise::Valid, Unknown::Message)
+        self.or_unchecked(Guarantee::Valid, Unknown::Message)
     }
 }
 
@@ -108,36 +108,36 @@ impl<T> OrSkip<T> for Option<T> {
         self.ok_or(Skip::NoItem)
     }
 
-    fn or_unjudged(self, promise: Promise, unknown: Unknown) -> Ruling<T> {
-        self.ok_or(Skip::Unjudged(promise, unknown))
+    fn or_unchecked(self, guarantee: Guarantee, unknown: Unknown) -> Ruling<T> {
+        self.ok_or(Skip::Unchecked(guarantee, unknown))
     }
 }
 
 /// The value that a key has in a log, for a rule that needs one. `state` is `None` if it is not known.
-pub fn stored<T>(promise: Promise, state: Option<Option<T>>) -> Ruling<T> {
-    state.or_unjudged(promise, Unknown::Log)?.or_no_item()
+pub fn stored<T>(guarantee: Guarantee, state: Option<Option<T>>) -> Ruling<T> {
+    state.or_unchecked(guarantee, Unknown::Log)?.or_no_item()
 }
 
 impl<'a> Judge<'a> {
-    /// Counts the item of a rule that could not judge it. Returns the value, if there is one.
+    /// Counts the item of a rule that could not check it. Returns the value, if there is one.
     pub fn count<T>(&self, ruling: Ruling<T>) -> Option<T> {
-        if let Err(Skip::Unjudged(promise, unknown)) = ruling {
-            self.unjudged(promise, unknown);
+        if let Err(Skip::Unchecked(guarantee, unknown)) = ruling {
+            self.unchecked(guarantee, unknown);
         }
         ruling.ok()
     }
 
-    pub fn unjudged(&self, promise: Promise, unknown: Unknown) {
-        self.excuse(promise, Reason::from(unknown));
+    pub fn unchecked(&self, guarantee: Guarantee, unknown: Unknown) {
+        self.exempt(guarantee, Reason::from(unknown));
     }
 
-    pub fn limits(&self, promise: Promise) -> Ruling<Limits> {
-        self.node.limits.or_unjudged(promise, Unknown::Limits)
+    pub fn limits(&self, guarantee: Guarantee) -> Ruling<Limits> {
+        self.node.limits.or_unchecked(guarantee, Unknown::Limits)
     }
 
     /// The log of a replica as it is now.
-    pub fn log_of(&self, promise: Promise, replica: &Replica) -> Ruling<(&'a WrittenLog, View<'a>)> {
+    pub fn log_of(&self, guarantee: Guarantee, replica: &Replica) -> Ruling<(&'a WrittenLog, View<'a>)> {
         let unknown = if replica.damage.has_misread_batches() { Unknown::Damage } else { Unknown::Log };
-        self.model.log_of(replica).or_unjudged(promise, unknown)
+        self.model.log_of(replica).or_unchecked(guarantee, unknown)
     }
 }

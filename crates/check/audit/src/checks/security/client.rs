@@ -1,4 +1,4 @@
-//! The sender of one request, with the metadata by which its node may have judged it.
+//! The sender of one request, with the metadata by which its node may have checked it.
 
 use std::ops::RangeInclusive;
 

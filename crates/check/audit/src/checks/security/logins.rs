@@ -12,7 +12,7 @@ use protocol::{ApiKey, ErrorCode, Str};
 use runtime::WireMessage;
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Promise, SLACK};
+use crate::checks::requests::judge::{Guarantee, SLACK};
 use crate::checks::requests::ruling::{OrSkip, Ruling};
 use crate::checks::security::client::Client;
 use crate::checks::security::needs;
@@ -87,26 +87,26 @@ impl Login {
         None
     }
 
-    /// Judges a response before it is taken.
+    /// Checks a response before it is taken.
     pub fn judge(&self, x: &Exchange<'_>, client: &Client<'_>) -> Ruling {
         match (x.request.frame.api, &self.session) {
-            (ApiKey::SaslAuthenticate, _) => self.judge_challenge(x, client)?,
+            (ApiKey::SaslAuthenticate, _) => self.check_challenge(x, client)?,
             (ApiKey::ApiVersions | ApiKey::SaslHandshake, _) => {}
             _ if self.is_under_way() => {
                 let mut codes = SortedSet::new();
                 x.count(needs::parts(x, &mut |_, code| _ = codes.insert(code)));
                 x.require(
-                    Promise::Login,
+                    Guarantee::Login,
                     codes == [ErrorCode::IllegalSaslState.code()].into(),
                     DURING_LOGIN,
                     format_args!("the codes are {}", Listed(codes.iter().copied().map(ErrorCode::from_code))),
                 );
             }
             (_, None) => {
-                x.require(Promise::Login, false, WITHOUT_LOGIN, format_args!("it has no user"));
+                x.require(Guarantee::Login, false, WITHOUT_LOGIN, format_args!("it has no user"));
             }
             (_, Some((user, since))) => x.about("user", user).require(
-                Promise::Login,
+                Guarantee::Login,
                 client.limits.login.is_zero() || x.shown(x.read_at) <= x.shown(*since) + client.limits.login + SLACK,
                 AFTER_SESSION,
                 format_args!("its last login was at {}, for {}", Seconds(since.0), Seconds(nanos(client.limits.login))),
@@ -115,14 +115,14 @@ impl Login {
         Ok(())
     }
 
-    fn judge_challenge(&self, x: &Exchange<'_>, client: &Client<'_>) -> Ruling {
+    fn check_challenge(&self, x: &Exchange<'_>, client: &Client<'_>) -> Ruling {
         let mechanism = self.mechanism.filter(|it| *it > 0 && self.challenged.is_none()).or_no_item()?;
         let (request, response) = x.decode::<SaslAuthenticateRequest>()?;
         let user = request.auth_bytes.strip_prefix(b"n,,").and_then(scram_user).or_no_item()?;
         let salt = field(&response.auth_bytes, "s=").and_then(|salt| STANDARD.decode(salt).ok());
         let mut known = client.versions.clone().map(|version| client.committed.salt(version, &user, mechanism));
         x.about("user", &user).require(
-            Promise::Login,
+            Guarantee::Login,
             known.any(|known| known.map(|it| &it[..]) == salt.as_deref()),
             CREDENTIAL,
             format_args!("{}", if salt.is_some() { "its challenge has another salt" } else { "it refused the user" }),

@@ -1,14 +1,14 @@
 //! The checks of authentication, ACLs and quotas: C-LOGIN, C-ACL and C-QUOTA.
 //!
 //! They follow who is on each connection, and which metadata each process has applied. For example, `needs` lists the
-//! permissions that a Produce request needs, and `rights` compares the response with the ACLs that the broker had.
+//! permissions that a Produce request needs, and `permissions` compares the response with the ACLs that the broker had.
 
 pub(crate) mod client;
 pub(crate) mod committed;
 pub(crate) mod logins;
 pub(crate) mod needs;
+pub(crate) mod permissions;
 pub(crate) mod quotas;
-pub(crate) mod rights;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use runtime::{Fact, WireMessage};
 use crate::checker::Hindered;
 use crate::checks::partitions::produce::header;
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::parts::Partitioned;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::checks::security::client::Client;
@@ -125,7 +125,7 @@ impl Access {
         self.policy.super_users.as_ref().is_some_and(|all| !all.contains(user))
     }
 
-    /// Takes a fact of any process, after it was judged.
+    /// Takes a fact of any process, after it was checked.
     pub fn observe_fact(&mut self, fact: &StampedFact, model: &Model) {
         let timers = || &model.clocks.of(&fact.host).timers;
         match &fact.what {
@@ -194,7 +194,7 @@ impl Access {
         }
     }
 
-    /// The versions by which a request may have been judged. Those of a controller count for a forwarded one.
+    /// The versions by which a request may have been checked. Those of a controller count for a forwarded one.
     fn versions(&self, judge: &Judge<'_>, request: &WireMessage) -> Option<RangeInclusive<Version>> {
         let own = self.processes.get(&judge.node.host)?;
         let read_at = request.read_at()?;
@@ -215,9 +215,9 @@ impl Access {
             return Err(Skip::NoItem);
         }
         let user = self.user(request);
-        let promise = if counts { Promise::Quota } else { Promise::Acl };
-        let versions = self.versions(x, request).or_unjudged(promise, Unknown::Past)?;
-        let client = Client { user, request, limits: x.limits(promise)?, committed: &self.committed, versions };
+        let guarantee = if counts { Guarantee::Quota } else { Guarantee::Acl };
+        let versions = self.versions(x, request).or_unchecked(guarantee, Unknown::Past)?;
+        let client = Client { user, request, limits: x.limits(guarantee)?, committed: &self.committed, versions };
         if self.policy.needs_login {
             let login = self.logins.entry(request.route.connection).or_default();
             x.count(login.judge(x, &client));
@@ -230,7 +230,7 @@ impl Access {
         }
         if let Some(ends_at) = self.muted.get(&request.route.connection).map(|end| *end.start()) {
             x.require(
-                Promise::Quota,
+                Guarantee::Quota,
                 x.shown(x.now) >= ends_at,
                 SERVED_EARLY,
                 format_args!("it ends at {}", Seconds(x.clock().timers.true_time(ends_at).0)),
@@ -239,19 +239,19 @@ impl Access {
         if self.is_restricted(&client.user) {
             let in_force = self.newest.at(x.read_at).copied().unwrap_or(0);
             let Process { applied, registered, .. } =
-                self.processes.get(&x.node.host).or_unjudged(Promise::Acl, Unknown::Past)?;
+                self.processes.get(&x.node.host).or_unchecked(Guarantee::Acl, Unknown::Past)?;
             let mut is_denied = false;
-            let ruling = needs::parts(x, &mut |rights, code| {
+            let ruling = needs::parts(x, &mut |permissions, code| {
                 if registered.is_none() || applied < registered {
                     let detail = format_args!(
                         "its metadata end at {}, and its registration is at {}",
                         Or(*applied, "no offset"),
                         Or(*registered, "no offset")
                     );
-                    x.require(Promise::Acl, false, BEFORE_ACLS, detail);
+                    x.require(Guarantee::Acl, false, BEFORE_ACLS, detail);
                 }
-                client.judge_part(x, in_force, rights, code);
-                is_denied |= rights::is_denial(code);
+                client.check_part(x, in_force, permissions, code);
+                is_denied |= permissions::is_denial(code);
             });
             x.count(ruling);
             if is_denied {
@@ -261,8 +261,8 @@ impl Access {
         Ok(())
     }
 
-    /// A request with acks=0 has no response, so its batches are judged when they are written.
-    pub fn judge_fact(&mut self, judge: &Judge<'_>, fact: &Fact) -> Ruling {
+    /// A request with acks=0 has no response, so its batches are checked when they are written.
+    pub fn check_fact(&mut self, judge: &Judge<'_>, fact: &Fact) -> Ruling {
         self.policy.super_users.as_ref().or_no_item()?;
         match fact {
             Fact::MessageRead(request) if request.frame.api == ApiKey::Produce && !request.frame.is_answer => {
@@ -286,7 +286,7 @@ impl Access {
                 let request =
                     known::of(&mut self.processes, &judge.node.host).denied.remove(&batch.header.crc).or_no_item()?;
                 judge.on(partition).about("user", &self.user(&request)).require(
-                    Promise::Acl,
+                    Guarantee::Acl,
                     self.may_write(judge, &request, Resource::Topic(name_of(&partition.topic)))?,
                     FORBIDDEN_APPEND,
                     format_args!("it came with acks=0 from {}", request.route.from),
@@ -299,9 +299,9 @@ impl Access {
 
     fn may_write(&self, judge: &Judge<'_>, request: &WireMessage, topic: Resource<'_>) -> Ruling<bool> {
         let user = self.user(request);
-        let versions = self.versions(judge, request).or_unjudged(Promise::Acl, Unknown::Past)?;
+        let versions = self.versions(judge, request).or_unchecked(Guarantee::Acl, Unknown::Past)?;
         let client =
-            Client { user, request, limits: judge.limits(Promise::Acl)?, committed: &self.committed, versions };
+            Client { user, request, limits: judge.limits(Guarantee::Acl)?, committed: &self.committed, versions };
         let right = needs::on(Operation::Write, topic);
         Ok(!self.is_restricted(&client.user) || client.versions.clone().any(|it| client.has(it, &right)))
     }

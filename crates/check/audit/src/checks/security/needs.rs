@@ -1,4 +1,4 @@
-//! The rights that each part of a response needs, as Kafka has them.
+//! The permissions that each part of a response needs, as Kafka has them.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use protocol::{ApiKey, ErrorCode, Str, Uuid, messages as m};
 use crate::checks::partitions::produce::header;
 use crate::checks::partitions::sessions::Reader;
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::parts::Partitioned;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip};
 use crate::checks::security::committed::Operation::*;
@@ -38,14 +38,14 @@ pub const fn on(operation: Operation, resource: Resource<'_>) -> Right<'_> {
     Right(operation, resource, None)
 }
 
-/// Takes all rights that a part needs, and its error code.
+/// Takes all permissions that a part needs, and its error code.
 type Part<'p> = &'p mut dyn FnMut(&[Right<'_>], i16);
 
 pub fn topic(name: &str, id: Uuid) -> Resource<'_> {
     if name.is_empty() && !id.is_zero() { TopicId(id) } else { Topic(name) }
 }
 
-/// Passes the partitions of a list of topics. Each needs an operation on its topic, after some other rights.
+/// Passes the partitions of a list of topics. Each needs an operation on its topic, after some other permissions.
 macro_rules! partitions {
     ($part:ident, $topics:expr, $name:ident $($id:ident)?, $parts:ident, [$($before:expr),*] $operation:expr) => {
         for it in &$topics {
@@ -64,7 +64,7 @@ macro_rules! each {
     };
 }
 
-/// Passes a response with one code, for the rights that its request needs.
+/// Passes a response with one code, for the permissions that its request needs.
 macro_rules! whole {
     ($x:ident, $part:ident, $request:ident, |$it:pat_param| $rights:expr) => {{
         let ($it, response) = $x.decode::<m::$request>()?;
@@ -136,7 +136,7 @@ fn of_produce(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
         match &request.transactional_id {
             Some(id) if is_transactional => part(&[on(Write, TransactionalId(id)), writes], code),
             None if is_transactional && code == ErrorCode::TransactionalIdAuthorizationFailed.code() => {
-                x.excuse(Promise::Acl, REFUSED_FIRST);
+                x.exempt(Guarantee::Acl, REFUSED_FIRST);
             }
             _ => part(&[writes], code),
         }
@@ -285,9 +285,9 @@ fn of_transactions(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
         ApiKey::AddPartitionsToTxn => {
             let (request, response) = x.decode::<m::AddPartitionsToTxnRequest>()?;
             for topic in &response.results_by_topic_v3_and_below {
-                let rights = [writes(&request.v3_and_below_transactional_id), on(Write, Topic(&topic.name))];
+                let permissions = [writes(&request.v3_and_below_transactional_id), on(Write, Topic(&topic.name))];
                 for it in &topic.results_by_partition {
-                    part(&rights, it.partition_error_code);
+                    part(&permissions, it.partition_error_code);
                 }
             }
         }
@@ -330,8 +330,8 @@ fn of_administration(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
             for it in &x.response.decode::<m::DeleteTopicsResponse>().or_undecoded()?.responses {
                 let topic = topic(text(it.name.as_ref()), it.topic_id);
                 let exists = it.error_code != ErrorCode::UnknownTopicOrPartition.code();
-                let rights = [Describe, Delete].map(|operation| Right(operation, topic, Some(Delete)));
-                part(&rights[..=usize::from(exists)], it.error_code);
+                let permissions = [Describe, Delete].map(|operation| Right(operation, topic, Some(Delete)));
+                part(&permissions[..=usize::from(exists)], it.error_code);
             }
         }
         ApiKey::DescribeConfigs => each!(x, part, DescribeConfigsResponse.results, |it| {

@@ -13,7 +13,7 @@ use runtime::WireMessage;
 
 use crate::checks::partitions::sessions::{Reader, size};
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::parts::Partitioned;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::checks::security::client::Client;
@@ -120,7 +120,7 @@ impl QuotaUsage {
         }
     }
 
-    /// Judges a response with this wait, before it is taken.
+    /// Checks a response with this wait, before it is taken.
     pub fn judge(&mut self, x: &Exchange<'_>, client: &Client<'_>, wait: Duration) -> Ruling {
         let (key, bytes) = match x.request.frame.api {
             ApiKey::Produce => (PRODUCE, x.request.body.len()),
@@ -158,7 +158,7 @@ impl QuotaUsage {
             });
             let most = waits.chain(quotas("request_percentage").flatten().map(|_| span)).max();
             x.require(
-                Promise::Quota,
+                Guarantee::Quota,
                 most.is_some_and(|most| wait <= most.saturating_add(TIMER_STEP)),
                 THROTTLED_TOO_MUCH,
                 format_args!(
@@ -174,7 +174,7 @@ impl QuotaUsage {
         }
         let first = quotas(key).next().flatten();
         if quotas(key).any(|it| it != first) {
-            return Err(Skip::Unjudged(Promise::Quota, Unknown::Change));
+            return Err(Skip::Unchecked(Guarantee::Quota, Unknown::Change));
         }
         let (quota, account) = first.or_no_item()?;
         let used = self.0.entry((key, account)).or_default();
@@ -187,7 +187,7 @@ impl QuotaUsage {
         // `ThrottleTimeMs` has 31 bits.
         let required_end = time(before, quota).saturating_add(own).saturating_sub(window + span).min(millis(i32::MAX));
         x.require(
-            Promise::Quota,
+            Guarantee::Quota,
             wait >= required_end,
             THROTTLED_TOO_LITTLE,
             format_args!(

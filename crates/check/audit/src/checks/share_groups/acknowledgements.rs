@@ -6,7 +6,7 @@
 use protocol::ErrorCode;
 use protocol::run_time::Time;
 
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::share_groups::spans::{ALL, Offsets, Shown, Spans};
 use crate::checks::share_groups::state::{Acknowledging, Action, Confirmed, Delivery, Leader, Target, Term};
@@ -75,12 +75,12 @@ pub fn answered(
 ) {
     match error {
         ErrorCode::None => {
-            judge_holder(subject, leader, term, request);
+            check_holder(subject, leader, term, request);
             confirm(subject, leader, term, request, read_at);
         }
         ErrorCode::InvalidRecordState => {
             take_back(leader, term, request);
-            judge_refusal(subject, leader, request, read_at);
+            check_refusal(subject, leader, request, read_at);
         }
         // The request has not reached the records.
         ErrorCode::InvalidRequest
@@ -88,7 +88,7 @@ pub fn answered(
         | ErrorCode::InvalidShareSessionEpoch
         | ErrorCode::GroupAuthorizationFailed
         | ErrorCode::TopicAuthorizationFailed => take_back(leader, term, request),
-        _ => subject.unjudged(Promise::ShareOwner, Unknown::Outcome),
+        _ => subject.unchecked(Guarantee::ShareOwner, Unknown::Outcome),
     }
 }
 
@@ -104,8 +104,8 @@ pub fn log_start(subject: &Subject<'_>) -> i64 {
     subject.replica().map_or(i64::MAX, |replica| replica.peaks.start)
 }
 
-fn judge_holder(subject: &Subject<'_>, leader: &Leader, term: &Term, request: &Acknowledging) {
-    let Some(source) = subject.source(Promise::ShareOwner) else { return };
+fn check_holder(subject: &Subject<'_>, leader: &Leader, term: &Term, request: &Acknowledging) {
+    let Some(source) = subject.source(Guarantee::ShareOwner) else { return };
     let mut foreign = request.actions.clone();
     for target in &request.targets {
         foreign.remove(target.offsets.clone());
@@ -114,16 +114,16 @@ fn judge_holder(subject: &Subject<'_>, leader: &Leader, term: &Term, request: &A
         foreign.remove(0..source.highest_start(leader, term));
     }
     subject.require_none(
-        Promise::ShareOwner,
+        Guarantee::ShareOwner,
         foreign.within(ALL).flat_map(|(offsets, _)| source.records(offsets, term)),
         FOREIGN,
         format_args!("by {}", request.member),
     );
 }
 
-fn judge_refusal(subject: &Subject<'_>, leader: &Leader, request: &Acknowledging, read_at: Time) {
+fn check_refusal(subject: &Subject<'_>, leader: &Leader, request: &Acknowledging, read_at: Time) {
     if !subject.keeps(leader) {
-        return subject.unjudged(Promise::ShareOwner, Unknown::Change);
+        return subject.unchecked(Guarantee::ShareOwner, Unknown::Change);
     }
     let mut holds_all = true;
     let mut named = 0..0;
@@ -137,7 +137,7 @@ fn judge_refusal(subject: &Subject<'_>, leader: &Leader, request: &Acknowledging
         named = offsets;
     }
     subject.require_always(
-        Promise::ShareOwner,
+        Guarantee::ShareOwner,
         !holds_all,
         REFUSED,
         format_args!("{} by {}", Shown(&named), request.member),
@@ -161,7 +161,7 @@ fn take_back(leader: &mut Leader, term: &mut Term, request: &Acknowledging) {
 fn confirm(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, request: &Acknowledging, read_at: Time) {
     let now = subject.step.now;
     if subject.replica().is_none() {
-        subject.unjudged(Promise::ShareDone, Unknown::Topic);
+        subject.unchecked(Guarantee::ShareDone, Unknown::Topic);
     }
     // Of several deliveries of a record to the member, only the first has certainly ended.
     let mut seen = Spans::default();

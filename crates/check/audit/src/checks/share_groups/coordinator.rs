@@ -7,7 +7,7 @@ use protocol::messages::{
 use protocol::{LeaderEpoch, Offset};
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown, stored};
 use crate::checks::requests::write::Write;
 use crate::checks::share_groups::losses::Part;
@@ -74,8 +74,8 @@ pub fn written(subject: &Subject<'_>, share: &mut SharePartition, kind: i16, wri
         Some(Some((stamp, None))) => (None, Some(stamp.offset)),
         None => (None, None),
         Some(None) => {
-            for promise in [Promise::ShareReplay, Promise::ShareStart, Promise::ShareComplete] {
-                subject.unjudged(promise, Unknown::Log);
+            for guarantee in [Guarantee::ShareReplay, Guarantee::ShareStart, Guarantee::ShareComplete] {
+                subject.unchecked(guarantee, Unknown::Log);
             }
             return written_after_unknown(share, kind, write);
         }
@@ -83,14 +83,19 @@ pub fn written(subject: &Subject<'_>, share: &mut SharePartition, kind: i16, wri
     let after = if kind == SNAPSHOT {
         snapshot(write, last_tombstone)?
     } else {
-        subject.require(Promise::ShareReplay, before.is_some(), NO_SNAPSHOT, format_args!("at {}", write.stamp.offset));
+        subject.require(
+            Guarantee::ShareReplay,
+            before.is_some(),
+            NO_SNAPSHOT,
+            format_args!("at {}", write.stamp.offset),
+        );
         updated(before.or_no_item()?, &write.value().or_undecoded()?)
     };
-    judge_epochs(subject, share, before, &after);
+    check_epochs(subject, share, before, &after);
     let term = share.terms.entry(after.term).or_default();
     let parts = match before {
         Some(before) if before.term == after.term => {
-            judge_change(subject, term, &before.content, &after.content);
+            check_change(subject, term, &before.content, &after.content);
             added(before, &after)
         }
         _ => {
@@ -128,9 +133,9 @@ fn deleted(subject: &Subject<'_>, share: &mut SharePartition, write: &Write<'_>)
     let started_at = step.judge.map(|judge| judge.node.started_at);
     let is_own = |it: &Deletion| it.host == *step.host && Some(it.read_at) >= started_at;
     match share.asked_deletions.iter().position(is_own).map(|index| share.asked_deletions.remove(index)) {
-        Some(request) if request.has_timed_out => subject.unjudged(Promise::ShareReplay, Unknown::Outcome),
+        Some(request) if request.has_timed_out => subject.unchecked(Guarantee::ShareReplay, Unknown::Outcome),
         request => subject.require_always(
-            Promise::ShareReplay,
+            Guarantee::ShareReplay,
             request.is_some() || !step.access.has_topic(subject.key.topic_id),
             DELETED,
             format_args!("at {}", write.stamp.offset),
@@ -185,13 +190,13 @@ fn updated(before: &Stored, update: &ShareUpdateValue) -> Stored {
     after
 }
 
-fn judge_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&Stored>, after: &Stored) {
+fn check_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&Stored>, after: &Stored) {
     match before {
         Some(before) if before.term == after.term => {
             let old = before.leader_epoch;
             let new = after.leader_epoch;
             subject.require(
-                Promise::ShareReplay,
+                Guarantee::ShareReplay,
                 new == old || new > old && share.asked_leader_epochs.contains(&new),
                 LEADER_EPOCH,
                 format_args!("{new} after {old}"),
@@ -201,7 +206,7 @@ fn judge_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&S
             let old = before.map(|before| before.term.state_epoch);
             let new = after.term.state_epoch;
             subject.require(
-                Promise::ShareReplay,
+                Guarantee::ShareReplay,
                 Some(new) > old && share.asked_state_epochs.contains(&new),
                 STATE_EPOCH,
                 format_args!("{new} after {}", Or(old, "none")),
@@ -210,20 +215,20 @@ fn judge_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&S
     }
 }
 
-fn judge_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Content) {
+fn check_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Content) {
     let detail = format_args!("{} after {}", after.start, before.start);
-    subject.require(Promise::ShareStart, after.start >= before.start, FELL, detail);
+    subject.require(Guarantee::ShareStart, after.start >= before.start, FELL, detail);
     subject.require(
-        Promise::ShareReplay,
+        Guarantee::ShareReplay,
         after.covers(before),
         WRONG_SNAPSHOT,
         format_args!("{after}; before: {before}"),
     );
-    let Some(source) = subject.source(Promise::ShareStart) else { return };
+    let Some(source) = subject.source(Guarantee::ShareStart) else { return };
     // The result of `share.auto.offset.reset` is stored only with the first write.
     let from = if before.start < 0 { term.loaded_start } else { before.start };
     subject.require_none(
-        Promise::ShareStart,
+        Guarantee::ShareStart,
         source.unfinished(from..after.start, term),
         PASSED,
         format_args!("from {from} to {}", after.start),
@@ -231,7 +236,7 @@ fn judge_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Co
     for (offsets, _) in after.states.within(ALL).filter(|(_, state)| state.is_finished()) {
         for new in term.stored_finished.gaps(offsets) {
             subject.require_none(
-                Promise::ShareComplete,
+                Guarantee::ShareComplete,
                 source.unfinished(new, term),
                 FINISHED_EARLY,
                 format_args!("in the state with {after}"),
@@ -243,9 +248,9 @@ fn judge_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Co
 /// The leader of the state's log has moved its start. Its successor may have only what is committed. Returns the
 /// snapshot on which the state rests from now on.
 pub fn pruned(subject: &Subject<'_>, share: &SharePartition, view: View<'_>, start: Offset) -> Ruling<Stamp> {
-    let (_, state) = stored(Promise::ShareReplay, share.stored.below(view, view.epoch.committed))?;
+    let (_, state) = stored(Guarantee::ShareReplay, share.stored.below(view, view.epoch.committed))?;
     subject.require(
-        Promise::ShareReplay,
+        Guarantee::ShareReplay,
         start <= state.snapshot.offset,
         PRUNED,
         format_args!("it is {start}, and the last committed snapshot is at {}", state.snapshot.offset),
@@ -255,15 +260,15 @@ pub fn pruned(subject: &Subject<'_>, share: &SharePartition, view: View<'_>, sta
 
 /// The states of the log during a request that its coordinator has accepted.
 fn states<'a>(subject: &Subject<'_>, x: &Exchange<'_>, share: &'a SharePartition) -> Ruling<States<'a, Stored>> {
-    let home = subject.state_records.home.as_ref().or_unjudged(Promise::ShareReplay, Unknown::Unwritten)?;
-    x.coordinator(home, true)?.states(Promise::ShareReplay, &share.stored)
+    let home = subject.state_records.home.as_ref().or_unchecked(Guarantee::ShareReplay, Unknown::Unwritten)?;
+    x.coordinator(home, true)?.states(Guarantee::ShareReplay, &share.stored)
 }
 
 pub fn read(subject: &Subject<'_>, x: &Exchange<'_>, share: &SharePartition, result: &read::PartitionResult) -> Ruling {
     let states = states(subject, x, share)?;
     let content = content!(result);
     subject.require(
-        Promise::ShareReplay,
+        Guarantee::ShareReplay,
         states.committed(|it| it.term.state_epoch == result.state_epoch && it.content == content),
         READ,
         format_args!("{content}; the log has {}", Or(states.newest().map(|it| &it.content), "none")),
@@ -275,14 +280,14 @@ pub fn wrote(subject: &Subject<'_>, x: &Exchange<'_>, share: &SharePartition, as
     let states = states(subject, x, share)?;
     let passes = |asked: i32, stored: i32| asked == -1 || asked >= stored;
     subject.require(
-        Promise::ShareReplay,
+        Guarantee::ShareReplay,
         states.ever(|it| passes(asked.state_epoch, it.term.state_epoch) && passes(asked.leader_epoch, it.leader_epoch)),
         UNFENCED,
         format_args!("state epoch {} and leader epoch {}", asked.state_epoch, asked.leader_epoch),
     );
     let content = content!(asked);
     subject.require(
-        Promise::ShareReplay,
+        Guarantee::ShareReplay,
         states.committed(|it| it.content.start >= content.start && it.content.covers(&content)),
         EARLY,
         format_args!("{content}"),

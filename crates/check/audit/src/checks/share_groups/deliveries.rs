@@ -7,7 +7,7 @@ use protocol::Str;
 use protocol::run_time::nanos;
 use runtime::ShareLimits;
 
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::share_groups::settings::InWords;
 use crate::checks::share_groups::spans::{Offsets, Shown};
@@ -47,14 +47,14 @@ pub struct Acquired<'a> {
 pub fn acquired(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, acquired: &Acquired<'_>) {
     let Acquired { member, ref offsets, count, limits } = *acquired;
     let now = subject.step.now;
-    judge_settings(subject, limits);
+    check_settings(subject, limits);
     leader.longest_lock = leader.longest_lock.max(limits.lock);
     term.reads_aborted = !limits.reads_committed;
-    judge_done(subject, leader, term, acquired);
-    judge_locks(subject, leader, acquired);
-    judge_count(subject, leader, term, acquired);
+    check_done(subject, leader, term, acquired);
+    check_locks(subject, leader, acquired);
+    check_count(subject, leader, term, acquired);
     if offsets.end > term.counts.end() {
-        judge_window(subject, leader, term, acquired);
+        check_window(subject, leader, term, acquired);
     }
     if offsets.start >= leader.end {
         progress::passed_over(subject, leader, term, offsets.start, now);
@@ -89,29 +89,29 @@ pub fn acquired(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, acq
 }
 
 /// The other rules take the limits that the leader says it has.
-fn judge_settings(subject: &Subject<'_>, used: ShareLimits) {
-    let Some(set) = subject.settings() else { return subject.unjudged(Promise::ShareExclusive, Unknown::Limits) };
+fn check_settings(subject: &Subject<'_>, used: ShareLimits) {
+    let Some(set) = subject.settings() else { return subject.unchecked(Guarantee::ShareExclusive, Unknown::Limits) };
     subject.require_always(
-        Promise::ShareExclusive,
+        Guarantee::ShareExclusive,
         used == set,
         PROPERTIES,
         format_args!("it uses {}, the group has {}", InWords(used), InWords(set)),
     );
 }
 
-fn judge_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
+fn check_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
     for (offsets, confirmed) in term.done.each_within(acquired.offsets.clone()) {
         // A leader that was replaced cannot know what its successor has confirmed.
         if leader.epoch < confirmed.leader_epoch {
-            subject.unjudged(Promise::ShareDone, Unknown::Change);
+            subject.unchecked(Guarantee::ShareDone, Unknown::Change);
             continue;
         }
         let detail = format_args!("{}, in leader epoch {}", Shown(&offsets), leader.epoch);
-        let excuse = || why_unaware(subject, leader, confirmed, &offsets);
-        subject.require_unless(Promise::ShareDone, false, excuse, DELIVERED_AGAIN, detail);
+        let exemption = || why_unaware(subject, leader, confirmed, &offsets);
+        subject.require_unless(Guarantee::ShareDone, false, exemption, DELIVERED_AGAIN, detail);
     }
     for offsets in term.done.gaps(acquired.offsets.clone()) {
-        subject.require_always(Promise::ShareDone, true, DELIVERED_AGAIN, format_args!("{}", Shown(&offsets)));
+        subject.require_always(Guarantee::ShareDone, true, DELIVERED_AGAIN, format_args!("{}", Shown(&offsets)));
     }
 }
 
@@ -125,7 +125,7 @@ fn why_unaware(subject: &Subject<'_>, leader: &Leader, confirmed: &Confirmed, of
     is_lost.then_some(GROUP_CROSSED).or_else(|| subject.why_forgotten())
 }
 
-fn judge_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) {
+fn check_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) {
     for (offsets, before) in leader.deliveries.within(acquired.offsets.clone()) {
         let lock = before.lock;
         let is_given_up = before.releases > 0 || before.is_returned || before.has_session_ended;
@@ -137,11 +137,11 @@ fn judge_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) 
             Seconds(nanos(lock))
         );
         let has_lock_ended = subject.has_passed(before.locked_earliest, lock);
-        subject.require_always(Promise::ShareExclusive, is_given_up || has_lock_ended, LOCKED, detail);
+        subject.require_always(Guarantee::ShareExclusive, is_given_up || has_lock_ended, LOCKED, detail);
         if is_given_up && !has_lock_ended {
             // A write that fails gives the record back to its holder.
             subject.require_always(
-                Promise::ShareExclusive,
+                Guarantee::ShareExclusive,
                 leader.writing.within(offsets.clone()).next().is_none(),
                 IN_TRANSITION,
                 detail,
@@ -149,46 +149,46 @@ fn judge_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) 
         }
     }
     for offsets in leader.deliveries.gaps(acquired.offsets.clone()) {
-        subject.require_always(Promise::ShareExclusive, true, LOCKED, format_args!("{}", Shown(&offsets)));
+        subject.require_always(Guarantee::ShareExclusive, true, LOCKED, format_args!("{}", Shown(&offsets)));
     }
 }
 
-fn judge_count(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
+fn check_count(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
     let Acquired { ref offsets, count, limits, .. } = *acquired;
     subject.require_always(
-        Promise::ShareCount,
+        Guarantee::ShareCount,
         (1..=limits.deliveries).contains(&count),
         LIMIT,
         format_args!("{count} for {}; the limit is {}", Shown(offsets), limits.deliveries),
     );
     for (offsets, before) in leader.deliveries.within(offsets.clone()) {
         let detail = format_args!("{count} after {} for {}", before.count, Shown(&offsets));
-        subject.require_always(Promise::ShareCount, count == before.count + 1, STEP, detail);
+        subject.require_always(Guarantee::ShareCount, count == before.count + 1, STEP, detail);
     }
     for first in leader.deliveries.gaps(offsets.clone()) {
         let is_new = !term.counts.gaps(first.clone()).is_empty();
         let before = if is_new { 0 } else { term.counts.within(first.clone()).map(|(_, it)| *it).min().unwrap_or(0) };
         let detail = format_args!("{count} after {before} for {}", Shown(&first));
-        subject.require(Promise::ShareCount, count <= before + 1, INVENTED, detail);
+        subject.require(Guarantee::ShareCount, count <= before + 1, INVENTED, detail);
         for (offsets, release) in term.released.each_within(first.clone()) {
             if release.leader_epoch <= leader.epoch {
                 let detail = format_args!("{count} after {} for {}", release.count, Shown(&offsets));
-                let excuse = || why_unaware(subject, leader, release, &offsets);
-                subject.require_unless(Promise::ShareCount, count > release.count, excuse, FORGOTTEN, detail);
+                let exemption = || why_unaware(subject, leader, release, &offsets);
+                subject.require_unless(Guarantee::ShareCount, count > release.count, exemption, FORGOTTEN, detail);
             }
         }
     }
 }
 
-fn judge_window(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
-    let Some(source) = subject.source(Promise::ShareWindow) else { return };
+fn check_window(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
+    let Some(source) = subject.source(Guarantee::ShareWindow) else { return };
     let Some((base, _)) = source.batch_at(acquired.offsets.end - 1) else {
-        return subject.unjudged(Promise::ShareWindow, Unknown::Log);
+        return subject.unchecked(Guarantee::ShareWindow, Unknown::Log);
     };
     let start = source.highest_start(leader, term);
     let window = acquired.limits.window;
     subject.require_unless(
-        Promise::ShareWindow,
+        Guarantee::ShareWindow,
         base - start < window,
         || subject.why_replaced(start).or_else(|| subject.why_replaced(base)),
         EXCEEDED,

@@ -7,7 +7,7 @@ use protocol::{ApiKey, Decoder, Offset, TopicPartition};
 use runtime::{Fact, ShareStep, WireMessage};
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::checks::requests::write::{RecordKey, Write};
 use crate::checks::share_groups::deliveries::{self, Acquired};
@@ -65,7 +65,7 @@ impl Shares {
     pub fn pruned(&mut self, step: Step<'_>, home: &TopicPartition, start: Offset) -> Ruling {
         let judge = step.judge.or_no_item()?;
         let replica = judge.replica(home).filter(|replica| replica.role.now().leads()).or_no_item()?;
-        let (_, view) = judge.log_of(Promise::ShareReplay, replica)?;
+        let (_, view) = judge.log_of(Guarantee::ShareReplay, replica)?;
         for (key, Followed { share, records }) in &mut self.0 {
             if records.home.as_ref() == Some(home)
                 && let Some(snapshot) =
@@ -82,7 +82,7 @@ impl Shares {
         for (key, Followed { share, records }) in &mut self.0 {
             let subject = Subject::new(step, key, records);
             if let Some(leader) = share.leaders.get_mut(step.host) {
-                progress::judge_releases(&subject, leader);
+                progress::check_releases(&subject, leader);
             }
         }
     }
@@ -99,13 +99,13 @@ impl Shares {
         if let ShareStep::Loaded { leader_epoch, state_epoch, start } = *what {
             share.leaders.remove(step.host);
             let known = share.terms.iter_mut().rfind(|(id, _)| id.state_epoch == state_epoch);
-            let (id, term) = known.or_unjudged(Promise::ShareReplay, Unknown::Past)?;
+            let (id, term) = known.or_unchecked(Guarantee::ShareReplay, Unknown::Past)?;
             term.loaded_start = term.loaded_start.max(start.0);
             share.leaders.insert(Arc::clone(step.host), Leader::new(*id, leader_epoch, start.0, step.now));
         }
         let Some((leader, term)) = share.leader_on(step.host) else {
             let is_item = matches!(what, ShareStep::Acquired { .. });
-            return Err(if is_item { Skip::Unjudged(Promise::ShareDone, Unknown::Past) } else { Skip::NoItem });
+            return Err(if is_item { Skip::Unchecked(Guarantee::ShareDone, Unknown::Past) } else { Skip::NoItem });
         };
         match what {
             ShareStep::Acquired { member, offsets, delivery_count, limits } => {

@@ -59,19 +59,19 @@ pub fn judge(end: End<'_>, drain: &QueueDrain, shares: &[(&Key, &Followed)], tal
     let mut present = SortedMap::new();
     for (key, followed) in shares {
         match end.partition(key) {
-            _ if end.model.deleted.contains_key(&key.topic_id) => tally.excuse(1, DELETED),
+            _ if end.model.deleted.contains_key(&key.topic_id) => tally.exempt(1, DELETED),
             Some(partition) => _ = present.insert(partition, *followed),
-            None => tally.excuse(1, Reason::from(Unknown::Topic)),
+            None => tally.exempt(1, Reason::from(Unknown::Topic)),
         }
     }
     if !drain.is_empty {
-        judge_lags(end, drain, &present, tally);
+        check_lags(end, drain, &present, tally);
     }
     for (partition, followed) in &present {
         if (drain.is_empty || has_no_lag(drain, partition))
-            && let Err(unknown) = judge_finished(end, drain, partition, followed, tally)
+            && let Err(unknown) = check_finished(end, drain, partition, followed, tally)
         {
-            tally.excuse(1, Reason::from(unknown));
+            tally.exempt(1, Reason::from(unknown));
         }
     }
 }
@@ -84,8 +84,8 @@ fn violation(drain: &QueueDrain, rule: &Rule) -> Violation {
     Violation { at_ns: Some(drain.ended_ns), ..Violation::of(rule) }.with("group", drain.group.as_str())
 }
 
-/// Each partition that still has a lag needs its own excuse.
-fn judge_lags(end: End<'_>, drain: &QueueDrain, shares: &SortedMap<TopicPartition, &Followed>, tally: &mut Tally) {
+/// Each partition that still has a lag needs its own exemption.
+fn check_lags(end: End<'_>, drain: &QueueDrain, shares: &SortedMap<TopicPartition, &Followed>, tally: &mut Tally) {
     let awaits_markers = shares.values().any(|it| it.share.terms.values().any(|term| !term.reads_aborted));
     // Which partitions of the coordinators the group needs is not known before they have its records.
     let coordinates = |it: &TopicPartition| {
@@ -109,20 +109,20 @@ fn judge_lags(end: End<'_>, drain: &QueueDrain, shares: &SortedMap<TopicPartitio
         }
     }
     if lagging.is_empty() {
-        return tally.count_breach(of_group.or(of_report), breach);
+        return tally.count_violation(of_group.or(of_report), breach);
     }
     for partition in lagging {
         let is_lost = shares.get(partition).is_some_and(|followed| is_blocked_by_loss(end, partition, followed));
         let is_reported = drain.lags.get(&client_name(partition)).is_some_and(|lag| *lag >= 0);
         let of_leader = if is_reported { obstacle(&run, |it| it == partition) } else { of_report };
-        let excuse = of_group.or(of_leader).or(is_lost.then_some(GROUP_CROSSED));
-        let excuse = excuse.or_else(|| why_damaged(end, |it| it == partition));
-        tally.count_breach(excuse, || breach().with("partition", partition.to_string()));
+        let exemption = of_group.or(of_leader).or(is_lost.then_some(GROUP_CROSSED));
+        let exemption = exemption.or_else(|| why_damaged(end, |it| it == partition));
+        tally.count_violation(exemption, || breach().with("partition", partition.to_string()));
     }
 }
 
-/// Judges a share-partition without a lag.
-fn judge_finished(
+/// Checks a share-partition without a lag.
+fn check_finished(
     end: End<'_>,
     drain: &QueueDrain,
     partition: &TopicPartition,
@@ -139,7 +139,7 @@ fn judge_finished(
     for offset in unfinished {
         let is_lost = has_lost_record(source, offset) || records.has_lost(end.model, &Part::Whole);
         let damage = why_damaged(end, |it| it == partition || Some(it) == records.home.as_ref());
-        tally.count_breach(is_lost.then_some(GROUP_CROSSED).or(damage), || {
+        tally.count_violation(is_lost.then_some(GROUP_CROSSED).or(damage), || {
             violation(drain, LEFT_OVER).with_place("record", (partition, Offset(offset)))
         });
     }

@@ -7,7 +7,7 @@ use protocol::run_time::Time;
 use protocol::{ApiKey, ErrorCode, Str, Uuid, messages as m};
 use runtime::WireMessage;
 
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown};
 use crate::checks::share_groups::followed::{Followed, Shares};
 use crate::checks::share_groups::spans::{ALL, Spans, inclusive};
@@ -111,7 +111,7 @@ impl Shares {
                 acknowledgements::answered(&subject, (leader, term), &request, read_at, error);
             } else {
                 // The node had not loaded the share-partition, or has loaded it again since it read the request.
-                subject.unjudged(Promise::ShareOwner, Unknown::Change);
+                subject.unchecked(Guarantee::ShareOwner, Unknown::Change);
             }
         }
         Ok(())
@@ -138,14 +138,14 @@ impl Shares {
                 }
                 let (subject, share) = self.of(step, &Key::new(group, topic.topic_id, data.partition_index));
                 let Some((leader, term)) = share.leader_on(step.host) else {
-                    subject.unjudged(Promise::ShareTrue, Unknown::Past);
+                    subject.unchecked(Guarantee::ShareTrue, Unknown::Past);
                     continue;
                 };
-                responses::judge_records(&subject, term, data, read_at);
+                responses::check_records(&subject, term, data, read_at);
                 if leader.loaded_at < read_at {
-                    responses::judge_acquired(&subject, leader, term, member, data);
+                    responses::check_acquired(&subject, leader, term, member, data);
                 } else {
-                    subject.unjudged(Promise::ShareExclusive, Unknown::Change);
+                    subject.unchecked(Guarantee::ShareExclusive, Unknown::Change);
                 }
             }
         }

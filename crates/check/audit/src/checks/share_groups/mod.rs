@@ -9,7 +9,7 @@
 //! | `deliveries`, `acknowledgements`, `responses`, `progress` | the rules of a partition's leader |
 //! | `coordinator`, `offsets` | the rules of the stored state, and of what administrators get |
 //! | `drains` | the rules of the end of a run |
-//! | `followed`, `subject` | all share-partitions; the judge of one |
+//! | `followed`, `subject` | all share-partitions; the checker of one |
 //! | `losses`, `settings`, `source` | what data-loss events have taken; the group's properties; which offsets are records |
 //! | `state`, `spans` | what is known of a share-partition |
 

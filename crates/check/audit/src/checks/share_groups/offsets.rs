@@ -4,7 +4,7 @@ use check::Reason;
 use check::lost::GROUP_CROSSED;
 use protocol::run_time::Time;
 
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::share_groups::spans::Offsets;
 use crate::checks::share_groups::state::{SharePartition, Term};
 use crate::checks::share_groups::subject::Subject;
@@ -22,7 +22,7 @@ check::rules! {
 pub fn altered(subject: &Subject<'_>, share: &SharePartition, starts: &[i64], read_at: Time) {
     let mut initializations = share.terms.values().map(|term| term.initialized);
     subject.require(
-        Promise::ShareStart,
+        Guarantee::ShareStart,
         initializations.any(|(at, stored)| at >= read_at && starts.contains(&stored)),
         RESET,
         format_args!("offset {}", Listed(starts.iter())),
@@ -32,13 +32,13 @@ pub fn altered(subject: &Subject<'_>, share: &SharePartition, starts: &[i64], re
 /// A response has this start offset and lag. Negative ones are not known.
 pub fn described(subject: &Subject<'_>, share: &SharePartition, start: i64, lag: i64, read_at: Time) {
     let Some(term) = share.terms.values().next_back() else { return };
-    let Some(end) = subject.source(Promise::ShareComplete).and_then(|source| source.log.committed) else { return };
+    let Some(end) = subject.source(Guarantee::ShareComplete).and_then(|source| source.log.committed) else { return };
     // A share coordinator that was replaced may still answer with an earlier state.
     let is_current = start == term.stored_start && term.last_done_at.max(term.initialized.0) < read_at;
     if is_current && lag >= 0 && term.done.gaps(start..end.0).is_empty() {
-        let excuse = || why_any_forgotten(subject, term, start..end.0);
+        let exemption = || why_any_forgotten(subject, term, start..end.0);
         let detail = format_args!("{lag}, from {start} to {end}");
-        subject.require_unless(Promise::ShareComplete, lag == 0, excuse, LAG, detail);
+        subject.require_unless(Guarantee::ShareComplete, lag == 0, exemption, LAG, detail);
     }
 }
 

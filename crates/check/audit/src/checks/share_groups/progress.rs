@@ -1,6 +1,6 @@
 //! Every record gets its turn: a leader releases the records of a session that ends, and passes over none for long.
 //!
-//! These rules need no end of the faults and no promise of the members, so they also hold beside a user's program.
+//! These rules need no end of the faults and no guarantee of the members, so they also hold beside a user's program.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use history::Seconds;
 use protocol::run_time::Time;
 use protocol::{Offset, Str};
 
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::share_groups::acknowledgements::{is_surely_held, log_start};
 use crate::checks::share_groups::source::Source;
@@ -27,7 +27,7 @@ check::rules! {
 const GRACE: Duration = Duration::from_secs(1);
 
 /// How often the records of a share-partition are looked through at most.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub fn session_ended(subject: &Subject<'_>, leader: &mut Leader, member: &Str) {
     let mut held = Vec::new();
@@ -44,12 +44,12 @@ pub fn session_ended(subject: &Subject<'_>, leader: &mut Leader, member: &Str) {
     }
 }
 
-pub fn judge_releases(subject: &Subject<'_>, leader: &mut Leader) {
+pub fn check_releases(subject: &Subject<'_>, leader: &mut Leader) {
     let Some(judge) = subject.judge() else { return };
     let Some((offsets, &ended_at)) = leader.unreleased.within(log_start(subject)..i64::MAX).next() else { return };
     if subject.keeps(leader) && leader.writes == 0 && !judge.is_in_time(judge.now, ended_at, Duration::ZERO) {
         subject.require_always(
-            Promise::ShareComplete,
+            Guarantee::ShareComplete,
             false,
             SESSION_END,
             format_args!("{}; the session ended at {}", Shown(&offsets), Seconds(ended_at.0)),
@@ -61,7 +61,7 @@ pub fn judge_releases(subject: &Subject<'_>, leader: &mut Leader) {
 /// A fetch that began at `asked_at` has got nothing of this partition or of any other.
 pub fn got_nothing(subject: &Subject<'_>, leader: &mut Leader, term: &Term, asked_at: Time) {
     let (Some(judge), Some(replica)) = (subject.judge(), subject.replica()) else { return };
-    let Some(source) = subject.source(Promise::ShareComplete) else { return };
+    let Some(source) = subject.source(Guarantee::ShareComplete) else { return };
     let mut end = leader.end;
     // While a lock or a write may last, the window may be full.
     if leader.writes == 0
@@ -77,19 +77,19 @@ pub fn got_nothing(subject: &Subject<'_>, leader: &mut Leader, term: &Term, aske
 /// A fetch that began at `asked_at` has got none of the records below `end`.
 pub fn passed_over(subject: &Subject<'_>, leader: &mut Leader, term: &Term, end: i64, asked_at: Time) {
     let Some(judge) = subject.judge() else { return };
-    if judge.now < leader.looked_at + LOOK || !subject.keeps(leader) {
+    if judge.now < leader.looked_at + POLL_INTERVAL || !subject.keeps(leader) {
         return;
     }
-    let Some(source) = subject.source(Promise::ShareComplete) else { return };
+    let Some(source) = subject.source(Guarantee::ShareComplete) else { return };
     let Some(offset) = first_available(&judge, source, leader, term, end) else {
         leader.looked_at = judge.now;
         leader.passed_over = None;
-        return subject.require(Promise::ShareComplete, true, PASSED_OVER, format_args!("none below {end}"));
+        return subject.require(Guarantee::ShareComplete, true, PASSED_OVER, format_args!("none below {end}"));
     };
     let delivery = leader.deliveries.within(offset..offset + 1).next().map(|(_, delivery)| delivery);
     // The end of its delivery may wait for this write or for the next one.
     if leader.writes > 0 && delivery.is_some_and(|delivery| !delivery.is_returned) {
-        return subject.unjudged(Promise::ShareComplete, Unknown::Change);
+        return subject.unchecked(Guarantee::ShareComplete, Unknown::Change);
     }
     leader.looked_at = judge.now;
     let count = delivery.map_or(0, |delivery| delivery.count);
@@ -97,7 +97,7 @@ pub fn passed_over(subject: &Subject<'_>, leader: &mut Leader, term: &Term, end:
     leader.passed_over = Some(PassedOver { offset, since });
     let damage = subject.replica().and_then(|replica| replica.damage.at(Offset(offset), since));
     subject.require_unless(
-        Promise::ShareComplete,
+        Guarantee::ShareComplete,
         judge.is_in_time(asked_at, since, GRACE),
         || damage.or(subject.why_deleted()).or_else(|| subject.why_replaced(offset)),
         PASSED_OVER,

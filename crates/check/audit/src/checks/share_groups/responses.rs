@@ -5,7 +5,7 @@ use protocol::messages::share_fetch_response::PartitionData;
 use protocol::run_time::Time;
 use protocol::{Offset, Str};
 
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::share_groups::source::Source;
 use crate::checks::share_groups::spans::{ALL, Shown, Spans, inclusive};
@@ -31,14 +31,14 @@ check::rules! {
 }
 
 /// A later delivery may have taken the records before the response leaves.
-pub fn judge_acquired(subject: &Subject<'_>, leader: &Leader, term: &Term, member: &Str, data: &PartitionData) {
+pub fn check_acquired(subject: &Subject<'_>, leader: &Leader, term: &Term, member: &Str, data: &PartitionData) {
     for range in &data.acquired_records {
         let offsets = inclusive(range.first_offset, range.last_offset);
         let count = range.delivery_count;
         let is_known = leader.deliveries.gaps(offsets.clone()).into_iter().all(|gap| term.done.gaps(gap).is_empty());
         let mut deliveries = leader.deliveries.within(offsets.clone());
         subject.require_always(
-            Promise::ShareExclusive,
+            Guarantee::ShareExclusive,
             is_known && deliveries.all(|(_, it)| it.count > count || it.count == count && it.member == *member),
             NOT_ACQUIRED,
             format_args!("{} with delivery count {count} to {member}", Shown(&offsets)),
@@ -46,16 +46,16 @@ pub fn judge_acquired(subject: &Subject<'_>, leader: &Leader, term: &Term, membe
     }
 }
 
-pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, read_at: Time) {
-    let Some(source) = subject.source(Promise::ShareTrue) else { return };
-    let Some(replica) = subject.replica() else { return subject.unjudged(Promise::ShareTrue, Unknown::Change) };
+pub fn check_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, read_at: Time) {
+    let Some(source) = subject.source(Guarantee::ShareTrue) else { return };
+    let Some(replica) = subject.replica() else { return subject.unchecked(Guarantee::ShareTrue, Unknown::Change) };
     let mut missing = Spans::default();
     for range in &data.acquired_records {
         missing.set(inclusive(range.first_offset, range.last_offset), ());
     }
     let end = Offset(missing.end());
     subject.require_always(
-        Promise::ShareTrue,
+        Guarantee::ShareTrue,
         replica.high_watermark.ever(read_at, |committed| end <= *committed),
         UNCOMMITTED,
         format_args!("offset {}; the high watermark is {}", end.plus(-1), replica.high_watermark.now()),
@@ -72,18 +72,18 @@ pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
         let harm = source.log.is_removed(base).then_some(REMOVED).or(replica.damage.at(base, read_at));
         let committed = source.batch_at(base.0);
         subject.require_unless(
-            Promise::ShareTrue,
+            Guarantee::ShareTrue,
             committed.is_some_and(|(first, batch)| first == base.0 && batch.crc == header.crc),
             || harm.or_else(|| subject.why_replaced(base.0)),
             OTHER_BATCH,
             format_args!("at offset {base}"),
         );
         if !term.reads_aborted && !header.is_control() {
-            judge_isolation(subject, source, replica, header, read_at);
+            check_isolation(subject, source, replica, header, read_at);
         }
     }
     subject.require_none_unless(
-        Promise::ShareTrue,
+        Guarantee::ShareTrue,
         missing.within(ALL).flat_map(|(offsets, ())| source.records(offsets, term)),
         |absent| replica.damage.at(Offset(absent), read_at),
         ABSENT,
@@ -91,17 +91,17 @@ pub fn judge_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
     );
 }
 
-fn judge_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica, batch: &BatchHeader, read_at: Time) {
+fn check_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica, batch: &BatchHeader, read_at: Time) {
     let base = batch.base_offset;
     let committed = Offset(replica.peaks.high_watermark);
-    let Some(view) = source.view() else { return subject.unjudged(Promise::ShareTrue, Unknown::Log) };
+    let Some(view) = source.view() else { return subject.unchecked(Guarantee::ShareTrue, Unknown::Log) };
     let Some(stable) = source.log.last_stable(view, committed) else {
-        return subject.unjudged(Promise::ShareTrue, Unknown::Log);
+        return subject.unchecked(Guarantee::ShareTrue, Unknown::Log);
     };
     let misread = replica.damage.has_misread_batches().then_some(Unknown::Damage.into());
     let harm = source.log.is_removed(stable).then_some(REMOVED).or(misread);
     subject.require_unless(
-        Promise::ShareTrue,
+        Guarantee::ShareTrue,
         base < stable,
         || harm.or_else(|| subject.why_replaced(stable.0)),
         UNSTABLE,
@@ -111,12 +111,12 @@ fn judge_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica,
         return;
     }
     let TransactionEnd::Marker(marker) = source.log.end_of(view, batch.producer_id, base, committed) else {
-        return subject.unjudged(Promise::ShareTrue, Unknown::Marker);
+        return subject.unchecked(Guarantee::ShareTrue, Unknown::Marker);
     };
     let is_missed = subject.step.judge.is_some_and(|judge| source.log.may_have_missed(judge.node.id, marker));
     let harm = is_missed.then_some(REMOVED).or(replica.damage.between(base, marker.stamp.offset, read_at)).or(misread);
     subject.require_unless(
-        Promise::ShareTrue,
+        Guarantee::ShareTrue,
         marker.commits,
         || harm.or_else(|| subject.why_replaced(base.0)),
         ABORTED,

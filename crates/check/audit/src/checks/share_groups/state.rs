@@ -133,7 +133,7 @@ pub struct TermId {
     pub state_epoch: i32,
 }
 
-/// The time from one initialization to the next, for which the promises hold.
+/// The time from one initialization to the next, for which the guarantees hold.
 #[derive(Default)]
 pub struct Term {
     /// When its first snapshot was last written, and the start offset in it.

@@ -1,4 +1,4 @@
-//! The judge of one step of one share-partition.
+//! The checker of one step of one share-partition.
 
 use std::fmt::Arguments;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use protocol::run_time::Time;
 use runtime::ShareLimits;
 
 use crate::checks::groups::state::Groups;
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::security::Access;
 use crate::checks::share_groups::losses::{self, Part, StateRecords};
@@ -60,17 +60,17 @@ impl<'a> Subject<'a> {
         Some(self.partition.as_ref().map_or(judge, |partition| judge.on(partition)))
     }
 
-    pub fn unjudged(&self, promise: Promise, unknown: Unknown) {
+    pub fn unchecked(&self, guarantee: Guarantee, unknown: Unknown) {
         if let Some(judge) = self.step.judge {
-            judge.unjudged(promise, unknown);
+            judge.unchecked(guarantee, unknown);
         }
     }
 
-    /// The log that the group reads. Without it an item of this promise is counted as not judged.
-    pub fn source(&self, promise: Promise) -> Option<Source<'a>> {
+    /// The log that the group reads. Without it an item of this guarantee is counted as not checked.
+    pub fn source(&self, guarantee: Guarantee) -> Option<Source<'a>> {
         let source = self.known_source();
         if source.is_none() {
-            self.unjudged(promise, Unknown::Topic);
+            self.unchecked(guarantee, Unknown::Topic);
         }
         source
     }
@@ -93,61 +93,67 @@ impl<'a> Subject<'a> {
         clock.has_passed(since, timeout.saturating_sub(TIMER_STEP), self.step.now)
     }
 
-    /// Judges a rule about the memory of one process, which holds across data-loss events too.
+    /// Checks a rule about the memory of one process, which holds across data-loss events too.
     #[track_caller]
-    pub fn require_always(&self, promise: Promise, holds: bool, rule: &Rule, detail: Arguments<'_>) {
+    pub fn require_always(&self, guarantee: Guarantee, holds: bool, rule: &Rule, detail: Arguments<'_>) {
         if let Some(judge) = self.judge() {
-            judge.require(promise, holds, rule, detail);
+            judge.require(guarantee, holds, rule, detail);
         }
     }
 
-    /// Judges a rule that rests on the stored state as a whole.
+    /// Checks a rule that rests on the stored state as a whole.
     #[track_caller]
-    pub fn require(&self, promise: Promise, holds: bool, rule: &Rule, detail: Arguments<'_>) {
-        self.require_unless(promise, holds, || self.why_forgotten(), rule, detail);
+    pub fn require(&self, guarantee: Guarantee, holds: bool, rule: &Rule, detail: Arguments<'_>) {
+        self.require_unless(guarantee, holds, || self.why_forgotten(), rule, detail);
     }
 
-    /// Judges a rule about the records of the log, which these offsets break. The evidence names one before `detail`.
+    /// Checks a rule about the records of the log, which these offsets break. The evidence names one before `detail`.
     #[track_caller]
-    pub fn require_none(&self, promise: Promise, wrong: impl Iterator<Item = i64>, rule: &Rule, detail: Arguments<'_>) {
-        self.require_none_unless(promise, wrong, |_| None, rule, detail);
+    pub fn require_none(
+        &self,
+        guarantee: Guarantee,
+        wrong: impl Iterator<Item = i64>,
+        rule: &Rule,
+        detail: Arguments<'_>,
+    ) {
+        self.require_none_unless(guarantee, wrong, |_| None, rule, detail);
     }
 
     #[track_caller]
     pub fn require_none_unless(
         &self,
-        promise: Promise,
+        guarantee: Guarantee,
         wrong: impl Iterator<Item = i64>,
-        excuse: impl Fn(i64) -> Option<Reason>,
+        exemption: impl Fn(i64) -> Option<Reason>,
         rule: &Rule,
         detail: Arguments<'_>,
     ) {
-        let Some(source) = self.source(promise) else { return };
+        let Some(source) = self.source(guarantee) else { return };
         let items = losses::items_of(source, wrong);
         if items.is_empty() {
-            self.require_always(promise, true, rule, detail);
+            self.require_always(guarantee, true, rule, detail);
         }
         for offset in items {
-            let excuse = || excuse(offset).or_else(|| self.why_replaced(offset));
-            self.require_unless(promise, false, excuse, rule, format_args!("offset {offset}, {detail}"));
+            let exemption = || exemption(offset).or_else(|| self.why_replaced(offset));
+            self.require_unless(guarantee, false, exemption, rule, format_args!("offset {offset}, {detail}"));
         }
     }
 
     #[track_caller]
     pub fn require_unless(
         &self,
-        promise: Promise,
+        guarantee: Guarantee,
         holds: bool,
-        excuse: impl FnOnce() -> Option<Reason>,
+        exemption: impl FnOnce() -> Option<Reason>,
         rule: &Rule,
         detail: Arguments<'_>,
     ) {
         if let Some(judge) = self.judge() {
-            judge.require_unless(promise, holds, if holds { None } else { excuse() }, rule, detail);
+            judge.require_unless(guarantee, holds, if holds { None } else { exemption() }, rule, detail);
         }
     }
 
-    /// The excuse for work that is left undone.
+    /// The exemption for work that is left undone.
     pub fn why_deleted(&self) -> Option<Reason> {
         self.step.model.deleted.contains_key(&self.key.topic_id).then_some(DELETED)
     }

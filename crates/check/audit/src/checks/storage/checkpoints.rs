@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use protocol::{Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown};
 use crate::disk::damage::DAMAGED;
 use crate::model::node::misread::{LOG_STARTS, RECOVERY_POINTS};
@@ -31,7 +31,7 @@ pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition,
         };
         let is_misread = Some(*offset) <= judge.node.checkpoints.most(file, partition);
         judge.on(&replica.partition).require_unless(
-            Promise::Early,
+            Guarantee::Early,
             offset.0 <= reached,
             is_misread.then_some(DAMAGED),
             CHECKPOINT,
@@ -43,11 +43,11 @@ pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition,
 /// A replica has this high watermark from its checkpoint or from a leader.
 pub fn adopted(judge: &Judge<'_>, partition: &TopicPartition, high_watermark: Offset) -> Ruling {
     let Judge { model, node, .. } = judge;
-    let log = model.written_log(partition).or_unjudged(Promise::Early, Unknown::Log)?;
-    let replica = model.replica(node.id, partition).or_unjudged(Promise::Early, Unknown::Log)?;
+    let log = model.written_log(partition).or_unchecked(Guarantee::Early, Unknown::Log)?;
+    let replica = model.replica(node.id, partition).or_unchecked(Guarantee::Early, Unknown::Log)?;
     let known = log.committed.unwrap_or(Offset::ZERO).max(*replica.start.now());
     judge.on(partition).require_unless(
-        Promise::Early,
+        Guarantee::Early,
         high_watermark <= known,
         (Some(high_watermark) <= log.misread_committed).then_some(DAMAGED),
         REPLICA_HIGH_WATERMARK,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use protocol::TopicPartition;
 
-use crate::checks::requests::judge::{Judge, Promise};
+use crate::checks::requests::judge::{Guarantee, Judge};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown};
 use crate::disk::damage::DISK_FAILED;
 
@@ -13,14 +13,14 @@ check::rules! {
     CLEANER_GAVE_UP = "valid-accepted/cleaner-gave-up", "the cleaner gave up a sound log";
 }
 
-/// Judges that the cleaner has given up a log, `after` this time of work on it.
+/// Checks that the cleaner has given up a log, `after` this time of work on it.
 pub fn gave_up(judge: &Judge<'_>, partition: &TopicPartition, after: Duration, error: &str) -> Ruling {
-    let replica = judge.model.replica(judge.node.id, partition).or_unjudged(Promise::Valid, Unknown::Log)?;
+    let replica = judge.model.replica(judge.node.id, partition).or_unchecked(Guarantee::Valid, Unknown::Log)?;
     let began_at = judge.now - after;
     let damaged = replica.damage.anywhere(began_at);
     let failed = (judge.clock().failing_until() > began_at).then_some(DISK_FAILED);
     judge.on(partition).require_unless(
-        Promise::Valid,
+        Guarantee::Valid,
         false,
         damaged.or(failed),
         CLEANER_GAVE_UP,

@@ -22,7 +22,7 @@ check::rules! {
 
 const HOUR_MS: i64 = 3_600_000;
 
-/// Judges what a replica has done since nothing can be under way that began with other settings. `cleaning` is the
+/// Checks what a replica has done since nothing can be under way that began with other settings. `cleaning` is the
 /// longest time that such a compaction may take.
 pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
     let settings = log.settings;
@@ -54,7 +54,7 @@ pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
             || log.batches.is_none()
             || node.is_older(log.newest_below(log.start), HOUR_MS));
     let may_delete = settings.deletes && (settings.retention_bytes >= 0 || may_expire);
-    // A share coordinator moves the start of its own log. C-SHR-REPLAY judges how far.
+    // A share coordinator moves the start of its own log. C-SHR-REPLAY checks how far.
     if acts.has_deleted_unasked && !may_delete && log.partition.topic != SHARE_GROUPS_TOPIC {
         worker.must_finish(Duration::ZERO, DELETION_WITHOUT_LIMIT, format_args!("the log begins at {} now", log.start));
     }

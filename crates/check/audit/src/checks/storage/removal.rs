@@ -114,7 +114,7 @@ impl<'a> Upkeep<'a> {
         remove_below(&worker, log.directory, log.start, self.retention_period(log));
     }
 
-    /// Only the oldest segment is judged, since it keeps all others.
+    /// Only the oldest segment is checked, since it keeps all others.
     pub fn apply_retention(&self, log: &Log<'_>) {
         let settings = log.settings;
         let segments = log.directory.segments_from(log.start);

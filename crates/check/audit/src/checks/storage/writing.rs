@@ -40,7 +40,7 @@ pub fn flush(log: &Log<'_>) {
     worker.must_finish(period, FLUSH, detail);
 }
 
-/// Any first append may exceed the limits of a segment, so only later ones are judged.
+/// Any first append may exceed the limits of a segment, so only later ones are checked.
 pub fn roll(log: &Log<'_>) {
     let Some(active) = log.directory.segments.last().filter(|active| active.base < log.end) else { return };
     let identity = [active.id, log.settings.changed, log.maintenance.cut_at.0.cast_signed(), log.epoch.0.into()];

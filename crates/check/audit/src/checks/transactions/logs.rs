@@ -1,7 +1,7 @@
 //! C-TXN-MARK, C-CMP-TXN and C-TXN-LSO: the transactions in the logs of all replicas at the end.
 //!
 //! The next marker of its producer decides about a batch. It must say what the producer was told, or what consumers
-//! saw: C-CMP-TXN judges that in compacted topics, C-TXN-MARK in the others. C-TXN-MARK also judges the epochs of
+//! saw: C-CMP-TXN checks that in compacted topics, C-TXN-MARK in the others. C-TXN-MARK also checks the epochs of
 //! markers and the order of states in `__transaction_state`. C-TXN-LSO demands that no transaction is left open.
 
 use check::lost::ID_CROSSED;
@@ -39,7 +39,7 @@ check::reasons! {
     /// the two batches. Tested by `short_expiry_takes_any_marker`.
     PRODUCER_EXPIRED_BETWEEN_BATCHES: ByDesign = "producer-expired-between-batches", "the producer had expired between the two batches";
     /// Used by C-TXN-LSO. Covers one log, or an open transaction in it. Tested by `markers_wait_for_all_brokers`.
-    DOWN: Excuse = "node-cannot-start", "the replica's node cannot start, because its disk is damaged";
+    DOWN: Exemption = "node-cannot-start", "the replica's node cannot start, because its disk is damaged";
 }
 
 /// The last record of a transactional id.
@@ -51,14 +51,14 @@ struct LastState {
 }
 
 pub fn judge(run: &RunEnd, model: &Model, facts: &Facts<'_>, tallies: &mut Tallies) {
-    let is_judged = |log: &&ReplicaLog| {
+    let is_checked = |log: &&ReplicaLog| {
         let it = &log.partition;
         it.topic == TRANSACTIONS_TOPIC || it.topic == OFFSETS_TOPIC || run.read_back.committed.contains_key(it)
     };
     for disk in &run.disks {
         let logs = model.parsed_disks.get(disk, &run.setup);
-        tallies.of(Check::Stable).excuse(logs.damaged.iter().filter(is_judged).count(), DAMAGED);
-        for log in logs.sound.iter().filter(is_judged) {
+        tallies.of(Check::Stable).exempt(logs.damaged.iter().filter(is_checked).count(), DAMAGED);
+        for log in logs.sound.iter().filter(is_checked) {
             let replica = LogOnDisk { facts, model, disk, log, is_down: run.spoilt.contains(&disk.node) };
             if log.partition.topic == TRANSACTIONS_TOPIC {
                 replica.states(tallies);
@@ -121,8 +121,10 @@ impl LogOnDisk<'_> {
             let may_expire = written.open.is_empty();
             let before = written.last[0].replace(*batch);
             if epoch < std::mem::replace(&mut written.epoch, epoch) {
-                let excuse = if may_expire { self.expired(id, before, batch) } else { None };
-                tallies.of(Check::Markers).count_breach(excuse, || self.at(Violation::of(EPOCH_BACK), batch.base));
+                let exemption = if may_expire { self.expired(id, before, batch) } else { None };
+                tallies
+                    .of(Check::Markers)
+                    .count_violation(exemption, || self.at(Violation::of(EPOCH_BACK), batch.base));
             }
             if !is_marker {
                 written.open.extend((!is_empty).then_some((batch.base, epoch)));
@@ -131,7 +133,7 @@ impl LogOnDisk<'_> {
             let Some((commits, coordinator_epoch)) = records(bytes.to_vec()).first().and_then(marker) else { continue };
             let before = written.last[1].replace(*batch);
             if coordinator_epoch < std::mem::replace(&mut written.coordinator_epoch, coordinator_epoch) {
-                tallies.of(Check::Markers).count_breach(self.expired(id, before, batch), || {
+                tallies.of(Check::Markers).count_violation(self.expired(id, before, batch), || {
                     self.at(Violation::of(FORMER_COORDINATOR), batch.base)
                 });
             } else {
@@ -146,9 +148,9 @@ impl LogOnDisk<'_> {
             let Some(&(base, epoch)) = written.open.first() else { continue };
             let stuck = why_no_marker(self.model, disks, &self.log.partition, *id, base..self.log.end);
             if let Some(why) = self.is_down.then_some(DOWN).or(stuck) {
-                tallies.of(Check::Stable).excuse(1, why);
+                tallies.of(Check::Stable).exempt(1, why);
             } else if self.model.coordinators.crossings.has_producer_crossed(*id) {
-                tallies.of(Check::Stable).excuse(1, ID_CROSSED);
+                tallies.of(Check::Stable).exempt(1, ID_CROSSED);
             } else {
                 let violation = self.at(Violation::of(NO_MARKER), base);
                 self.facts.hangs(tallies, &self.log.partition, |it| it.producer == (*id, epoch), violation);
@@ -156,7 +158,7 @@ impl LogOnDisk<'_> {
         }
     }
 
-    /// Judges the marker that follows the batch at `base`.
+    /// Checks the marker that follows the batch at `base`.
     fn outcome(&self, producer: (i64, i16), base: Offset, (at, commits): (Offset, bool), tallies: &mut Tallies) {
         let facts = self.facts;
         let send = facts.acknowledged.get(&self.log.partition).and_then(|sends| sends.get(&base));
@@ -167,7 +169,7 @@ impl LogOnDisk<'_> {
             let check = if self.log.compacted { Check::Compaction } else { Check::Markers };
             let says = format!("{} at offset {at}", if commits { "COMMIT" } else { "ABORT" });
             let violation = Violation::of(WRONG_OUTCOME);
-            facts.breach(tallies, check, index, self.at(violation, base).with("marker", says));
+            facts.record_violation(tallies, check, index, self.at(violation, base).with("marker", says));
         } else {
             tallies.of(Check::Compaction).judged += u64::from(self.log.compacted);
         }
@@ -189,7 +191,9 @@ impl LogOnDisk<'_> {
             if !ORDER[before].1.contains(&next) {
                 let step = format!("{} after {}", ORDER[next].0, ORDER[before].0);
                 let violation = Violation::of(IMPOSSIBLE_STEP);
-                tallies.of(Check::Markers).breach(|| self.at(violation, Offset(record.offset)).with("step", step));
+                tallies
+                    .of(Check::Markers)
+                    .record_violation(|| self.at(violation, Offset(record.offset)).with("step", step));
             }
         }
         for LastState { offset, number, state } in last.values().filter(|it| ORDER[it.number].0.starts_with("Prepare"))
@@ -200,8 +204,8 @@ impl LogOnDisk<'_> {
                 *partition == self.log.partition
                     || topics.any(|it| it.topic == topic && it.partition_ids.contains(&index))
             };
-            let excuse = self.is_down.then_some(DOWN).or_else(|| obstacle(self.facts.run, needs));
-            tallies.of(Check::Stable).count_breach(excuse, || {
+            let exemption = self.is_down.then_some(DOWN).or_else(|| obstacle(self.facts.run, needs));
+            tallies.of(Check::Stable).count_violation(exemption, || {
                 let violation = Violation::of(NEVER_COMPLETE);
                 self.at(violation, Offset(*offset)).with("state", ORDER[*number].0)
             });

@@ -13,7 +13,7 @@ use runtime::WireMessage;
 
 use crate::checks::partitions::roles::{Demand, Roles};
 use crate::checks::requests::exchange::{Exchange, Led};
-use crate::checks::requests::judge::{Judge, Promise, SLACK};
+use crate::checks::requests::judge::{Guarantee, Judge, SLACK};
 use crate::checks::requests::parts::Key;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::checks::transactions::requests::added;
@@ -103,15 +103,15 @@ impl Markers {
         producer: (i64, i16),
     ) -> Ruling {
         let (log, view) = log;
-        let last = log.last_of(view, producer.0, Offset(i64::MAX)).or_unjudged(Promise::Early, Unknown::Log)?;
-        if last.is_some_and(|(_, last)| last.is_open()) || !judge.limits(Promise::Early)?.verifies_transactions {
+        let last = log.last_of(view, producer.0, Offset(i64::MAX)).or_unchecked(Guarantee::Early, Unknown::Log)?;
+        if last.is_some_and(|(_, last)| last.is_open()) || !judge.limits(Guarantee::Early)?.verifies_transactions {
             return Err(Skip::NoItem);
         }
         let key = ProducerKey { node: judge.node.id, producer: producer.0, partition: client_name(partition) };
         let epochs = self.joined.get(&key);
         let ended_at = last.map_or(Time::ZERO, |(stamp, _)| stamp.at);
         judge.require(
-            Promise::Early,
+            Guarantee::Early,
             epochs.and_then(|epochs| epochs.get(&producer.1)).is_some_and(|at| *at + SLACK >= ended_at),
             VERIFICATION,
             format_args!("{}", with_epoch(producer)),
@@ -120,12 +120,12 @@ impl Markers {
     }
 
     /// A coordinator writes that a transaction is complete, whose outcome it had written at `prepared`.
-    pub fn judge_completion(&self, judge: &Judge<'_>, transaction: &Transaction, prepared: Stamp) {
+    pub fn check_completion(&self, judge: &Judge<'_>, transaction: &Transaction, prepared: Stamp) {
         for partition in &transaction.partitions {
             let key = ProducerKey { node: judge.node.id, producer: transaction.producer, partition: partition.clone() };
             let done_at = self.done.get(&key);
             judge.on(partition).require_unless(
-                Promise::Early,
+                Guarantee::Early,
                 done_at.is_some_and(|at| *at >= prepared.at),
                 judge.model.has_lacked(judge.node, &partition.topic, transaction.began.at).then_some(DELETED),
                 TRANSACTION_COMPLETE,
@@ -135,28 +135,36 @@ impl Markers {
     }
 }
 
-/// Judges the markers that a coordinator sends.
+/// Checks the markers that a coordinator sends.
 pub fn written(judge: &Judge<'_>, transactions: &Transactions, request: &WriteTxnMarkersRequest) {
     for marker in &request.markers {
-        judge.count(judge_sent(judge, transactions, marker));
+        judge.count(check_sent(judge, transactions, marker));
     }
 }
 
-fn judge_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableTxnMarker) -> Ruling {
-    let name = transactions.producers.get(&marker.producer_id).or_unjudged(Promise::Early, Unknown::Unwritten)?;
+fn check_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableTxnMarker) -> Ruling {
+    let name = transactions.producers.get(&marker.producer_id).or_unchecked(Guarantee::Early, Unknown::Unwritten)?;
     let id = &transactions.ids[name];
     let judge = judge.on(&id.home).about("transactional id", name);
     let view =
         judge.model.written_log(&id.home).and_then(|log| log.lineage.view(LeaderEpoch(marker.coordinator_epoch)));
     let view = view.filter(|view| view.epoch.leader == judge.node.id);
     let producer = (marker.producer_id, marker.producer_epoch);
-    judge.require(Promise::Step, view.is_some(), COORDINATOR_EPOCH, format_args!("epoch {}", marker.coordinator_epoch));
+    judge.require(
+        Guarantee::Step,
+        view.is_some(),
+        COORDINATOR_EPOCH,
+        format_args!("epoch {}", marker.coordinator_epoch),
+    );
     let view = view.or_no_item()?;
-    let state =
-        id.states.below(view, view.epoch.committed).or_unjudged(Promise::Early, Unknown::Log)?.map(|(_, state)| state);
+    let state = id
+        .states
+        .below(view, view.epoch.committed)
+        .or_unchecked(Guarantee::Early, Unknown::Log)?
+        .map(|(_, state)| state);
     let outcome = Phase::Prepare(marker.transaction_result);
     judge.require(
-        Promise::Early,
+        Guarantee::Early,
         state.is_some_and(|state| state.is_of(producer) && state.phase == outcome),
         MARKER_SENT,
         format_args!("{outcome} of {}; committed is {}", with_epoch(producer), Or(state, "nothing")),
@@ -164,7 +172,7 @@ fn judge_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableT
     Ok(())
 }
 
-/// Judges a leader's response to markers.
+/// Checks a leader's response to markers.
 pub fn answered(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
     let (request, response) = x.decode::<WriteTxnMarkersRequest>()?;
     for (marker, result) in request.markers.iter().zip(&response.markers) {
@@ -175,22 +183,22 @@ pub fn answered(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             let error = x.partition_error(code);
             let replica = roles.judge(x, &key, error, Demand { may_refuse: true, ..Demand::LEADER });
             if let Some(led) = replica.and_then(|replica| x.count(x.led(replica))) {
-                x.count(judge_result(&x.on(&led.replica.partition), &led, marker, error));
+                x.count(check_result(&x.on(&led.replica.partition), &led, marker, error));
             }
         }
     }
     Ok(())
 }
 
-fn judge_result(x: &Exchange<'_>, led: &Led<'_>, marker: &WritableTxnMarker, error: ErrorCode) -> Ruling {
+fn check_result(x: &Exchange<'_>, led: &Led<'_>, marker: &WritableTxnMarker, error: ErrorCode) -> Ruling {
     let epoch = marker.producer_epoch;
-    let promise = match error {
-        ErrorCode::None => Promise::Early,
-        ErrorCode::InvalidProducerEpoch => Promise::Valid,
+    let guarantee = match error {
+        ErrorCode::None => Guarantee::Early,
+        ErrorCode::InvalidProducerEpoch => Guarantee::Valid,
         _ => return Err(Skip::NoItem),
     };
-    let versions = led.log.producers.get(&marker.producer_id).or_unjudged(promise, Unknown::Unwritten)?;
-    let states = led.states(promise, versions)?;
+    let versions = led.log.producers.get(&marker.producer_id).or_unchecked(guarantee, Unknown::Unwritten)?;
+    let states = led.states(guarantee, versions)?;
     let detail = format_args!(
         "{error} for producer {} epoch {epoch}, whose last batch is {}; the high watermark is {}",
         marker.producer_id,
@@ -200,12 +208,12 @@ fn judge_result(x: &Exchange<'_>, led: &Led<'_>, marker: &WritableTxnMarker, err
     if error.is_ok() {
         let kind = Kind::Marker { commits: marker.transaction_result, coordinator_epoch: marker.coordinator_epoch };
         let is_committed = states.committed(|written| written.kind == kind && written.epoch == epoch);
-        x.require(Promise::Early, is_committed, MARKER_CONFIRMED, detail);
+        x.require(Guarantee::Early, is_committed, MARKER_CONFIRMED, detail);
     } else {
         let is_later = |written: &Written| {
             written.epoch > epoch || written.epoch == epoch && marker.transaction_version >= 2 && written.is_open()
         };
-        x.require(Promise::Valid, states.ever(is_later), MARKER, detail);
+        x.require(Guarantee::Valid, states.ever(is_later), MARKER, detail);
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ pub(crate) mod requests;
 pub(crate) mod state;
 pub(crate) mod stuck;
 
-use check::transactions::{Check, Judged};
+use check::transactions::{Check, TransactionResults};
 use check::{Judgement, Tally};
 
 use crate::checker::{Checker, Visit};
@@ -30,12 +30,13 @@ impl Checker for TransactionChecker {
     }
 
     fn finish(&mut self, model: &Model, end: &RunEnd) -> Vec<Judgement> {
-        let mut judged = Judged::new(&model.history(end), |facts, tallies| logs::judge(end, model, facts, tallies));
+        let mut checked =
+            TransactionResults::new(&model.history(end), |facts, tallies| logs::judge(end, model, facts, tallies));
 
         let mut results = Vec::new();
         for (row, tally) in Check::ALL.into_iter().zip(&mut self.0) {
-            let (judgement, excused) = judged.take(row);
-            tally.excused = excused;
+            let (judgement, exempted) = checked.take(row);
+            tally.excused = exempted;
             results.push(judgement);
         }
         results

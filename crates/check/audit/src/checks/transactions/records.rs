@@ -7,7 +7,7 @@ use history::Seconds;
 use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
 use protocol::{Offset, Str};
 
-use crate::checks::requests::judge::{Judge, Promise, SLACK};
+use crate::checks::requests::judge::{Guarantee, Judge, SLACK};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::checks::requests::write::Write;
 use crate::checks::transactions::markers::Markers;
@@ -58,7 +58,7 @@ impl Transactions {
                 new.began = old.began.clone();
             }
             if let (Some(judge), None) = (write.judge, before) {
-                judge.unjudged(Promise::Step, Unknown::Log);
+                judge.unchecked(Guarantee::Step, Unknown::Log);
             }
             if let Some(Some((stamp, old))) = before {
                 if old.phase == Phase::Ongoing {
@@ -73,10 +73,10 @@ impl Transactions {
                     // A coordinator without a record of the id gives it a new producer.
                     let is_new = new.phase == Phase::Empty && new.producer != old.producer;
                     let gone = if is_new { id.states.why_gone(write.view, |_| true) } else { None };
-                    judge_step(&judge, &name, old, new, gone);
+                    check_step(&judge, &name, old, new, gone);
                     match new.phase {
-                        Phase::Prepare(commits) => judge_decision(&judge, &name, old, new, commits),
-                        Phase::Complete(_) => markers.judge_completion(&judge, old, stamp),
+                        Phase::Prepare(commits) => check_decision(&judge, &name, old, new, commits),
+                        Phase::Complete(_) => markers.check_completion(&judge, old, stamp),
                         Phase::Empty | Phase::Ongoing => {}
                     }
                 }
@@ -86,16 +86,16 @@ impl Transactions {
         Ok(())
     }
 
-    /// Judges that the node aborts the transactions whose timeout is over.
+    /// Checks that the node aborts the transactions whose timeout is over.
     pub fn tick(&self, judge: &Judge<'_>) {
         for (name, id) in &self.ids {
-            judge.count(judge_timeout(&judge.on(&id.home).about("transactional id", name), id));
+            judge.count(check_timeout(&judge.on(&id.home).about("transactional id", name), id));
         }
     }
 }
 
 /// `gone` says why the coordinator may lack the `old` state.
-fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction, gone: Option<Reason>) {
+fn check_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction, gone: Option<Reason>) {
     let detail = format_args!("{new} after {old}");
     let is_idle = matches!(old.phase, Phase::Empty | Phase::Complete(_));
     let may_follow = match new.phase {
@@ -104,7 +104,7 @@ fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transactio
         Phase::Prepare(true) => old.phase == Phase::Ongoing,
         Phase::Complete(commits) => old.phase == Phase::Prepare(commits),
     };
-    judge.require_unless(Promise::Step, may_follow, gone, TRANSACTION_STATE, detail);
+    judge.require_unless(Guarantee::Step, may_follow, gone, TRANSACTION_STATE, detail);
     let stays = new.is_of((old.producer, old.epoch));
     let rises = new.producer == old.producer && new.follows((old.producer, old.epoch));
     let is_renewed = new.producer != old.producer && old.epoch >= LAST_EPOCH;
@@ -119,18 +119,18 @@ fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transactio
         Phase::Prepare(_) => rises || stays && !new.has_own_epoch,
         Phase::Complete(_) => stays || is_renewed,
     };
-    judge.require_unless(Promise::Step, is_right, gone, PRODUCER_EPOCH, detail);
+    judge.require_unless(Guarantee::Step, is_right, gone, PRODUCER_EPOCH, detail);
     let keeps_all = old.phase != Phase::Ongoing || new.partitions.is_superset(&old.partitions);
-    judge.require_unless(Promise::Step, keeps_all, gone, TRANSACTION_PARTITIONS, detail);
+    judge.require_unless(Guarantee::Step, keeps_all, gone, TRANSACTION_PARTITIONS, detail);
 }
 
-fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction, commits: bool) {
+fn check_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction, commits: bool) {
     let waiting = &judge.node.waiting;
     let is_asked = waiting
         .about::<EndTxnRequest>(name)
         .any(|request| request.committed == commits && old.is_of((request.producer_id, request.producer_epoch)));
     let detail = format_args!("{new} after {old}, which began at {}", Seconds(old.began.at.0));
-    judge.require(Promise::Fence, is_asked || !commits && new.epoch != old.epoch, UNASKED_END, detail);
+    judge.require(Guarantee::Fence, is_asked || !commits && new.epoch != old.epoch, UNASKED_END, detail);
     if is_asked || commits || waiting.about::<InitProducerIdRequest>(name).next().is_some() {
         return;
     }
@@ -140,7 +140,7 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
     let may_differ = old.began.host != judge.node.host || stepped_at >= Some(stamped_from);
     let by_stamps = if may_differ && new.stamped_age >= old.timeout { why_wrong_age(judge, old) } else { None };
     judge.require_unless(
-        Promise::Valid,
+        Guarantee::Valid,
         judge.has_passed(old.began.at, old.timeout.saturating_sub(TIMER_STEP)),
         by_stamps,
         TRANSACTION_ABORTED,
@@ -155,11 +155,11 @@ fn why_wrong_age(judge: &Judge<'_>, open: &Transaction) -> Option<Reason> {
     (was_wrong(&judge.node.host) || was_wrong(host)).then_some(LEADER_CLOCK_WRONG)
 }
 
-fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Ruling {
+fn check_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Ruling {
     let replica = judge.replica(&id.home).filter(|replica| replica.role.now().leads()).or_no_item()?;
     let loaded_at = replica.loaded_at.or_no_item()?;
-    let (_, view) = judge.log_of(Promise::Prompt, replica)?;
-    let (stamp, open) = stored(Promise::Prompt, id.states.newest(view))?;
+    let (_, view) = judge.log_of(Guarantee::Prompt, replica)?;
+    let (stamp, open) = stored(Guarantee::Prompt, id.states.newest(view))?;
     if open.phase != Phase::Ongoing {
         return Err(Skip::NoItem);
     }
@@ -170,7 +170,7 @@ fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Ruling {
     if !is_whole || open.epoch >= LAST_EPOCH {
         return Err(Skip::NoItem);
     }
-    let check = judge.limits(Promise::Prompt)?.transaction_check;
+    let check = judge.limits(Guarantee::Prompt)?.transaction_check;
     // With a wrong wall clock the timeout counts from the first check that finds the transaction.
     let bound = if why_wrong_age(judge, open).is_some() { open.timeout + 2 * check } else { check };
     judge.within(settled_at, bound, TRANSACTION_TIMEOUT, format_args!("{open} began at {}", Seconds(open.began.at.0)));

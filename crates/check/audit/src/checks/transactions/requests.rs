@@ -9,7 +9,7 @@ use protocol::topics::OFFSETS_TOPIC;
 use protocol::{ErrorCode, Str, TopicPartition};
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::checks::transactions::state::{Phase, Refusal, Transaction, Transactions};
 use crate::model::partition::versions::States;
@@ -60,16 +60,16 @@ impl Outcome<'_> {
         let detail =
             format_args!("{error} for {}; the state is {}", with_epoch(*producer), Or(states.newest(), "none"));
         if FATAL.contains(error) {
-            x.require(Promise::Valid, !states.always(is_valid), PRESENT_PRODUCER, detail);
+            x.require(Guarantee::Valid, !states.always(is_valid), PRESENT_PRODUCER, detail);
         } else if error.is_ok() && !states.ever(|state| is_valid(state) || is_done(state)) {
-            x.require(Promise::Fence, false, TRANSACTION_REQUEST, detail);
+            x.require(Guarantee::Fence, false, TRANSACTION_REQUEST, detail);
         } else if error.is_ok() {
-            x.require(Promise::Early, states.committed(is_done), TRANSACTION_RESPONSE, detail);
+            x.require(Guarantee::Early, states.committed(is_done), TRANSACTION_RESPONSE, detail);
         }
     }
 
-    /// Judges a request that adds a partition to the transaction, or only asks whether it is there.
-    fn judge_addition(&self, only_verifies: bool, has_it: impl Fn(&Transaction) -> bool) {
+    /// Checks a request that adds a partition to the transaction, or only asks whether it is there.
+    fn check_addition(&self, only_verifies: bool, has_it: impl Fn(&Transaction) -> bool) {
         let is_done =
             |state: &Transaction| state.is_of(self.producer) && state.phase == Phase::Ongoing && has_it(state);
         self.judge(|state| if only_verifies { is_done(state) } else { state.is_of(self.producer) }, is_done);
@@ -81,27 +81,27 @@ impl Transactions {
         let x = x.about("transactional id", name);
         let error = x.coordinator_error(code);
         if error == ErrorCode::ConcurrentTransactions {
-            x.count(self.judge_wait(&x, name));
+            x.count(self.check_wait(&x, name));
         }
         if !error.is_ok() && !FATAL.contains(&error) {
             return Err(Skip::NoItem);
         }
-        let promise = if error.is_ok() { Promise::Early } else { Promise::Valid };
-        let id = self.ids.get(name).or_unjudged(promise, Unknown::Unwritten)?;
+        let guarantee = if error.is_ok() { Guarantee::Early } else { Guarantee::Valid };
+        let id = self.ids.get(name).or_unchecked(guarantee, Unknown::Unwritten)?;
         let x = x.on(&id.home);
         let led = x.coordinator(&id.home, error.is_ok())?;
         // A producer may have heard of a state that a new coordinator has not committed again yet.
         let states =
-            id.states.since(led.view, led.from.max(led.view.inherited())).or_unjudged(promise, Unknown::Log)?;
+            id.states.since(led.view, led.from.max(led.view.inherited())).or_unchecked(guarantee, Unknown::Log)?;
         Ok(Outcome { x, producer, error, states })
     }
 
     /// An id without a transaction may let its producer wait only for a change, which the log soon has or refuses.
-    fn judge_wait(&self, x: &Exchange<'_>, name: &Str) -> Ruling {
-        let id = self.ids.get(name).or_unjudged(Promise::Prompt, Unknown::Unwritten)?;
+    fn check_wait(&self, x: &Exchange<'_>, name: &Str) -> Ruling {
+        let id = self.ids.get(name).or_unchecked(Guarantee::Prompt, Unknown::Unwritten)?;
         let x = x.on(&id.home);
         let led = x.coordinator(&id.home, false)?;
-        let newest = id.states.newest(led.view).or_unjudged(Promise::Prompt, Unknown::Log)?;
+        let newest = id.states.newest(led.view).or_unchecked(Guarantee::Prompt, Unknown::Log)?;
         let (stamp, state) = newest.or_no_item()?;
         if stamp.offset >= led.from || matches!(state.phase, Phase::Ongoing | Phase::Prepare(_)) {
             return Err(Skip::NoItem);
@@ -135,7 +135,7 @@ impl Transactions {
         let judge = |name, producer, only_verifies, results: &[AddPartitionsToTxnTopicResult]| {
             for (partition, code) in added(results) {
                 if let Some(outcome) = x.count(self.outcome(x, name, producer, code)) {
-                    outcome.judge_addition(only_verifies, |state| state.partitions.contains(&partition));
+                    outcome.check_addition(only_verifies, |state| state.partitions.contains(&partition));
                 }
             }
         };
@@ -154,7 +154,7 @@ impl Transactions {
         let (request, response) = x.decode::<AddOffsetsToTxnRequest>()?;
         let producer = (request.producer_id, request.producer_epoch);
         let outcome = self.outcome(x, &request.transactional_id, producer, response.error_code)?;
-        outcome.judge_addition(false, |state| state.partitions.iter().any(|it| it.topic == OFFSETS_TOPIC));
+        outcome.check_addition(false, |state| state.partitions.iter().any(|it| it.topic == OFFSETS_TOPIC));
         Ok(())
     }
 
@@ -171,7 +171,7 @@ impl Transactions {
         if bumps && outcome.error.is_ok() {
             let given = (response.producer_id, response.producer_epoch);
             outcome.x.require(
-                Promise::Step,
+                Guarantee::Step,
                 if given.0 == producer.0 { Some(given.1) == producer.1.checked_add(1) } else { given.1 == 0 },
                 END_TXN_EPOCH,
                 format_args!("{} after {}", with_epoch(given), with_epoch(producer)),

@@ -13,10 +13,10 @@ use crate::run_end::HostDisk;
 check::reasons! {
     /// Used by C-TXN-LSO. Covers one open transaction of a follower. The transaction's marker must be committed beyond
     /// the end of the follower's log.
-    MARKER_BEHIND_CORRUPT_SEGMENT: Excuse = "marker-behind-corrupt-segment", "the follower's log ends in a damaged segment of its leader, which has the marker";
+    MARKER_BEHIND_CORRUPT_SEGMENT: Exemption = "marker-behind-corrupt-segment", "the follower's log ends in a damaged segment of its leader, which has the marker";
 }
 
-/// The excuse for a transaction that is `open` from its first batch to the end of a replica's log.
+/// The exemption for a transaction that is `open` from its first batch to the end of a replica's log.
 pub fn why_no_marker(
     model: &Model,
     disks: &[HostDisk],
@@ -82,7 +82,7 @@ mod tests {
     }
 
     /// Producer 7 has records at the offsets 0 to 4 and a marker at 5. Segments begin at 0, 2 and 4.
-    fn is_excused(producer: i64, end: i64, committed: i64, (node, path): (i32, &str)) -> bool {
+    fn is_exempted(producer: i64, end: i64, committed: i64, (node, path): (i32, &str)) -> bool {
         let mut model = Model::default();
         lead(&mut model, &[0, 1, 2, 3, 4, -1].map(|sequence| (7, sequence)), committed);
         let files = [0, 2, 4].map(|base| (format!("orders-0/{base}.log"), Default::default())).into();
@@ -94,12 +94,12 @@ mod tests {
     #[test]
     fn only_damage_where_the_follower_fetches_keeps_a_committed_marker_from_it() {
         let damage = (1, "orders-0/2.log");
-        assert_eq!([1, 2, 3, 4].map(|end| is_excused(7, end, 6, damage)), [false, true, true, false]);
-        assert_eq!([5, 6].map(|end| is_excused(7, end, 6, (1, "orders-0/4.log"))), [true, false]);
-        assert!(!is_excused(8, 2, 6, damage), "the marker is another producer's");
-        assert!(!is_excused(7, 2, 5, damage), "the marker is not committed");
+        assert_eq!([1, 2, 3, 4].map(|end| is_exempted(7, end, 6, damage)), [false, true, true, false]);
+        assert_eq!([5, 6].map(|end| is_exempted(7, end, 6, (1, "orders-0/4.log"))), [true, false]);
+        assert!(!is_exempted(8, 2, 6, damage), "the marker is another producer's");
+        assert!(!is_exempted(7, 2, 5, damage), "the marker is not committed");
         for other in [(2, "orders-0/2.log"), (1, "orders-1/2.log"), (1, "orders-0/2.index")] {
-            assert!(!is_excused(7, 2, 6, other), "{other:?}");
+            assert!(!is_exempted(7, 2, 6, other), "{other:?}");
         }
     }
 }

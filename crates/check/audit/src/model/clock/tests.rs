@@ -156,7 +156,7 @@ fn a_deadline_says_how_long_it_stood_and_why() {
 }
 
 #[test]
-fn a_long_run_keeps_few_stands_and_still_judges_an_old_wait() {
+fn a_long_run_keeps_few_stands_and_still_checks_an_old_wait() {
     let mut host = Host::default().hindered(Hindrance::Standstill, 5_000, 7_000);
     for number in 0..3 * stands::KEPT as u64 {
         host = host.disk_works(7_000 + 20 * number, 7_011 + 20 * number);

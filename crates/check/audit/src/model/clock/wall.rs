@@ -17,7 +17,7 @@ check::reasons! {
     /// event. The protocol rules exempt the abort of a transaction before its timeout. The timeout must be over by the
     /// timestamps of the transaction's record, and either the timestamps are of two hosts or the clock stepped forward.
     /// They also exempt an abort that is late by at most the timeout and one check.
-    pub LEADER_CLOCK_WRONG: Excuse = "leader-clock-wrong", "the wall clock of a leader was wrong";
+    pub LEADER_CLOCK_WRONG: Exemption = "leader-clock-wrong", "the wall clock of a leader was wrong";
 }
 
 /// From `at` on a clock is `ahead_ns` ahead, and gains `drift_ppm`.

@@ -159,7 +159,7 @@ impl Coordinator {
         Group::of(&self.table, name, self.rebalancing.get(name).is_some_and(|since| *since < at))
     }
 
-    /// Takes a batch that the coordinator appends, and judges its tombstones.
+    /// Takes a batch that the coordinator appends, and checks its tombstones.
     pub fn wrote(&mut self, (base, batch): (Offset, &Batch), step: &Step<'_>, tally: &mut Tally) -> Vec<Change> {
         let mut changes = Vec::new();
         let mut removed_groups = Vec::new();
@@ -205,7 +205,7 @@ impl Coordinator {
                             }
                             changes.push(Change::Expired(key.name.clone()));
                         }
-                        self.judge_removal(&key, early, step, tally);
+                        self.check_removal(&key, early, step, tally);
                     }
                 }
             }
@@ -213,13 +213,13 @@ impl Coordinator {
         }
         for group in deleted_late {
             self.timed_out.entry(group).or_default().pop_front();
-            tally.excuse(1, TIMED_OUT);
+            tally.exempt(1, TIMED_OUT);
         }
         for (key, early) in removed_groups {
             changes.extend(early.is_none().then(|| Change::GroupRemoved(key.name.clone())));
             // A group that changes its protocol has the other kind of record in the same batch.
             if !self.group(&key.name, step.fact.at()).exists {
-                self.judge_removal(&key, early, step, tally);
+                self.check_removal(&key, early, step, tally);
             }
         }
         changes
@@ -255,12 +255,12 @@ impl Coordinator {
         })
     }
 
-    fn judge_removal(&self, key: &Key, early: Option<String>, step: &Step<'_>, tally: &mut Tally) {
+    fn check_removal(&self, key: &Key, early: Option<String>, step: &Step<'_>, tally: &mut Tally) {
         tally.judged += 1;
         if let Some(why) = early {
             let rule = if key.item == Item::Transaction { ID_EARLY } else { EARLY };
             let violation = Violation::of(rule).naming(kind(key));
-            tally.breach(|| {
+            tally.record_violation(|| {
                 let mut violation = self.described(violation, key, step);
                 let StampedFact { after, at_ns, host, .. } = step.fact;
                 let text = format!("writes the tombstone of {}, but {why}", kind(key));
@@ -298,7 +298,7 @@ impl Coordinator {
                     if intervals == INTERVALS {
                         let violation = Violation::of(LATE).naming(kind(key));
                         let since = format!("for {} times {}ms", INTERVALS - 1, self.interval.as_millis());
-                        tally.breach(|| self.described(violation, key, step).with("due", since));
+                        tally.record_violation(|| self.described(violation, key, step).with("due", since));
                     }
                 }
             }

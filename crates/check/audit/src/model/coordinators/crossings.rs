@@ -1,4 +1,4 @@
-//! The groups and transactional ids that have been affected by a data-loss event, and what that leaves unjudged.
+//! The groups and transactional ids that have been affected by a data-loss event, and what that leaves unchecked.
 //!
 //! One has crossed if the data-loss event took a batch of it: a record of its coordinator, or a batch or marker of one
 //! of its producers. The history of a group counts again when the data-loss event has closed. That of a transactional

@@ -11,7 +11,7 @@ use runtime::WireMessage;
 check::reasons! {
     /// Used by C-GRP-EXP. Covers one batch of tombstones that are not due. The deletion's connection, the process or
     /// the run must have ended before a response.
-    UNANSWERED: Unjudged = "deletion-unanswered", "the deletion that asked for the tombstones got no response";
+    UNANSWERED: Unchecked = "deletion-unanswered", "the deletion that asked for the tombstones got no response";
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl Deletions {
                 if open.batches > 0 {
                     open.batches -= 1;
                     if response.is_none() {
-                        tally.excuse(1, UNANSWERED);
+                        tally.exempt(1, UNANSWERED);
                     }
                 } else if !is_decided {
                     endings.push((group.detached(), Ending::Unwritten));
@@ -102,7 +102,7 @@ impl Deletions {
     pub fn process_ended(&mut self, host: &str, tally: &mut Tally) {
         for ((broker, _), open) in &self.0 {
             if **broker == *host {
-                tally.excuse(open.batches, UNANSWERED);
+                tally.exempt(open.batches, UNANSWERED);
             }
         }
         self.0.retain(|(broker, _), _| **broker != *host);
@@ -110,7 +110,7 @@ impl Deletions {
 
     pub fn run_ended(&mut self, tally: &mut Tally) {
         for open in std::mem::take(&mut self.0).into_values() {
-            tally.excuse(open.batches, UNANSWERED);
+            tally.exempt(open.batches, UNANSWERED);
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Replays the records of the metadata log with code of its own: nothing is shared with the images and controllers
-//! that it judges.
+//! that it checks.
 //!
 //! The digest follows the definition at the beginning of `metadata/src/digest.rs`.
 

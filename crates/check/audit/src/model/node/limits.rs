@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// What a node's properties promise.
+/// What a node's properties guarantee.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     pub(crate) broker_session: Duration,

@@ -126,7 +126,7 @@ impl LogDamage {
         self.misread_epochs.is_some()
     }
 
-    /// The excuse for a read at this offset that began at a time.
+    /// The exemption for a read at this offset that began at a time.
     pub fn at(&self, offset: Offset, since: Time) -> Option<Reason> {
         self.between(offset, offset, since)
     }
@@ -138,7 +138,7 @@ impl LogDamage {
         self.segments.iter().any(|it| it.gone_at >= since && (is_read(it) || is_joined(it))).then_some(DAMAGED)
     }
 
-    /// The excuse for a read of all segments that began at a time.
+    /// The exemption for a read of all segments that began at a time.
     pub fn anywhere(&self, since: Time) -> Option<Reason> {
         self.segments.iter().any(|it| it.gone_at >= since).then_some(DAMAGED)
     }

@@ -25,7 +25,7 @@ pub async fn run(mut caller: Caller) {
         if let Some((code, permitted)) = ask(&mut caller, &topic).await {
             caller.expect(code, &permitted, RARE_ERROR);
         }
-        caller.take_breach();
+        caller.take_violation();
     }
 }
 

@@ -1,4 +1,4 @@
-//! What a rare request is judged by.
+//! What a rare request is evaluated by.
 
 use protocol::ErrorCode;
 
@@ -7,5 +7,5 @@ check::rules! {
     pub RARE_ERROR = "api-conduct/unnamed", "a rare request does not get its error";
 }
 
-/// The error code of a response, and the permitted ones. `None` if there is nothing more to judge.
+/// The error code of a response, and the permitted ones. `None` if there is nothing more to check.
 pub type Outcome = Option<(i16, Vec<ErrorCode>)>;

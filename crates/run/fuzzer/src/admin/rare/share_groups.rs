@@ -1,4 +1,4 @@
-//! Changes of a share group without members. The rules of share groups judge what its coordinators store.
+//! Changes of a share group without members. The rules of share groups check what its coordinators store.
 
 use ErrorCode as E;
 use protocol::ErrorCode;

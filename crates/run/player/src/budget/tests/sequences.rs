@@ -81,7 +81,7 @@ fn a_listed_replica_may_still_be_damaged() {
     // A change about another member is committed with b2 still in the ISR.
     fixture.isr(1, 1, &[1, 2]);
     assert!(fixture.budget.is_damaged(&tp(), NodeId(2)));
-    // b2 registers and is removed; then it joins anew.
+    // b2 registers and is removed; then it joins again.
     fixture.isr(1, 1, &[1]);
     fixture.register(2);
     assert!(fixture.budget.is_damaged(&tp(), NodeId(2)));

@@ -1,4 +1,4 @@
-//! The figures of a run from the counts of the load generator, which keeps no history of single records.
+//! The metrics of a run from the counts of the load generator, which keeps no history of single records.
 
 mod sends;
 mod share;
@@ -33,7 +33,7 @@ pub struct Counted {
     pub gaps: SortedMap<TopicPartition, Vec<Gap>>,
     /// What the generator says of itself: its lateness and its CPU time.
     pub sentence: String,
-    /// A measured phase or a ramp that the generator has limited. Its figures are not those of the cluster.
+    /// A measured phase or a ramp that the generator has limited. Its metrics are not those of the cluster.
     pub limited: Option<String>,
 }
 

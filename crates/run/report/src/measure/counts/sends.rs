@@ -5,7 +5,7 @@ use std::ops::Range;
 use history::counts::{BIN_NS, BINS_IN_SECOND, BinCounts, Counts, Histogram, LoadCounts};
 
 use crate::measure::counts::share::share;
-use crate::measure::view::{Intended, SendView, Tail, p99_index};
+use crate::measure::view::{IntendedCounts, SendView, Tail, p99_index};
 
 /// The bins and the histograms of all loads together.
 pub(super) struct BinnedSends {
@@ -82,8 +82,8 @@ impl SendView for BinnedSends {
         self.bins.iter().position(|bin| bin.offered > 0).map_or(0, |bin| self.start_of(bin))
     }
 
-    fn intended(&self, time: Range<u64>, slow_ns: u64) -> Intended {
-        let mut sum = Intended::default();
+    fn intended(&self, time: Range<u64>, slow_ns: u64) -> IntendedCounts {
+        let mut sum = IntendedCounts::default();
         for bin in self.bins_of_intended(time) {
             let BinCounts { offered, unacked, .. } = self.bins[bin];
             let slow = self.slower_than(bin, slow_ns);

@@ -52,7 +52,7 @@ pub fn failing_files(chain: &mut Chain<'_>) -> Option<()> {
             chain.pass(20 * MS, 100 * MS);
             chain.fail(leader, &of_partition);
             if chain.dice.one_in(2) {
-                // The log has to begin anew.
+                // The log has to start over.
                 chain.pass(1_500 * MS, 2 * S);
                 chain.administer(FaultKind::DeleteRecords)?;
             }

@@ -4,7 +4,7 @@ use security::acl::Operation;
 
 use super::spec::*;
 use crate::model::security::Security;
-use crate::rights;
+use crate::permissions;
 
 pub(super) const FAMILY: Family =
     Family { title: "Certificates, passwords and rights", faults: FAULTS, write: |_, _| {} };
@@ -54,11 +54,11 @@ const FAULTS: &[FaultSpec] = &[
                is denied its group begins anew, and may have to wait for the end of its former session",
         example: r#"revoke = "writers write topic orders", for = "5s""#,
         traits: Traits { target: TargetKind::Other("right"), needs_security: Some(ACLS), ..SECURITY },
-        parse: |keys| Some(Action::Security(SecurityFault::Revoke(keys.spanned(keys.name, rights::right)?))),
+        parse: |keys| Some(Action::Security(SecurityFault::Revoke(keys.spanned(keys.name, permissions::right)?))),
         impact: |_, _| &[],
         no_effect: NOT_CONFIRMED,
         random: Random::Secured(|scenario, security, _, dice| {
-            let loads = scenario.loads.iter().filter(|load| load.unusual().is_none());
+            let loads = scenario.loads.iter().filter(|load| load.fuzzer().is_none());
             let mut right = dice.some(loads.flat_map(|load| security.needed_by(load)).collect(), 1).pop()?;
             right.operation = *dice.pick(&[right.operation, Operation::All]);
             Some(SecurityFault::Revoke(placeless(right)))

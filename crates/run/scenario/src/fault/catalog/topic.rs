@@ -49,7 +49,7 @@ const FAULTS: &[FaultSpec] = &[
         random: Generated(|targets, dice| {
             let topic = placeless(targets.topic(dice)?);
             let mut fault = at_once(TopicAction { topic, order: TopicOrder::Delete });
-            // Programs are judged by what their topics hold in the end.
+            // Programs are evaluated by what their topics hold in the end.
             fault.details.for_good = !targets.has_programs && dice.one_in(3);
             fault.lasts = (!fault.details.for_good).then(|| dice.log(50 * MS, 5 * S));
             Some(fault)

@@ -39,12 +39,12 @@ const RECORDS: &[&str] =
 const TIME_NAMES: &[&str] = &["time", "timestamp", "date", "datetime", "t", "ts", "epoch", "elapsed"];
 /// Words that add nothing to the name of a column of records or bytes.
 const PLAIN: &[&str] = &["per", "in", "sent", "produced", "written", "rate", "value", "total", "count", "b"];
-/// Words of figures that are no load.
+/// Words of metrics that are no load.
 const OTHER: &[&str] = &[
     "failed", "failure", "failures", "error", "errors", "dropped", "rejected", "lost", "retries", "lag", "latency",
     "size", "offset", "percent", "cpu",
 ];
-/// A figure `per` one of these is not that of the whole load.
+/// A metric `per` one of these is not that of the whole load.
 const PARTS: &[&str] =
     &["record", "message", "msg", "batch", "request", "partition", "broker", "producer", "client", "host", "month"];
 
@@ -53,7 +53,7 @@ const PARTS: &[&str] =
 pub(super) struct Unit {
     /// In lower case; a slash is `per`.
     words: Vec<String>,
-    /// The time that the figure counts.
+    /// The time that the metric counts.
     pub seconds: Option<f64>,
     /// The bytes of one, if it counts bytes.
     pub bytes: Option<f64>,

@@ -1,4 +1,4 @@
-//! Rolling restarts, crashes between two effects, empty disks and twins.
+//! Rolling restarts, crashes between two effects, empty disks and duplicate brokers.
 
 use report::CheckOutcome;
 
@@ -62,7 +62,7 @@ fn a_wiped_broker_copies_everything_before_it_rejoins() {
 }
 
 #[test]
-fn a_twin_of_a_running_broker_is_refused() {
+fn a_duplicate_broker_of_a_running_broker_is_refused() {
     let line = r#"at = "storm", twin = "leader(orders/0)", for = "5s", label = "twin""#;
     let run = with_controllers(&[line], &["broker_duplicate_refused"], 6, 1);
     assert_eq!(run.hits("twin"), 1);
@@ -71,7 +71,7 @@ fn a_twin_of_a_running_broker_is_refused() {
 }
 
 #[test]
-fn a_twin_replaces_a_paused_broker() {
+fn a_duplicate_broker_replaces_a_paused_broker() {
     let run = with_controllers(
         &[
             r#"at = "storm", pause = "leader(orders/0)", for = "5s", label = "pause""#,
@@ -86,7 +86,7 @@ fn a_twin_replaces_a_paused_broker() {
 }
 
 #[test]
-fn the_outage_at_the_end_of_a_twin_names_it() {
+fn the_outage_at_the_end_of_a_duplicate_broker_names_it() {
     let pause = r#"at = "storm", pause = "b2", for = "4s""#;
     let run = with_controllers(&[pause, r#"at = "storm+50ms", twin = "b2", for = "12s", label = "twin""#], &[], 18, 1);
     assert_eq!(Vec::from_iter(run.0.stops.iter().map(|stop| &stop.host)), ["b2"]);

@@ -1,4 +1,4 @@
-//! Certificates, passwords, rights and quotas.
+//! Certificates, passwords, permissions and quotas.
 
 use report::measure::PhaseRow;
 use report::{RunResult, Verdict};

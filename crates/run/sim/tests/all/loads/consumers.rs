@@ -141,7 +141,7 @@ fn mistakes_are_named() {
 }
 
 #[test]
-fn a_lower_bound_meets_no_objective() {
+fn a_lower_bound_meets_no_slo() {
     let verdict = |slo: &str, last: &str| {
         let phases = format!(r#"timeline.phases=[{{ name = "steady", for = "6s" }}{last}]"#);
         let copiers = r#"load.copiers={ transact = { from = "orders", to = "copies" }, process = "2ms" }"#;
@@ -165,7 +165,7 @@ fn a_lower_bound_meets_no_objective() {
 }
 
 #[test]
-fn an_objective_that_names_a_group_or_a_load_has_only_its_figures() {
+fn an_slo_that_names_a_group_or_a_load_has_only_its_metrics() {
     let slo = [
         "lag(orders) in steady <= 100",
         "lag(archive) in steady <= 100",
@@ -201,7 +201,7 @@ fn a_name_that_lacks_the_metric_is_refused() {
 }
 
 #[test]
-fn work_that_the_end_of_the_run_cuts_short_meets_no_objective() {
+fn work_that_the_end_of_the_run_cuts_short_meets_no_slo() {
     // One poll has all records but the first. The last of them would be done after 250 s.
     let result = played(&[
         "topics.orders.partitions=1",
@@ -212,8 +212,8 @@ fn work_that_the_end_of_the_run_cuts_short_meets_no_objective() {
     ]);
     assert!(result.slo.iter().all(|row| row.verdict == SloVerdict::NoSamples), "{:?}", result.slo);
     assert_eq!(result.verdict, Verdict::Inconclusive, "{:?}", result.slo);
-    let figures = Headline::of(&result).figures;
-    assert!(figures.iter().any(|it| it.name == "e2e p99" && it.value.starts_with("> ")), "{figures:?}");
+    let metrics = Headline::of(&result).figures;
+    assert!(metrics.iter().any(|it| it.name == "e2e p99" && it.value.starts_with("> ")), "{metrics:?}");
 }
 
 #[test]

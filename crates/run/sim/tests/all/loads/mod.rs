@@ -1,4 +1,4 @@
-//! Loads that are like applications: their figures obey arithmetic.
+//! Loads that are like applications: their metrics obey arithmetic.
 
 mod applications;
 mod consumers;

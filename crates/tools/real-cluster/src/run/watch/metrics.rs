@@ -1,7 +1,7 @@
-//! The figures of a watch for Prometheus.
+//! The metrics of a watch for Prometheus.
 
 use history::counts::Histogram;
-use load::generator::LoadFigures;
+use load::generator::LoadMetrics;
 use server::metrics::Lines;
 
 use super::status::{Status, Totals};
@@ -18,7 +18,7 @@ pub(super) fn of(status: &Status) -> Lines {
     total("wavetank_watch_failed_records_total", "Records that ended with an error or a timeout", |it| it.errors);
     total("wavetank_watch_read_records_total", "Records that arrived, at all readers together", |it| it.read);
 
-    let mut quantiles = |name: &str, help: &str, part: fn(&LoadFigures) -> &Histogram<2>| {
+    let mut quantiles = |name: &str, help: &str, part: fn(&LoadMetrics) -> &Histogram<2>| {
         out.head(name, "summary", help);
         for load in status.loads.iter().filter(|load| part(load).samples() > 0) {
             for quantile in [0.5, 0.99, 1.0] {

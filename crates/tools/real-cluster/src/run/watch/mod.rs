@@ -26,7 +26,7 @@ use spool::Spool;
 use status::{ClusterState, Status};
 
 /// The time between two looks at the brokers that the observer knows.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a watch needs to know of its run.
 pub(super) struct Watched {
@@ -84,7 +84,7 @@ impl Watch {
         self.watched.print(vec![lock(&self.status).line(self.watched.now_ns(), "ending", text)]);
     }
 
-    /// Gives the generator its series back. Returns the promises that were found broken.
+    /// Gives the generator its series back. Returns the guarantees that were found broken.
     pub fn end(self) -> io::Result<Vec<Finding>> {
         for task in &self.tasks {
             task.abort();
@@ -117,10 +117,10 @@ impl Watched {
     async fn show(self: Arc<Self>, status: Arc<Mutex<Status>>, spool: Arc<Mutex<Option<Spool>>>) {
         let mut due = self.env.mono() + self.options.every;
         loop {
-            self.env.sleep_until(due.min(self.env.mono() + LOOK)).await;
+            self.env.sleep_until(due.min(self.env.mono() + POLL_INTERVAL)).await;
             let mut lines = lock(&status).set_cluster(self.now_ns(), self.cluster_state());
             if self.env.mono() >= due {
-                due = (due + self.options.every).max(self.env.mono() + LOOK);
+                due = (due + self.options.every).max(self.env.mono() + POLL_INTERVAL);
                 let mut spool = lock(&spool);
                 let Some(spool) = spool.as_mut() else { return };
                 let mut interval = self.generator.take_interval();

@@ -8,7 +8,7 @@ use collections::{SortedMap, SortedSet, StableSort};
 use history::counted;
 use history::counts::{Histogram, OUTAGE_NS};
 use history::hosts::host_of;
-use load::generator::{Interval, LoadFigures, Outage, ReaderLag};
+use load::generator::{Interval, LoadMetrics, Outage, ReaderLag};
 use protocol::NodeId;
 use protocol::run_time::{MILLISECOND, SECOND};
 use report::{count, duration};
@@ -39,8 +39,8 @@ pub(super) struct Status {
     pub cluster: ClusterState,
     /// By topic.
     pub totals: SortedMap<String, Totals>,
-    /// The figures of the last interval, and its end.
-    pub loads: Vec<LoadFigures>,
+    /// The metrics of the last interval, and its end.
+    pub loads: Vec<LoadMetrics>,
     pub readers: Vec<ReaderLag>,
     pub unavailable: usize,
     interval_end: u64,
@@ -48,7 +48,7 @@ pub(super) struct Status {
     pub outages: u64,
     pub outage_ns: u64,
     outage_end: u64,
-    /// How often the checks have judged something.
+    /// How often the checks have evaluated something.
     pub rounds: u64,
     /// By slug: whether the last round found the check broken.
     pub last_round: SortedMap<&'static str, bool>,
@@ -116,13 +116,13 @@ impl Status {
         }
         self.loads = loads;
         self.readers = readers;
-        lines.push(self.line(end_ns, "figures", &self.figures(end_ns.saturating_sub(self.interval_end))));
+        lines.push(self.line(end_ns, "figures", &self.metrics(end_ns.saturating_sub(self.interval_end))));
         self.interval_end = end_ns;
         lines
     }
 
     /// Those of the last interval, for all topics together.
-    fn figures(&self, length_ns: u64) -> String {
+    fn metrics(&self, length_ns: u64) -> String {
         let acked: u64 = self.loads.iter().map(|load| load.acked).sum();
         let rate = (acked as f64 * SECOND as f64 / length_ns.max(1) as f64).round();
         let mut parts = vec![format!("{}/s acknowledged", count(rate as u64))];
@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_promise_is_broken_once_two_rounds_in_a_row_find_it() {
+    fn a_guarantee_is_violated_once_two_rounds_in_a_row_find_it() {
         let round = |status: &mut Status, is_broken: bool| {
             let violated = Judgement::Violated(Box::new(Violation::new("it is gone")));
             let judgement = if is_broken { violated } else { Judgement::Held { judged: 1 } };

@@ -122,7 +122,7 @@ fn a_follower_has_time_to_connect_again_after_a_fault_of_its_link() {
 }
 
 #[test]
-fn a_throttled_follower_is_not_judged() {
+fn a_throttled_follower_is_not_checked() {
     let mut lab = Lab::new(&[]);
     lab.configure("follower.replication.throttled.replicas", "*");
     lab.appended(1, &orders(), 10);

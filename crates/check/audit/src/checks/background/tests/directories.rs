@@ -48,12 +48,12 @@ fn idle(lab: &mut Lab) {
 /// Waits, and returns how many work items were set aside for a failed directory.
 fn out_of_reach(lab: &mut Lab) -> u64 {
     lab.wait(2_000);
-    let excused = lab.checker.tally().excused;
-    excused.iter().filter(|(reason, _)| reason.id == "log-directory-failed").map(|(_, it)| it).sum()
+    let exempted = lab.checker.tally().excused;
+    exempted.iter().filter(|(reason, _)| reason.id == "log-directory-failed").map(|(_, it)| it).sum()
 }
 
 #[test]
-fn only_its_own_damage_excuses_an_offline_directory() {
+fn only_its_own_damage_exempts_an_offline_directory() {
     let damaged = |index: usize| {
         let mut lab = lab();
         lab.disks[1].directories[index].is_damaged = true;

@@ -263,14 +263,14 @@ impl Lab {
         }
     }
 
-    /// Lets time pass, in which nothing becomes a breach.
+    /// Lets time pass, in which nothing becomes a violation.
     #[track_caller]
     pub fn wait(&mut self, ms: u64) {
         self.pass(ms, &|_| {});
         assert_eq!(self.checker.tally().first().map(|it| it.rule_name().to_owned()), None);
     }
 
-    /// What is undone now becomes a breach when the period and the time for the work are over, and not before.
+    /// What is undone now becomes a violation when the period and the time for the work are over, and not before.
     #[track_caller]
     pub fn breaks_after(&mut self, period_ms: u64, claim: &str) {
         self.breaks_after_with(period_ms, claim, |_| {});

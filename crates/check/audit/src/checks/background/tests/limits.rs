@@ -5,7 +5,7 @@ use runtime::Observation;
 
 use crate::checks::background::tests::lab::{BEGINNING_MS, Lab, orders};
 
-/// An act is allowed under the first value and just after the change to the second, and a breach later.
+/// An act is allowed under the first value and just after the change to the second, and a violation later.
 fn changes(key: &str, values: [&str; 2], act: impl Fn(&mut Lab), claim: &str) {
     let mut lab = Lab::new(&[]);
     lab.configure(key, values[0]);

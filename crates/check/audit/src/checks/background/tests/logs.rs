@@ -26,13 +26,13 @@ fn with_marked_file() -> Lab {
 }
 
 #[test]
-fn a_pending_work_that_is_paid_in_time_is_judged_once() {
+fn a_pending_work_that_is_paid_in_time_is_checked_once() {
     let mut lab = with_marked_file();
     lab.wait(1_400);
-    let judged = lab.checker.backlog.borrow().tally.judged;
+    let checked = lab.checker.backlog.borrow().tally.judged;
     lab.remove(1, MARKED);
     lab.wait(20);
-    assert_eq!(lab.checker.backlog.borrow().tally.judged, judged + 1);
+    assert_eq!(lab.checker.backlog.borrow().tally.judged, checked + 1);
     // Another file of that name has its own time.
     lab.file(1, MARKED, 5);
     lab.breaks_after(1_000, UNUSED);
@@ -61,19 +61,19 @@ fn count(lab: &Lab, kind: ReasonKind) -> u64 {
 }
 
 #[test]
-fn a_pending_work_that_ends_unpaid_is_not_judged() {
-    for (is_paused, unjudged) in [(false, 0), (true, 1)] {
+fn a_pending_work_that_ends_unpaid_is_not_checked() {
+    for (is_paused, unchecked) in [(false, 0), (true, 1)] {
         let mut lab = with_marked_file();
         lab.wait(400);
         if is_paused {
             lab.fact(1, Fact::Hindered { by: Hindrance::Standstill, begins: true });
             lab.wait(2_000);
         }
-        let judged = lab.checker.backlog.borrow().tally.judged;
+        let checked = lab.checker.backlog.borrow().tally.judged;
         lab.event(1, Observation::BrokerStopped);
         lab.wait(20);
-        assert_eq!(lab.checker.backlog.borrow().tally.judged, judged);
-        assert_eq!(count(&lab, ReasonKind::Unjudged), unjudged);
+        assert_eq!(lab.checker.backlog.borrow().tally.judged, checked);
+        assert_eq!(count(&lab, ReasonKind::Unchecked), unchecked);
         assert!(count(&lab, ReasonKind::ByDesign) > 0);
     }
 }
@@ -83,9 +83,9 @@ fn a_pending_work_that_is_open_at_the_end_is_counted() {
     let mut lab = with_marked_file();
     lab.fact(1, Fact::Hindered { by: Hindrance::FullDisk, begins: true });
     lab.wait(2_000);
-    assert_eq!(count(&lab, ReasonKind::Unjudged), 0);
+    assert_eq!(count(&lab, ReasonKind::Unchecked), 0);
     lab.checker.backlog.get_mut().close_all();
-    assert_eq!(count(&lab, ReasonKind::Unjudged), 1);
+    assert_eq!(count(&lab, ReasonKind::Unchecked), 1);
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn a_file_may_stay_only_if_the_disk_has_failed_at_its_time() {
     let mut lab = with_marked_file();
     fail(&mut lab, MARKED);
     lab.wait(3_000);
-    assert_eq!(count(&lab, ReasonKind::Excuse), 1);
+    assert_eq!(count(&lab, ReasonKind::Exemption), 1);
 
     let mut lab = Lab::new(&[("log.segment.delete.delay.ms", "1000")]);
     fail(&mut lab, MARKED);
@@ -163,11 +163,11 @@ fn nothing_is_due_while_the_end_of_the_run_holds_the_logs() {
 }
 
 #[test]
-fn only_damage_that_a_log_may_read_leaves_its_pending_work_unjudged() {
+fn only_damage_that_a_log_may_read_leaves_its_pending_work_unchecked() {
     let mut lab = with_two_segments(&[("log.retention.bytes", "50")]);
     lab.disks[0].damaged.push("orders-0/00000000000000000000.log".to_owned());
     lab.wait(1_200);
-    assert_eq!(count(&lab, ReasonKind::Unjudged), 1);
+    assert_eq!(count(&lab, ReasonKind::Unchecked), 1);
 
     for unread in ["audit-0/00000000000000000000.log", "orders-0/00000000000000000000.timeindex"] {
         let mut lab = with_two_segments(&[("log.retention.bytes", "50")]);
@@ -239,7 +239,7 @@ fn a_segment_stays_unflushed_after_its_roll_only_if_its_directory_has_failed() {
     };
     let mut lab = roll("orders-0/00000000000000000000.index");
     lab.wait(2_500);
-    assert_eq!(count(&lab, ReasonKind::Excuse), 1);
+    assert_eq!(count(&lab, ReasonKind::Exemption), 1);
     roll("audit-0/00000000000000000000.index").breaks_after(1_000, UNFLUSHED);
     roll("audit-0").breaks_after(1_000, UNFLUSHED);
 }
@@ -369,7 +369,7 @@ fn a_process_that_is_not_the_node_is_counted_once() {
     let mut lab = with_marked_file();
     lab.checker.model.hosts.get_mut("b1").unwrap().process.as_mut().unwrap().stage = Stage::Superseded;
     lab.wait(2_000);
-    assert_eq!(count(&lab, ReasonKind::Unjudged), 1);
+    assert_eq!(count(&lab, ReasonKind::Unchecked), 1);
 }
 
 #[test]

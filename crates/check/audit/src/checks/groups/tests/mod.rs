@@ -1,4 +1,4 @@
-//! The coordinator model sees exactly the events that excuse, and the checks of expiry find what is early or overdue.
+//! The coordinator model sees exactly the events that exempt, and the checks of expiry find what is early or overdue.
 
 mod rebalances;
 
@@ -31,14 +31,14 @@ use crate::tests::finish;
 
 #[derive(PartialEq, Eq, Debug)]
 enum Verdict {
-    Holds { excused: u64 },
+    Holds { exempted: u64 },
     Violated { claim: String },
 }
 
 impl Verdict {
-    fn excused(self) -> Option<u64> {
+    fn exempted(self) -> Option<u64> {
         match self {
-            Self::Holds { excused } => Some(excused),
+            Self::Holds { exempted } => Some(exempted),
             Self::Violated { .. } => None,
         }
     }
@@ -157,12 +157,12 @@ impl Scene {
         self.fact(at_ms, Fact::MessageWritten(Arc::new(response)));
     }
 
-    /// The number of excused items, or the claim of a breach.
+    /// The number of exempted items, or the claim of a violation.
     fn judge(&mut self, id: &str) -> Verdict {
-        let (judgement, excused) = finish(&mut self.auditor, &self.end, id);
+        let (judgement, exempted) = finish(&mut self.auditor, &self.end, id);
         match judgement {
             Judgement::Violated(violation) => Verdict::Violated { claim: violation.rule_name().to_owned() },
-            _ => Verdict::Holds { excused: excused.values().sum() },
+            _ => Verdict::Holds { exempted: exempted.values().sum() },
         }
     }
 
@@ -184,7 +184,7 @@ fn an_offset_expires_when_its_group_was_empty_for_the_retention_by_that_clock() 
         before(&mut scene);
         scene.write(at_ms, OFFSET, None);
         let expiries = scene.history().group_facts["billing"].expired.len();
-        scene.judge("C-GRP-EXP").excused().map(|_| expiries)
+        scene.judge("C-GRP-EXP").exempted().map(|_| expiries)
     };
     assert_eq!((judge(150, &|_| {}), judge(149, &|_| {})), (Some(1), None));
     assert_eq!((judge(60, &|it| it.ahead_ms = 90), judge(60, &|it| it.ahead_ms = 89)), (Some(1), None));
@@ -214,7 +214,7 @@ fn a_deletion_that_timed_out_explains_one_later_batch_of_that_coordinator() {
         scene.answers(&request, &OffsetDeleteResponse { error_code: error.code(), ..Default::default() }, 30);
         afterwards(&mut scene);
         delete_early(&mut scene);
-        scene.judge("C-GRP-EXP").excused()
+        scene.judge("C-GRP-EXP").exempted()
     };
     let timeout = ErrorCode::CoordinatorNotAvailable;
     assert_eq!(judge(timeout, &|_| {}, &|_| {}), Some(1));
@@ -240,7 +240,7 @@ fn a_deletion_without_a_response_explains_one_batch() {
             scene.commit(30);
             scene.write(30, OFFSET, None);
         }
-        scene.judge("C-GRP-EXP").excused()
+        scene.judge("C-GRP-EXP").exempted()
     };
     assert_eq!([judge(false, 1), judge(false, 2)], [Some(1), None]);
     assert_eq!([judge(true, 1), judge(true, 2)], [Some(1), None]);
@@ -256,7 +256,7 @@ fn a_deletion_that_was_given_up_explains_nothing_after_its_response() {
         scene.abandons(&request, 25);
         scene.answers(&request, &OffsetDeleteResponse { error_code: error.code(), ..Default::default() }, 26);
         scene.write(30, OFFSET, None);
-        scene.judge("C-GRP-EXP").excused()
+        scene.judge("C-GRP-EXP").exempted()
     };
     assert_eq!(judge(ErrorCode::CoordinatorNotAvailable), Some(1));
     assert_eq!(judge(ErrorCode::NonEmptyGroup), None);
@@ -264,7 +264,7 @@ fn a_deletion_that_was_given_up_explains_nothing_after_its_response() {
 }
 
 #[test]
-fn the_tombstones_of_a_deletion_are_unjudged_unless_it_is_answered() {
+fn the_tombstones_of_a_deletion_are_unchecked_unless_it_is_answered() {
     let request = OffsetDeleteRequest { group_id: "billing".into(), ..Default::default() };
     let judge = |afterwards: &dyn Fn(&mut Scene)| {
         let mut scene = Scene::new(OFFSETS_TOPIC);
@@ -272,7 +272,7 @@ fn the_tombstones_of_a_deletion_are_unjudged_unless_it_is_answered() {
         scene.arrives(&request, 0, 20, 20);
         scene.write(30, OFFSET, None);
         afterwards(&mut scene);
-        scene.judge("C-GRP-EXP").excused()
+        scene.judge("C-GRP-EXP").exempted()
     };
     let killed = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
     assert_eq!(judge(&|scene| scene.answers(&request, &OffsetDeleteResponse::default(), 40)), Some(0));
@@ -318,13 +318,13 @@ fn a_request_whose_response_is_forced_deletes_nothing() {
         scene.arrives(&DeleteGroupsRequest { groups_names: vec!["billing".into()], ..Default::default() }, 2, 20, 20);
         scene.is_forced = false;
         scene.write(30, OFFSET, None);
-        scene.judge("C-GRP-EXP").excused()
+        scene.judge("C-GRP-EXP").exempted()
     };
     assert_eq!([true, false].map(judge), [None, Some(1)]);
 }
 
 #[test]
-fn an_early_tombstone_is_the_wrong_step_of_its_story() {
+fn an_early_tombstone_is_the_first_violation_of_its_failure_timeline() {
     let step = |at_ms| {
         let mut scene = Scene::new(OFFSETS_TOPIC);
         scene.commit(10);
@@ -351,7 +351,7 @@ fn a_group_expires_only_without_offsets() {
         scene.write(3, GROUP, None);
         (scene.judge("C-GRP-EXP"), scene.history().group_facts["billing"].removed.len())
     };
-    assert_eq!(judge(true), (Verdict::Holds { excused: 0 }, 1));
+    assert_eq!(judge(true), (Verdict::Holds { exempted: 0 }, 1));
     assert_eq!(judge(false), (Verdict::Violated { claim: "offsets-expire/early".to_owned() }, 0));
 }
 
@@ -366,7 +366,7 @@ fn what_is_due_has_to_expire() {
         }
         scene.judge("C-GRP-EXP")
     };
-    assert_eq!((judge(135, false), judge(200, true)), (Verdict::Holds { excused: 0 }, Verdict::Holds { excused: 0 }));
+    assert_eq!((judge(135, false), judge(200, true)), (Verdict::Holds { exempted: 0 }, Verdict::Holds { exempted: 0 }));
     assert_eq!(judge(140, false), Verdict::Violated { claim: "offsets-expire/late".to_owned() });
 }
 
@@ -399,7 +399,7 @@ fn a_transactional_id_expires_only_when_it_is_idle_for_its_lifetime() {
         let mut scene = Scene::new(TRANSACTIONS_TOPIC);
         scene.transaction(10, status);
         scene.write(at_ms, ID, None);
-        scene.judge("C-TXN-EXP").excused().is_some()
+        scene.judge("C-TXN-EXP").exempted().is_some()
     };
     assert_eq!([holds(4, 110), holds(4, 109), holds(1, 500)], [true, false, false]);
 }
@@ -445,7 +445,7 @@ fn a_response_must_equal_the_log_whatever_was_removed_after_it() {
         scene.end.groups.push(GroupEnd { name: "billing".to_owned(), asked_ns: 200 * MILLISECOND, offsets, answer });
         scene.commit(0);
         after(&mut scene);
-        scene.judge("C-GRP-FOLD").excused()
+        scene.judge("C-GRP-FOLD").exempted()
     };
     assert_eq!(judge(true, &|it| it.state(201, "Empty", 0)), None, "a run asks again after such a change");
     assert_eq!(judge(true, &|it| it.state(201, "Stable", 1)), None);
@@ -474,7 +474,7 @@ fn a_revocation_is_missed_only_after_the_rebalance_timeout() {
 }
 
 #[test]
-fn only_a_damaged_segment_of_its_own_log_excuses_a_coordinator_that_loads() {
+fn only_a_damaged_segment_of_its_own_log_exempts_a_coordinator_that_loads() {
     let is_halted = |serves: bool, node: i32, path: &str| {
         let mut auditor = Auditor::new(&Setup::default());
         let lifetime = Duration::from_millis(100);

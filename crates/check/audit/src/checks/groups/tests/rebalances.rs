@@ -16,7 +16,7 @@ fn lasts(most_ms: u64, play: impl Fn(&mut Scene)) {
         let mut scene = Scene::new(OFFSETS_TOPIC);
         play(&mut scene);
         scene.state(1_050 + ms, "Stable", 1);
-        scene.judge("C-GRP-LIVE").excused()
+        scene.judge("C-GRP-LIVE").exempted()
     };
     assert_eq!([most_ms, most_ms + 1].map(judge), [Some(0), None]);
 }

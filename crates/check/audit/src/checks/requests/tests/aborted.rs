@@ -3,10 +3,10 @@
 use protocol::batch::ControlRecord;
 use protocol::{LeaderEpoch, Offset, Timestamp};
 
-use crate::checks::requests::judge::Promise;
+use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::tests::damage::damage;
 use crate::checks::requests::tests::fetch::Fetch;
-use crate::checks::requests::tests::lab::{Lab, ORDERS, batch, excused, marker, partition, pick, rule};
+use crate::checks::requests::tests::lab::{Lab, ORDERS, batch, exempted, marker, partition, pick, rule};
 
 /// Producer 7 has written transactions of one batch with these outcomes. A consumer gets the first `count` batches and
 /// markers, with a list of aborted transactions that begin at these offsets.
@@ -60,7 +60,7 @@ fn each_transaction_of_a_response_is_counted() {
         let mut fetch = transactions(&mut lab, &[true; 3], count, &[]);
         change(&mut lab, &mut fetch);
         fetch.play(&mut lab);
-        let tally = &lab.dispatcher.tallies.get_mut()[Promise::State as usize];
+        let tally = &lab.dispatcher.tallies.get_mut()[Guarantee::State as usize];
         (tally.judged, tally.excused.values().sum::<u64>())
     };
     let (with_one, _) = counts(2, |_, _| {});
@@ -85,7 +85,7 @@ fn an_aborted_transaction_is_listed_however_old_it_is_and_after_the_replica_has_
 
 #[test]
 fn only_a_copy_from_a_compacted_log_may_lack_a_marker() {
-    excused(UNLISTED, "batch-removed", |lab, wrong| {
+    exempted(UNLISTED, "batch-removed", |lab, wrong| {
         let fetch = transactions(lab, &[false], 1, &[]);
         lab.compact(ORDERS, pick(wrong, 1, 2));
         lab.copy(ORDERS, 1, 1, 1);
@@ -94,8 +94,8 @@ fn only_a_copy_from_a_compacted_log_may_lack_a_marker() {
 }
 
 #[test]
-fn only_a_cut_of_the_marker_during_a_fetch_excuses_its_entry() {
-    excused(UNLISTED, "truncated-during-fetch", |lab, wrong| {
+fn only_a_cut_of_the_marker_during_a_fetch_exempts_its_entry() {
+    exempted(UNLISTED, "truncated-during-fetch", |lab, wrong| {
         let fetch = transactions(lab, &[false], 1, &[]);
         if wrong {
             lab.copy(ORDERS, 1, 1, 1);
@@ -107,7 +107,7 @@ fn only_a_cut_of_the_marker_during_a_fetch_excuses_its_entry() {
         };
         lab.serve(&fetch.request, meanwhile, &fetch.response);
     });
-    excused(UNLISTED, "truncated-during-fetch", |lab, wrong| {
+    exempted(UNLISTED, "truncated-during-fetch", |lab, wrong| {
         let fetch = transactions(lab, &[false], 1, &[]);
         let offset = pick(wrong, 2, 1);
         lab.serve(&fetch.request, |lab| lab.copy(ORDERS, 1, offset, offset), &fetch.response);
@@ -115,9 +115,9 @@ fn only_a_cut_of_the_marker_during_a_fetch_excuses_its_entry() {
 }
 
 #[test]
-fn damage_excuses_only_the_transactions_of_its_segment() {
+fn damage_exempts_only_the_transactions_of_its_segment() {
     for (inside, outside) in [([0, 1], [2, 4]), ([1, 2], [3, 4])] {
-        excused(UNLISTED, "corrupt-file-read", |lab, wrong| {
+        exempted(UNLISTED, "corrupt-file-read", |lab, wrong| {
             let fetch = transactions(lab, &[false, true], 1, &[]);
             damage(lab, "orders-0", pick(wrong, outside, inside));
             fetch.play(lab);
@@ -127,7 +127,7 @@ fn damage_excuses_only_the_transactions_of_its_segment() {
 
 #[test]
 fn only_a_damaged_batch_may_be_unreadable() {
-    excused("responses-match-state/unreadable-batch", "corrupt-file-read", |lab, wrong| {
+    exempted("responses-match-state/unreadable-batch", "corrupt-file-read", |lab, wrong| {
         let mut fetch = transactions(lab, &[true; 2], 2, &[]);
         damage(lab, "orders-0", pick(wrong, [0, 2], [2, 4]));
         let records = fetch.response.responses[0].partitions[0].records.as_mut().unwrap();
@@ -137,8 +137,8 @@ fn only_a_damaged_batch_may_be_unreadable() {
 }
 
 #[test]
-fn a_transaction_without_a_marker_is_unjudged() {
-    excused(UNLISTED, "marker-unknown", |lab, wrong| {
+fn a_transaction_without_a_marker_is_unchecked() {
+    exempted(UNLISTED, "marker-unknown", |lab, wrong| {
         let fetch = transactions(lab, &[false], 1, &[]);
         let cut = |lab: &mut Lab| {
             let to = Offset(pick(wrong, 2, 1));

@@ -5,7 +5,7 @@ use protocol::{Chunks, ErrorCode, MetadataRecord as Record, Offset, Uuid};
 use runtime::Fact;
 
 use crate::checks::requests::tests::fetch::Fetch;
-use crate::checks::requests::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, excused, pick, rule};
+use crate::checks::requests::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, exempted, pick, rule};
 use crate::checks::requests::tests::partitions;
 
 const SERVED: &str = "authorized/forbidden-request";
@@ -80,7 +80,7 @@ fn a_response_agrees_with_the_acls() {
 
 #[test]
 fn a_node_may_use_old_acls_only_until_it_has_the_change_and_never_those_before_its_start() {
-    excused(SERVED, "acl-change-not-applied", |lab, wrong| {
+    exempted(SERVED, "acl-change-not-applied", |lab, wrong| {
         authorize(lab, 5, [allow(READ)]);
         lab.node = 2;
         apply(lab, 7, [m!(RemoveAccessControlEntryRecord { id: Uuid::from_halves(1, 1) }).into()]);
@@ -158,19 +158,19 @@ fn a_topic_id_is_unknown_only_if_the_metadata_lack_it() {
             vec![m!(metadata_response::MetadataResponseTopic { topic_id, name: None, error_code: code.code() })];
         lab.call((m!(MetadataRequest { topics: Some(Vec::new()) }), m!(MetadataResponse { topics })));
     };
-    excused(SERVED, "refused-before-authorization", |lab, wrong| {
+    exempted(SERVED, "refused-before-authorization", |lab, wrong| {
         authorize(lab, 5, []);
         apply(lab, 6, (!wrong).then(|| m!(RemoveTopicRecord { topic_id: ORDERS_ID }).into()));
         describe(lab, ORDERS_ID, ErrorCode::UnknownTopicId);
     });
-    excused(SERVED, "refused-before-authorization", |lab, wrong| {
+    exempted(SERVED, "refused-before-authorization", |lab, wrong| {
         authorize(lab, 5, [Acl { resource_name: "*".into(), ..allow(READ) }]);
         describe(lab, Uuid::from_halves(9, 9), pick(wrong, ErrorCode::None, ErrorCode::UnknownTopicId));
     });
 }
 
 #[test]
-fn a_user_without_rights_gets_only_errors_that_tell_nothing() {
+fn a_user_without_permissions_gets_only_errors_that_tell_nothing() {
     use ErrorCode::*;
     let create = |lab: &mut Lab, code: ErrorCode| {
         authorize(lab, 5, []);
@@ -179,12 +179,12 @@ fn a_user_without_rights_gets_only_errors_that_tell_nothing() {
         lab.call((m!(CreateTopicsRequest {}), m!(CreateTopicsResponse { topics })));
     };
     for code in [InvalidRequest, UnsupportedVersion] {
-        excused(SERVED, "refused-before-authorization", |lab, wrong| {
+        exempted(SERVED, "refused-before-authorization", |lab, wrong| {
             create(lab, pick(wrong, TopicAlreadyExists, code))
         });
     }
     for code in [RequestTimedOut, NotController] {
-        excused(SERVED, "refused-before-authorization", |lab, wrong| {
+        exempted(SERVED, "refused-before-authorization", |lab, wrong| {
             create(lab, code);
             refuse(lab, pick(wrong, code, TopicAuthorizationFailed));
         });
@@ -201,7 +201,7 @@ fn a_false_follower_and_a_transaction_without_an_id_are_denied() {
         fetch.request.replica_state.replica_id = 2;
         fetch.play(lab);
     });
-    excused(DENIED, "refused-before-authorization", |lab, wrong| {
+    exempted(DENIED, "refused-before-authorization", |lab, wrong| {
         authorize(lab, 5, [allow(WRITE)]);
         let (_, response) = partitions::produce(1, 0, ErrorCode::TransactionalIdAuthorizationFailed);
         lab.call((produce(1, batch(0, 2, !wrong).bytes), response));

@@ -5,7 +5,7 @@ use protocol::topics::OFFSETS_TOPIC;
 use protocol::{ErrorCode, Monotonic, Now, Offset, Timestamp, TopicPartition};
 use runtime::{CoordinatorStep, Fact, Observation};
 
-use crate::checks::requests::tests::lab::{Lab, excused, key, partition, pick, rule, value};
+use crate::checks::requests::tests::lab::{Lab, exempted, key, partition, pick, rule, value};
 
 /// The first member leads.
 fn write(lab: &mut Lab, generation: i32, ids: &[&str]) {
@@ -191,7 +191,7 @@ fn a_static_member_that_returns_has_a_new_id() {
 #[test]
 fn a_change_that_is_too_large_explains_only_its_own_error() {
     let claim = "valid-accepted/unknown-error";
-    excused(claim, "coordinator-write-too-large", |lab, wrong| {
+    exempted(claim, "coordinator-write-too-large", |lab, wrong| {
         let refuse = |lab: &mut Lab| {
             let now = Now { mono: Monotonic::default(), wall: Timestamp(0) };
             lab.fact(Fact::Coordinator { partition: partition(OFFSETS_TOPIC), now, step: CoordinatorStep::TooLarge });
@@ -255,7 +255,7 @@ fn the_record_of_an_assignment_that_timed_out_comes_only_with_the_epoch_that_it_
         (12, TIMED_OUT, "x", 2, 51),
     ] {
         let claim = "responses-match-state/assignment";
-        excused(claim, "sync-group-timed-out", |lab, wrong| {
+        exempted(claim, "sync-group-timed-out", |lab, wrong| {
             let (image, error, assignment, last_epoch, ms) = pick(wrong, outside, (12, TIMED_OUT, "x", 2, 49));
             complete(lab);
             lab.elect((OFFSETS_TOPIC, protocol::Uuid::from_halves(9, 9)), 2, image);
@@ -276,7 +276,7 @@ fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
     let claim = "epoch-steps/generation";
     let others = [None, Some("j"), LEFT].map(|instance| (0, instance, 6, 1));
     for outside in [(0, OWN, 7, 1), (4, OWN, 6, 1), (0, OWN, 6, 2)].into_iter().chain(others) {
-        excused(claim, "static-member-upgrades-group", |lab, wrong| {
+        exempted(claim, "static-member-upgrades-group", |lab, wrong| {
             let (member_epoch, instance, generation, members) = pick(wrong, outside, (0, OWN, 6, 1));
             let instance_id = instance.map(Into::into);
             load(lab);
@@ -300,7 +300,7 @@ fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
 fn a_generation_goes_back_once_when_its_log_refuses_records() {
     let claim = "epoch-steps/generation";
     for outside in [(1, 4), (0, 3)] {
-        excused(claim, "group-phase-unknown", |lab, wrong| {
+        exempted(claim, "group-phase-unknown", |lab, wrong| {
             let (number, next) = pick(wrong, outside, (0, 4));
             complete(lab);
             lab.fact(Fact::Coordinator {
@@ -334,7 +334,7 @@ fn a_join_phase_waits_only_for_members_and_for_clients_with_an_id() {
     }
     // With version 3 a client gets no id to wait for: it has joined.
     for (wrong_version, wrong_ms) in [(4, 351), (3, 349)] {
-        excused(claim, "request-unanswered", |lab, wrong| {
+        exempted(claim, "request-unanswered", |lab, wrong| {
             load(lab);
             lab.version = Some(pick(wrong, wrong_version, 4));
             lab.read(&asks(300));
@@ -390,7 +390,7 @@ fn members_get_what_the_leader_sent_once_it_is_committed() {
 }
 
 #[test]
-fn a_drift_excuses_only_a_session_in_which_it_acted() {
+fn a_drift_exempts_only_a_session_in_which_it_acted() {
     let drift = |lab: &mut Lab, has_ended: bool| {
         lab.fact(Fact::TimersSet { drift_ppm: 5_000 });
         if has_ended {

@@ -423,7 +423,7 @@ fn a_partition_without_a_commit_has_no_offset() {
 }
 
 #[test]
-fn a_deletion_excuses_only_a_missing_offset_of_its_topic() {
+fn a_deletion_exempts_only_a_missing_offset_of_its_topic() {
     let claim = "responses-match-state/fetched-offset";
     group_rule(claim, |lab, wrong| {
         store(lab, 10, false);

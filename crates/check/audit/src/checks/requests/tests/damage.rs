@@ -1,4 +1,4 @@
-//! Damage excuses what follows from a read of its bytes, while they are on the disk.
+//! Damage exempts what follows from a read of its bytes, while they are on the disk.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use runtime::observation::{ProcessEnd, ReplicaRole};
 use runtime::{Damage, Fact, Observation};
 
 use crate::checks::requests::tests::fetch::{Fetch, records};
-use crate::checks::requests::tests::lab::{Lab, ORDERS, batch, excused, partition, pick, rule};
+use crate::checks::requests::tests::lab::{Lab, ORDERS, batch, exempted, partition, pick, rule};
 use crate::checks::requests::tests::partitions::produce;
 use crate::checks::requests::tests::sessions::{begin, follow, next};
 use crate::event::Stamped;
@@ -20,10 +20,10 @@ pub fn damage(lab: &mut Lab, log: &str, [base, next]: [i64; 2]) {
 }
 
 #[test]
-fn damage_excuses_a_session_for_the_records_of_that_segment_and_for_no_other_news() {
+fn damage_exempts_a_session_for_the_records_of_that_segment_and_for_no_other_news() {
     let own = "orders-0";
     for outside in [("orders-1", [2, 3], false), (own, [2, 3], true), (own, [0, 2], false), (own, [3, 4], false)] {
-        excused("fetch-sessions/news-left-out", "corrupt-file-read", |lab, wrong| {
+        exempted("fetch-sessions/news-left-out", "corrupt-file-read", |lab, wrong| {
             let (log, segment, commits) = pick(wrong, outside, (own, [2, 3], false));
             begin(lab);
             lab.append(ORDERS, batch(0, 2, false));
@@ -39,14 +39,14 @@ fn damage_excuses_a_session_for_the_records_of_that_segment_and_for_no_other_new
 }
 
 #[test]
-fn damage_excuses_the_batches_of_that_segment_only() {
+fn damage_exempts_the_batches_of_that_segment_only() {
     for (claim, offsets) in [
         ("responses-match-state/empty-fetch", &[][..]),
         ("responses-match-state/first-batch", &[0]),
         ("responses-match-state/fetch-size", &[1; 20]),
         ("responses-match-state/beyond-last-stable", &[1, 2]),
     ] {
-        excused(claim, "corrupt-file-read", |lab, wrong| {
+        exempted(claim, "corrupt-file-read", |lab, wrong| {
             lab.orders(2);
             damage(lab, "orders-0", [0, pick(wrong, 1, 2)]);
             let mut fetch = Fetch::new(|asked, data| {
@@ -63,13 +63,13 @@ fn damage_excuses_the_batches_of_that_segment_only() {
 fn a_damaged_segment_gets_other_offsets_by_compaction_and_truncation() {
     let claim = "responses-match-state/empty-fetch";
     let why = "corrupt-file-read";
-    excused(claim, why, |lab, wrong| {
+    exempted(claim, why, |lab, wrong| {
         lab.orders(2);
         damage(lab, "orders-0", [2, 3]);
         lab.event(Observation::LogCleaned { partition: partition(ORDERS), end: Offset(pick(wrong, 1, 2)) });
         Fetch::new(|asked, _| asked.fetch_offset = 0).play(lab);
     });
-    excused(claim, why, |lab, wrong| {
+    exempted(claim, why, |lab, wrong| {
         lab.lead(ORDERS, 1);
         damage(lab, "orders-0", [0, 1]);
         lab.append(ORDERS, batch(0, 0, false));
@@ -119,7 +119,7 @@ fn fetch_nothing(lab: &mut Lab) {
 
 #[test]
 fn damage_ends_with_its_bytes() {
-    excused(NO_BATCH, DAMAGED, |lab, wrong| {
+    exempted(NO_BATCH, DAMAGED, |lab, wrong| {
         lab.orders(1);
         damage(lab, "orders-0", [0, 9]);
         cut(lab, pick(wrong, 0, 1));
@@ -133,7 +133,7 @@ fn damage_ends_with_its_bytes() {
     let segment = || [("orders-0/0.log", records(&[0, 1, 2]).unwrap())];
     let size = batch(0, 0, false).bytes.len() as u64;
     for outside in [(0, size), (1, 2 * size)] {
-        excused(NO_BATCH, DAMAGED, |lab, wrong| {
+        exempted(NO_BATCH, DAMAGED, |lab, wrong| {
             let (damaged, position) = pick(wrong, outside, (1, 2 * size - 1));
             lab.orders(2);
             damage(lab, "orders-0", [0, 9]);
@@ -146,7 +146,7 @@ fn damage_ends_with_its_bytes() {
 
 #[test]
 fn an_index_is_read_only_when_its_log_is_opened() {
-    excused(NO_BATCH, DAMAGED, |lab, wrong| {
+    exempted(NO_BATCH, DAMAGED, |lab, wrong| {
         lab.orders(2);
         reopen(lab, ORDERS, pick(wrong, "0.snapshot", "0.index"));
         lab.lead(ORDERS, 2);
@@ -156,7 +156,7 @@ fn an_index_is_read_only_when_its_log_is_opened() {
 }
 
 #[test]
-fn the_commits_of_a_damaged_log_are_judged() {
+fn the_commits_of_a_damaged_log_are_checked() {
     for file in ["0.log", "0.index", "leader-epoch-checkpoint"] {
         rule("committed-first/ack-before-commit", |lab, wrong| {
             lab.lead(ORDERS, 1);
@@ -172,8 +172,8 @@ fn the_commits_of_a_damaged_log_are_judged() {
 }
 
 #[test]
-fn only_a_file_of_epochs_that_was_read_leaves_their_ends_unjudged() {
-    excused("responses-match-state/divergence-missed", "state-from-corrupt-file", |lab, wrong| {
+fn only_a_file_of_epochs_that_was_read_leaves_their_ends_unchecked() {
+    exempted("responses-match-state/divergence-missed", "state-from-corrupt-file", |lab, wrong| {
         lab.orders(2);
         reopen(lab, ORDERS, pick(wrong, "0.index", "leader-epoch-checkpoint"));
         lab.fact(Fact::FileDamaged { path: "orders-0/leader-epoch-checkpoint".into(), next: None });
@@ -189,19 +189,19 @@ fn the_cleaner_gives_up_only_after_a_fault_of_the_disk() {
         let after = Duration::from_millis(100);
         lab.fact(Fact::CleanerGaveUp { partition: partition(ORDERS), after, error: String::new() });
     };
-    excused(claim, DAMAGED, |lab, wrong| {
+    exempted(claim, DAMAGED, |lab, wrong| {
         lab.orders(2);
         damage(lab, pick(wrong, "audit-0", "orders-0"), [0, 2]);
         give_up(lab);
     });
     // The process has a copy of a damaged disk.
-    excused(claim, DAMAGED, |lab, wrong| {
+    exempted(claim, DAMAGED, |lab, wrong| {
         lab.orders(2);
         lab.event(Observation::DiskReplaced);
         reopen(lab, ORDERS, pick(wrong, "leader-epoch-checkpoint", "0.log"));
         give_up(lab);
     });
-    excused(claim, "disk-operation-failed", |lab, wrong| {
+    exempted(claim, "disk-operation-failed", |lab, wrong| {
         lab.orders(2);
         lab.event(Observation::DiskFault { fault: String::new(), path: "orders-0/0.log".into(), error: true });
         lab.wait(pick(wrong, 1_101, 1_099));
@@ -230,11 +230,11 @@ fn start_with(lab: &mut Lab, file: &str, offset: i64, is_damaged: bool) {
 }
 
 #[test]
-fn a_damaged_checkpoint_excuses_the_offset_that_the_process_read_in_it() {
+fn a_damaged_checkpoint_exempts_the_offset_that_the_process_read_in_it() {
     const FILE: &str = "replication-offset-checkpoint";
     const OTHER: &str = "recovery-point-offset-checkpoint";
     for outside in [(FILE, 2, true), (FILE, 3, false), (OTHER, 3, true)] {
-        excused(UNREACHED, DAMAGED, |lab, wrong| {
+        exempted(UNREACHED, DAMAGED, |lab, wrong| {
             let (file, offset, is_damaged) = pick(wrong, outside, (FILE, 3, true));
             lab.orders(2);
             lab.event(Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() });
@@ -244,7 +244,7 @@ fn a_damaged_checkpoint_excuses_the_offset_that_the_process_read_in_it() {
         });
     }
     // The first process has copied the entry to a sound file, or has replaced it.
-    excused("committed-first/checkpoint", DAMAGED, |lab, wrong| {
+    exempted("committed-first/checkpoint", DAMAGED, |lab, wrong| {
         lab.orders(2);
         start_with(lab, OTHER, 7, true);
         start_with(lab, OTHER, pick(wrong, 4, 7), false);

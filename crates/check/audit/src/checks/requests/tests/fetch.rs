@@ -201,14 +201,14 @@ fn a_fetch_waits_for_its_records_or_its_time() {
 }
 
 #[test]
-fn a_late_response_on_a_full_disk_is_not_judged() {
-    for (ms, is_judged) in [(500, true), (2_000, false)] {
+fn a_late_response_on_a_full_disk_is_not_checked() {
+    for (ms, is_checked) in [(500, true), (2_000, false)] {
         let mut lab = Lab::new();
         wait(&mut lab, Fetch::new(|_, _| {}), |lab| {
             lab.fact(Fact::Hindered { by: Hindrance::FullDisk, begins: true });
             lab.wait(ms);
         });
-        assert_eq!(lab.reasons().iter().any(|reason| reason.id == "disk-full"), !is_judged);
+        assert_eq!(lab.reasons().iter().any(|reason| reason.id == "disk-full"), !is_checked);
     }
 }
 
@@ -254,9 +254,9 @@ fn work_of_the_disk_explains_only_its_own_length() {
     timed("answered-in-time/waiting-fetch", |lab, wrong| answer(lab, pick(wrong, 50, 48)));
     let mut lab = Lab::new();
     answer(&mut lab, 49);
-    let breach = lab.dispatcher.tallies.take().iter().find_map(|tally| tally.first()).unwrap();
+    let violation = lab.dispatcher.tallies.take().iter().find_map(|tally| tally.first()).unwrap();
     let stood = "the host's stopwatch stood for 0.011s because of work of the disk, and ran out at 10.061s";
-    assert!(breach.evidence.iter().any(|(_, text)| text.ends_with(stood)), "{:?}", breach.evidence);
+    assert!(violation.evidence.iter().any(|(_, text)| text.ends_with(stood)), "{:?}", violation.evidence);
 }
 
 #[test]

@@ -29,9 +29,9 @@ pub fn rule(name: &str, play: impl Fn(&mut Lab, bool)) {
     let [right, wrong] = [false, true].map(|wrong| {
         let mut lab = Lab::new();
         play(&mut lab, wrong);
-        let breaches = lab.dispatcher.tallies.take().into_iter().filter_map(|tally| tally.first());
+        let violations = lab.dispatcher.tallies.take().into_iter().filter_map(|tally| tally.first());
         let mut names = Vec::new();
-        for violation in breaches {
+        for violation in violations {
             let evidence = violation.evidence.iter().map(|(_, text)| text);
             for text in evidence.chain(violation.story.iter().map(|line| &line.text)) {
                 let is_debug = ["Some(", " { ", "[", "(\""].iter().any(|mark| text.contains(mark));
@@ -47,23 +47,23 @@ pub fn rule(name: &str, play: impl Fn(&mut Lab, bool)) {
 
 /// Like [`rule`], for a right run that needs the reason with the id `why`.
 #[track_caller]
-pub fn excused(name: &str, why: &str, play: impl Fn(&mut Lab, bool)) {
+pub fn exempted(name: &str, why: &str, play: impl Fn(&mut Lab, bool)) {
     rule(name, &play);
     let mut lab = Lab::new();
     play(&mut lab, false);
-    let mut excuses = lab.reasons();
+    let mut exemptions = lab.reasons();
     // A lab plays only the steps that one rule needs, so others may lack theirs.
-    excuses.retain(|reason| !reason.leaves_unjudged() || reason.id == why);
-    assert!(matches!(excuses[..], [only] if only.id == why), "{name}: the right run has {excuses:?}");
+    exemptions.retain(|reason| !reason.leaves_unchecked() || reason.id == why);
+    assert!(matches!(exemptions[..], [only] if only.id == why), "{name}: the right run has {exemptions:?}");
 }
 
-/// Like [`rule`], for a right run that is in time by the fault-adjusted clock, and so needs no excuse.
+/// Like [`rule`], for a right run that is in time by the fault-adjusted clock, and so needs no exemption.
 #[track_caller]
 pub fn timed(name: &str, play: impl Fn(&mut Lab, bool)) {
     rule(name, &play);
     let mut lab = Lab::new();
     play(&mut lab, false);
-    assert!(lab.reasons().iter().all(|reason| reason.leaves_unjudged()), "{name}: it is excused");
+    assert!(lab.reasons().iter().all(|reason| reason.leaves_unchecked()), "{name}: it is excused");
 }
 
 /// The first value in the wrong run, and the second in the right one.

@@ -8,7 +8,7 @@ use runtime::{Fact, Hindrance, Observation};
 
 use crate::checks::requests::tests::fetch::{Fetch, records};
 use crate::checks::requests::tests::lab::{
-    Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, excused, ids, marker, one_record, partition, pick, rule, timed,
+    Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, exempted, ids, marker, one_record, partition, pick, rule, timed,
 };
 
 /// A request for a batch of this producer epoch, which gets offset 0.
@@ -170,7 +170,7 @@ fn a_lookup_by_time_finds_only_what_may_be_read() {
 }
 
 #[test]
-fn compaction_excuses_a_lookup_only_if_it_has_reached_the_open_transaction() {
+fn compaction_exempts_a_lookup_only_if_it_has_reached_the_open_transaction() {
     rule("committed-first/lookup-by-time", |lab, wrong| {
         lab.orders(2);
         lab.confirm(ORDERS, 0);
@@ -403,7 +403,7 @@ const STAYS_OUT: &str = "answered-in-time/isr-expand";
 fn a_follower_whose_log_cannot_be_compared_need_not_join() {
     let why = "follower-below-log-start";
     for outside in [(1, 1, 0), (2, -1, 0), (2, 2, 0), (2, 1, 2)] {
-        excused(STAYS_OUT, why, |lab, wrong| {
+        exempted(STAYS_OUT, why, |lab, wrong| {
             let (deleted, last_epoch, start) = pick(wrong, outside, (2, 1, 0));
             let before = |lab: &mut Lab, fetch: &mut Fetch| {
                 lab.lead(ORDERS, 2);
@@ -446,7 +446,7 @@ fn a_follower_that_has_caught_up_joins_the_isr_at_once() {
 #[test]
 fn a_follower_that_is_unfenced_again_stays_outside_only_in_the_epoch_of_its_shutdown() {
     for outside in [(false, 7), (true, 10)] {
-        excused(STAYS_OUT, "follower-shutting-down", |lab, wrong| {
+        exempted(STAYS_OUT, "follower-shutting-down", |lab, wrong| {
             let (shuts_down, epoch) = pick(wrong, outside, (true, 7));
             let before = |lab: &mut Lab, fetch: &mut Fetch| {
                 if shuts_down {

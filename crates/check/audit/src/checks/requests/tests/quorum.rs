@@ -7,7 +7,7 @@ use runtime::{Fact, Observation};
 
 use crate::checks::requests::tests::fetch::Fetch;
 use crate::checks::requests::tests::lab::{
-    Lab, ORDERS, ORDERS_ID, TIMEOUT, excused, ids, partition, pick, rule, timed,
+    Lab, ORDERS, ORDERS_ID, TIMEOUT, exempted, ids, partition, pick, rule, timed,
 };
 
 /// The node is in epoch 3, and has voted for node 2 or for nobody.
@@ -49,7 +49,7 @@ fn fetch(epoch: i32) -> Fetch {
 }
 
 #[test]
-fn a_voter_promises_only_what_is_durable() {
+fn a_voter_guarantees_only_what_is_durable() {
     rule("stale-refused/quorum-epoch", |lab, wrong| {
         enter(lab, QuorumRole::Unattached, -1);
         lab.call(vote(pick(wrong, 2, 3), true, ErrorCode::None));
@@ -176,7 +176,7 @@ fn a_broker_that_has_caught_up_is_unfenced() {
 
 #[test]
 fn only_a_heartbeat_that_has_waited_for_a_commit_may_rest_on_unknown_records() {
-    excused("answered-in-time/unfencing", "changed-during-request", |lab, wrong| {
+    exempted("answered-in-time/unfencing", "changed-during-request", |lab, wrong| {
         enter(lab, QuorumRole::Leader, -1);
         broker(lab, 2, 2, true, 2);
         commit(lab, pick(wrong, 4, 3));
@@ -250,13 +250,13 @@ fn a_response_that_may_tell_a_voter_nothing_is_counted() {
         enter(lab, QuorumRole::Prospective, -1);
     };
     let given_up = "voter-request-abandoned";
-    excused(claim, given_up, |lab, wrong| give_up(lab, fetch(3), pick(wrong, TIMEOUT - 1, TIMEOUT)));
-    excused(claim, "topic-unknown", |lab, wrong| {
+    exempted(claim, given_up, |lab, wrong| give_up(lab, fetch(3), pick(wrong, TIMEOUT - 1, TIMEOUT)));
+    exempted(claim, "topic-unknown", |lab, wrong| {
         let mut fetch = fetch(3);
         fetch.response.responses.truncate(pick(wrong, 1, 0));
         give_up(lab, fetch, 0);
     });
-    excused(claim, given_up, |lab, wrong| {
+    exempted(claim, given_up, |lab, wrong| {
         lab.drift(-500_000);
         give_up(lab, fetch(3), pick(wrong, 2 * TIMEOUT - 10, 2 * TIMEOUT));
     });
@@ -348,7 +348,7 @@ fn the_only_voter_may_fence_its_former_process_at_once() {
     let inside = (1, 1, true, 2);
     let others = [(3, 1, true, 2), (1, 2, true, 2), (1, 1, false, 2), (1, 1, true, 3)];
     for (outside, is_heard) in others.map(|it| (it, false)).into_iter().chain([(inside, true)]) {
-        excused("valid-accepted/broker-fenced", "only-voter-restarted", |lab, wrong| {
+        exempted("valid-accepted/broker-fenced", "only-voter-restarted", |lab, wrong| {
             let (voters, id, restarts, epoch) = pick(wrong, outside, inside);
             lab.dispatcher.model.voters.configured.retain(|node, _| node.0 <= voters);
             broker(lab, id, 2, false, 2);
@@ -405,9 +405,9 @@ fn a_heartbeat_without_a_response_may_not_have_reached_the_controller() {
         beat(lab, (2, 2), 4, Some(first == 4));
     };
     let claim = "committed-first/shutdown";
-    excused(claim, "request-unanswered", |lab, wrong| shut_down(lab, (4, 3), wrong));
+    exempted(claim, "request-unanswered", |lab, wrong| shut_down(lab, (4, 3), wrong));
     let claim = "answered-in-time/shutdown";
-    excused(claim, "request-unanswered", |lab, wrong| shut_down(lab, (3, 4), wrong));
+    exempted(claim, "request-unanswered", |lab, wrong| shut_down(lab, (3, 4), wrong));
 }
 
 #[test]

@@ -1,11 +1,11 @@
-//! The rules of quotas, and what a wait excuses.
+//! The rules of quotas, and what a wait exempts.
 
 use protocol::ErrorCode;
 use runtime::{Fact, Hindrance};
 
 use crate::checks::requests::tests::access::{produce, secure};
 use crate::checks::requests::tests::fetch::{Fetch, records, wait};
-use crate::checks::requests::tests::lab::{Lab, ORDERS, batch, excused, pick, rule, timed};
+use crate::checks::requests::tests::lab::{Lab, ORDERS, batch, exempted, pick, rule, timed};
 use crate::checks::requests::tests::partitions;
 use crate::checks::requests::tests::sessions::{begin, next};
 
@@ -191,10 +191,10 @@ fn a_fetch_may_lack_its_partitions_only_if_it_has_a_wait_and_nothing_else() {
     let why = "fetch-throttled-by-quota";
     let inside = (1, true);
     for outside in [(0, true), (1, false)] {
-        excused("valid-accepted/partitions-of-response", why, |lab, wrong| {
+        exempted("valid-accepted/partitions-of-response", why, |lab, wrong| {
             throttled(lab, Fetch::new(|_, _| {}), pick(wrong, outside, inside)).play(lab);
         });
-        excused("fetch-sessions/news-left-out", why, |lab, wrong| {
+        exempted("fetch-sessions/news-left-out", why, |lab, wrong| {
             begin(lab);
             lab.append(ORDERS, batch(0, 2, false));
             lab.commit(ORDERS);
@@ -202,14 +202,14 @@ fn a_fetch_may_lack_its_partitions_only_if_it_has_a_wait_and_nothing_else() {
             throttled(lab, next(5, 2), inside).play(lab);
         });
     }
-    excused("answered-in-time/early-empty-fetch", why, |lab, wrong| {
+    exempted("answered-in-time/early-empty-fetch", why, |lab, wrong| {
         begin(lab);
         let mut fetch = throttled(lab, next(5, 1), pick(wrong, (0, true), inside));
         fetch.request.max_wait_ms = 500;
         fetch.request.min_bytes = 1;
         fetch.play(lab);
     });
-    excused("answered-in-time/fetch-wait", why, |lab, wrong| {
+    exempted("answered-in-time/fetch-wait", why, |lab, wrong| {
         let fetch = throttled(lab, Fetch::new(|_, _| {}), inside);
         wait(lab, fetch, |lab| lab.wait(pick(wrong, 551, 549)));
     });

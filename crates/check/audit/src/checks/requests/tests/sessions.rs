@@ -4,7 +4,7 @@ use protocol::{ErrorCode, NodeId, Offset, Uuid};
 use runtime::Fact;
 
 use crate::checks::requests::tests::fetch::{Fetch, records};
-use crate::checks::requests::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, excused, partition, pick, rule};
+use crate::checks::requests::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, exempted, partition, pick, rule};
 
 /// Begins session 5 at offset 2.
 pub fn begin(lab: &mut Lab) {
@@ -25,7 +25,7 @@ fn a_new_leader_epoch_ends_the_wait_of_an_evicted_session_before_the_replica_has
     let own = (ORDERS, ORDERS_ID);
     let other = ("audit", Uuid::from_halves(9, 9));
     for outside in [(other, 2, 12, 1), (own, 1, 12, 1), (own, 2, 11, 1), (own, 2, 12, 2)] {
-        excused("answered-in-time/early-empty-fetch", "new-epoch-in-evicted-session", |lab, wrong| {
+        exempted("answered-in-time/early-empty-fetch", "new-epoch-in-evicted-session", |lab, wrong| {
             let (topic, epoch, image, correlation_id) = pick(wrong, outside, (own, 2, 12, 1));
             begin(lab);
             // Of an earlier request.
@@ -139,9 +139,9 @@ fn crowded_out(epoch: i32) -> Fetch {
 }
 
 #[test]
-fn a_throttle_excuses_only_its_own_fetch_of_a_follower_outside_the_isr() {
+fn a_throttle_exempts_only_its_own_fetch_of_a_follower_outside_the_isr() {
     for outside in [(&[1, 2][..], 2, 0), (&[1], 3, 0), (&[1], 2, 1)] {
-        excused("responses-match-state/empty-fetch", "follower-fetch-throttled", |lab, wrong| {
+        exempted("responses-match-state/empty-fetch", "follower-fetch-throttled", |lab, wrong| {
             let (isr, follower, earlier_ms) = pick(wrong, outside, (&[1], 2, 0));
             lab.orders(2);
             lab.isr(ORDERS, 0, isr, isr);
@@ -172,9 +172,9 @@ pub fn follow(lab: &mut Lab, mut fetch: Fetch, is_throttled: bool, ms: u64) {
 }
 
 #[test]
-fn a_throttle_excuses_late_records_until_the_wait_is_over() {
+fn a_throttle_exempts_late_records_until_the_wait_is_over() {
     for outside in [(true, 551), (false, 549)] {
-        excused("answered-in-time/waiting-fetch", "follower-fetch-throttled", |lab, wrong| {
+        exempted("answered-in-time/waiting-fetch", "follower-fetch-throttled", |lab, wrong| {
             let (is_throttled, ms) = pick(wrong, outside, (true, 549));
             lab.orders(2);
             let mut fetch = Fetch::new(|asked, data| {
@@ -189,7 +189,7 @@ fn a_throttle_excuses_late_records_until_the_wait_is_over() {
 
 #[test]
 fn a_throttled_response_forgives_no_other_one_of_its_session() {
-    excused("fetch-sessions/starvation", "follower-fetch-throttled", |lab, wrong| {
+    exempted("fetch-sessions/starvation", "follower-fetch-throttled", |lab, wrong| {
         begin(lab);
         for epoch in 1..=pick(wrong, 9, 8) {
             let fetch = if epoch == 5 { next(5, epoch) } else { crowded_out(epoch) };
@@ -199,9 +199,9 @@ fn a_throttled_response_forgives_no_other_one_of_its_session() {
 }
 
 #[test]
-fn a_throttle_excuses_a_session_for_records_and_for_no_other_news() {
+fn a_throttle_exempts_a_session_for_records_and_for_no_other_news() {
     for outside in [(false, false), (true, true)] {
-        excused("fetch-sessions/news-left-out", "follower-fetch-throttled", |lab, wrong| {
+        exempted("fetch-sessions/news-left-out", "follower-fetch-throttled", |lab, wrong| {
             let (is_throttled, commits) = pick(wrong, outside, (true, false));
             begin(lab);
             lab.append(ORDERS, batch(0, 2, false));
@@ -218,7 +218,7 @@ fn a_throttle_excuses_a_session_for_records_and_for_no_other_news() {
 fn a_log_that_was_cut_among_compacted_offsets_may_end_without_a_batch() {
     for claim in ["fetch-sessions/news-left-out", "responses-match-state/empty-fetch"] {
         for outside in [(2, false), (3, true)] {
-            excused(claim, "batch-removed", |lab, wrong| {
+            exempted(claim, "batch-removed", |lab, wrong| {
                 let (compacted, appends) = pick(wrong, outside, (3, false));
                 lab.orders(2);
                 lab.append(ORDERS, batch(0, 2, false));
@@ -239,8 +239,8 @@ fn a_log_that_was_cut_among_compacted_offsets_may_end_without_a_batch() {
 }
 
 #[test]
-fn a_session_whose_requests_overlapped_is_unjudged() {
-    excused("fetch-sessions/news-left-out", "fetch-session-unknown", |lab, wrong| {
+fn a_session_whose_requests_overlapped_is_unchecked() {
+    exempted("fetch-sessions/news-left-out", "fetch-session-unknown", |lab, wrong| {
         begin(lab);
         lab.append(ORDERS, batch(0, 2, false));
         lab.commit(ORDERS);

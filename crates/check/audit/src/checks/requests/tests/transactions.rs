@@ -92,15 +92,15 @@ fn states_follow_each_other() {
 }
 
 #[test]
-fn an_id_begins_anew_if_its_last_record_is_lost_and_compaction_has_removed_the_others() {
-    let begin_anew = |lab: &mut Lab, compacted: i64, producer_id: i64| {
+fn an_id_starts_over_if_its_last_record_is_lost_and_compaction_has_removed_the_others() {
+    let start_over = |lab: &mut Lab, compacted: i64, producer_id: i64| {
         prepare(lab, true);
         lab.compact_and_lose(TRANSACTIONS_TOPIC, compacted, 1);
         lab.record(TRANSACTIONS_TOPIC, key(0, &["t"]), Some(value(&m!(TransactionLogValue { producer_id }))));
     };
     let claim = "epoch-steps/transaction-state";
-    rule(claim, |lab, wrong| begin_anew(lab, pick(wrong, 1, 2), 8));
-    rule(claim, |lab, wrong| begin_anew(lab, 2, pick(wrong, 7, 8)));
+    rule(claim, |lab, wrong| start_over(lab, pick(wrong, 1, 2), 8));
+    rule(claim, |lab, wrong| start_over(lab, 2, pick(wrong, 7, 8)));
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn a_transaction_keeps_its_age_on_a_leader_with_a_damaged_log() {
 }
 
 #[test]
-fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
+fn a_wrong_clock_exempts_only_an_abort_that_it_made_look_due() {
     let claim = "valid-accepted/transaction-aborted";
     let jump = |lab: &mut Lab, ms: i64| {
         lab.fact(Fact::Hindered { by: Hindrance::ClockJump, begins: true });
@@ -285,7 +285,7 @@ fn a_leader_takes_confirmed_transactions_and_their_markers() {
 }
 
 #[test]
-fn a_deletion_excuses_only_a_missing_marker_of_its_topic() {
+fn a_deletion_exempts_only_a_missing_marker_of_its_topic() {
     rule("committed-first/transaction-complete", |lab, wrong| {
         prepare(lab, true);
         lab.delete(pick(wrong, "other", ORDERS));

@@ -4,15 +4,15 @@
 //! that is cut later must not have removed another one. C-CMP-TOMB: a tombstone stays for `delete.retention.ms`, and a
 //! key that it has deleted does not get its old value back.
 //!
-//! Both promises are judged in the final read-back and in the logs on the disks, because every replica compacts its log
-//! by itself. [`records`] reads the records.
+//! Both guarantees are checked in the final read-back and in the logs on the disks, because every replica compacts its
+//! log by itself. [`records`] reads the records.
 //!
-//! A key comes back only after a long chain of events, which few runs have. So each disk is also judged, before each
+//! A key comes back only after a long chain of events, which few runs have. So each disk is also checked, before each
 //! start and at the end, by the first link: [`leftovers`] finds older records of a key in the clean part of a log,
 //! and [`markers`] those that have begun to expire too early.
 //!
-//! Kafka breaks the last promise for a replica that fetches the offset of a tombstone only after its time: it may keep
-//! the old value. Such a fetch excuses that key.
+//! Kafka violates the last guarantee for a replica that fetches the offset of a tombstone only after its time: it may
+//! keep the old value. Such a fetch exempts that key.
 
 pub(crate) mod cleanings;
 pub(crate) mod leftovers;
@@ -96,11 +96,11 @@ pub struct Compaction {
 
 impl Compaction {
     /// `own` is the high watermark of a superseded process, which counts for no other one.
-    fn judge_cleaning(&mut self, event: &Stamped, partition: &TopicPartition, end: Offset, own: Offset) {
+    fn check_cleaning(&mut self, event: &Stamped, partition: &TopicPartition, end: Offset, own: Offset) {
         self.keeps_last.judged += 1;
         let committed = known::of(&mut self.committed, partition).0.max(own);
         if end > committed {
-            self.keeps_last.breach(|| {
+            self.keeps_last.record_violation(|| {
                 Violation::of(ABOVE_HIGH_WATERMARK)
                     .with("log", format!("{partition} on {}, below {}", event.host, end.0))
                     .with("committed", format!("below {}", committed.0))
@@ -151,7 +151,7 @@ impl Compaction {
             }
         }
         for disk in disks() {
-            self.judge_clean_parts(model, disk);
+            self.check_clean_parts(model, disk);
         }
     }
 
@@ -159,7 +159,7 @@ impl Compaction {
         self.got.get(partition).into_iter().flatten().any(|append| append.is_late_copy(disk.node, offset))
     }
 
-    fn judge_clean_parts(&mut self, model: &Model, disk: &HostDisk) {
+    fn check_clean_parts(&mut self, model: &Model, disk: &HostDisk) {
         let cleaned = checkpointed(&disk.files, CLEANED);
         if cleaned.is_empty() || disk.damage.iter().any(|damage| damage.path.starts_with(CLEANED)) {
             return;
@@ -177,7 +177,7 @@ impl Compaction {
             }
             for offset in markers.expiring {
                 let is_copied = self.is_late_copy(disk, &log.partition, offset);
-                self.tombstones.count_breach(is_copied.then_some(COPIED_LATE), || Violation {
+                self.tombstones.count_violation(is_copied.then_some(COPIED_LATE), || Violation {
                     partition: Some(log.partition.clone()),
                     ..Violation::of(MARKER_EXPIRES)
                         .with("marker", format!("{} offset {offset} on the disk of {}", log.partition, disk.host))
@@ -190,7 +190,7 @@ impl Compaction {
                 } else {
                     (&mut self.keeps_last, Violation::of(REPLACED_RECORD_LEFT))
                 };
-                tally.breach(|| Violation {
+                tally.record_violation(|| Violation {
                     partition: Some(log.partition.clone()),
                     ..violation
                         .with("record", format!("{} offset {}", log.partition, offset))
@@ -245,7 +245,7 @@ impl Checker for Compaction {
                 let start = known::of(&mut self.starts, partition);
                 *start = (*start).max(Offset0(*to));
             }
-            Observation::LogCleaned { end, .. } => self.judge_cleaning(event, partition, *end, Offset::ZERO),
+            Observation::LogCleaned { end, .. } => self.check_cleaning(event, partition, *end, Offset::ZERO),
             Observation::Appended { last, .. } => {
                 let end = last.plus(1);
                 let before = self.ends.insert((node, partition.clone()), end).unwrap_or(Offset::ZERO);
@@ -268,13 +268,13 @@ impl Checker for Compaction {
         }
         self.cleanings.observe(event, partition);
         if let Observation::LogCleaned { end, .. } = event.what {
-            self.judge_cleaning(event, partition, end, self.cleanings.high_watermark(&event.host, partition));
+            self.check_cleaning(event, partition, end, self.cleanings.high_watermark(&event.host, partition));
         }
     }
 
     fn inspect(&mut self, model: &Model, inspection: Inspection<'_>) {
         if let Inspection::BeforeStart(disk) = inspection {
-            self.judge_clean_parts(model, disk);
+            self.check_clean_parts(model, disk);
         }
     }
 

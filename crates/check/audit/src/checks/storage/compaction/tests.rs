@@ -1,4 +1,4 @@
-//! Both checkers find each breach, and accept what Kafka allows.
+//! Both checkers find each violation, and accept what Kafka allows.
 
 use std::collections::BTreeMap;
 
@@ -145,11 +145,11 @@ fn empty_disk(node: i32) -> HostDisk {
 
 #[test]
 fn a_marker_is_a_late_copy_only_on_the_replica_that_got_it_behind_a_cleaning() {
-    let is_late = |end: i64, judged_node: i32| {
+    let is_late = |end: i64, checked_node: i32| {
         let mut memory = memory();
         memory.observe(&of_node(1, cleaned(end)));
         copy(&mut memory);
-        memory.is_late_copy(&empty_disk(judged_node), &orders(), MARKER)
+        memory.is_late_copy(&empty_disk(checked_node), &orders(), MARKER)
     };
     assert!(is_late(6, 2));
     assert!(!is_late(5, 2), "no cleaning had passed it");
@@ -200,7 +200,7 @@ fn a_superseded_process_compacts_only_what_it_has_committed() {
 }
 
 #[test]
-fn a_sound_marker_is_no_judged_tombstone() {
+fn a_sound_marker_is_no_checked_tombstone() {
     let marker = ControlRecord::Commit(EndTxnMarker::default()).marker_batch(7, 0, Timestamp(0)).unwrap();
     let mut disk = empty_disk(1);
     disk.files.insert("orders-0/00000000000000000000.log".to_owned(), marker.bytes);

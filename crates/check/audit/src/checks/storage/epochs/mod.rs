@@ -167,7 +167,7 @@ impl Epochs {
         } else {
             return;
         };
-        self.tally.breach(|| {
+        self.tally.record_violation(|| {
             Violation::of(EPOCH_OF_BATCH)
                 .with("batch", format!("{partition} offset {} epoch {epoch} on {}", base.0, event.host))
                 .with("but", contradiction)
@@ -183,7 +183,7 @@ impl Epochs {
         let certain = log.certain;
         log.assign(epoch, start);
         if last >= epoch || certain && start != end {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(START_OF_EPOCH)
                     .with("leader", format!("{partition} on {}: epoch {epoch} from {}", event.host, start.0))
                     .with("log", format!("ends at {} in epoch {last}", end.0))
@@ -192,7 +192,7 @@ impl Epochs {
         }
     }
 
-    fn judge_epoch_end(
+    fn check_epoch_end(
         &mut self,
         event: &Stamped,
         partition: &TopicPartition,
@@ -208,7 +208,7 @@ impl Epochs {
         let is_forgotten = truth.1 <= log.start && reported == (asked, log.start);
         self.tally.judged += 1;
         if truth != reported && !is_forgotten {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(END_OF_EPOCH)
                     .with("request", format!("{partition} on {}: the end of epoch {asked}", event.host))
                     .with("returned", format!("epoch {} ends at {}", reported.0, reported.1))
@@ -225,7 +225,7 @@ impl Epochs {
         let cuts = log.idle_cuts;
         let epochs = log.role.0 + 1;
         if cuts > epochs + 1 {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(ENDLESS_TRUNCATION)
                     .with("log", format!("{partition} on {}: {cuts} times", event.host))
                     .at(event)
@@ -249,7 +249,7 @@ impl Epochs {
                 }
             }
             Observation::EpochEnd { partition, asked, epoch, end } => {
-                self.judge_epoch_end(event, partition, *asked, (*epoch, *end))
+                self.check_epoch_end(event, partition, *asked, (*epoch, *end))
             }
             Observation::Truncating { partition, to } => {
                 let log = self.log(event.node, partition);
@@ -307,7 +307,7 @@ impl Epochs {
     fn files(&mut self, disk: &HostDisk, logs: &[ReplicaLog], whole: bool) {
         // A fault may have changed the recovery points, which say which part of a log is not read again.
         if disk.damage.iter().any(|damage| damage.path.starts_with(POINTS)) {
-            return self.tally.excuse(logs.len(), DAMAGED);
+            return self.tally.exempt(logs.len(), DAMAGED);
         }
         let points = checkpointed(&disk.files, POINTS);
         for log in logs {
@@ -316,7 +316,7 @@ impl Epochs {
         }
     }
 
-    /// Judges a checkpoint file. Everything below `point` is durable and not read again.
+    /// Evaluates a checkpoint file. Everything below `point` is durable and not read again.
     fn file(&mut self, disk: &HostDisk, log: &ReplicaLog, point: Offset, whole: bool) {
         let Some(content) = disk.files.get(&format!("{}/leader-epoch-checkpoint", log.dir)) else { return };
         self.tally.judged += 1;
@@ -324,9 +324,9 @@ impl Epochs {
         let entries = match parse(content) {
             Ok(entries) => entries,
             Err(why) if whole => {
-                return self
-                    .tally
-                    .breach(|| Violation::of(FILE_UNREADABLE).with("log", whose()).with("file", why.to_string()));
+                return self.tally.record_violation(|| {
+                    Violation::of(FILE_UNREADABLE).with("log", whose()).with("file", why.to_string())
+                });
             }
             // The broker builds the file again from the batches.
             Err(_) => return,
@@ -339,7 +339,7 @@ impl Epochs {
         let from = log.segments.iter().map(|(base, _)| *base).rfind(|base| *base <= point).unwrap_or(point);
         let recovered = recover(entries.clone(), &log.batches, from, log.end);
         if let Some(why) = contradiction(&recovered, log) {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(FILE_DIFFERS)
                     .with("log", whose())
                     .with("recovery point", point.0.to_string())

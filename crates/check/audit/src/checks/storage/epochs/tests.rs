@@ -1,4 +1,4 @@
-//! C-EPOCH finds each breach, and reports no sound log.
+//! C-EPOCH finds each violation, and reports no sound log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -114,7 +114,7 @@ fn is_undeclared(setup: &Setup, partition: &TopicPartition) -> bool {
 }
 
 /// A broker has compacted this partition. If its topic is undeclared, the readers of its logs go on behind gaps from
-/// now on. That excuses none: [`RecoverySound`] judges each.
+/// now on. That exempts none: [`RecoverySound`] checks each.
 pub(crate) fn note_compacted(setup: &mut Setup, partition: &TopicPartition) {
     if is_undeclared(setup, partition) {
         setup.compacted.entry(history::topics::name_of(&partition.topic).to_owned()).or_insert(0);
@@ -138,7 +138,7 @@ impl RecoverySound {
         is_undeclared(&self.setup, partition).then(|| self.cleaned.get(partition).copied().unwrap_or(Offset::ZERO))
     }
 
-    /// Judges each gap in the offsets of an undeclared topic's log.
+    /// Checks each gap in the offsets of an undeclared topic's log.
     fn gaps(&mut self, host: &str, log: &ReplicaLog) {
         if !log.compacted {
             return;
@@ -147,7 +147,7 @@ impl RecoverySound {
         let ends = std::iter::once(log.first).chain(log.batches.iter().map(|batch| batch.last.plus(1)));
         let bases = log.batches.iter().map(|batch| batch.base).chain([log.end]);
         for (from, to) in ends.zip(bases).filter(|(from, to)| from < to) {
-            self.tally.count_breach((to <= cleaned).then_some(CLEANED), || {
+            self.tally.count_violation((to <= cleaned).then_some(CLEANED), || {
                 Violation::of(GAP)
                     .with("log", format!("{} on {host}", log.partition))
                     .with("gap", format!("offsets {} to {}", from.0, to.0 - 1))
@@ -169,7 +169,7 @@ impl RecoverySound {
         let stray = known.stray.take();
         known.cutting = None;
         let found = known.found.take();
-        self.tally.excuse(usize::from(damaged), DAMAGED);
+        self.tally.exempt(usize::from(damaged), DAMAGED);
         let Some((first, found)) = found else { return };
         self.tally.judged += u64::from(!damaged);
         // A broker drops a log that ends before it begins, and begins a new one at the log start.
@@ -177,7 +177,7 @@ impl RecoverySound {
         // A log begins with its first segment, or at the checkpointed log start if that is higher.
         let begins = checkpointed.map_or(first, |checkpointed| checkpointed.max(first));
         if let Some(start) = start.filter(|start| *start != begins && !damaged) {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(LOG_START)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("first segment", first.0.to_string())
@@ -187,7 +187,7 @@ impl RecoverySound {
             });
         }
         if if damaged { end < expected } else { end != expected } {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(LONGEST_PREFIX)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("on disk", format!("offsets {} to {}", first.0, found.0))
@@ -200,7 +200,7 @@ impl RecoverySound {
             // No file says where a log ends that was cut behind its last batch.
             let is_in_gap =
                 cut == Some(durable) && self.cleaned.get(partition).is_some_and(|cleaned| durable <= *cleaned);
-            self.tally.breach_unless(is_in_gap.then_some(CUT_IN_GAP), || {
+            self.tally.violation_unless(is_in_gap.then_some(CUT_IN_GAP), || {
                 Violation::of(FSYNCED_BYTES)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("durable", format!("below {}", durable.0))
@@ -216,7 +216,7 @@ impl RecoverySound {
         let producers = std::mem::take(&mut known.producers);
         let Some((first, _)) = known.found.filter(|(_, found)| *found == end && !known.damaged) else { return };
         if let Some(difference) = producers.differ(known_now, first == Offset::ZERO) {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(PRODUCERS)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("differs", difference)
@@ -248,16 +248,16 @@ impl RecoverySound {
         let gone =
             written.into_iter().flatten().filter(|(id, at)| **at >= log.first && !log.producers.ends(**id, **at));
         let (expired, gone): (Vec<_>, Vec<_>) = gone.partition(|(id, at)| log.producers.has_expired(**id, **at));
-        self.tally.excuse(expired.len() + log.producers.excused, PRODUCER_EXPIRED_ON_REPLICA);
+        self.tally.exempt(expired.len() + log.producers.excused, PRODUCER_EXPIRED_ON_REPLICA);
         if let Some((id, at)) = gone.first() {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(LAST_BATCH_OF_PRODUCER)
                     .with("log", format!("{} on {host}", log.partition))
                     .with("batch", format!("of producer {id}, up to offset {}", at.0))
             });
         }
         if let Some(stray) = &log.stray {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(TRAILING_BYTES)
                     .with("log", format!("{} on {host}", log.partition))
                     .with("bytes", stray.clone())
@@ -271,21 +271,21 @@ impl RecoverySound {
             if is_deleted {
                 instrument::sometimes!("duplicate_batch_after_log_start");
             }
-            self.tally.breach_unless(is_deleted.then_some(reason(Forgetting::LogStart)), || {
+            self.tally.violation_unless(is_deleted.then_some(reason(Forgetting::LogStart)), || {
                 Violation::of(SEQUENCE_IN_LOG)
                     .with("log", format!("{} on {host}", log.partition))
                     .with("batch", wrong.clone())
             });
         }
         if let Some(wrong) = &log.wrong_snapshot {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(PRODUCER_SNAPSHOT)
                     .with("log", format!("{} on {host}", log.partition))
                     .with("snapshot", wrong.clone())
             });
         }
         if let Some(wrong) = log.wrong_index.first() {
-            self.tally.breach(|| {
+            self.tally.record_violation(|| {
                 Violation::of(INDEX).with("log", format!("{} on {host}", log.partition)).with("entry", wrong.clone())
             });
         }
@@ -309,7 +309,7 @@ impl RecoverySound {
     fn equal(&mut self, a: (&str, &ReplicaLog), b: (&str, &ReplicaLog)) {
         let cleaned = self.cleaned.get(&a.1.partition).copied().unwrap_or(Offset::ZERO);
         let Some(difference) = reader::difference(a.1, b.1, cleaned) else { return };
-        self.tally.breach(|| {
+        self.tally.record_violation(|| {
             Violation::of(REPLICAS_DIFFER)
                 .with("log", format!("{} on {} and {}", a.1.partition, a.0, b.0))
                 .with("differ", difference)
@@ -462,7 +462,7 @@ impl Checker for RecoverySound {
         let logs: Vec<_> = up.map(|disk| (disk, model.parsed_disks.put(disk, self.logs(disk)))).collect();
         let mut replicas: SortedMap<&TopicPartition, Vec<(&str, &ReplicaLog)>> = SortedMap::new();
         for (disk, logs) in &logs {
-            self.tally.excuse(damaged_partitions(disk).len(), DAMAGED);
+            self.tally.exempt(damaged_partitions(disk).len(), DAMAGED);
             for log in &logs.sound {
                 self.whole(disk, log, run);
                 replicas.entry(&log.partition).or_default().push((&disk.host, log));

@@ -1,4 +1,4 @@
-//! C-DISK finds each breach, and reports no sound disk.
+//! C-DISK finds each violation, and reports no sound disk.
 
 use std::sync::Arc;
 
@@ -63,7 +63,7 @@ fn claim_when_opened(mut checker: Rig<RecoverySound>, end: i64) -> Option<String
     claim(checker.finish(&RunEnd::default()))
 }
 
-const EXCUSED: Option<&str> = Some("every item was excused");
+const EXEMPTED: Option<&str> = Some("every item was excused");
 
 fn claim(judgement: Judgement) -> Option<String> {
     match judgement {
@@ -96,7 +96,7 @@ fn only_a_cut_in_a_compacted_gap_may_be_forgotten() {
         checker.before_start(&disk(1, &[(SEGMENT, batch(0, 3, 1, 7))]));
         claim_when_opened(checker, 3)
     };
-    assert_eq!(story(6, 5).as_deref(), EXCUSED);
+    assert_eq!(story(6, 5).as_deref(), EXEMPTED);
     for (cleaned, cut) in [(4, 5), (6, 7)] {
         assert_eq!(story(cleaned, cut).as_deref(), Some("recovery-sound/fsynced-bytes"));
     }
@@ -126,7 +126,7 @@ fn a_damaged_log_must_keep_what_precedes_the_damage() {
     for end in [3, 6, 261] {
         assert_eq!(
             damaged(corrupt.clone(), second + 6, end).as_deref(),
-            EXCUSED,
+            EXEMPTED,
             "{end}: it is not said what is read again"
         );
     }
@@ -134,7 +134,7 @@ fn a_damaged_log_must_keep_what_precedes_the_damage() {
     // The byte belongs to a record.
     let mut corrupt = parts.concat();
     corrupt[parts[0].len() + 61] ^= 1;
-    assert_eq!(damaged(corrupt.clone(), second + 61, 3).as_deref(), EXCUSED);
+    assert_eq!(damaged(corrupt.clone(), second + 61, 3).as_deref(), EXEMPTED);
     assert_eq!(damaged(corrupt, second + 61, 0).as_deref(), Some(claim));
 }
 
@@ -153,7 +153,7 @@ fn damage_may_be_cut_before_it_is_reported() {
 }
 
 #[test]
-fn a_log_without_a_topic_id_may_begin_anew() {
+fn a_log_without_a_topic_id_may_start_over() {
     let story = |file: &str, end: i64| {
         let mut checker = Rig::<RecoverySound>::default();
         let mut disk = disk(1, &[(SEGMENT, batch(0, 3, 1, 7)), (file, vec![0; 9])]);
@@ -161,14 +161,14 @@ fn a_log_without_a_topic_id_may_begin_anew() {
         checker.before_start(&disk);
         claim_when_opened(checker, end)
     };
-    assert_eq!(story("partition.metadata", 0).as_deref(), EXCUSED);
-    assert_eq!(story("leader-epoch-checkpoint", 3).as_deref(), EXCUSED);
+    assert_eq!(story("partition.metadata", 0).as_deref(), EXEMPTED);
+    assert_eq!(story("leader-epoch-checkpoint", 3).as_deref(), EXEMPTED);
     let claim = "recovery-sound/longest-prefix";
     assert_eq!(story("leader-epoch-checkpoint", 0).as_deref(), Some(claim), "it is made anew from the batches");
 }
 
 #[test]
-fn a_log_damaged_during_its_opening_is_not_judged() {
+fn a_log_damaged_during_its_opening_is_not_checked() {
     let story = |path: &str| {
         let mut checker = Rig::<RecoverySound>::default();
         checker.before_start(&disk(1, &[(SEGMENT, [batch(0, 3, 1, 7), batch(3, 2, 1, 8)].concat())]));
@@ -177,8 +177,8 @@ fn a_log_damaged_during_its_opening_is_not_judged() {
         emit(&mut checker, Observation::DiskFault { fault, path, error: false });
         claim_when_opened(checker, 3)
     };
-    assert_eq!(story("t-0/00000000000000000000.log").as_deref(), EXCUSED);
-    assert_eq!(story("recovery-point-offset-checkpoint").as_deref(), EXCUSED);
+    assert_eq!(story("t-0/00000000000000000000.log").as_deref(), EXEMPTED);
+    assert_eq!(story("recovery-point-offset-checkpoint").as_deref(), EXEMPTED);
     let claim = "recovery-sound/longest-prefix";
     assert_eq!(story("t-1/00000000000000000000.log").as_deref(), Some(claim), "of another log");
     assert_eq!(story("replication-offset-checkpoint").as_deref(), Some(claim), "it has no say in recovery");
@@ -231,7 +231,7 @@ fn a_damaged_log_equals_a_sound_one_before_the_damage() {
 }
 
 #[test]
-fn a_damaged_log_is_judged_only_if_a_sound_one_shares_a_batch() {
+fn a_damaged_log_is_checked_only_if_a_sound_one_shares_a_batch() {
     // The first sound replica is empty, and the second one has `sound`.
     let judge = |sound: Vec<u8>, cleaned: i64| {
         let mut damaged = disk(3, &[(SEGMENT, batch(0, 3, 1, 7))]);

@@ -1,4 +1,4 @@
-//! What a data-loss event excuses, and the nearest breach that it does not.
+//! What a data-loss event exempts, and the nearest violation that it does not.
 
 use check::lost::GROUP_CROSSED;
 use protocol::Offset;
@@ -9,7 +9,7 @@ use crate::checks::requests::tests::lab::{Lab, ORDERS, batch, key, marker, parti
 use crate::checks::requests::tests::shares::steps::{ACCEPT, RELEASE, deletion, queue};
 
 #[test]
-fn a_data_loss_in_the_state_topic_excuses_only_what_it_has_lost() {
+fn a_data_loss_in_the_state_topic_exempts_only_what_it_has_lost() {
     let claim = "share-done/delivered-again";
     queue(claim, 2, |lab, wrong| {
         for offset in [0, 1] {
@@ -50,7 +50,7 @@ fn a_data_loss_in_the_state_topic_excuses_only_what_it_has_lost() {
 }
 
 #[test]
-fn a_data_loss_in_the_partition_excuses_only_its_offsets_and_the_transactions_of_its_markers() {
+fn a_data_loss_in_the_partition_exempts_only_its_offsets_and_the_transactions_of_its_markers() {
     let claim = "share-complete/finished-early";
     queue(claim, 2, |lab, wrong| {
         lab.lose(ORDERS, 1);
@@ -72,7 +72,7 @@ fn write_epoch(lab: &mut Lab, group: &str, epoch: i32) {
 }
 
 #[test]
-fn a_data_loss_in_the_log_of_the_group_excuses_only_a_state_epoch_that_is_used_again() {
+fn a_data_loss_in_the_log_of_the_group_exempts_only_a_state_epoch_that_is_used_again() {
     queue("share-start/fell", 1, |lab, wrong| {
         lab.finish(0);
         lab.update(0, 1, &[]);
@@ -98,7 +98,7 @@ fn a_state_epoch_may_be_used_again_only_if_the_group_has_lost_its_own_epoch() {
 }
 
 #[test]
-fn a_lost_write_does_not_excuse_what_is_confirmed_later() {
+fn a_lost_write_does_not_exempt_what_is_confirmed_later() {
     for state_epoch in [1, 2] {
         queue("share-done/delivered-again", 1, |lab, wrong| {
             lab.settle(0, 1, ACCEPT);
@@ -116,7 +116,7 @@ fn a_lost_write_does_not_excuse_what_is_confirmed_later() {
 }
 
 #[test]
-fn a_lost_tombstone_excuses_until_the_next_initialization() {
+fn a_lost_tombstone_exempts_until_the_next_initialization() {
     queue("share-complete/finished-early", 1, |lab, wrong| {
         lab.read(&deletion());
         lab.store(0, None);
@@ -138,7 +138,7 @@ fn each_lost_record_is_counted_and_does_not_hide_the_one_behind_it() {
 }
 
 #[test]
-fn a_lost_write_does_not_excuse_what_was_confirmed_before() {
+fn a_lost_write_does_not_exempt_what_was_confirmed_before() {
     queue("share-count/forgotten", 1, |lab, wrong| {
         lab.settle(0, 1, RELEASE);
         lab.settle(0, 2, RELEASE);
@@ -149,7 +149,7 @@ fn a_lost_write_does_not_excuse_what_was_confirmed_before() {
 }
 
 #[test]
-fn a_lost_fence_excuses_only_what_is_confirmed_after_it_and_without_another_fence() {
+fn a_lost_fence_exempts_only_what_is_confirmed_after_it_and_without_another_fence() {
     let fence = |lab: &mut Lab, epoch| {
         lab.read_state(epoch, &[]);
         lab.update(epoch, 0, &[]);

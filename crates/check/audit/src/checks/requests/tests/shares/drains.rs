@@ -30,7 +30,7 @@ fn with_lags(lags: &[i64]) -> RunEnd {
 }
 
 fn drain(lab: &mut Lab, lags: &[i64]) {
-    lab.dispatcher.checker.judge_drains(&lab.dispatcher.model, &with_lags(lags));
+    lab.dispatcher.checker.check_drains(&lab.dispatcher.model, &with_lags(lags));
 }
 
 fn open_transaction(lab: &mut Lab) {
@@ -53,7 +53,7 @@ fn a_drain_leaves_nothing() {
 }
 
 #[test]
-fn a_lost_first_snapshot_excuses_its_partition_until_the_next_one() {
+fn a_lost_first_snapshot_exempts_its_partition_until_the_next_one() {
     queue(LAGS, 1, |lab, wrong| {
         lab.finish(0);
         lab.update(0, 0, &[0]);
@@ -74,7 +74,7 @@ fn a_lost_first_snapshot_excuses_its_partition_until_the_next_one() {
 }
 
 #[test]
-fn lost_records_excuse_a_group_that_is_beyond_the_end_of_the_log() {
+fn lost_records_exempt_a_group_that_is_beyond_the_end_of_the_log() {
     queue(LAGS, 2, |lab, wrong| {
         lab.finish(0);
         lab.finish(1);
@@ -85,7 +85,7 @@ fn lost_records_excuse_a_group_that_is_beyond_the_end_of_the_log() {
 }
 
 #[test]
-fn an_open_transaction_excuses_a_lag_only_if_a_data_loss_has_taken_its_marker_or_its_state() {
+fn an_open_transaction_exempts_a_lag_only_if_a_data_loss_has_taken_its_marker_or_its_state() {
     queue(LAGS, 0, |lab, wrong| {
         open_transaction(lab);
         lab.produce(pick(wrong, batch(0, 1, true), marker(0, 0)));
@@ -97,7 +97,7 @@ fn an_open_transaction_excuses_a_lag_only_if_a_data_loss_has_taken_its_marker_or
             open_transaction(lab);
             let mut run = with_lags(&[1]);
             run.crashes.log_facts.upsets.push(Upset::new(pick(wrong, other, (7, 0)), 0, UpsetBy::Loss));
-            lab.dispatcher.checker.judge_drains(&lab.dispatcher.model, &run);
+            lab.dispatcher.checker.check_drains(&lab.dispatcher.model, &run);
         });
     }
 }
@@ -106,30 +106,30 @@ fn drain_without(lab: &mut Lab, stuck: TopicPartition, lags: &[i64]) {
     let mut run = with_lags(lags);
     let class = StuckClass::NoEligibleLeader;
     run.stuck.push(Stuck { in_core: false, partition: Some(stuck), class, allowed: true, why: String::new() });
-    lab.dispatcher.checker.judge_drains(&lab.dispatcher.model, &run);
+    lab.dispatcher.checker.check_drains(&lab.dispatcher.model, &run);
 }
 
 #[test]
-fn a_partition_without_a_leader_excuses_its_own_lag_and_those_that_are_not_reported() {
+fn a_partition_without_a_leader_exempts_its_own_lag_and_those_that_are_not_reported() {
     queue(LAGS, 1, |lab, wrong| drain_without(lab, partition(ORDERS), &[1, pick(wrong, 1, -1)]));
     queue(LAGS, 1, |lab, wrong| drain_without(lab, partition(pick(wrong, "other", STATE)), &[-1, -1]));
 }
 
 #[test]
-fn only_damage_at_the_leader_of_a_needed_log_excuses_a_lag() {
+fn only_damage_at_the_leader_of_a_needed_log_exempts_a_lag() {
     for other in [(2, ORDERS), (1, "other")] {
         queue(LAGS, 1, |lab, wrong| {
             let (node, topic) = pick(wrong, other, (1, ORDERS));
             let damage = vec![Damage { path: format!("{topic}-0/{:020}.log", 0), from: 0, to: 1, word: "bit_rot" }];
             let mut run = with_lags(&[1]);
             run.disks.push(HostDisk { host: format!("b{node}").into(), node: NodeId(node), files: [].into(), damage });
-            lab.dispatcher.checker.judge_drains(&lab.dispatcher.model, &run);
+            lab.dispatcher.checker.check_drains(&lab.dispatcher.model, &run);
         });
     }
 }
 
 #[test]
-fn a_topic_without_a_share_partition_needs_its_own_excuse() {
+fn a_topic_without_a_share_partition_needs_its_own_exemption() {
     queue(LAGS, 1, |lab, wrong| {
         lab.lose(STATE, 0);
         let mut run = with_lags(&[1]);
@@ -137,7 +137,7 @@ fn a_topic_without_a_share_partition_needs_its_own_excuse() {
         run.read_back.partitions.insert(partition("audit"), read);
         run.history.loads[0].topic = "audit".to_owned();
         run.history.queues.groups.insert(0, pick(wrong, "queue", "other").to_owned());
-        lab.dispatcher.checker.judge_drains(&lab.dispatcher.model, &run);
+        lab.dispatcher.checker.check_drains(&lab.dispatcher.model, &run);
     });
 }
 

@@ -2,5 +2,5 @@
 
 mod data_losses;
 mod drains;
-mod promises;
+mod guarantees;
 mod steps;

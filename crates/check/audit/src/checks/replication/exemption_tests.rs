@@ -1,0 +1,364 @@
+//! The events that exempt a record are found, and nothing beside them is exempted.
+
+use std::sync::Arc;
+
+use check::Judgement;
+use check::lost::{FROM_DISK, UNCLEAN};
+use history::{Keep, Setup};
+use protocol::run_time::SECOND;
+use protocol::{LeaderEpoch, NodeId, Offset};
+use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
+use runtime::{Fact, Observation};
+
+use crate::checks::replication::checker::{OTHER_DISK, Replication};
+use crate::event::{Stamped, StampedFact};
+use crate::tests::rig::Rig;
+use crate::tests::{StreamFixture, committed, orders, with_a_commit};
+
+/// The reasons of the items that a check has exempted. `None` if its guarantee is violated.
+fn exemptions(mut fixture: StreamFixture, id: &str) -> Option<Vec<&'static str>> {
+    fixture.auditor.gather_facts(&mut fixture.run);
+    let (judgement, exempted) = crate::tests::finish(&mut fixture.auditor, &fixture.run, id);
+    let is_broken = matches!(judgement, Judgement::Violated(_));
+    (!is_broken).then(|| exempted.into_keys().map(|reason| reason.id).collect())
+}
+
+fn reopen(fixture: &mut StreamFixture, node: i32, how: ProcessEnd, end: i64) {
+    fixture.emit(node, Observation::ProcessEnded { how, why: String::new() });
+    let start = Offset::ZERO;
+    let end = Offset(end);
+    fixture.emit(node, Observation::LogOpened { partition: orders(), start, end, clean: false, producers: Vec::new() });
+}
+
+/// Offset 0 is on all three nodes, and offset 1 is committed with nodes 1 and 2. Both are acknowledged.
+fn two_records(setup: Setup, is_unclean: bool) -> StreamFixture {
+    let mut fixture = with_a_commit(StreamFixture::allowing(setup, is_unclean));
+    fixture.commit(1, 1, &[1, 2]);
+    for node in [1, 2] {
+        fixture.append(node, 1, 1, 0xbb);
+    }
+    fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2]);
+    for id in 0..2 {
+        fixture.acknowledged(id, id.cast_signed());
+    }
+    fixture
+}
+
+#[test]
+fn an_unclean_election_takes_only_what_its_leader_lacks() {
+    let elect = |id: &str, is_allowed, leader, left: &[u64]| {
+        let mut fixture = two_records(Setup::default(), is_allowed);
+        if leader == 2 {
+            reopen(&mut fixture, 2, ProcessEnd::Killed, 1);
+        }
+        fixture.commit(leader, 2, &[leader]);
+        fixture.role(leader, ReplicaRole::Leader, leader, 1);
+        fixture.read_back(left);
+        exemptions(fixture, id)
+    };
+    for id in ["C-ACK", "C-LEADERCOMP"] {
+        assert_eq!(elect(id, true, 3, &[0]), Some(vec![UNCLEAN.id]));
+        assert_eq!(elect(id, false, 3, &[0]), None, "the topic forbids it");
+        assert_eq!(elect(id, true, 2, &[0]), None, "the leader was in sync");
+    }
+    assert_eq!(elect("C-ACK", true, 3, &[]), None, "the leader had offset 0");
+}
+
+#[test]
+fn an_election_that_takes_effect_after_the_next_one_lowers_the_end_and_takes_no_record() {
+    let late = |id: &str, end, left: &[u64]| {
+        let mut fixture = two_records(Setup::default(), true);
+        fixture.latest(2, 1, 10, 11);
+        fixture.commit(3, 2, &[3]);
+        fixture.commit(4, 3, &[4]);
+        fixture.append(4, 0, 1, 0xaa);
+        fixture.append(4, 1, 1, 0xbb);
+        fixture.role(4, ReplicaRole::Leader, 4, 2);
+        fixture.role(3, ReplicaRole::Leader, 3, 1);
+        fixture.latest(end, 3, 50, 51);
+        fixture.read_back(left);
+        exemptions(fixture, id)
+    };
+    assert_eq!(late("C-HWMONO", 1, &[0, 1]), Some(vec![UNCLEAN.id]));
+    assert_eq!(late("C-HWMONO", 0, &[0, 1]), None, "the late leader had offset 0");
+    assert_eq!(late("C-ACK", 1, &[0, 1]), Some(vec![]));
+    assert_eq!(late("C-ACK", 1, &[0]), None, "the last leader had offset 1");
+}
+
+#[test]
+fn a_loss_from_a_disk_needs_harm_and_the_election_of_that_replica() {
+    let lose = |elr, crashed: &[i32], how, leader| {
+        let mut fixture = two_records(Setup { keep: Keep::Nothing, elr, ..Setup::default() }, false);
+        for node in crashed.iter() {
+            reopen(&mut fixture, *node, how, 1);
+        }
+        fixture.role(leader, ReplicaRole::Leader, 2, if crashed.contains(&leader) { 1 } else { 2 });
+        fixture.read_back(&[0]);
+        exemptions(fixture, "C-ACK")
+    };
+    assert_eq!(lose(false, &[2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK.id]));
+    assert_eq!(lose(false, &[2], ProcessEnd::PowerLost, 1), None, "the leader has lost nothing");
+    assert_eq!(lose(false, &[2], ProcessEnd::Killed, 2), None, "the page cache stays");
+    assert_eq!(lose(true, &[1, 2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK.id]));
+    assert_eq!(lose(true, &[2, 3], ProcessEnd::PowerLost, 2), None, "node 1 is still eligible");
+}
+
+#[test]
+fn a_member_may_lack_only_what_it_has_lost() {
+    let advance = |to: i64| {
+        let mut fixture = committed(Keep::Committed);
+        for (node, offset) in [(1, 1), (2, 1), (1, 2)] {
+            fixture.append(node, offset, 1, 0xbb);
+        }
+        reopen(&mut fixture, 2, ProcessEnd::PowerLost, 1);
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, to, &[1, 2]);
+        exemptions(fixture, "C-HWSAFE")
+    };
+    assert_eq!(advance(2), Some(vec!["isr-member-lost-disk"]));
+    assert_eq!(advance(3), None);
+}
+
+#[test]
+fn a_former_process_counts_only_for_what_it_copied_and_outside_the_controllers_isr() {
+    let advance = |host: &str, to: i64, isr: &[i32]| {
+        let mut fixture = committed(Keep::Committed);
+        fixture.commit(1, 1, isr);
+        for offset in [1, 2] {
+            fixture.append(1, offset, 1, 0xbb);
+        }
+        let base = Offset(1);
+        let leader_epoch = LeaderEpoch(1);
+        let what =
+            Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 0xbb, producer: None };
+        let event = Stamped { id: 99, at_ns: 99, host: Arc::from(host), node: NodeId::NONE, cause: 0, what };
+        fixture.auditor.observe_superseded(event);
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, to, &[1, 2]);
+        exemptions(fixture, "C-HWSAFE")
+    };
+    assert_eq!(advance("b2", 2, &[1]), Some(vec!["copied-by-former-process"]));
+    assert_eq!(advance("b2", 3, &[1]), None);
+    assert_eq!(advance("b3", 2, &[1]), None);
+    assert_eq!(advance("b2", 2, &[1, 2]), None, "the twin may be elected");
+}
+
+/// Node 2 serves a record that no leader was seen to commit, after this has happened.
+fn uncommitted(then: impl FnOnce(&mut StreamFixture)) -> Option<Vec<&'static str>> {
+    let mut fixture = committed(Keep::Committed);
+    fixture.emit(1, Observation::ProcessStarted);
+    then(&mut fixture);
+    fixture.append(2, 1, 1, 0xbb);
+    fixture.high_watermark(2, ReplicaRole::Follower, 1, 2, &[]);
+    fixture.served(2, 0, 2, 1);
+    exemptions(fixture, "C-READ-HW")
+}
+
+#[test]
+fn a_takeover_exempts_only_the_batches_that_its_disk_had_in_another_epoch() {
+    let exempted = |epoch: i32| {
+        let mut memory = Rig::<Replication>::default();
+        let appended = |offset: i64, epoch: i32| {
+            let base = Offset(offset);
+            let leader_epoch = LeaderEpoch(epoch);
+            Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 7, producer: None }
+        };
+        for (host, what) in [
+            ("b1", Observation::ProcessStarted),
+            ("b1", appended(0, 1)),
+            ("b1", appended(1, 1)),
+            ("b1-twin", Observation::ProcessStarted),
+            ("b1-twin", appended(1, epoch)),
+            ("b1-twin", appended(2, epoch)),
+            ("b1", Observation::ProcessStarted),
+        ] {
+            memory.observe(&Stamped { id: 9, at_ns: 9, host: Arc::from(host), node: NodeId(1), cause: 0, what });
+        }
+        memory.matching.excused.get(&OTHER_DISK).copied()
+    };
+    assert_eq!([2, 1].map(exempted), [Some(2), None]);
+}
+
+#[test]
+fn an_original_that_returns_with_a_longer_log_takes_only_what_its_duplicate_broker_had_instead() {
+    let elect = |duplicate_epoch, left: &[u64]| {
+        let mut fixture = with_a_commit(StreamFixture::new(Keep::Nothing));
+        fixture.emit(1, Observation::ProcessStarted);
+        fixture.append(1, 1, 1, 0xbb);
+        let what = Observation::ProcessStarted;
+        let event = Stamped { id: 99, at_ns: 99, host: Arc::from("b1-twin"), node: NodeId(1), cause: 0, what };
+        fixture.auditor.observe(event);
+        fixture.append(1, 1, duplicate_epoch, 0xbb);
+        fixture.high_watermark(1, ReplicaRole::Leader, duplicate_epoch, 2, &[1]);
+        for id in 0..2 {
+            fixture.acknowledged(id, id.cast_signed());
+        }
+        fixture.emit(1, Observation::ProcessEnded { how: ProcessEnd::PowerLost, why: String::new() });
+        fixture.emit(1, Observation::ProcessStarted);
+        reopen(&mut fixture, 1, ProcessEnd::Killed, 3);
+        fixture.role(1, ReplicaRole::Leader, 3, 3);
+        fixture.read_back(left);
+        exemptions(fixture, "C-ACK")
+    };
+    assert_eq!(elect(2, &[0]), Some(vec![FROM_DISK.id]));
+    assert_eq!(elect(2, &[]), None, "both disks had offset 0");
+    assert_eq!(elect(1, &[0]), None, "both disks had offset 1");
+}
+
+#[test]
+fn a_wrong_batch_that_both_disks_had_fails_after_a_takeover() {
+    let with_original_of = |epoch: i32| {
+        let mut fixture = with_a_commit(StreamFixture::new(Keep::Committed));
+        fixture.append(1, 1, 1, 0xbb);
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1]);
+        fixture.emit(2, Observation::ProcessStarted);
+        fixture.append(2, 1, epoch, 0xbb);
+        let base = Offset(1);
+        let leader_epoch = LeaderEpoch(2);
+        let wrong =
+            Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 0xbb, producer: None };
+        for what in [Observation::ProcessStarted, wrong] {
+            let event = Stamped { id: 99, at_ns: 99, host: Arc::from("b2-twin"), node: NodeId(2), cause: 0, what };
+            fixture.auditor.observe(event);
+        }
+        fixture.emit(2, Observation::ProcessStarted);
+        fixture.append(2, 2, epoch, 0xcc);
+        fixture.high_watermark(2, ReplicaRole::Follower, 1, 2, &[]);
+        exemptions(fixture, "C-LOGMATCH")
+    };
+    assert_eq!([1, 2].map(with_original_of), [Some(vec![OTHER_DISK.id]), None]);
+}
+
+#[test]
+fn what_a_superseded_leader_was_seen_to_commit_may_be_read() {
+    let reached = |role, to| {
+        uncommitted(|fixture| {
+            let what = Observation::ProcessStarted;
+            let event = Stamped { id: 9, at_ns: 9, host: "b1-twin".into(), node: NodeId(1), cause: 0, what };
+            fixture.auditor.observe(event);
+            let what = Observation::HighWatermark {
+                partition: orders(),
+                role,
+                leader_epoch: LeaderEpoch(1),
+                from: Offset(1),
+                to: Offset(to),
+                maximal_isr: Vec::new(),
+                committed_isr: Vec::new(),
+                min_isr: 1,
+            };
+            let event = Stamped { id: 10, at_ns: 10, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
+            fixture.auditor.observe_superseded(event);
+        })
+    };
+    assert_eq!(reached(ReplicaRole::Leader, 2), Some(vec![]));
+    assert_eq!(reached(ReplicaRole::Leader, 1), None, "the takeover alone excuses nothing");
+    assert_eq!(reached(ReplicaRole::Follower, 2), None);
+}
+
+#[test]
+fn damage_exempts_only_its_own_log() {
+    let rot = |path: &str| {
+        let what = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
+        uncommitted(|fixture| fixture.emit(2, what))
+    };
+    assert_eq!(rot("orders-0/00000000000000000000.log"), Some(vec!["corrupt-file-read"]));
+    assert_eq!(rot("orders-1/00000000000000000000.log"), None);
+    assert_eq!(uncommitted(|fixture| reopen(fixture, 2, ProcessEnd::PowerLost, 1)), None);
+}
+
+#[test]
+fn a_repeat_is_stored_only_after_a_due_expiry_on_the_leader() {
+    let repeat = |node: i32, at_ns: u64, ahead_ns: i64| {
+        let mut fixture =
+            StreamFixture::allowing(Setup { producers_expire_ms: Some(3_000), ..Setup::default() }, false);
+        fixture.run.history.loads[0].idempotent = true;
+        fixture.role(1, ReplicaRole::Leader, 1, 0);
+        let batch = ProducerBatch { id: 7, epoch: 0, base_sequence: 0 };
+        for node in [1, 2] {
+            fixture.append_of(node, 0, batch);
+        }
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, 1, &[1, 2]);
+        fixture.acknowledged(0, 0);
+        let expired = Fact::ProducerExpired { partition: orders(), id: 7, last: Offset(0), next: Offset(1) };
+        for what in [Fact::ClockSet { before_ns: 0, after_ns: ahead_ns, drift_ppm: 0 }, expired] {
+            let fact = StampedFact::new(0, at_ns, Arc::from(format!("b{node}")), NodeId(node), what);
+            fixture.auditor.observe_fact(fact);
+        }
+        fixture.next = at_ns;
+        fixture.append_of(1, 1, batch);
+        fixture.read_back(&[0, 0]);
+        exemptions(fixture, "C-DUP")
+    };
+    let expired = Some(vec!["producer-expired-on-leader"]);
+    assert_eq!(repeat(1, 3 * SECOND, 0), expired);
+    assert_eq!(repeat(1, 2 * SECOND, 1_000_000_000), expired, "its clock was ahead");
+    assert_eq!(repeat(1, 2 * SECOND, 0), None, "it was not due");
+    assert_eq!(repeat(2, 3 * SECOND, 0), None, "a follower forgot it");
+}
+
+#[test]
+fn a_former_leader_may_count_only_what_an_unclean_election_took_from_a_member() {
+    let advance = |is_unclean, member_epoch| {
+        let mut fixture = two_records(Setup::default(), is_unclean);
+        fixture.commit(3, 2, &[3]);
+        fixture.role(3, ReplicaRole::Leader, 3, 1);
+        fixture.role(2, ReplicaRole::Follower, member_epoch, 2);
+        fixture.append(1, 2, 1, 0xcc);
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, 3, &[1, 2]);
+        exemptions(fixture, "C-HWSAFE")
+    };
+    assert_eq!(advance(true, 3), Some(vec![UNCLEAN.id]));
+    assert_eq!(advance(true, 1), None, "the member still follows the former leader");
+    assert_eq!(advance(false, 3), None, "the topic forbids the election");
+}
+
+#[test]
+fn a_former_leader_commits_nothing_that_an_unclean_one_needs() {
+    let mut fixture = two_records(Setup::default(), true);
+    fixture.commit(3, 2, &[3]);
+    fixture.role(3, ReplicaRole::Leader, 3, 1);
+    for node in [1, 2] {
+        fixture.append(node, 2, 1, 0xcc);
+    }
+    fixture.high_watermark(1, ReplicaRole::Leader, 1, 3, &[1, 2]);
+    fixture.auditor.gather_facts(&mut fixture.run);
+    let elections = &fixture.run.crashes.log_facts.of(&orders()).elections;
+    let taken: Vec<_> = elections.iter().map(|it| (it.leader_epoch, it.offsets.clone())).collect();
+    assert_eq!(taken, [(LeaderEpoch(3), Offset(1)..Offset(3))]);
+}
+
+#[test]
+fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_epoch() {
+    let sent_at = |(sent_ns, done_ns), offset, to, epoch, role| {
+        let mut fixture = two_records(Setup::default(), true);
+        fixture.commit(3, 2, &[3]);
+        fixture.role(3, ReplicaRole::Leader, 3, 1);
+        let what = Observation::HighWatermark {
+            partition: orders(),
+            role,
+            leader_epoch: LeaderEpoch(epoch),
+            from: Offset(2),
+            to: Offset(to),
+            maximal_isr: Vec::new(),
+            committed_isr: Vec::new(),
+            min_isr: 1,
+        };
+        let event = Stamped { id: 99, at_ns: SECOND, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
+        fixture.auditor.observe_superseded(event);
+        fixture.acknowledged(2, offset);
+        fixture.run.history.sends.change(2, |send| send.sent_ns = sent_ns);
+        fixture.run.history.sends.change(2, |send| send.done_ns = done_ns);
+        fixture.read_back(&[0]);
+        exemptions(fixture, "C-ACK")
+    };
+    let committed_up_to = |to, epoch, role| sent_at((SECOND, SECOND), 3, to, epoch, role);
+    assert_eq!(
+        sent_at((SECOND - 2, SECOND - 1), 3, 4, 1, ReplicaRole::Leader),
+        None,
+        "the new leader had acknowledged it"
+    );
+    assert_eq!(sent_at((SECOND, SECOND), 1, 4, 1, ReplicaRole::Leader), None, "that commit was of other offsets");
+    assert_eq!(sent_at((SECOND + 1, SECOND + 2), 3, 4, 1, ReplicaRole::Leader), None, "it was sent after that commit");
+    assert_eq!(committed_up_to(4, 1, ReplicaRole::Leader), Some(vec![UNCLEAN.id]));
+    assert_eq!(committed_up_to(3, 1, ReplicaRole::Leader), None);
+    assert_eq!(committed_up_to(4, 3, ReplicaRole::Leader), None);
+    assert_eq!(committed_up_to(4, 1, ReplicaRole::Follower), None);
+}

@@ -1,0 +1,51 @@
+//! Consistency checks that the metrics of every run obey. A failed consistency check is a bug of the simulator, and no
+//! metric of that run can be believed.
+//!
+//! Each consistency check compares metrics that were derived in different ways: rows with series, what became of each
+//! record with the history and with the offsets that the recorder followed during the run, SLOs with tables.
+
+mod discrepancy;
+mod input;
+mod readers;
+mod recovery;
+mod sums;
+mod tables;
+
+#[cfg(test)]
+mod tests;
+
+use discrepancy::Discrepancy;
+
+pub(crate) use input::{ConsistencyInput, DrainedPhase, SingleRecords, Source};
+
+enum ConsistencyCheck {
+    Always(fn(&ConsistencyInput<'_>) -> Result<(), Discrepancy>),
+    /// It is left out for the counts of the load generator.
+    NeedsRecords(fn(&ConsistencyInput<'_>, &SingleRecords<'_>) -> Result<(), Discrepancy>),
+}
+
+const CONSISTENCY_CHECKS: [(&str, ConsistencyCheck); 7] = [
+    ("sent = acknowledged + failed + open", ConsistencyCheck::Always(sums::sends_add_up)),
+    ("series add up to phases", ConsistencyCheck::Always(sums::series_add_up)),
+    ("percentiles are ordered", ConsistencyCheck::Always(tables::percentiles_are_ordered)),
+    ("an SLO has the value of the tables", ConsistencyCheck::Always(tables::slos_match)),
+    ("acknowledged = read + expired + lag", ConsistencyCheck::NeedsRecords(readers::records_add_up)),
+    ("`until` ends a phase only at its lag", ConsistencyCheck::NeedsRecords(readers::drained_phases_have_no_lag)),
+    ("nothing has recovered while it is stalled", ConsistencyCheck::Always(recovery::nothing_is_stalled)),
+];
+
+/// A sentence for each failed consistency check.
+pub(crate) fn broken(input: &ConsistencyInput<'_>) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for (name, law) in CONSISTENCY_CHECKS {
+        let checked = match (law, &input.source) {
+            (ConsistencyCheck::Always(check), _) => check(input),
+            (ConsistencyCheck::NeedsRecords(check), Source::Records(records)) => check(input, records),
+            (ConsistencyCheck::NeedsRecords(_), Source::Counts(_)) => continue,
+        };
+        if let Err(discrepancy) = checked {
+            sentences.push(format!("a bug of simctl broke the law \"{name}\": {discrepancy}"));
+        }
+    }
+    sentences
+}

@@ -1,0 +1,35 @@
+//! Items that a check did not evaluate, because an observed event explains them.
+
+use serde::{Deserialize, Serialize, Serializer};
+
+/// The items of one check that one kind of event exempts. It is stored as an array of its fields.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct Exemption {
+    /// That of the check.
+    pub slug: String,
+    pub items: u64,
+    /// The event, as the end of a sentence.
+    pub why: String,
+}
+
+impl Exemption {
+    pub fn new(slug: &str, items: u64, why: &str) -> Self {
+        Self { slug: slug.to_owned(), items, why: why.to_owned() }
+    }
+
+    /// Adds the items to the row with the same check and reason, or as a new row.
+    #[doc(hidden)]
+    pub fn add_to(self, rows: &mut Vec<Self>) {
+        match rows.iter_mut().find(|row| row.slug == self.slug && row.why == self.why) {
+            Some(row) => row.items += self.items,
+            None => rows.push(self),
+        }
+    }
+}
+
+impl Serialize for Exemption {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.slug, self.items, &self.why).serialize(serializer)
+    }
+}

@@ -1,0 +1,247 @@
+//! SLOs of a run that is made by hand: 1,000 sends per second for 20 s, with an outage of one partition from 10
+//! s to 12 s.
+
+use history::ReadBack;
+
+use super::*;
+use crate::AcksRow;
+use crate::measure::{AbortedSends, Consumption, Input, Logs, gaps, measure_with};
+
+const S: u64 = 1_000_000_000;
+
+fn scenario(slo: &[&str], allow: &str) -> Scenario {
+    let slo: Vec<String> = slo.iter().map(|line| format!("\"{line}\"")).collect();
+    let text = format!(
+        r#"schema = 1
+name  = "objectives"
+about = "Judged."
+
+[cluster]
+brokers = 3
+timers  = "fast"
+
+[topics.orders]
+partitions = 2
+replicas   = 3
+
+[load.writers]
+produce = "orders"
+rate    = "1k/s"
+
+[load.readers]
+consume = "orders"
+
+[timeline]
+phases = [{{ name = "steady", for = "10s" }}, {{ name = "failover", for = "10s" }}]
+faults = [{{ at = "failover", kill = "b1", restart_after = "1s", label = "kill-leader" }}]
+
+[expect]
+safety = "all"
+slo    = [{}]
+{allow}
+"#,
+        slo.join(", ")
+    );
+    scenario::good(&text)
+}
+
+/// What happened around the outage, as far as it explains it.
+#[derive(Clone, Copy)]
+struct Events<'a> {
+    kind: &'a str,
+    controller_lost: bool,
+    elections: &'a [u64],
+    candidacies: &'a [u64],
+    seen: Option<&'a str>,
+    /// When the fault ends.
+    until_ns: u64,
+}
+
+const KILL: Events<'_> =
+    Events { kind: "kill", controller_lost: false, elections: &[], candidacies: &[], seen: None, until_ns: 11 * S };
+
+fn judge(scenario: &Scenario, outage: std::ops::Range<u64>, events: Events<'_>, safe: bool) -> (Vec<SloRow>, Bound) {
+    let history = crate::measure::tests::history(outage);
+    let window = |name: &str, start_ns, end_ns| Window { name: name.into(), start_ns, end_ns, measured: true };
+    let windows = [window("steady", 0, 10 * S), window("failover", 10 * S, 20 * S)];
+    let faults = [FaultSpan {
+        hits: 1,
+        label: "kill-leader".into(),
+        kind: events.kind.into(),
+        what: events.kind.into(),
+        start_ns: 10 * S,
+        end_ns: events.until_ns,
+        hosts: vec!["b1".into()],
+        partitions: 1,
+    }];
+    let gaps = gaps(&history, 20 * S);
+    let input =
+        Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &[], end_ns: 20 * S };
+    let consumption = Consumption::of(&input, &Logs::of(&history, &ReadBack::default()), &|_, _| false);
+    let (measured, delivery) = measure_with(&input, &consumption, &AbortedSends::default());
+    let load = measured.phases[0].load.clone();
+    let grounds = SloInput {
+        scenario,
+        history: &history,
+        gaps: &gaps,
+        measured: &measured,
+        delivery: &delivery,
+        windows: &windows,
+        faults: &faults,
+        faults_of_controller: if events.controller_lost { &faults } else { &[] },
+        elections: events.elections,
+        candidacies: events.candidacies,
+        causes: &|_, _| Vec::from_iter(events.seen.map(str::to_owned)),
+        // Three records are lost, and nothing is known of ten more.
+        kept: Kept::Records(&[AcksRow { load, acks: 1, acked: 100, there: 87, unread: 10, deleted: 0 }]),
+        stored: &|| StoredResult::from(&crate::tests::result()),
+        scale: Scale::default(),
+        end_ns: 20 * S,
+    };
+    (grounds.judge(safe, &[]).0, grounds.bound())
+}
+
+fn verdicts(slo: &[&str]) -> Vec<SloVerdict> {
+    judge(&scenario(slo, ""), 10 * S..12 * S, KILL, true).0.iter().map(|row| row.verdict).collect()
+}
+
+#[test]
+fn an_slo_is_met_or_missed_by_the_number_of_its_phase() {
+    use SloVerdict::{Met, Missed};
+    assert_eq!(
+        verdicts(&[
+            "produce.p99 in steady <= 3ms",
+            "produce.p99 in failover <= 3ms",
+            "produce.max in failover <= 3s",
+            "unavailable(orders) in steady <= 100ms",
+            "unavailable(orders) in failover <= 1s",
+            "unavailable(orders) in failover <= 3s",
+        ]),
+        [Met, Missed, Met, Met, Missed, Met]
+    );
+}
+
+#[test]
+fn a_percentage_refers_to_the_other_phases_value() {
+    let scenario = scenario(&["throughput in failover >= 98% of steady", "produce.p50 in failover <= 1ms"], "");
+    let (rows, _) = judge(&scenario, 10 * S..12 * S, KILL, true);
+    assert_eq!(rows[0].verdict, SloVerdict::Met, "{rows:?}");
+    let limit = rows[0].limit_raw.expect("steady has a rate");
+    assert!((960.0..=990.0).contains(&limit), "98 % of about 1,000/s: {limit}");
+    assert_eq!(rows[1].verdict, SloVerdict::Missed);
+    assert!(rows[1].margin.expect("a limit above 0") < 0.0);
+}
+
+#[test]
+fn slos_need_samples_and_safety() {
+    // Rate and latency are not normal between the fault and the end of the run, so no time of recovery is known.
+    let (rows, _) = judge(&scenario(&["recover after kill-leader <= 1h"], ""), 10 * S..20 * S, KILL, true);
+    let why = "not before the next fault or the end";
+    assert_eq!((rows[0].verdict, rows[0].why.as_deref()), (SloVerdict::NoSamples, Some(why)));
+    // What is known may be enough for a judgement.
+    let (rows, _) = judge(&scenario(&["recover after kill-leader <= 5s"], ""), 10 * S..20 * S, KILL, true);
+    assert_eq!((rows[0].verdict, rows[0].why.as_deref()), (SloVerdict::Missed, Some(why)));
+    let (rows, _) = judge(&scenario(&["produce.p99 in steady <= 1ns"], ""), 0..0, KILL, false);
+    assert_eq!(rows[0].verdict, SloVerdict::NotJudged);
+    assert_eq!(rows[0].why.as_deref(), Some("not judged: safety failed"));
+}
+
+#[test]
+fn an_allowed_miss_is_reported() {
+    let allow = r#"allow = [{ what = "slo", why = "the disk is slow" }]"#;
+    let (rows, _) = judge(&scenario(&["produce.max in failover <= 3ms"], allow), 10 * S..12 * S, KILL, true);
+    assert_eq!(rows[0].verdict, SloVerdict::Allowed);
+}
+
+#[test]
+fn only_a_lost_controller_adds_an_election_to_the_bound() {
+    let scenario = scenario(&["unavailable(orders) in failover <= bound"], "");
+    let (_, without) = judge(&scenario, 10 * S..12 * S, KILL, true);
+    let (_, with) = judge(&scenario, 10 * S..12 * S, Events { controller_lost: true, ..KILL }, true);
+    let quorum: Vec<_> = with.terms.iter().filter(|term| !without.terms.contains(term)).collect();
+    assert_eq!(quorum.len(), 2, "{quorum:?}");
+    assert!(quorum.iter().all(|(name, nanos)| name.contains("fetch timeout") && *nanos > 0), "{quorum:?}");
+    assert_eq!(with.total_ns, with.terms.iter().map(|(_, nanos)| nanos).sum::<u64>());
+}
+
+#[test]
+fn a_missed_outage_has_only_the_causes_that_were_seen() {
+    let scenario = scenario(&["unavailable(orders) in failover <= bound"], "");
+    let why = |events: Events<'_>| {
+        // This is longer than any bound of these timeouts.
+        let (rows, bound) = judge(&scenario, 10 * S..19 * S, events, true);
+        assert!(bound.total_ns < 9 * S, "{bound:?}");
+        assert_eq!(rows[0].verdict, SloVerdict::Missed);
+        rows[0].why.clone().expect("it says why")
+    };
+    let nothing = "orders/0 from 10.0s: no cause was seen";
+    for kind in ["kill", "cut", "pause"] {
+        assert_eq!(why(Events { kind, ..KILL }), nothing);
+    }
+    assert_eq!(why(Events { seen: Some("no leader"), ..KILL }), "orders/0 from 10.0s: no leader");
+    let candidacies: Vec<u64> = (0..=timers::ROUNDS + 1).map(|round| 11 * S + round).collect();
+    let split = Events { candidacies: &candidacies, elections: &[12 * S], ..KILL };
+    assert!(why(split).ends_with(" candidacies for 1 election"));
+    // Candidacies within the bound, or at another time, explain nothing.
+    assert_eq!(why(Events { candidacies: &candidacies[1..], ..split }), nothing);
+    let late: Vec<u64> = candidacies.iter().map(|at| at + 8 * S + S / 2).collect();
+    assert_eq!(why(Events { candidacies: &late, ..split }), nothing);
+}
+
+#[test]
+fn a_lower_bound_of_a_count_decides_only_what_every_higher_count_would() {
+    use SloVerdict::{Met, Missed, NoSamples};
+    assert_eq!(verdicts(&["lost == 0", "lost < 3", "lost >= 3"]), [Missed, Missed, Met]);
+    assert_eq!(verdicts(&["lost <= 3", "lost == 3", "lost > 3", "lost == 5"]), [NoSamples; 4]);
+    let (rows, _) = judge(&scenario(&["lost <= 5"], ""), 0..0, KILL, true);
+    assert_eq!(rows[0].value, ">= 3");
+    assert_eq!(rows[0].why.as_deref(), Some("only a lower bound: 10 records could not be read back"));
+}
+
+#[test]
+fn an_outage_that_the_end_of_the_run_has_ended_is_marked_and_meets_no_limit() {
+    use SloVerdict::{Met, Missed, NoSamples};
+    let scenario = scenario(&["outage <= 9s", "outage <= 1s", "outage >= 1s", "outage in steady <= 1s"], "");
+    let (rows, _) = judge(&scenario, 15 * S..20 * S, Events { until_ns: 20 * S, ..KILL }, true);
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.verdict)), [NoSamples, Missed, Met, Met]);
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.value.starts_with("> "))), [true, true, true, false]);
+    let (rows, _) = judge(&scenario, 15 * S..20 * S, Events { until_ns: 19 * S, ..KILL }, true);
+    assert_eq!((rows[0].value.as_str(), rows[0].verdict), ("5.00s", Met), "it has ended by itself");
+}
+
+#[test]
+fn availability_is_the_share_of_the_time_without_an_outage() {
+    let lines =
+        ["availability in steady >= 100%", "availability in failover >= 91%", "availability in failover >= 89%"];
+    let (rows, _) = judge(&scenario(&lines, ""), 10 * S..12 * S, KILL, true);
+    // One of two partitions was out for two of ten seconds.
+    let value = rows[1].value_raw.expect("it was measured");
+    assert!((0.899..0.901).contains(&value), "{value}");
+    assert_eq!(rows[0].value, "100%");
+    let verdicts: Vec<SloVerdict> = rows.iter().map(|row| row.verdict).collect();
+    assert_eq!(verdicts, [SloVerdict::Met, SloVerdict::Missed, SloVerdict::Met]);
+}
+
+#[test]
+fn the_throughput_of_a_run_is_that_of_all_its_phases_together() {
+    let (rows, _) = judge(&scenario(&["throughput >= 1k/s"], ""), 0..0, KILL, true);
+    assert_eq!((rows[0].value_raw, rows[0].verdict), (Some(999.9), SloVerdict::Missed));
+}
+
+#[test]
+fn an_outage_is_not_cut_off_at_the_end_of_its_phase() {
+    let (rows, _) = judge(&scenario(&["outage in steady <= 2s"], ""), 9 * S..15 * S, KILL, true);
+    assert_eq!((rows[0].value.as_str(), rows[0].verdict), ("6.00s", SloVerdict::Missed));
+}
+
+#[test]
+fn a_value_that_comes_from_another_phase_says_so() {
+    let why = |line: &str, outage| judge(&scenario(&[line], ""), outage, KILL, true).0.remove(0).why;
+    // The fault catches the last record of `steady`.
+    let caught = 10 * S - 2_000_000..12 * S;
+    assert!(why("produce.max in steady <= 1s", caught.clone()).is_some_and(|why| why.contains("kill-leader")));
+    assert_eq!(why("produce.p99 in steady <= 1s", caught), None);
+    assert_eq!(why("produce.max in steady <= 1s", 8 * S..12 * S), None, "it was held up before the fault");
+    let backlog = why("throughput in failover >= 1k/s", 8 * S..12 * S);
+    assert_eq!(backlog.as_deref(), Some("with a backlog of 750 records of earlier phases"));
+}
