@@ -25,7 +25,7 @@ const EXCEPTIONS: [&str; 4] = [
     // It turns such output into plain words.
     "fuzzer/src/plain.rs",
     // A line of a trace has every field of its event.
-    "report/src/files.rs",
+    "report/src/render/files.rs",
     // These are tests.
     "report/src/measure/equivalence.rs",
     "report/src/measure/properties.rs",

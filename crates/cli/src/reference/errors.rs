@@ -5,7 +5,7 @@ use collections::SortedMap;
 use super::markdown::{inline, paragraph, table};
 use crate::arguments::help::{EXIT_CODES, SEVERAL_RUNS};
 
-const SOURCE: &str = include_str!("../../../run/scenario/src/diagnostic.rs");
+const SOURCE: &str = include_str!("../../../run/scenario/src/syntax/diagnostic.rs");
 const ERROR: &str = "Error: ";
 const WARNING: &str = "Warning: ";
 

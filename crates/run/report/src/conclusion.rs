@@ -6,25 +6,27 @@ use history::counts::{BIN_NS, Counts};
 use history::{History, ReadBack, Setup};
 use scenario::{FaultLine, Load, Scenario};
 
-use crate::circumstances::{AcksRow, Conditions, OverloadRow};
-use crate::consistency::{ConsistencyInput, DrainedPhase, SingleRecords, Source};
-use crate::controllers::ActiveControllers;
-use crate::decision::broken;
+use crate::measure::acks;
 use crate::measure::benchmark::BenchmarkMetrics;
+use crate::measure::circumstances::{AcksRow, Conditions, OverloadRow};
+use crate::measure::controllers::ActiveControllers;
+use crate::measure::outage::{self, OutageFacts, Pipelines, ThrottledWriter};
+use crate::measure::played::{MissedFault, PlayedFault, spans};
+use crate::measure::shortfall::{Holds, Outcomes, Reason, Shortfall};
 use crate::measure::{
     AbortedSends, Consumption, Delivery, Gaps, Gauge, GroupSize, Input, Logs, Measured, OUTAGE_NS, RampRow, Window,
     counts, from_sources, gaps, groups_of, measure_with,
 };
-use crate::outage::{self, OutageFacts, Pipelines, ThrottledWriter};
-use crate::played::{MissedFault, PlayedFault, spans};
 use crate::result::{Build, CheckOutcome, RunResult};
-use crate::shortfall::{Holds, Outcomes, Reason, Shortfall};
-use crate::slo::{Kept, ProgramRecovery, SloInput};
 use crate::stored::read::SCHEMA_VERSION;
 use crate::stored::result::StoredResult;
-use crate::verdict::VerdictReason;
-use crate::work::{self, LoadSource, WorkInput};
-use crate::{acks, consistency, symptom};
+use crate::verdict::consistency;
+use crate::verdict::consistency::{ConsistencyInput, DrainedPhase, SingleRecords, Source};
+use crate::verdict::decision::broken;
+use crate::verdict::reason::VerdictReason;
+use crate::verdict::slo::{Kept, ProgramRecovery, SloInput};
+use crate::verdict::symptom;
+use crate::verdict::work::{self, LoadSource, WorkInput};
 
 /// What happened in a run, apart from its records.
 pub struct RunTimeline<'a> {

@@ -4,16 +4,16 @@ use scenario::released::Scenario;
 use scenario::timers::Bound;
 use serde::{Serialize, Serializer};
 
-use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
+use crate::measure::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
+use crate::measure::usage::{self, ResourceRow, WorkRow};
 use crate::measure::{Measured, Window};
+use crate::render::terminal::{self, Style};
+use crate::result::simulation_mode::SimulationMode;
 use crate::result::{
     self, Build, CheckRow, CoreRow, Cost, Crash, CrashKind, EventCount, LossRow, ProcessCrash, ReachRow, SkippedRow,
     SloRow, StuckRow, ViolationRow, first_violation,
 };
-use crate::simulation_mode::SimulationMode;
-use crate::terminal::{self, Style};
-use crate::usage::{self, ResourceRow, WorkRow};
-use crate::verdict::{Verdict, VerdictReason};
+use crate::verdict::reason::{Verdict, VerdictReason};
 
 /// [`crate::RunResult`] describes the fields.
 #[derive(Clone, PartialEq, Debug)]
@@ -92,7 +92,7 @@ impl Usage {
         let mut source = Source::default();
         source.0.usage = usage::Usage::of(scenario);
         source.0.whose = SimulationMode::of(scenario);
-        source.0.command_places = crate::command::command_places(scenario);
+        source.0.command_places = crate::text::command::command_places(scenario);
         RunResult::from(*source.0).usage
     }
 }
@@ -244,11 +244,11 @@ impl Serialize for RunResult {
 }
 
 pub fn files(result: &RunResult, resolved: &str) -> Vec<(&'static str, Vec<u8>)> {
-    crate::files::files(&result.current(), resolved)
+    crate::render::files::files(&result.current(), resolved)
 }
 
 pub fn env_json(result: &RunResult, cost: &Cost, os: &str, arch: &str) -> Vec<u8> {
-    crate::files::env_json(&result.current(), cost, os, arch)
+    crate::render::files::env_json(&result.current(), cost, os, arch)
 }
 
 pub fn summary(result: &RunResult, style: Style) -> String {

@@ -5,10 +5,10 @@ use check::{Finding, Judgement, Reason, ReasonKind, Violation};
 use scenario::timers::Bound;
 
 use super::*;
-use crate::failure_timeline::check_rows;
 use crate::measure::{FaultSpan, Gauge, Input, Window, gaps, measure};
 use crate::result::{Build, CheckOutcome, CheckRow, ReachRow, RunResult, SloRow, SloVerdict};
-use crate::verdict::Verdict;
+use crate::verdict::failure_timeline::check_rows;
+use crate::verdict::reason::Verdict;
 
 const S: u64 = 1_000_000_000;
 
@@ -361,9 +361,9 @@ fn the_plot_of_throughput_shows_the_measured_bytes() {
     for bin in &mut result.measured.bins {
         bin.bytes = bin.acked * 500;
     }
-    let even = crate::plot::throughput(&result);
+    let even = crate::render::plot::throughput(&result);
     result.measured.bins.iter_mut().rfind(|bin| bin.acked > 0).unwrap().bytes /= 2;
-    assert!(even.contains("MB/s") && crate::plot::throughput(&result) != even);
+    assert!(even.contains("MB/s") && crate::render::plot::throughput(&result) != even);
 }
 
 #[test]
@@ -410,9 +410,9 @@ fn a_ramp_marks_its_bounds_and_has_the_readers_of_each_step() {
 #[test]
 fn the_plot_of_latency_has_a_curve_for_each_load() {
     let mut result = result();
-    assert!(!crate::plot::latency(&result).contains("p99 of"));
+    assert!(!crate::render::plot::latency(&result).contains("p99 of"));
     let other = result.measured.bins.iter().map(|bin| crate::measure::Bin { load: "other".into(), ..bin.clone() });
     result.measured.bins.extend(other.collect::<Vec<_>>());
-    let svg = crate::plot::latency(&result);
+    let svg = crate::render::plot::latency(&result);
     assert!(svg.contains("p99 of writers") && svg.contains("e2e p99 of other"), "{svg}");
 }

@@ -1,63 +1,40 @@
-//! Reads scenario files strictly and reports all problems of a file at once.
+//! Reads scenario files, and generates the plan of each seed.
 //!
 //! [`read`] returns a [`Scenario`] with warnings, or every problem of the file with its line, its column and what was
 //! probably meant. No key is ignored: a key that this version does not support is refused as such, and an unknown key
 //! is refused with a suggestion. [`Scenario::resolved`] writes the scenario back with all defaults.
 //!
+//! | module | does |
+//! |---|---|
+//! | `syntax`, `parse` | turn text into a document, and the document into a scenario; `parse/reader` declares the keys |
+//! | `model`, `fault`, `metric` | define a scenario, each fault and each metric |
+//! | `lint` | finds mistakes in a well-formed scenario, such as a fault on a broker that does not exist |
+//! | `generate` | chooses the values and faults that a scenario leaves to the seed |
+//! | `derived` | computes what follows from a scenario, such as node properties and time bounds |
+//!
 //! The crate reads no files; the caller does that.
 
 #![doc(hidden)]
 
-mod asked;
-pub mod buffers;
-mod chaos;
-mod client_properties;
-mod configs;
-mod diagnostic;
-mod document;
-mod effective;
+mod derived;
 mod fault;
-mod formula;
-pub mod hardware;
-mod include;
-mod interpret;
-mod key;
+mod generate;
 mod lint;
 pub mod metric;
 mod model;
-pub mod node;
-pub mod offered;
-mod permissions;
-mod precedence;
-mod presets;
-mod property;
-pub mod queues;
-mod racks;
-pub mod reach;
-pub mod reader;
+mod parse;
 pub mod released;
-mod requirements;
-mod scaling;
-mod schema;
-mod scope;
-mod secure;
-mod set;
-pub mod setup;
-pub mod slo;
-mod term;
-mod themes;
-pub mod timers;
-mod toml_text;
-mod tree;
-pub mod units;
-mod workload;
+mod syntax;
 
 use collections::StableSort;
 
-pub use chaos::Plan;
 pub use config::Conduct;
-pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code};
-pub use effective::Effective;
+pub use derived::effective::Effective;
+pub use derived::hardware::prices;
+pub use derived::requirements::Requirement;
+pub use derived::scaling::Factors;
+pub use derived::scope::Scope;
+pub use derived::{buffers, hardware, node, offered, queues, setup, timers};
 pub use fault::catalog::spec::FaultSpec;
 pub use fault::origin::FaultOrigin;
 pub use fault::{
@@ -67,9 +44,7 @@ pub use fault::{
     Trigger, TriggerEvent, Until, Upgrade, VoterFault, VoterOrder, can_retry, forced_errors, is_here as fault_is_here,
     words as fault_words,
 };
-pub use formula::{show_distribution, show_price};
-pub use hardware::prices;
-pub use include::{Files, Setting};
+pub use generate::Plan;
 pub use metric::{Metric, Statistic};
 pub use model::autoscale::Autoscale;
 pub use model::avro::{Avro, AvroError};
@@ -92,17 +67,19 @@ pub use model::{
     Allow, Arrivals, Cluster, DiskSpec, Expect, GROUP_PROTOCOLS, Group, GroupAssignor, Hardware, Keys, LinkSpec, Load,
     Pace, Phase, Produce, Reach, Scenario, Timers, Topic, Work, client_host,
 };
-pub use reach::{EventTerm, ReachKind};
-pub use reader::added::BadAddition;
-pub use reader::reference::key_reference;
-pub use requirements::Requirement;
-pub use scaling::Factors;
-pub use schema::json_schema;
-pub use scope::Scope;
-pub use slo::{Limit, Op, Placed, Slo, When};
-pub use term::{LinkTerm, NodeTerm, Sides};
-pub use toml_text::{key as toml_key, quoted};
-pub use workload::{driver_of, is_workload};
+pub use parse::include::{Files, Setting};
+pub use parse::reader::added::BadAddition;
+pub use parse::reader::reference::key_reference;
+pub use parse::schema::json_schema;
+pub use parse::slo::{Limit, Op, Placed, Slo, When};
+pub use parse::workload::{driver_of, is_workload};
+pub use parse::{reader, slo};
+pub use syntax::diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code};
+pub use syntax::formula::{show_distribution, show_price};
+pub use syntax::reach::{EventTerm, ReachKind};
+pub use syntax::term::{LinkTerm, NodeTerm, Sides};
+pub use syntax::toml_text::{key as toml_key, quoted};
+pub use syntax::{reach, units};
 pub use world::Price;
 
 #[cfg(test)]
@@ -188,15 +165,15 @@ fn read_checking(
     } else {
         source.sets_from = source.text.len();
     }
-    let is_workload = workload::is_workload(path);
+    let is_workload = parse::workload::is_workload(path);
     let (mut root, changes) = if is_workload {
-        workload::document(&source, files, &mut problems)
+        parse::workload::document(&source, files, &mut problems)
             .map_err(|file| Rejection { source: file.0, problems: file.1 })?
     } else {
-        let mut root = document::parse(&source, &mut problems);
-        include::complete_description(&mut root);
-        let changes = set::apply(&mut root, &source, &mut problems);
-        workload::refuse_driver(&changes, &mut problems);
+        let mut root = syntax::document::parse(&source, &mut problems);
+        parse::include::complete_description(&mut root);
+        let changes = parse::set::apply(&mut root, &source, &mut problems);
+        parse::workload::refuse_driver(&changes, &mut problems);
         (root, changes)
     };
     let of_files = problems.list.len();
@@ -204,21 +181,21 @@ fn read_checking(
         let what_to_do = "`simctl init FILE` writes a first scenario".to_owned();
         return Err(Rejection::unreadable(path, "this file is empty, or all comments", Some(what_to_do)));
     }
-    document::guessed(&root, &decoded, &mut problems);
-    let themes = themes::take(&mut root, &changes, &source, &mut problems);
-    let mut scenario = interpret::interpret(&mut root, &changes, files, &source, &mut problems)
+    syntax::document::guessed(&root, &decoded, &mut problems);
+    let themes = generate::themes::take(&mut root, &changes, &source, &mut problems);
+    let mut scenario = parse::interpret::interpret(&mut root, &changes, files, &source, &mut problems)
         .map_err(|file| Rejection { source: file.0, problems: file.1 })?;
     if let Some(scenario) = &mut scenario {
         if checks_draws || scenario.swarm.is_empty() {
             lint::lint(scenario, &root, &mut problems, &source);
         }
         if checks_draws && !problems.has_errors() {
-            themes::check(scenario, &themes, &changes, &source, &mut problems);
+            generate::themes::check(scenario, &themes, &changes, &source, &mut problems);
         }
         scenario.swarm.extend(themes.into_iter().map(|theme| theme.line));
     }
     if is_workload && !root.is_empty() {
-        workload::without_repeats(&mut problems, of_files);
+        parse::workload::without_repeats(&mut problems, of_files);
     }
     problems.sort();
     match scenario {
@@ -229,15 +206,16 @@ fn read_checking(
 
 /// The topics for which the text of an accepted scenario, with its `--set`, has no such key.
 pub fn topics_without(source: &Source, key: &str) -> Vec<String> {
-    if workload::is_workload(&source.path) {
+    if parse::workload::is_workload(&source.path) {
         return Vec::new();
     }
     let mut problems = Problems::default();
-    let mut root = document::parse(source, &mut problems);
-    set::apply(&mut root, source, &mut problems);
+    let mut root = syntax::document::parse(source, &mut problems);
+    parse::set::apply(&mut root, source, &mut problems);
     let mut names = Vec::new();
-    for topic in tree::table_mut(&mut root, &["topics"]).into_iter().flatten() {
-        if matches!(&topic.node.value, document::TomlValue::Table(keys) if keys.iter().all(|it| it.key != key)) {
+    for topic in syntax::tree::table_mut(&mut root, &["topics"]).into_iter().flatten() {
+        if matches!(&topic.node.value, syntax::document::TomlValue::Table(keys) if keys.iter().all(|it| it.key != key))
+        {
             names.push(topic.key.clone());
         }
     }
@@ -246,7 +224,7 @@ pub fn topics_without(source: &Source, key: &str) -> Vec<String> {
 
 /// Whether a property of Kafka's clients would change a load.
 pub fn is_property_of_loads(name: &str) -> bool {
-    client_properties::PROPERTIES.iter().any(|known| known.name == name)
+    parse::client_properties::PROPERTIES.iter().any(|known| known.name == name)
 }
 
 /// A valid scenario of a test.
@@ -260,7 +238,11 @@ pub fn good(text: &str) -> Scenario {
 
 /// The names of Kafka's properties that `config` may set, for topics or for nodes.
 pub fn property_names(of_topics: bool) -> Vec<&'static str> {
-    let mut names = property::names(if of_topics { property::PropertyOf::Topic } else { property::PropertyOf::Node });
+    let mut names = parse::property::names(if of_topics {
+        parse::property::PropertyOf::Topic
+    } else {
+        parse::property::PropertyOf::Node
+    });
     names.stable_sort();
     names
 }

@@ -8,13 +8,13 @@ use proptest::test_runner::RngSeed;
 use scenario::Scenario;
 
 use crate::conclusion::{Records, RunTimeline, blank};
-use crate::controllers::ActiveControllers;
+use crate::measure::controllers::ActiveControllers;
 use crate::measure::folded::counts_of;
+use crate::measure::played::PlayedFault;
 use crate::measure::rows::{FaultRow, PhaseRow, Window};
 use crate::measure::synthetic::{END, FAULT, MS, S, SyntheticRun, arrivals};
-use crate::played::PlayedFault;
 use crate::result::{Build, RunResult};
-use crate::verdict::Verdict;
+use crate::verdict::reason::Verdict;
 
 /// When the loads begin.
 const ORIGIN: u64 = 3 * S;

@@ -5,30 +5,48 @@
 //! *intended*; acknowledgements are counted when they came.
 
 mod aborted;
+pub mod acks;
 mod applications;
 pub(crate) mod benchmark;
 mod buckets;
+pub(crate) mod circumstances;
 mod consumption;
+pub mod controllers;
 pub mod counts;
 mod delivery;
 mod fault_row;
 mod gaps;
+pub mod gauges;
 mod group_sizes;
 mod groups;
 mod input;
 mod latency;
 mod logs;
+pub(crate) mod lower_bounds;
+pub mod meters;
+pub mod outage;
 mod partitions;
 mod phase_row;
+pub mod played;
 mod queue_progress;
 mod queues;
+pub mod racks;
 mod ramp;
+pub(crate) mod real_units;
 mod recovery;
+pub mod removals;
+pub(crate) mod responses;
 mod rows;
+pub(crate) mod scale;
 mod sends;
 mod series;
+pub(crate) mod shortfall;
+pub mod smooth;
 mod sources;
+pub(crate) mod step_loads;
 mod totals;
+pub(crate) mod usage;
+pub mod users;
 mod view;
 
 use collections::SortedSet;

@@ -6,8 +6,8 @@ use history::counts::{BIN_NS, Histogram, Span};
 use history::{SendOutcome, SendRef};
 use serde::Serialize;
 
-use crate::format::{duration, megabytes, rate};
 use crate::measure::latency::{Latency, Samples, ended};
+use crate::text::format::{duration, megabytes, rate};
 
 /// So many records may be on their way at the end of a step by chance, however few it has.
 const ON_THEIR_WAY: u64 = 10;

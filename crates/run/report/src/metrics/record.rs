@@ -8,11 +8,11 @@ use scenario::{Metric, Statistic};
 
 use super::amount::{Amount, Amounts};
 use super::recorder::Recorder;
-use crate::circumstances::OutageRow;
-use crate::lower_bounds::PhasesEnd;
+use crate::measure::circumstances::OutageRow;
+use crate::measure::lower_bounds::PhasesEnd;
+use crate::measure::racks::TrafficKind;
+use crate::measure::responses::Responses;
 use crate::measure::{BIN_NS, Delivery, FaultRow, Latency, OUTAGE_NS, PhaseRow, Totals, Window};
-use crate::racks::TrafficKind;
-use crate::responses::Responses;
 use crate::stored::measured::StoredMeasured;
 use crate::stored::usage::StoredUsage;
 

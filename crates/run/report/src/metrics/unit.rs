@@ -4,7 +4,7 @@ use scenario::Metric;
 use scenario::metric::Quantity;
 
 use super::amount::Amount;
-use crate::format::{duration, percent, rate};
+use crate::text::format::{duration, percent, rate};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {

@@ -5,21 +5,21 @@ use std::collections::BTreeMap;
 use scenario::timers::Bound;
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
-use crate::fingerprint::Fingerprint;
-use crate::loss_events::LossEventRow;
 use crate::measure::Window;
+use crate::measure::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
+use crate::measure::responses::Responses;
 use crate::metrics::amount::Amounts;
 use crate::metrics::record::Tables;
-use crate::real_target::RealTarget;
-use crate::responses::Responses;
+use crate::result::loss_events::LossEventRow;
+use crate::result::real_target::RealTarget;
 use crate::result::{
     Build, CheckRow, CoreRow, Crash, LossRow, ProcessCrash, ReachRow, RunResult, SkippedRow, SloRow, StuckRow,
 };
 use crate::stored::measured::StoredMeasured;
 use crate::stored::usage::StoredUsage;
-use crate::symptom;
-use crate::verdict::Verdict;
+use crate::verdict::fingerprint::Fingerprint;
+use crate::verdict::reason::Verdict;
+use crate::verdict::symptom;
 
 /// The result of a run of this release or of an earlier one. [`RunResult`] describes the fields.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -49,7 +49,7 @@ pub struct StoredResult {
     pub checks: Vec<CheckRow>,
     pub slo: Vec<SloRow>,
     pub reached: Vec<ReachRow>,
-    #[serde(deserialize_with = "crate::bound::read_optional")]
+    #[serde(deserialize_with = "crate::result::bound::read_optional")]
     pub bound: Option<Bound>,
     pub crashes: Vec<Crash>,
     pub stops: Vec<Crash>,

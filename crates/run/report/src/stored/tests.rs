@@ -5,9 +5,10 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::measure::ReaderRow;
+use crate::render::files;
 use crate::tests::{failing, result};
 use crate::{
-    EventCount, Exemption, PredictionError, ProgramRow, ReadError, RealTarget, RunResult, StoredResult, WorkRow, files,
+    EventCount, Exemption, PredictionError, ProgramRow, ReadError, RealTarget, RunResult, StoredResult, WorkRow,
     read_result, released,
 };
 

@@ -2,18 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::exemption::Exemption;
-use crate::idle::IdleRow;
 use crate::measure::Delivery;
-use crate::not_checked::NotChecked;
-use crate::programs::ProgramRow;
-use crate::racks::RackTraffic;
-use crate::real_target::RealTarget;
+use crate::measure::racks::RackTraffic;
+use crate::measure::scale::Scale;
+use crate::measure::usage::{PredictionError, ResourceRow, WorkRow};
+use crate::measure::users::UserRow;
 use crate::result::RunResult;
-use crate::scale::Scale;
-use crate::simulation_mode::SimulationMode;
-use crate::usage::{PredictionError, ResourceRow, WorkRow};
-use crate::users::UserRow;
+use crate::result::exemption::Exemption;
+use crate::result::idle::IdleRow;
+use crate::result::not_checked::NotChecked;
+use crate::result::programs::ProgramRow;
+use crate::result::real_target::RealTarget;
+use crate::result::simulation_mode::SimulationMode;
 
 /// [`RunResult`] and [`crate::Usage`] describe the fields. Only a simulated run has counts: with `real` they are 0.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

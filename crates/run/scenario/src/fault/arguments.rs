@@ -6,10 +6,10 @@ use config::inheritance;
 use config::release::Release;
 use protocol::ErrorCode;
 
-use crate::diagnostic::Spanned;
 use crate::fault::message::MessageTerm;
 use crate::model::security::Right;
-use crate::term::{LinkTerm, NodeTerm};
+use crate::syntax::diagnostic::Spanned;
+use crate::syntax::term::{LinkTerm, NodeTerm};
 
 /// What happens to the log directories of a broker. The keys `dir` and `of` say to which.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -2,13 +2,13 @@
 
 use protocol::ApiKey;
 
-use crate::diagnostic::{Spanned, code};
 use crate::fault::content::{Content, WITH_PARTITIONS};
 use crate::fault::keys::{KeyWriter, Keys};
 use crate::fault::message::MessageTerm;
 use crate::fault::until::{self, Until};
-use crate::term;
-use crate::units::{self, ParseError, show_duration};
+use crate::syntax::diagnostic::{Spanned, code};
+use crate::syntax::term;
+use crate::syntax::units::{self, ParseError, show_duration};
 
 /// A key of [`Details`]. The specification of a fault lists those that it takes.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -8,10 +8,10 @@ use std::slice;
 use runtime::{EffectPoint, Side};
 use world::{Lose, Which};
 
-use crate::diagnostic::Spanned;
 use crate::fault::message::MessageTerm;
-use crate::term::{LinkTerm, NodeTerm};
-use crate::units::show_duration;
+use crate::syntax::diagnostic::Spanned;
+use crate::syntax::term::{LinkTerm, NodeTerm};
+use crate::syntax::units::show_duration;
 
 /// What a fault acts on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -4,11 +4,11 @@ use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::slice;
 
-use crate::diagnostic::{Problems, Source, Spanned, code};
-use crate::document::{Fields, TomlValue, read_at, text};
-use crate::term::{self, LinkTerm, NodeTerm};
-use crate::toml_text::quoted;
-use crate::units::{self, ParseError};
+use crate::syntax::diagnostic::{Problems, Source, Spanned, code};
+use crate::syntax::document::{Fields, TomlValue, read_at, text};
+use crate::syntax::term::{self, LinkTerm, NodeTerm};
+use crate::syntax::toml_text::quoted;
+use crate::syntax::units::{self, ParseError};
 
 /// The keys of one line of `faults`.
 ///

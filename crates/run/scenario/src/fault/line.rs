@@ -2,8 +2,6 @@
 
 use std::ops::Range;
 
-use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
-use crate::document::{self, Fields, TomlNode, comes_later};
 use crate::fault::action::{Action, FaultKind};
 use crate::fault::details::Details;
 use crate::fault::families::Target;
@@ -11,8 +9,10 @@ use crate::fault::keys::{KeyWriter, Keys};
 use crate::fault::origin::FaultOrigin;
 use crate::fault::traits::StopsProcess;
 use crate::fault::trigger::{self, Trigger};
-use crate::toml_text::{list, quoted, table};
-use crate::units::{self, show_duration};
+use crate::syntax::diagnostic::{Problems, Source, Spanned, Suggest, code};
+use crate::syntax::document::{self, Fields, TomlNode, comes_later};
+use crate::syntax::toml_text::{list, quoted, table};
+use crate::syntax::units::{self, show_duration};
 
 /// The names of the world's vocabulary and the reserved `run`.
 fn first_words() -> impl Iterator<Item = &'static str> {
@@ -164,7 +164,8 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
 /// Finds the one key of a line that names a fault.
 fn find_kind(entries: &[document::Entry], fields: &Fields<'_>, problems: &mut Problems) -> Option<FaultKind> {
     // `pause` is a fault, but also the time that a `roll` waits between two hosts.
-    let is_like_roll = |key: &str| crate::diagnostic::closest(key, &["roll"]).is_some() || key.starts_with("roll");
+    let is_like_roll =
+        |key: &str| crate::syntax::diagnostic::closest(key, &["roll"]).is_some() || key.starts_with("roll");
     let waits = units::duration(fields.peek("pause")).is_ok();
     let rolls = entries.iter().any(|entry| entry.key == "roll" || waits && is_like_roll(&entry.key));
     let is_word = |key: &str| (is_here(key) || first_words().any(|word| word == key)) && !(rolls && key == "pause");

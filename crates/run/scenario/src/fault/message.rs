@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use protocol::ApiKey;
 
-use crate::diagnostic::{Spanned, closest, code};
-use crate::term::{self, LinkTerm};
-use crate::units::ParseError;
+use crate::syntax::diagnostic::{Spanned, closest, code};
+use crate::syntax::term::{self, LinkTerm};
+use crate::syntax::units::ParseError;
 
 /// Messages on links.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -1,11 +1,11 @@
 //! The properties of a fault that the reader, the lints, the fault budget and real clusters ask for.
 
-use crate::diagnostic::Spanned;
 use crate::fault::action::{Action, FaultKind};
 use crate::fault::details::Detail;
 use crate::fault::families::{NetworkAction, Target};
 use crate::model::security::Security;
-use crate::term::NodeTerm;
+use crate::syntax::diagnostic::Spanned;
+use crate::syntax::term::NodeTerm;
 
 /// The properties of a kind of fault. Similar faults share most of them: `Traits { has_duration: false, ..DISK }`.
 #[derive(Clone, Copy)]

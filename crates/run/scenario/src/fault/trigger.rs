@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use crate::diagnostic::{Spanned, code};
 use crate::fault::keys::Keys;
-use crate::reach::{self, EventTerm};
-use crate::units::{self, ParseError, show_duration};
+use crate::syntax::diagnostic::{Spanned, code};
+use crate::syntax::reach::{self, EventTerm};
+use crate::syntax::units::{self, ParseError, show_duration};
 
 /// What a fault follows. It waits for that from its time (`at`) on.
 #[derive(Clone, PartialEq, Eq, Debug)]

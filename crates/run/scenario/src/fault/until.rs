@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use crate::diagnostic::{closest, code};
 use crate::fault::trigger::{self, show_delay};
-use crate::reach::{self, EventTerm};
-use crate::term::{self, NodeTerm};
-use crate::units::ParseError;
+use crate::syntax::diagnostic::{closest, code};
+use crate::syntax::reach::{self, EventTerm};
+use crate::syntax::term::{self, NodeTerm};
+use crate::syntax::units::ParseError;
 
 /// When a held message is released.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -1,8 +1,8 @@
 //! Checks the names in `work(NAME)` and `effect(LABEL)` of `allow`.
 
-use crate::diagnostic::{Suggest, code};
+use crate::derived::requirements::Requirement;
 use crate::lint::context::Lint;
-use crate::requirements::Requirement;
+use crate::syntax::diagnostic::{Suggest, code};
 
 impl Lint<'_> {
     /// An unknown name is no error: a seed may leave a load out, and a command may add a fault.

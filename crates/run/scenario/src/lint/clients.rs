@@ -5,13 +5,13 @@ use protocol::batch::Codec;
 use world::Quantiles;
 
 use super::context::Lint;
-use crate::diagnostic::code;
+use crate::derived::timers::client_of;
 use crate::model::content::Values;
 use crate::model::handling::{CommitAt, SlowRecord};
 use crate::model::shape::RateSource;
 use crate::model::{Load, Work};
-use crate::timers::client_of;
-use crate::units::{show_duration, show_size};
+use crate::syntax::diagnostic::code;
+use crate::syntax::units::{show_duration, show_size};
 
 /// What a record keeps at least when it is compressed: its number, its offset and its lengths.
 const COMPRESSED_MIN: u64 = 16;

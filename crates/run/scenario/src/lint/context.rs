@@ -2,13 +2,13 @@
 
 use std::ops::Range;
 
-use crate::diagnostic::{Problems, Source, Suggest, code};
-use crate::document::within;
+use crate::derived::node;
 use crate::fault::{Action, At, FaultLine, Target};
 use crate::model::Scenario;
-use crate::node;
-use crate::slo::Slo;
-use crate::term::NodeTerm;
+use crate::parse::slo::Slo;
+use crate::syntax::diagnostic::{Problems, Source, Suggest, code};
+use crate::syntax::document::within;
+use crate::syntax::term::NodeTerm;
 
 pub(super) struct Lint<'a> {
     pub(super) scenario: &'a Scenario,

@@ -9,15 +9,15 @@ use std::time::Duration;
 use collections::StableSort;
 use protocol::run_time::nanos;
 
-use crate::diagnostic::{Spanned, code};
+use crate::derived::hardware::{disk_of, link};
 use crate::fault::{
     Action, ClockAction, DiskAction, FaultLine, Heal, NeedsProcess, NetworkAction, Slower, Target, TopicOrder,
 };
-use crate::hardware::{disk_of, link};
 use crate::lint::context::Lint;
 use crate::model::{LinkSpec, Scenario};
-use crate::term::{LinkTerm, NodeTerm};
-use crate::units::show_duration;
+use crate::syntax::diagnostic::{Spanned, code};
+use crate::syntax::term::{LinkTerm, NodeTerm};
+use crate::syntax::units::show_duration;
 
 /// A fault with its beginning and its end.
 struct ActiveFault<'a> {

@@ -2,11 +2,11 @@
 
 use collections::SortedSet;
 
-use crate::diagnostic::{Spanned, Suggest, code};
+use crate::derived::node;
 use crate::fault::{Action, DirectoryFault, FaultLine, Mistake, Target};
 use crate::lint::context::Lint;
-use crate::node;
-use crate::term::NodeTerm;
+use crate::syntax::diagnostic::{Spanned, Suggest, code};
+use crate::syntax::term::NodeTerm;
 
 impl Lint<'_> {
     /// Whether a fault is for all directories of its node, or names one that has a metadata log.

@@ -2,13 +2,13 @@
 
 use std::ops::Range;
 
-use crate::diagnostic::{Spanned, Suggest, code};
-use crate::document::within;
 use crate::fault::{Action, At, Awaited, Clients, FaultLine, Heal, Senders, TriggerEvent};
 use crate::lint::context::{Lint, terms};
-use crate::reach::EventTerm;
-use crate::term::NodeTerm;
-use crate::units;
+use crate::syntax::diagnostic::{Spanned, Suggest, code};
+use crate::syntax::document::within;
+use crate::syntax::reach::EventTerm;
+use crate::syntax::term::NodeTerm;
+use crate::syntax::units;
 
 impl Lint<'_> {
     pub(super) fn faults(&mut self) {

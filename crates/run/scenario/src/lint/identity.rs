@@ -2,10 +2,10 @@
 
 use history::Keep;
 
-use crate::diagnostic::{Suggest, code};
 use crate::fault::{Action, DirectoryFault, FaultLine, ProcessAction};
 use crate::lint::context::{self, Lint};
-use crate::term::NodeTerm;
+use crate::syntax::diagnostic::{Suggest, code};
+use crate::syntax::term::NodeTerm;
 
 impl Lint<'_> {
     /// Only the controllers of a cluster whose log names the voters can be added and removed.

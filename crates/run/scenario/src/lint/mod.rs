@@ -21,12 +21,12 @@ mod slo;
 mod slos;
 mod topics;
 
-use crate::chaos::swarm::least;
-use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
-use crate::document::Entry;
-use crate::effective::Effective;
+use crate::derived::effective::Effective;
 use crate::fault::TriggerEvent;
+use crate::generate::swarm::least;
 use crate::model::{Scenario, Work};
+use crate::syntax::diagnostic::{Problems, Source, Spanned, Suggest, code};
+use crate::syntax::document::Entry;
 use context::Lint;
 
 /// Reports everything that makes no sense for at least one seed.

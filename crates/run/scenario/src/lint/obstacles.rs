@@ -10,15 +10,16 @@ use client::{ClientConfig, GroupProtocol};
 use collections::SortedSet;
 use config::{Config, inheritance};
 
-use crate::diagnostic::{Severity, code};
-use crate::effective::Effective;
+use crate::derived::effective::Effective;
+use crate::derived::hardware;
+use crate::derived::node;
+use crate::derived::queues::{GroupNumber, NUMBERS};
+use crate::derived::timers::{client_config, client_of};
 use crate::fault::{Action, ProcessAction};
 use crate::model::shape::RateSource;
 use crate::model::{Group, Load, Produce, Scenario, Work};
-use crate::queues::{GroupNumber, NUMBERS};
-use crate::timers::{client_config, client_of};
-use crate::units::show_duration;
-use crate::{hardware, node};
+use crate::syntax::diagnostic::{Severity, code};
+use crate::syntax::units::show_duration;
 
 /// The bytes of a batch with one record, besides its key and its value.
 const AROUND_A_RECORD: u64 = 68;

@@ -1,8 +1,8 @@
 //! Rates of phases that do not fit their loads, and machines with hosts that do not exist.
 
-use crate::diagnostic::{Suggest, code};
 use crate::lint::context::Lint;
 use crate::model::shape::{PhaseRate, RateSource};
+use crate::syntax::diagnostic::{Suggest, code};
 
 impl Lint<'_> {
     pub(super) fn pacing(&mut self) {

@@ -1,11 +1,11 @@
 //! Programs, and the phases and loads that are there for them.
 
-use crate::diagnostic::{Spanned, code};
+use crate::derived::setup::setup;
 use crate::lint::context::Lint;
 use crate::model::case::Cases;
 use crate::model::shape::RateSource;
 use crate::model::{Keys, Load, Phase, Work};
-use crate::setup::setup;
+use crate::syntax::diagnostic::{Spanned, code};
 
 impl Lint<'_> {
     pub(super) fn check_programs(&mut self) {

@@ -6,10 +6,10 @@ use collections::SortedSet;
 
 use super::context::Lint;
 use super::obstacles::{self, Obstacle};
-use crate::chaos::swarm::corners;
-use crate::diagnostic::Severity;
-use crate::document::Entry;
-use crate::tree;
+use crate::generate::swarm::corners;
+use crate::syntax::diagnostic::Severity;
+use crate::syntax::document::Entry;
+use crate::syntax::tree;
 
 impl Lint<'_> {
     pub(super) fn properties(&mut self, root: &[Entry]) {

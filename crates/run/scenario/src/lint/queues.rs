@@ -1,9 +1,9 @@
 //! Share groups that do not go with the rest of their scenario.
 
 use super::context::Lint;
-use crate::diagnostic::code;
+use crate::derived::queues::properties;
 use crate::model::Load;
-use crate::queues::properties;
+use crate::syntax::diagnostic::code;
 
 impl Lint<'_> {
     pub(super) fn check_queue(&mut self, load: &Load) {

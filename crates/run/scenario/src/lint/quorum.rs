@@ -2,10 +2,10 @@
 
 use collections::StableSort;
 
-use crate::diagnostic::code;
 use crate::fault::{Action, FaultLine, VoterOrder};
 use crate::lint::context::Lint;
-use crate::term::NodeTerm;
+use crate::syntax::diagnostic::code;
+use crate::syntax::term::NodeTerm;
 
 impl Lint<'_> {
     /// Counts how many voters each fault may take down, together with those that are already down.

@@ -2,9 +2,9 @@
 
 use collections::SortedSet;
 
-use crate::diagnostic::{Spanned, Suggest, code};
 use crate::lint::context::Lint;
 use crate::model::Load;
+use crate::syntax::diagnostic::{Spanned, Suggest, code};
 
 impl Lint<'_> {
     pub(super) fn racks(&mut self) {

@@ -6,15 +6,15 @@ use collections::SortedSet;
 use security::acl::{Operation, Resource};
 use security::quota::Key;
 
-use crate::diagnostic::Spanned;
-use crate::diagnostic::{Suggest, code};
+use crate::derived::node;
 use crate::fault::{Action, FaultLine, Precondition, SecurityFault};
 use crate::lint::context::Lint;
 use crate::model::Load;
 use crate::model::security::{Right, Security};
 use crate::model::shape::FuzzerKind;
-use crate::node;
-use crate::property::ALLOWS_UNLISTED;
+use crate::parse::property::ALLOWS_UNLISTED;
+use crate::syntax::diagnostic::Spanned;
+use crate::syntax::diagnostic::{Suggest, code};
 
 /// The metadata of 3.5-IV2.
 const SCRAM_LEVEL: i64 = 11;

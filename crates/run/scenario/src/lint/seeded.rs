@@ -1,9 +1,9 @@
 //! Mistakes in `[chaos]` and `[swarm]`.
 
-use crate::diagnostic::{Problems, Suggest, code};
 use crate::model::Scenario;
-use crate::reader::load::why_not_variable;
-use crate::reader::variation::put;
+use crate::parse::reader::load::why_not_variable;
+use crate::parse::reader::variation::put;
+use crate::syntax::diagnostic::{Problems, Suggest, code};
 
 pub(super) fn check_chaos(scenario: &Scenario, problems: &mut Problems) {
     let Some(chaos) = &scenario.chaos else { return };

@@ -2,12 +2,12 @@
 
 use collections::SortedSet;
 
-use crate::diagnostic::{Suggest, code};
+use crate::derived::scope::Scope;
 use crate::lint::context::Lint;
 use crate::metric::{Metric, Need};
 use crate::model::Load;
-use crate::scope::Scope;
-use crate::slo::{Limit, Placed, Slo, When};
+use crate::parse::slo::{Limit, Placed, Slo, When};
+use crate::syntax::diagnostic::{Suggest, code};
 
 impl Lint<'_> {
     pub(super) fn slo(&mut self, slo: &Slo) {

@@ -1,16 +1,16 @@
 //! SLOs and loads that are valid but have no meaning: latencies of hardware that takes no time, SLOs that
 //! cannot be met, topics without producers.
 
-use crate::diagnostic::{Spanned, code};
+use crate::derived::requirements::Requirement;
+use crate::derived::scope::Scope;
 use crate::fault::Action;
 use crate::lint::context::Lint;
 use crate::metric::Metric;
 use crate::model::shape::RateSource;
 use crate::model::{DiskSpec, Work};
-use crate::requirements::Requirement;
-use crate::scope::Scope;
-use crate::slo::{Limit, Op, Slo, When};
-use crate::units::{show_duration, show_rate};
+use crate::parse::slo::{Limit, Op, Slo, When};
+use crate::syntax::diagnostic::{Spanned, code};
+use crate::syntax::units::{show_duration, show_rate};
 
 /// A longer latency depends on timeouts, not on hardware.
 const OF_TIME_OUTS: u64 = 1_000_000_000;

@@ -1,8 +1,8 @@
 //! Checks the topics that an administrator changes.
 
-use crate::diagnostic::{Suggest, code};
 use crate::fault::{Action, BrokerConfig, FaultLine, TopicOrder};
 use crate::lint::context::Lint;
+use crate::syntax::diagnostic::{Suggest, code};
 
 impl Lint<'_> {
     /// A topic that is created must be new. All others must exist.

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use super::spec::View;
 use super::table::Metric;
-use crate::diagnostic::closest;
+use crate::syntax::diagnostic::closest;
 
 static WORDS: LazyLock<Vec<(&str, Metric)>> = LazyLock::new(Metric::with_words);
 

@@ -4,9 +4,9 @@ use std::fmt;
 
 use protocol::{ApiKey, ErrorCode};
 
-use crate::diagnostic::{closest, code};
 use crate::fault::{Senders, forced_errors};
-use crate::units::ParseError;
+use crate::syntax::diagnostic::{closest, code};
+use crate::syntax::units::ParseError;
 
 /// `cases` of a phase.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -1,8 +1,8 @@
 //! The values of `[chaos]`.
 
-use crate::diagnostic::Spanned;
 use crate::fault::FaultKind;
-use crate::units::Distribution;
+use crate::syntax::diagnostic::Spanned;
+use crate::syntax::units::Distribution;
 
 /// `[chaos]`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -3,8 +3,8 @@
 use collections::SortedMap;
 use world::{Kernel, Price, Quantiles};
 
-use crate::diagnostic::Spanned;
 use crate::model::rack_links::RackLinks;
+use crate::syntax::diagnostic::Spanned;
 
 /// The profile without costs.
 pub const IDEAL: &str = "ideal";

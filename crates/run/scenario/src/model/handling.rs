@@ -2,9 +2,9 @@
 
 use world::Quantiles;
 
-use crate::diagnostic::Spanned;
 use crate::model::autoscale::Autoscale;
 use crate::model::queue::Queue;
+use crate::syntax::diagnostic::Spanned;
 
 /// The default is clients that are always there, take no time, and commit by the clock.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

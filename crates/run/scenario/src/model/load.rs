@@ -2,11 +2,11 @@
 
 use client::GroupProtocol;
 
-use crate::diagnostic::Spanned;
 use crate::model::handling::GiveUp;
 use crate::model::load_options::LoadOptions;
 use crate::model::queue::Queue;
 use crate::model::shape::FuzzerKind;
+use crate::syntax::diagnostic::Spanned;
 
 /// `[load.NAME]`.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -4,8 +4,8 @@
 
 use protocol::batch::Codec;
 
-use crate::diagnostic::Spanned;
 use crate::model::shape::Shape;
+use crate::syntax::diagnostic::Spanned;
 
 /// The optional values of a load. The default is a steady load without transactions.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -29,10 +29,10 @@ use config::Conduct;
 use history::Keep;
 
 use self::security::Security;
-use crate::diagnostic::Spanned;
 use crate::fault::FaultLine;
-use crate::reach::ReachKind;
-use crate::slo::Slo;
+use crate::parse::slo::Slo;
+use crate::syntax::diagnostic::Spanned;
+use crate::syntax::reach::ReachKind;
 use chaos::Chaos;
 pub use load::{
     Arrivals, GROUP_PROTOCOLS, Group, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Keys, Load, Pace, Produce, Work,
@@ -161,7 +161,7 @@ impl Cluster {
 
     /// The controllers that vote at first, if the voters can change.
     pub fn first_voters(&self) -> Option<Vec<String>> {
-        let count = self.config.get(crate::property::FIRST_VOTERS)?.trim().parse().ok()?;
+        let count = self.config.get(crate::parse::property::FIRST_VOTERS)?.trim().parse().ok()?;
         Some(self.controller_hosts().into_iter().take(count).collect())
     }
 

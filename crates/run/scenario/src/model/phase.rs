@@ -1,8 +1,8 @@
 //! The phases of a timeline.
 
-use crate::diagnostic::Spanned;
 use crate::fault::{At, FaultLine};
 use crate::model::shape;
+use crate::syntax::diagnostic::Spanned;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Phase {

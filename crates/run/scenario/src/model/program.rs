@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use regex_lite::Regex;
 
-use crate::diagnostic::Spanned;
 use crate::model::avro::Avro;
+use crate::syntax::diagnostic::Spanned;
 
 /// `[program.NAME]`. Times are in ns.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

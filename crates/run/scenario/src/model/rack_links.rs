@@ -1,6 +1,6 @@
 //! `between_racks` of `[hardware]`: the links between hosts of different racks, and what their bytes cost.
 
-use crate::diagnostic::Spanned;
+use crate::syntax::diagnostic::Spanned;
 
 /// The default is that racks make no difference to a link.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -9,7 +9,7 @@ use security::acl::{Operation, Resource};
 use security::quota::Key;
 use security::sasl::Mechanism;
 
-use crate::diagnostic::Spanned;
+use crate::syntax::diagnostic::Spanned;
 
 pub(crate) const OPERATIONS: &[(&str, Operation)] = &[
     ("all", Operation::All),

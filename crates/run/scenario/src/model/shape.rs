@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use client::{ClientConfig, ConfigError};
 use world::Quantiles;
 
-use crate::diagnostic::Spanned;
 use crate::model::avro::Avro;
 use crate::model::case::Cases;
 use crate::model::content::{Template, Values};
 use crate::model::handling::Handling;
+use crate::syntax::diagnostic::Spanned;
 
 /// What varies in a load that produces. The default is one rate and one size.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -8,9 +8,9 @@
 use std::fmt;
 use std::ops::{Range, RangeInclusive};
 
-use crate::property::PropertyOf;
-use crate::toml_text;
-use crate::units::{show_duration, show_rate, show_share, show_size};
+use crate::parse::property::PropertyOf;
+use crate::syntax::toml_text;
+use crate::syntax::units::{show_duration, show_rate, show_share, show_size};
 
 /// One line of `[swarm]`, or a theme. Themes follow all lines.
 #[derive(Clone, PartialEq, Eq, Debug)]

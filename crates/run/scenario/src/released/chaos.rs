@@ -2,11 +2,11 @@
 
 use collections::StableSort;
 
-use crate::diagnostic::Spanned;
 use crate::fault::{FaultKind, fault_kinds};
 use crate::model::chaos as current;
 use crate::released::newer::with_newer;
-use crate::units::Distribution;
+use crate::syntax::diagnostic::Spanned;
+use crate::syntax::units::Distribution;
 
 /// `[chaos]`.
 #[derive(Clone, PartialEq, Eq, Debug)]

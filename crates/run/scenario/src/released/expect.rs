@@ -4,11 +4,11 @@ use std::fmt;
 
 use history::Keep;
 
-use crate::diagnostic::Spanned;
 use crate::metric::{self, Statistic};
 use crate::model::{self, Allow, Reach};
+use crate::parse::slo::{self as current, Limit, Op, Placed, When};
 use crate::released::newer::with_newer;
-use crate::slo::{self as current, Limit, Op, Placed, When};
+use crate::syntax::diagnostic::Spanned;
 
 /// `[expect]`.
 #[derive(Clone, PartialEq, Eq, Debug)]

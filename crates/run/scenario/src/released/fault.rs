@@ -2,13 +2,13 @@
 
 use std::ops::Range;
 
-use crate::diagnostic::Spanned;
 use crate::fault::origin::FaultOrigin;
 use crate::fault::{
     self as current, At, ClientAction, ClockAction, Details, DiskAction, FaultKind, Heal, NetworkAction, ProcessAction,
     StopsProcess, Target, TopicAction, Trigger, Upgrade, from_families,
 };
-use crate::term::NodeTerm;
+use crate::syntax::diagnostic::Spanned;
+use crate::syntax::term::NodeTerm;
 
 /// One line of `faults`.
 #[derive(Clone, PartialEq, Eq, Debug)]

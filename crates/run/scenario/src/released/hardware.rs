@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::diagnostic::Spanned;
 use crate::model::{self as current, DiskSpec, LinkSpec};
+use crate::syntax::diagnostic::Spanned;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Hardware {

@@ -1,9 +1,9 @@
 //! A load with the released kinds of work.
 
-use crate::diagnostic::Spanned;
 use crate::model::load_options::LoadOptions;
 use crate::model::{self as current, Pace, Produce};
 use crate::released::group::Group;
+use crate::syntax::diagnostic::Spanned;
 
 /// `[load.NAME]`.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::diagnostic::{Problems, Source};
 use crate::model::swarm::SwarmLine;
 use crate::model::{self as current, Cluster, Phase, Topic};
 use crate::released::chaos::{Chaos, ChaosWord};
@@ -12,6 +11,7 @@ use crate::released::group::Group;
 use crate::released::hardware::Hardware;
 use crate::released::load::Load;
 use crate::released::newer::with_newer;
+use crate::syntax::diagnostic::{Problems, Source};
 
 /// A valid scenario file.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -8,7 +8,6 @@ use collections::{SortedMap, SortedSet};
 use history::counts::{BINS_IN_SECOND, Counts, Histogram, LoadCounts, PartitionGaps, SpanCounts, slot};
 use protocol::TopicPartition;
 
-use crate::format::{count, duration};
 use crate::measure::Measured;
 use crate::measure::buckets;
 use crate::measure::delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow};
@@ -21,6 +20,7 @@ use crate::measure::ramp::{RampRow, busy_thread, generator_limit};
 use crate::measure::rows::{FaultRow, FaultSpan, Gauge, PhaseRow, Window};
 use crate::measure::series::{Bin, lag_max, phase_at, worst};
 use crate::measure::totals::Totals;
+use crate::text::format::{count, duration};
 use sends::BinnedSends;
 use share::share;
 

@@ -1,7 +1,7 @@
 //! Faults of log directories.
 
 use super::spec::*;
-use crate::chaos::directories;
+use crate::generate::directories;
 
 pub(super) const FAMILY: Family = Family { title: "Log directories", faults: FAULTS, write };
 

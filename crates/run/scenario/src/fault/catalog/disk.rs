@@ -4,8 +4,8 @@ use history::hosts::DEVICE;
 use world::Which;
 
 use super::spec::*;
-use crate::chaos::files;
 use crate::fault::details::glob;
+use crate::generate::files;
 
 pub(super) const FAMILY: Family = Family { title: "Disks", faults: FAULTS, write };
 

@@ -3,10 +3,10 @@
 use protocol::{ApiKey, ErrorCode};
 
 use super::spec::*;
-use crate::chaos::errors;
-use crate::diagnostic::Suggest;
 use crate::fault::catalog::message::MESSAGES;
 use crate::fault::{message, trigger};
+use crate::generate::errors;
+use crate::syntax::diagnostic::Suggest;
 
 pub(super) const FAMILY: Family = Family { title: "Forced errors", faults: FAULTS, write };
 

@@ -1,10 +1,10 @@
 //! Faults that delay or drop messages of one kind.
 
 use super::spec::*;
-use crate::chaos::drawn::held;
-use crate::chaos::messages::Exchange;
 use crate::fault::catalog::network::LINK;
 use crate::fault::message;
+use crate::generate::drawn::held;
+use crate::generate::messages::Exchange;
 use crate::model::Cluster;
 
 pub(super) const FAMILY: Family = Family { title: "Messages", faults: FAULTS, write };

@@ -5,7 +5,7 @@ use runtime::{EffectPoint, Side};
 use world::Lose;
 
 use super::spec::*;
-use crate::diagnostic::closest;
+use crate::syntax::diagnostic::closest;
 
 pub(super) const FAMILY: Family = Family { title: "Processes and machines", faults: FAULTS, write };
 

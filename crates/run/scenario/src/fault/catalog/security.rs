@@ -4,7 +4,7 @@ use security::acl::Operation;
 
 use super::spec::*;
 use crate::model::security::Security;
-use crate::permissions;
+use crate::syntax::permissions;
 
 pub(super) const FAMILY: Family =
     Family { title: "Certificates, passwords and rights", faults: FAULTS, write: |_, _| {} };

@@ -1,17 +1,17 @@
 //! The form of a fault's definition, and the names that every file of the catalog uses.
 
 pub(super) use self::Random::Generated;
-pub(super) use crate::chaos::dice::Dice;
-pub(super) use crate::chaos::drawn::{DrawnFault, MS, S, at_once, lasting, returning};
-pub(super) use crate::chaos::targets::{Targets, placeless};
-pub(super) use crate::diagnostic::{Spanned, code};
 pub(super) use crate::fault::BudgetEffect::*;
 pub(super) use crate::fault::keys::{KeyWriter, Keys};
 pub(super) use crate::fault::*;
+pub(super) use crate::generate::dice::Dice;
+pub(super) use crate::generate::drawn::{DrawnFault, MS, S, at_once, lasting, returning};
+pub(super) use crate::generate::targets::{Targets, placeless};
 use crate::model::security::Security;
 use crate::model::{Cluster, Scenario};
-pub(super) use crate::term::{self, NodeTerm};
-pub(super) use crate::units::{self, ParseError, show_duration, show_share, show_size};
+pub(super) use crate::syntax::diagnostic::{Spanned, code};
+pub(super) use crate::syntax::term::{self, NodeTerm};
+pub(super) use crate::syntax::units::{self, ParseError, show_duration, show_share, show_size};
 
 /// The definition of a fault.
 #[non_exhaustive]

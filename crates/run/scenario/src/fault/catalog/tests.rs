@@ -1,10 +1,10 @@
 //! Checks the example of each fault, and generates the fault tables of `docs/faults.md`.
 
 use super::*;
-use crate::asked::Listener;
-use crate::diagnostic::{Problems, Source};
-use crate::document::{self, TomlValue};
-use crate::tree::entry;
+use crate::syntax::asked::Listener;
+use crate::syntax::diagnostic::{Problems, Source};
+use crate::syntax::document::{self, TomlValue};
+use crate::syntax::tree::entry;
 
 const TABLE_HEAD: &str = "| fault | of | keys | what happens |\n|---|---|---|---|\n";
 

@@ -7,11 +7,13 @@ use config::release::Release;
 use history::Keep;
 
 use super::spec::*;
-use crate::chaos::drawn::elect;
-use crate::diagnostic::Suggest;
 use crate::fault::arguments::ALL_BROKERS;
-use crate::property::{PropertyOf, is_throttled_rate};
-use crate::{chaos, configs, toml_text};
+use crate::generate;
+use crate::generate::drawn::elect;
+use crate::parse::configs;
+use crate::parse::property::{PropertyOf, is_throttled_rate};
+use crate::syntax::diagnostic::Suggest;
+use crate::syntax::toml_text;
 
 pub(super) const FAMILY: Family = Family { title: "Topics under load", faults: FAULTS, write };
 

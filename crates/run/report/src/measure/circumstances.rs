@@ -1,0 +1,201 @@
+//! Rows that put a run's metrics into context: timeouts and hardware, outages and their causes, overload, and what
+//! became of records with acks=0 or acks=1.
+
+use config::Numbers;
+use scenario::hardware::world_config;
+use scenario::{Scenario, timers};
+use serde::{Deserialize, Serialize};
+
+use crate::measure::usage::{ResourceRow, Usage};
+use crate::text::format::{duration, rate};
+
+/// The timeouts and the hardware of a run. Metrics of runs with other ones cannot be compared.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Conditions {
+    /// `fast` or `kafka`, as in `[cluster]`; `None` without a cluster.
+    pub timers: Option<String>,
+    /// How long a broker may be silent before it is fenced.
+    pub session_ns: u64,
+    /// The same with Kafka's defaults.
+    pub session_of_kafka_ns: u64,
+    /// One way.
+    pub link_latency_ns: u64,
+    /// The most that is added to the latency.
+    pub link_jitter_ns: u64,
+    /// The bandwidth; `None` means unlimited.
+    pub link_mbit_s: Option<u64>,
+    pub disk_read_ns: u64,
+    pub disk_write_ns: u64,
+    pub disk_fsync_ns: u64,
+    /// Hosts with different hardware.
+    pub other_hosts: Vec<String>,
+}
+
+impl Conditions {
+    /// The timeouts and the hardware of a run.
+    pub fn of(scenario: &Scenario) -> Self {
+        const SESSION: &str = "broker.session.timeout.ms";
+        let world = world_config(scenario);
+        let kafkas = u64::try_from(Numbers::default().get(SESSION).unwrap_or(0)).unwrap_or(0) * 1_000_000;
+        Self {
+            timers: scenario.needs_cluster().then(|| scenario.cluster.timers.word().to_owned()),
+            session_ns: timers::ms(scenario, SESSION),
+            session_of_kafka_ns: kafkas,
+            link_latency_ns: timers::nanos(world.link.latency),
+            link_jitter_ns: timers::nanos(world.link.jitter),
+            link_mbit_s: scenario.hardware.link.mbit_s,
+            disk_read_ns: timers::nanos(world.disk.read),
+            disk_write_ns: timers::nanos(world.disk.write),
+            disk_fsync_ns: timers::nanos(world.disk.sync),
+            other_hosts: scenario.hardware.hosts.keys().cloned().collect(),
+        }
+    }
+
+    /// The timeouts as a sentence.
+    pub(crate) fn timeouts(&self) -> Option<String> {
+        let session = duration(self.session_ns);
+        let kafkas = duration(self.session_of_kafka_ns);
+        Some(match self.timers.as_deref()? {
+            "fast" => format!("fast: a dead broker is replaced after {session}, by Kafka's defaults after {kafkas}"),
+            _ => format!("Kafka's: a dead broker is replaced after {session}"),
+        })
+    }
+
+    /// The hardware as a sentence.
+    pub(crate) fn hardware(&self, name: &str, usage: &Usage) -> String {
+        let mut takes = vec![format!("a link takes {} one way", duration(self.link_latency_ns))];
+        if self.link_jitter_ns > 0 {
+            takes.push(format!("up to {} more", duration(self.link_jitter_ns)));
+        }
+        takes.extend(self.link_mbit_s.map(|mbit_s| format!("carries {mbit_s} Mbit/s")));
+        let disk = [("a read", self.disk_read_ns), ("a write", self.disk_write_ns), ("an fsync", self.disk_fsync_ns)];
+        takes.extend(disk.map(|(what, nanos)| format!("{what} {}", duration(nanos))));
+        let others = if self.other_hosts.is_empty() {
+            String::new()
+        } else {
+            format!(" (another for {})", self.other_hosts.join(", "))
+        };
+        match &usage.machine {
+            None => format!("{name}: {}, CPU no time{others}", takes.join(", ")),
+            Some(machine) => format!("{name}: {}, {machine}{others}; {}", takes.join(", "), usage.trust),
+        }
+    }
+}
+
+/// A time in which partitions acknowledged nothing although clients were waiting.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct OutageRow {
+    /// The last acknowledgement before the outage.
+    pub from_ns: u64,
+    pub to_ns: u64,
+    /// The longest time that one partition acknowledged nothing.
+    pub longest_ns: u64,
+    /// The number of partitions in the outage.
+    pub partitions: u64,
+    /// The number of partitions that were written to.
+    pub of: u64,
+    /// What was wrong with the cluster during the outage; empty if nothing was.
+    pub causes: Vec<String>,
+}
+
+/// More was offered than the cluster acknowledged, before any fault.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct OverloadRow {
+    /// The beginning of the time that was examined.
+    pub from_ns: u64,
+    /// Its end: the first fault, or the end of the loads.
+    pub to_ns: u64,
+    pub offered_per_s: f64,
+    pub acked_per_s: f64,
+    /// The busiest link, if links have a limited bandwidth: `b1 -> b2`.
+    pub link: Option<String>,
+    /// The share of the time in which that link was busy, in hundredths of a percent.
+    pub link_busy_bp: u64,
+    /// Its bandwidth.
+    pub link_mbit_s: Option<u64>,
+    /// The busiest part of a machine, if the hardware has costs.
+    pub resource: Option<ResourceRow>,
+}
+
+impl OverloadRow {
+    /// From this share of the time on, in hundredths of a percent, a resource is the reason for an overload.
+    pub const FULL_BP: u64 = 7_000;
+    /// Below this share it is not worth naming.
+    const IDLE_BP: u64 = 1_000;
+
+    /// The row of a time in which too few of the offered operations were acknowledged, without a cause. Less than a
+    /// second or 50 operations are not enough to tell.
+    pub fn of(from_ns: u64, to_ns: u64, offered: u64, acked: u64) -> Option<Self> {
+        let seconds = history::Seconds(to_ns.saturating_sub(from_ns)).as_f64();
+        (seconds >= 1.0 && offered >= 50 && !Self::is_enough(offered, acked)).then(|| Self {
+            from_ns,
+            to_ns,
+            offered_per_s: offered as f64 / seconds,
+            acked_per_s: acked as f64 / seconds,
+            link: None,
+            link_busy_bp: 0,
+            link_mbit_s: None,
+            resource: None,
+        })
+    }
+
+    pub(crate) const fn is_enough(offered: u64, acked: u64) -> bool {
+        acked * 100 >= offered * 95
+    }
+
+    /// Whether a resource was busy for most of the time, which is a sufficient reason. A full link is never busy all
+    /// the time, since clients and brokers wait for late responses.
+    pub const fn is_certain(&self) -> bool {
+        self.link_busy_bp >= Self::FULL_BP || matches!(&self.resource, Some(row) if row.busy_bp >= Self::FULL_BP)
+    }
+
+    /// The overload as a sentence with its metrics.
+    pub fn sentence(&self) -> String {
+        let mut text = format!("overloaded: {}, and no fault", self.rates());
+        // The meters are read earlier than the rates.
+        let since = format!("from the first phase to {:.1}", history::Seconds(self.to_ns));
+        if let Some(link) = &self.link
+            && self.link_busy_bp >= Self::FULL_BP
+        {
+            let width = self.link_mbit_s.map_or(String::new(), |mbit_s| format!(" of {mbit_s} Mbit/s"));
+            let percent = self.link_busy_bp / 100;
+            text.push_str(&format!("; the link {link}{width} was busy {percent}% of the time {since}"));
+        }
+        let busiest = self.resource.as_ref().filter(|row| row.busy_bp >= Self::IDLE_BP);
+        text.extend(busiest.map(|row| format!("; busiest {since}: {row}")));
+        text
+    }
+
+    /// Both rates, with the time over which they are the mean.
+    pub(crate) fn rates(&self) -> String {
+        format!(
+            "{} offered, {} acknowledged from {:.1} to {:.1}",
+            rate(self.offered_per_s),
+            rate(self.acked_per_s),
+            history::Seconds(self.from_ns),
+            history::Seconds(self.to_ns)
+        )
+    }
+}
+
+/// What became of a load's records that were sent with acks=0 or acks=1.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct AcksRow {
+    pub load: String,
+    pub acks: i16,
+    /// Records that were acknowledged; with acks=0, records that were sent.
+    pub acked: u64,
+    /// Records that were read at the end.
+    pub there: u64,
+    /// Records that were not read because their partition could not be read to its end.
+    pub unread: u64,
+    /// Records that were not read because they lie below the start of the log, after retention or a deletion.
+    pub deleted: u64,
+}
+
+impl AcksRow {
+    /// Records that are lost.
+    pub const fn gone(&self) -> u64 {
+        self.acked - self.there - self.unread - self.deleted
+    }
+}

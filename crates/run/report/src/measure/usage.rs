@@ -1,0 +1,170 @@
+//! What a run has used of its hardware in the measured phases.
+
+use std::fmt;
+
+use scenario::Scenario;
+use scenario::hardware::machine_of;
+use serde::{Deserialize, Serialize};
+
+use crate::measure::racks::RackTraffic;
+use crate::text::format::duration;
+
+/// The hardware of a run, and counts and times of its use that are exact for a seed.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Usage {
+    /// The machines in a few words; `None` if the hardware has no costs.
+    pub machine: Option<String>,
+    /// How far absolute values can be trusted.
+    pub trust: String,
+    pub errors: Vec<PredictionError>,
+    pub requests: u64,
+    pub network_bytes: u64,
+    pub disk_operations: u64,
+    pub disk_bytes: u64,
+    pub syncs: u64,
+    pub sync_ns: u64,
+    pub events: u64,
+    pub work: Vec<WorkRow>,
+    pub resources: Vec<ResourceRow>,
+    /// `None` unless hosts stand in two racks or more.
+    pub racks: Option<RackTraffic>,
+}
+
+/// By how many percent real values of a metric were above those that a hardware profile predicted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(String, [i32; 2])", into = "(String, [i32; 2])")]
+#[non_exhaustive]
+pub struct PredictionError {
+    /// `capacity`, `p50` or `p99`.
+    pub figure: String,
+    pub least_percent: i32,
+    pub most_percent: i32,
+}
+
+impl From<(String, [i32; 2])> for PredictionError {
+    fn from((figure, [least_percent, most_percent]): (String, [i32; 2])) -> Self {
+        Self { figure, least_percent, most_percent }
+    }
+}
+
+impl From<PredictionError> for (String, [i32; 2]) {
+    fn from(error: PredictionError) -> Self {
+        (error.figure, [error.least_percent, error.most_percent])
+    }
+}
+
+impl Usage {
+    /// The description of a scenario's hardware, of which nothing is used yet.
+    pub fn of(scenario: &Scenario) -> Self {
+        let costs = &scenario.hardware.costs;
+        let machine = machine_of(scenario, "");
+        let mut parts = vec![machine.cpu.map_or("CPU no time".to_owned(), |cpu| format!("{} cores", cpu.cores))];
+        if let Some(drive) = machine.drive {
+            parts.push(format!("p99 of fsyncs {}", duration(drive.sync.at(990_000))));
+            if drive.write_bytes_per_second < u64::MAX {
+                parts.push(format!("disk {} MiB/s", drive.write_bytes_per_second >> 20));
+            }
+        }
+        parts.extend(machine.card.map(|bytes| format!("NIC {} Mbit/s", bytes / 125_000)));
+        let trust = match &costs.compared {
+            _ if costs.are_none() => "on this hardware a CPU takes no time, and a disk has no bandwidth".to_owned(),
+            None if !costs.errors.is_empty() => "ranges are from this profile's errors on real brokers".to_owned(),
+            None => "this profile was never compared with real brokers: absolute figures are estimates".to_owned(),
+            Some(how) => format!("compared with real brokers: {how}"),
+        };
+        Self {
+            machine: (!costs.are_none()).then(|| parts.join(", ")),
+            trust,
+            errors: costs.errors.iter().map(|&(metric, percent)| (metric.to_owned(), percent).into()).collect(),
+            racks: RackTraffic::of(scenario),
+            ..Self::default()
+        }
+    }
+
+    /// Where to expect the real value of `capacity`, `p50` or `p99`, if the profile knows its errors.
+    pub fn expected(&self, metric: &str, predicted: f64) -> Option<[f64; 2]> {
+        let error = self.errors.iter().find(|error| error.figure == metric)?;
+        Some([error.least_percent, error.most_percent].map(|percent| predicted * f64::from(100 + percent) / 100.0))
+    }
+}
+
+/// One kind of work of all nodes, or of all clients.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[non_exhaustive]
+pub struct WorkRow {
+    /// `nodes` or `clients`.
+    pub of: &'static str,
+    pub kind: &'static str,
+    pub times: u64,
+    pub records: u64,
+    pub bytes: u64,
+    pub cpu_ns: u64,
+}
+
+/// One resource in one phase.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ResourceRow {
+    pub phase: String,
+    pub machine: String,
+    /// `cpu`, `disk`, `sync`, `nic-out`, `nic-in`, or `task` and the name of the busiest task.
+    pub resource: String,
+    /// The share of the time in which it was busy, in hundredths of a percent.
+    pub busy_bp: u64,
+    /// The mean time that a job waited for it.
+    pub wait_ns: u64,
+    pub jobs: u64,
+    pub bytes: u64,
+}
+
+/// A resource that works for so many percent of a saturated step is the limit. Random arrivals keep it below 100.
+const FULL: u64 = 75;
+
+impl ResourceRow {
+    /// What limits a ramp whose last step has this busiest resource.
+    pub fn as_limit(&self, is_client: bool) -> String {
+        let resource = match self.resource.as_str() {
+            "cpu" => "the CPU",
+            "disk" => "the disk",
+            "sync" => "the disk's fsyncs",
+            "nic-out" => "the NIC (sending)",
+            "nic-in" => "the NIC (receiving)",
+            _ => "one core of the CPU (a single task)",
+        };
+        let percent = self.busy_bp / 100;
+        let whose = if is_client { "the client " } else { "" };
+        let what = format!("{resource} of {whose}{}, busy {percent} % of the last step", self.machine);
+        match percent {
+            ..FULL => format!(
+                "no CPU, disk or NIC was full; the busiest was {what}. Look at the links, and at batch and in_flight \
+                 of the load"
+            ),
+            _ if is_client => format!("{what}; the cluster may take more from more clients"),
+            _ => what,
+        }
+    }
+}
+
+impl fmt::Display for ResourceRow {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {}%", self.machine, self.resource, self.busy_bp / 100)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_is_a_full_resource_of_a_node_or_of_a_client() {
+        let limit = |machine: &str, resource: &str, busy_bp, is_client| {
+            let [phase, machine, resource] = ["ramp", machine, resource].map(str::to_owned);
+            ResourceRow { phase, machine, resource, busy_bp, wait_ns: 0, jobs: 1, bytes: 0 }.as_limit(is_client)
+        };
+        assert_eq!(limit("b3", "nic-out", 8_300, false), "the NIC (sending) of b3, busy 83 % of the last step");
+        assert!(limit("b1", "task disk", 9_900, false).starts_with("one core of the CPU (a single task) of b1,"));
+        assert!(limit("writers-2", "cpu", 10_000, true).starts_with("the CPU of the client writers-2,"));
+        assert!(limit("b1", "sync", 7_499, false).starts_with("no CPU, disk or NIC was full"));
+    }
+}

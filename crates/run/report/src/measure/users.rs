@@ -1,0 +1,50 @@
+//! What logins, ACLs and quotas have done to the users of a simulated run.
+
+use std::fmt;
+
+use audit::Hindered;
+use collections::SortedMap;
+use history::counted;
+use protocol::Str;
+use serde::{Deserialize, Serialize};
+
+use crate::text::format::duration;
+
+/// A user that was held up at some time of the run.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct UserRow {
+    pub user: String,
+    pub failed_logins: u64,
+    /// Requests with a denial.
+    pub denied: u64,
+    /// Requests with a wait.
+    pub throttled: u64,
+    pub mean_wait_ns: u64,
+}
+
+impl UserRow {
+    pub fn all(users: SortedMap<Str, Hindered>) -> Vec<Self> {
+        let mut rows = Vec::new();
+        for (user, Hindered { failed_logins, denied, throttled, throttled_ns, .. }) in users {
+            // A program chooses the name with which it tries to log in.
+            let user = format!("{:.80}", user.escape_debug().to_string());
+            rows.push(Self { user, failed_logins, denied, throttled, mean_wait_ns: throttled_ns / throttled.max(1) });
+        }
+        rows
+    }
+}
+
+impl fmt::Display for UserRow {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let waits = format!("throttled by a quota, for {} on average", duration(self.mean_wait_ns));
+        let parts = [
+            (self.failed_logins, "login", "failed"),
+            (self.denied, "request", "denied"),
+            (self.throttled, "request", &waits),
+        ];
+        let parts =
+            parts.iter().filter(|it| it.0 > 0).map(|(count, what, how)| format!("{} {how}", counted(*count, what)));
+        write!(f, "user {}: {}", self.user, Vec::from_iter(parts).join("; "))
+    }
+}

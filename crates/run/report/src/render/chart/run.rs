@@ -1,0 +1,196 @@
+//! Makes the points of a curve from the result of a run, which may be a stored one of any release.
+
+use collections::{SortedMap, StableSort};
+use history::Seconds;
+
+use super::series::Series;
+use crate::measure::smooth::smooth;
+use crate::measure::{BIN_NS, Bin, FaultRow, GroupRow, GroupSize, Latency, ReaderRow, Window};
+use crate::result::RunResult;
+use crate::stored::result::StoredResult;
+
+/// What one record in a bin adds to a rate.
+const PER_SECOND: f64 = 1e9 / BIN_NS as f64;
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct Point {
+    pub seconds: f64,
+    pub value: f64,
+}
+
+impl Point {
+    /// The point at the middle of the bin that begins at this instant.
+    fn of_bin(at_ns: u64, value: f64) -> Self {
+        Self { seconds: Seconds(at_ns.saturating_add(BIN_NS / 2)).as_f64(), value }
+    }
+}
+
+/// What a curve is about.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Part<'a> {
+    /// All loads or groups: the sum of their rates and counts, and the worst of their latencies.
+    All,
+    Load(&'a str),
+    Group(&'a str),
+}
+
+/// The parts of a result that change over time.
+pub struct Run<'a> {
+    pub windows: &'a [Window],
+    pub faults: &'a [FaultRow],
+    pub bins: &'a [Bin],
+    pub groups: &'a [GroupRow],
+    sizes: Vec<GroupSize>,
+}
+
+impl<'a> Run<'a> {
+    pub fn of(result: &'a RunResult) -> Self {
+        let measured = &result.measured;
+        Self {
+            windows: &result.windows,
+            faults: &measured.faults,
+            bins: &measured.bins,
+            groups: &measured.groups,
+            sizes: result.delivery.group_sizes.clone(),
+        }
+    }
+
+    pub fn of_stored(result: &'a StoredResult) -> Self {
+        let measured = &result.measured;
+        let groups = measured.groups.as_deref().unwrap_or_default();
+        let sizes = match result.usage.as_ref().and_then(|usage| usage.delivery.as_ref()) {
+            Some(delivery) if !delivery.group_sizes.is_empty() => delivery.group_sizes.clone(),
+            _ => GroupSize::of_rebalances(groups),
+        };
+        Self { windows: &result.windows, faults: &measured.faults, bins: &measured.bins, groups, sizes }
+    }
+
+    /// When the scenario's first phase began, in seconds.
+    pub fn start(&self) -> f64 {
+        let first = self.windows.iter().find(|window| window.name != "setup");
+        first.map_or(0.0, |window| Seconds(window.start_ns).as_f64())
+    }
+
+    /// When its last phase ended, in seconds.
+    pub fn end(&self) -> f64 {
+        self.windows.last().map_or(0.0, |window| Seconds(window.end_ns).as_f64())
+    }
+
+    /// The points in order of time. There are none if the run does not have this series of this part.
+    pub fn points(&self, series: Series, part: Part<'_>) -> Vec<Point> {
+        let bins = Bins::of(self.bins, part);
+        match series {
+            Series::Throughput => bins.smoothed(|bin| bin.acked, 1.0),
+            Series::Offered => bins.smoothed(|bin| bin.offered, 1.0),
+            Series::Consumed if bins.total(|bin| bin.consumed) > 0.0 => bins.smoothed(|bin| bin.consumed, 1.0),
+            Series::Consumed => Vec::new(),
+            Series::Errors => bins.sums(|bin| bin.errors, PER_SECOND),
+            Series::Megabytes => bins.smoothed(|bin| bin.bytes, 1e-6),
+            Series::P50 => bins.worst(|bin| &bin.latency, |latency| latency.p50_us),
+            Series::P99 => bins.worst(|bin| &bin.latency, |latency| latency.p99_us),
+            Series::Max => bins.worst(|bin| &bin.latency, |latency| latency.max_us),
+            Series::E2eP50 => bins.worst(|bin| &bin.e2e, |latency| latency.p50_us),
+            Series::E2eP99 => bins.worst(|bin| &bin.e2e, |latency| latency.p99_us),
+            Series::Lag => match part {
+                Part::Group(name) => self.lag_of_group(name),
+                _ if bins.are_read() => bins.sums(|bin| bin.lag, 1.0),
+                _ => Vec::new(),
+            },
+            Series::Consumers => self.consumers(part),
+        }
+    }
+
+    /// The rate of a counter over all workloads, without smoothing.
+    pub(crate) fn exact_rates(&self, counter: fn(&Bin) -> u64) -> Vec<Point> {
+        Bins::of(self.bins, Part::All).sums(counter, PER_SECOND)
+    }
+
+    /// The lag of one consumer in one topic.
+    pub fn lag_of_consumer(&self, row: &ReaderRow) -> Vec<Point> {
+        let start_ns = self.windows.first().map_or(0, |window| window.start_ns);
+        row.lag_by_bin.iter().zip(0..).map(|(lag, bin)| Point::of_bin(start_ns + bin * BIN_NS, *lag as f64)).collect()
+    }
+
+    fn lag_of_group(&self, name: &str) -> Vec<Point> {
+        let Some(group) = self.groups.iter().find(|row| row.group == name) else { return Vec::new() };
+        group.lag.iter().map(|(at_ns, records)| Point::of_bin(*at_ns, *records as f64)).collect()
+    }
+
+    /// Steps, from the start of the run to the end of its phases.
+    fn consumers(&self, part: Part<'_>) -> Vec<Point> {
+        let is_meant = |size: &&GroupSize| part == Part::All || part == Part::Group(&size.group);
+        let mut changes: Vec<&GroupSize> = self.sizes.iter().filter(is_meant).collect();
+        if changes.is_empty() {
+            return Vec::new();
+        }
+        changes.stable_sort_by_key(|size| size.at_ns);
+        let mut of_groups = SortedMap::new();
+        let mut value = 0.0;
+        let mut points = vec![Point { seconds: 0.0, value }];
+        for change in changes {
+            let seconds = Seconds(change.at_ns).as_f64();
+            points.push(Point { seconds, value });
+            of_groups.insert(&change.group, f64::from(change.members));
+            value = of_groups.values().sum();
+            points.push(Point { seconds, value });
+        }
+        points.push(Point { seconds: self.end(), value });
+        points
+    }
+}
+
+/// The bins of some loads, by their time.
+struct Bins<'a>(SortedMap<u64, Vec<&'a Bin>>);
+
+impl<'a> Bins<'a> {
+    fn of(all: &'a [Bin], part: Part<'_>) -> Self {
+        let mut by_time: SortedMap<u64, Vec<&Bin>> = SortedMap::new();
+        for bin in all {
+            if part == Part::All || part == Part::Load(&bin.load) {
+                by_time.entry(bin.at_ns).or_default().push(bin);
+            }
+        }
+        Self(by_time)
+    }
+
+    /// Whether the topic of one of the loads has a reader.
+    fn are_read(&self) -> bool {
+        self.0.values().flatten().any(|bin| bin.e2e.samples > 0)
+    }
+
+    fn total(&self, of: fn(&Bin) -> u64) -> f64 {
+        self.0.values().flatten().map(|bin| of(bin) as f64).sum()
+    }
+
+    fn sums(&self, of: fn(&Bin) -> u64, factor: f64) -> Vec<Point> {
+        let mut points = Vec::new();
+        for (at_ns, bins) in &self.0 {
+            let sum: f64 = bins.iter().map(|bin| of(bin) as f64).sum();
+            points.push(Point::of_bin(*at_ns, sum * factor));
+        }
+        points
+    }
+
+    /// A count for each second, times a factor.
+    fn smoothed(&self, of: fn(&Bin) -> u64, factor: f64) -> Vec<Point> {
+        let mut points = self.sums(of, factor * PER_SECOND);
+        let of_one_record = (self.total(of) / self.total(|bin| bin.offered).max(1.0)).max(1.0);
+        let rates: Vec<f64> = points.iter().map(|point| point.value).collect();
+        for (point, rate) in points.iter_mut().zip(smooth(&rates, of_one_record * factor * PER_SECOND)) {
+            point.value = rate;
+        }
+        points
+    }
+
+    /// A time without samples has no point.
+    fn worst(&self, latency: fn(&Bin) -> &Latency, micros: fn(&Latency) -> u64) -> Vec<Point> {
+        let mut points = Vec::new();
+        for (at_ns, bins) in &self.0 {
+            let sampled = bins.iter().map(|bin| latency(bin)).filter(|latency| latency.samples > 0);
+            if let Some(worst) = sampled.map(micros).max() {
+                points.push(Point::of_bin(*at_ns, worst.max(1) as f64));
+            }
+        }
+        points
+    }
+}

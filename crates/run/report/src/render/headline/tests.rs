@@ -1,0 +1,110 @@
+//! The key metrics and warnings of a run that is made by hand.
+
+use super::*;
+use crate::measure::synthetic::S;
+use crate::measure::{GroupRow, Rebalance};
+use crate::tests::result;
+
+fn metric(result: &RunResult, name: &str) -> Option<(String, String)> {
+    Headline::of(result).figures.into_iter().find(|it| it.name == name).map(|it| (it.value, it.note))
+}
+
+#[test]
+fn key_metrics_are_those_of_the_measured_phases() {
+    let mut result = result();
+    result.measured.phases[0].latency.p99_us = 9_000_000;
+    assert_eq!(metric(&result, "p99").unwrap(), ("1.88s".into(), "in failover, where p50 is 2.0ms".into()));
+    for row in &mut result.measured.phases {
+        row.bytes_within = row.acked_within * 2_000;
+    }
+    assert_eq!(metric(&result, "throughput").unwrap(), ("1.0k/s".into(), "2.00 MB/s; 1.0k/s offered".into()));
+    assert_eq!(metric(&result, "outage").unwrap().0, "2.00s");
+    result.windows[2].measured = false;
+    assert_eq!(metric(&result, "outage").unwrap().0, "none");
+}
+
+#[test]
+fn a_broken_run_does_not_claim_that_nothing_was_lost() {
+    let mut result = result();
+    assert_eq!(metric(&result, "lost").unwrap().0, "0");
+    result.verdict = Verdict::Safety;
+    assert_eq!(metric(&result, "lost"), None);
+    result.measured.lost = 15;
+    assert_eq!(metric(&result, "lost").unwrap().0, "15");
+}
+
+#[test]
+fn only_a_first_rebalance_within_a_measured_phase_is_a_warning() {
+    let warnings = |first_end_ns| {
+        let mut result = result();
+        let rebalance = |start_ns, end_ns| Rebalance { start_ns, end_ns, generation: 1, members: 2 };
+        let rebalances = vec![rebalance(0, first_end_ns), rebalance(11 * S, 13 * S)];
+        result.measured.groups.push(GroupRow { group: "feed".into(), rebalances, ..GroupRow::default() });
+        Headline::of(&result).warnings
+    };
+    assert_eq!(warnings(4 * S), [""; 0]);
+    let [only] = &warnings(6 * S)[..] else { panic!("{:?}", warnings(6 * S)) };
+    assert!(only.starts_with("steady: the first rebalance of feed takes 2.00s of this phase"), "{only}");
+}
+
+#[test]
+fn a_fault_reaches_into_the_next_phase_until_it_ends_or_the_service_recovers() {
+    // The fault begins at 15 s, and the phase `after` lasts from 16 s to 20 s.
+    let warnings = |hits, end_ns, recover_ns| {
+        let mut result = result();
+        let row = &mut result.measured.faults[1];
+        row.span.hits = hits;
+        row.span.end_ns = end_ns;
+        row.recover_ns = Some(recover_ns);
+        Headline::of(&result).warnings
+    };
+    assert_eq!(warnings(1, 17 * S, 0), ["after: the fault cut of an earlier phase reaches 1.00s into this one"]);
+    assert_eq!(warnings(1, 16 * S, 4 * S), ["after: the fault cut of an earlier phase reaches 3.00s into this one"]);
+    assert_eq!(warnings(1, 20 * S, 0), [""; 0], "the phase measures the cluster under this fault");
+    assert_eq!(warnings(0, 17 * S, 0), [""; 0], "it had no effect");
+}
+
+#[test]
+fn the_errors_of_a_profile_make_a_range_of_a_latency_without_faults() {
+    let mut result = result();
+    result.usage.errors =
+        vec![crate::PredictionError { figure: "p50".to_owned(), least_percent: -50, most_percent: 100 }];
+    assert_eq!(metric(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms");
+    result.measured.faults.clear();
+    assert_eq!(metric(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms; expect a p50 of 1.0ms to 4.0ms");
+}
+
+fn warns(result: &RunResult, text: &str) -> bool {
+    Headline::of(result).warnings.iter().any(|warning| warning.contains(text))
+}
+
+#[test]
+fn a_reader_that_read_less_than_a_tenth_in_the_phases_is_a_warning() {
+    let mut result = result();
+    let row = ReaderRow { reader: "r".to_owned(), topic: "orders".to_owned(), ..ReaderRow::default() };
+    result.delivery.readers = vec![ReaderRow { read: 10, lag: 90, ..row }];
+    assert!(!warns(&result, "had read only"));
+    result.delivery.readers[0].read = 9;
+    assert!(warns(&result, "`r` had read only 9 of 99 records in orders when the phases ended"));
+}
+
+#[test]
+fn commits_that_were_all_refused_are_a_warning() {
+    let mut result = result();
+    let mut load = history::exchanges::LoadExchanges::default();
+    for (errors, is_warning) in [(vec![30], true), (Vec::new(), false)] {
+        let remarks = protocol::Remarks { errors, ..protocol::Remarks::default() };
+        load.record_response("b1", protocol::ApiKey::OffsetCommit, Time::ZERO, std::time::Duration::ZERO, &remarks);
+        result.exchanges = Some([("r".to_owned(), load.clone())].into());
+        assert_eq!(warns(&result, "every OffsetCommit of `r`"), is_warning);
+    }
+}
+
+#[test]
+fn a_fault_that_was_left_out_is_a_warning() {
+    let mut result = result();
+    assert!(!warns(&result, "--skip-faults"));
+    let notes = vec![("left out".to_owned(), "kill (no hook)".to_owned())];
+    result.real = Some(crate::result::real_target::RealTarget { notes, ..Default::default() });
+    assert!(warns(&result, "--skip-faults left out: kill (no hook)"));
+}

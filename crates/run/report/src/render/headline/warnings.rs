@@ -1,0 +1,216 @@
+//! Sentences that keep a run from being misread: metrics of a measured phase that have their cause outside of it,
+//! lower bounds, users that were held up, missing work, and an injected bug that had no part in the run.
+
+use collections::SortedMap;
+use history::{Seconds, counted};
+use protocol::ApiKey;
+use scenario::{Conduct, Requirement, Statistic};
+
+use crate::measure::{FaultRow, GroupRow, OUTAGE_NS, PhaseRow, Spill, Window, late_after};
+use crate::render::headline::loops;
+use crate::result::RunResult;
+use crate::result::real_target::RealTarget;
+use crate::text::format::{count, duration};
+use crate::verdict::decision::MISSING_SHOWN;
+use crate::verdict::reason::Verdict;
+use crate::verdict::work::OWES_ONE_IN;
+
+/// What reaches less far into a phase is not worth a warning.
+const REACH_NS: u64 = 100_000_000;
+
+pub(super) fn of(result: &RunResult) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if result.is_plant_unreached
+        && let Some(plant) = &result.plant
+    {
+        warnings.push(format!("the code of the injected bug {plant} never ran, so this run says nothing about it"));
+    }
+    warnings.extend(result.delivery.applications.iter().flat_map(loops::of));
+    warnings.extend(safer_than_kafka(result));
+    warnings.extend(unserved(result));
+    warnings.extend(of_idle(result));
+    warnings.extend(left_out(result));
+    warnings.extend(late_readers(result));
+    warnings.extend(refused_commits(result));
+    warnings.extend(result.users.iter().map(ToString::to_string));
+    let rows = &result.measured.phases;
+    let several = rows.iter().any(|row| row.load != rows[0].load);
+    for window in result.windows.iter().filter(|window| window.measured) {
+        let is_own = |row: &PhaseRow| row.phase == window.name && row.offered > 0;
+        if !rows.iter().any(is_own) {
+            continue;
+        }
+        let texts = first_rebalances(result, window).chain(earlier_fault(result, window));
+        warnings.extend(texts.map(|text| format!("{}: {text}", window.name)));
+        for (row, more) in result.delivered_phases().filter(|(row, _)| is_own(row)) {
+            let head = if several { format!("{}, {}", row.phase, row.load) } else { row.phase.clone() };
+            let backlog = more.notable_backlog(row).map(|backlog| {
+                format!("the throughput includes a backlog of {} of earlier phases", counted(backlog, "record"))
+            });
+            let spill = more.spill.as_ref().and_then(|spill| later_fault(row, spill));
+            let unfinished = more.unfinished(row, true, Statistic::Quantile(990)).map(|records| {
+                format!(
+                    "e2e is only a lower bound: {} had not reached every reader in the end",
+                    counted(records, "record")
+                )
+            });
+            warnings.extend([backlog, spill, unfinished].into_iter().flatten().map(|text| format!("{head}: {text}")));
+        }
+    }
+    warnings.extend(result.measured.groups.iter().filter_map(|group| open_stall(result, group)));
+    warnings
+}
+
+/// The compatibility mode does not switch off the protection against empty leaders.
+fn safer_than_kafka(result: &RunResult) -> Option<String> {
+    let is_kafka = result.whose.as_ref()?.conduct == Conduct::Kafka.word();
+    let has_acted = result.sometimes.iter().any(|(probe, hits)| probe == "missing_log_offline" && *hits > 0);
+    let warning = "a replica without its log was kept from leading. Apache Kafka refuses to start on an unformatted \
+                   disk; on a formatted one it may elect that replica and lose the partition's records";
+    (is_kafka && has_acted).then(|| warning.to_owned())
+}
+
+/// The missing work that the verdict does not name, and how a scenario says that it is intended.
+pub(crate) fn of_idle(result: &RunResult) -> Vec<String> {
+    let (exempted, missing): (Vec<_>, Vec<_>) = result.idle.iter().partition(|row| row.excuse.is_some());
+    let mut warnings: Vec<String> = exempted.iter().map(|row| row.sentence()).collect();
+    if result.verdict == Verdict::Inconclusive
+        && let Some(first) = missing.first()
+    {
+        warnings.extend(missing.iter().skip(MISSING_SHOWN).map(|row| row.sentence()));
+        let allowance = format!(r#"allow = [{{ what = "{}", why = "…" }}]"#, first.what);
+        warnings.push(format!("if the missing work or effect is intended, say so in [expect]: {allowance}"));
+    }
+    warnings
+}
+
+/// The partitions whose outage was not over when the loads ended, counted by topic.
+fn unserved(result: &RunResult) -> Option<String> {
+    let mut by_topic: SortedMap<&str, u64> = SortedMap::new();
+    for (topic, _) in result.measured.unserved.iter().filter_map(|partition| partition.rsplit_once('/')) {
+        *by_topic.entry(topic).or_default() += 1;
+    }
+    let phase = &result.windows.last()?.name;
+    let topics =
+        Vec::from_iter(by_topic.iter().map(|(topic, count)| format!("{} of {topic}", counted(*count, "partition"))));
+    (!topics.is_empty()).then(|| {
+        format!(
+            "{} took no records when the loads ended. Records that wait for them are no errors until they time out; a \
+             longer phase `{phase}` shows whether they do",
+            topics.join(", ")
+        )
+    })
+}
+
+/// What `--skip-faults` took out of the scenario.
+fn left_out(result: &RunResult) -> Option<String> {
+    let (_, what) = result.real.as_ref()?.notes.iter().find(|(name, _)| name == RealTarget::LEFT_OUT)?;
+    Some(format!("this run says nothing about what --skip-faults left out: {what}"))
+}
+
+/// In a run with faults: the readers that did their work only after the phases, when everything was healed.
+fn late_readers(result: &RunResult) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if result.measured.faults.iter().all(|row| row.span.hits == 0) {
+        return warnings;
+    }
+    for row in &result.delivery.readers {
+        let readable = row.read + row.lag;
+        let work = Requirement::Work(&row.reader).to_string();
+        if readable >= OWES_ONE_IN && row.read * OWES_ONE_IN < readable && result.idle.iter().all(|it| it.what != work)
+        {
+            warnings.push(format!(
+                "`{}` had read only {} of {} in {} when the phases ended",
+                row.reader,
+                count(row.read),
+                counted(readable, "record"),
+                row.topic
+            ));
+        }
+    }
+    warnings
+}
+
+/// The loads and programs that got an error in every response to OffsetCommit.
+fn refused_commits(result: &RunResult) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (name, load) in result.exchanges.iter().flatten() {
+        let mut responses = 0;
+        let mut refused = 0;
+        for timed in load.brokers.values().filter_map(|apis| apis.get(ApiKey::OffsetCommit.name())) {
+            responses += timed.latency.samples();
+            refused += timed.with_error;
+        }
+        if refused > 0 && refused == responses {
+            let responses = counted(responses, "response");
+            warnings.push(format!("every OffsetCommit of `{name}` that was answered got an error ({responses})"));
+        }
+    }
+    warnings
+}
+
+/// A group that had read nothing of a partition for a while when the loads ended.
+fn open_stall(result: &RunResult, group: &GroupRow) -> Option<String> {
+    let end_ns = result.windows.last()?.end_ns;
+    let stall = group.stall().filter(|it| it.length_ns > OUTAGE_NS && it.start_ns + it.length_ns >= end_ns)?;
+    Some(format!(
+        "{} read nothing of {} from {:.1} until the loads ended, so its `no progress` is only a lower bound",
+        group.group,
+        stall.partition,
+        Seconds(stall.start_ns)
+    ))
+}
+
+fn first_rebalances<'a>(result: &'a RunResult, window: &'a Window) -> impl Iterator<Item = String> + 'a {
+    result.measured.groups.iter().filter_map(|group| {
+        let first = group.rebalances.first()?;
+        let within = first.end_ns.min(window.end_ns).checked_sub(first.start_ns.max(window.start_ns))?;
+        (within >= REACH_NS).then(|| {
+            format!(
+                "the first rebalance of {} takes {} of this phase, which raises latencies and lag; it ends at {:.1}, \
+                 and a longer warm-up would leave it out",
+                group.group,
+                duration(within),
+                Seconds(first.end_ns)
+            )
+        })
+    })
+}
+
+/// The fault of an earlier phase that reaches furthest into this one. A fault that lasts for the whole phase is what
+/// that phase measures, once the service has recovered.
+fn earlier_fault(result: &RunResult, window: &Window) -> Option<String> {
+    let reach = |row: &FaultRow| {
+        let span = &row.span;
+        let recovered_ns = span.start_ns + row.recover_ns.or(row.recover_after_ns).unwrap_or(0);
+        let ended_ns = if span.end_ns < window.end_ns { span.end_ns } else { 0 };
+        recovered_ns.max(ended_ns).min(window.end_ns).saturating_sub(window.start_ns)
+    };
+    let earlier = result.measured.faults.iter().filter(|row| row.span.hits > 0 && row.span.start_ns < window.start_ns);
+    let row = earlier.max_by_key(|row| reach(row)).filter(|row| reach(row) >= REACH_NS)?;
+    Some(format!("the fault {} of an earlier phase reaches {} into this one", row.span.label, duration(reach(row))))
+}
+
+fn later_fault(row: &PhaseRow, spill: &Spill) -> Option<String> {
+    let own = spill.own_max_us;
+    let own_e2e = spill.own_e2e_max_us;
+    let columns = [
+        ("p50", row.latency.p50_us, own),
+        ("p99", row.latency.p99_us, own),
+        ("p99.9", row.latency.p999_us, own),
+        ("max", row.latency.max_us, own),
+        ("e2e p50", row.e2e.p50_us, own_e2e),
+        ("e2e p99", row.e2e.p99_us, own_e2e),
+    ];
+    let raised = columns.iter().filter(|(_, value, own)| value * 1_000 > late_after(own * 1_000));
+    let names: Vec<&str> = (spill.errors > 0).then_some("errors").into_iter().chain(raised.map(|it| it.0)).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} raised by the fault {} of a later phase, which caught {} on the way; max until then {}",
+            names.join(", "),
+            spill.fault,
+            counted(spill.records, "record"),
+            duration(own * 1_000)
+        )
+    })
+}

@@ -1,0 +1,99 @@
+//! The charts of a whole run: throughput, latency and consumer lag over time.
+
+use history::Seconds;
+
+use crate::measure::{BIN_NS, Bin};
+use crate::render::chart::{Chart, Curve, Highlight, Panel, Part, Run, Series};
+use crate::render::svg::{IDLE, SERIES, TEXT};
+use crate::result::RunResult;
+
+/// The height of a chart's main panel, in pixels.
+const HEIGHT: i32 = 190;
+
+/// `plots/throughput.svg`.
+pub(crate) fn throughput(result: &RunResult) -> String {
+    let run = Run::of(result);
+    let curve = |name, colour, series| Curve::new(name, colour, run.points(series, Part::All));
+    let curves = vec![
+        curve("offered", IDLE, Series::Offered),
+        curve("consumed", SERIES[2], Series::Consumed),
+        curve("acknowledged", SERIES[0], Series::Throughput),
+    ];
+    let mut records = Panel::new(Series::Throughput, curves).titled("Records a second");
+
+    let half_bin = Seconds(BIN_NS / 2).as_f64();
+    for (acked, offered) in run.exact_rates(|bin| bin.acked).iter().zip(run.exact_rates(|bin| bin.offered)) {
+        if acked.value < 0.9 * offered.value {
+            let seconds = acked.seconds - half_bin..acked.seconds + half_bin;
+            records.highlights.push(Highlight {
+                name: "not acknowledged",
+                seconds,
+                values: acked.value..offered.value,
+            });
+        }
+    }
+
+    let bytes = Panel::new(Series::Megabytes, vec![curve("", SERIES[0], Series::Megabytes)]);
+    render(result, "Throughput", vec![records, Panel { height: 60, ..bytes }])
+}
+
+/// `plots/latency.svg`. Several workloads have a curve each.
+pub(crate) fn latency(result: &RunResult) -> String {
+    let run = Run::of(result);
+    let curve = |name: &str, colour, series, part| Curve::new(name, colour, run.points(series, part));
+    let mut loads: Vec<&[Bin]> = run.bins.chunk_by(|one, next| one.load == next.load).collect();
+    loads.retain(|bins| bins.iter().any(|bin| bin.latency.samples > 0));
+    let names = loads.iter().map(|bins| bins[0].load.as_str());
+
+    let mut curves = vec![curve("max", IDLE, Series::Max, Part::All)];
+    if loads.len() <= 1 {
+        curves.push(curve("p99", SERIES[1], Series::P99, Part::All));
+        curves.push(curve("p50", SERIES[0], Series::P50, Part::All));
+        curves.push(curve("e2e p99", SERIES[2], Series::E2eP99, Part::All));
+    } else {
+        for (load, colour) in names.clone().zip(SERIES) {
+            curves.push(curve(&format!("p99 of {load}"), colour, Series::P99, Part::Load(load)));
+        }
+        if 2 * loads.len() <= SERIES.len() {
+            for (load, colour) in names.zip(&SERIES[loads.len()..]) {
+                curves.push(curve(&format!("e2e p99 of {load}"), *colour, Series::E2eP99, Part::Load(load)));
+            }
+        } else {
+            curves.push(curve("e2e p99", TEXT, Series::E2eP99, Part::All));
+        }
+    }
+
+    let mut panel = Panel::new(Series::P99, curves).titled("From the intended send");
+    if loads.len() > SERIES.len() {
+        panel.title += &format!("; the first {} of {} loads", SERIES.len(), loads.len());
+    }
+    render(result, "Latency", vec![panel])
+}
+
+/// `plots/lag.svg`: the lag of each consumer, with the rebalances of groups behind it.
+pub(crate) fn lag(result: &RunResult) -> String {
+    let run = Run::of(result);
+    let slowest = result.delivery.slowest_readers(SERIES.len()).into_iter().zip(SERIES);
+    let curves = slowest.map(|(row, colour)| Curve::new(&row.label(), colour, run.lag_of_consumer(row))).collect();
+
+    let mut panel = Panel::new(Series::Lag, curves).titled("Records");
+    if result.delivery.readers.len() > SERIES.len() {
+        panel.title += &format!("; the slowest {} of {} readers", SERIES.len(), result.delivery.readers.len());
+    }
+    for rebalance in run.groups.iter().flat_map(|row| &row.rebalances) {
+        let seconds = Seconds(rebalance.start_ns).as_f64()..Seconds(rebalance.end_ns).as_f64();
+        panel.highlights.push(Highlight { name: "rebalance", seconds, values: 0.0..f64::MAX });
+    }
+    render(result, "Consumer lag", vec![panel])
+}
+
+/// Unlike the chart of one workload, these charts include the setup and any records after the last phase.
+fn render(result: &RunResult, title: &str, panels: Vec<Panel>) -> String {
+    let mut chart = Chart::of_run(result, title, panels);
+    let start = chart.phases.first().map_or(0.0, |phase| phase.seconds.start);
+    let last_bin_ns = result.measured.bins.iter().map(|bin| bin.at_ns + BIN_NS).max().unwrap_or(0);
+    chart.seconds = start..chart.seconds.end.max(Seconds(last_bin_ns).as_f64()).max(start + 0.001);
+    chart.subtitle += "; seconds since the start (simulated)";
+    chart.panels[0].height = HEIGHT;
+    chart.svg()
+}

@@ -1,0 +1,206 @@
+//! What all charts share: the colours of the pages, a [`Canvas`] that becomes SVG, and a [`Legend`].
+//!
+//! A plot is drawn in the light colours, and a style sheet in it replaces them if the reader prefers dark ones. Plots
+//! are narrow, so that their texts can be read on a phone.
+
+use plotters::coord::Shift;
+use plotters::element::DashedPathElement;
+use plotters::prelude::*;
+pub use plotters::style::text_anchor::HPos;
+use plotters::style::text_anchor::{Pos, VPos};
+use unicode_width::UnicodeWidthStr;
+
+use crate::text::markup::legal;
+
+/// A column and a row, counted from the top left corner.
+pub type Pixel = (i32, i32);
+
+const INFALLIBLE: &str = "writing to a String cannot fail";
+
+const fn rgb(hex: u32) -> RGBColor {
+    let [_, red, green, blue] = hex.to_be_bytes();
+    RGBColor(red, green, blue)
+}
+
+const CARD: RGBColor = rgb(0xffffff);
+pub const TEXT: RGBColor = rgb(0x1b2230);
+pub const DIM: RGBColor = rgb(0x596377);
+pub const GRID: RGBColor = rgb(0xdde1e8);
+pub const WARN: RGBColor = rgb(0xa36200);
+pub const BAD: RGBColor = rgb(0xc2252d);
+pub const IDLE: RGBColor = rgb(0x9aa3b3);
+/// The colours of curves, in the order in which they are given out.
+pub const SERIES: [RGBColor; 6] =
+    [rgb(0x0b6bcb), rgb(0xc2408f), rgb(0x008a8a), rgb(0x7a7a00), rgb(0x8a4fd3), rgb(0x8c5a3c)];
+
+struct Colour {
+    /// Its name in a page's style sheet.
+    name: &'static str,
+    light: RGBColor,
+    dark: RGBColor,
+}
+
+const PALETTE: [Colour; 15] = [
+    Colour { name: "page", light: rgb(0xf5f6f8), dark: rgb(0x10141b) },
+    Colour { name: "card", light: CARD, dark: rgb(0x191f29) },
+    Colour { name: "text", light: TEXT, dark: rgb(0xe3e8f0) },
+    Colour { name: "dim", light: DIM, dark: rgb(0x9ba6b8) },
+    Colour { name: "line", light: GRID, dark: rgb(0x303948) },
+    Colour { name: "good", light: rgb(0x17753c), dark: rgb(0x56c983) },
+    Colour { name: "warn", light: WARN, dark: rgb(0xeeb04a) },
+    Colour { name: "bad", light: BAD, dark: rgb(0xff7b80) },
+    Colour { name: "idle", light: IDLE, dark: rgb(0x667085) },
+    Colour { name: "c0", light: SERIES[0], dark: rgb(0x62aeff) },
+    Colour { name: "c1", light: SERIES[1], dark: rgb(0xf78acb) },
+    Colour { name: "c2", light: SERIES[2], dark: rgb(0x3fd0c9) },
+    Colour { name: "c3", light: SERIES[3], dark: rgb(0xc9c95a) },
+    Colour { name: "c4", light: SERIES[4], dark: rgb(0xbf95ff) },
+    Colour { name: "c5", light: SERIES[5], dark: rgb(0xd6a283) },
+];
+
+const DARK: &str = "@media (prefers-color-scheme: dark)";
+
+/// The font of labels. In SVG it has some 12 pixels.
+const FONT: (&str, i32) = ("system-ui, sans-serif", 15);
+/// The width of a letter in a wide font, in pixels.
+const LETTER: i32 = 7;
+/// The height of a line of text, in pixels.
+pub const LINE: i32 = 18;
+/// The space between the edge of a plot and its texts, in pixels.
+pub const MARGIN: i32 = 10;
+
+/// A colour as plotters writes it.
+fn hex(RGBColor(red, green, blue): RGBColor) -> String {
+    format!("#{red:02X}{green:02X}{blue:02X}")
+}
+
+/// The colours as variables for the style sheet of a page.
+pub fn css_variables() -> String {
+    let light = PALETTE.map(|Colour { name, light, .. }| format!("--{name}: {};", hex(light))).join(" ");
+    let dark = PALETTE.map(|Colour { name, dark, .. }| format!("--{name}: {};", hex(dark))).join(" ");
+    format!(":root {{ {light} }}\n{DARK} {{ :root {{ {dark} }} }}\n")
+}
+
+/// The SVG of a plot with this width, height and title.
+pub fn render(width: i32, height: i32, title: &str, draw: &dyn Fn(&Canvas<'_>)) -> String {
+    let mut svg = String::new();
+    let size = (width.unsigned_abs(), height.unsigned_abs());
+    let canvas = Canvas(SVGBackend::with_string(&mut svg, size).into_drawing_area());
+    canvas.0.fill(&CARD).expect(INFALLIBLE);
+    draw(&canvas);
+    let font = (FONT.0, 17).into_font().style(FontStyle::Bold).color(&TEXT);
+    canvas.0.draw(&Text::new(legal(title), (MARGIN, MARGIN), font)).expect(INFALLIBLE);
+    canvas.0.present().expect(INFALLIBLE);
+    drop(canvas);
+
+    // Add the dark variant of each colour that was used.
+    let mut rules = String::new();
+    for Colour { light, dark, .. } in PALETTE {
+        for property in ["fill", "stroke"] {
+            let attribute = format!("{property}=\"{}\"", hex(light));
+            if svg.contains(&attribute) {
+                rules.push_str(&format!("[{attribute}] {{ {property}: {} }} ", hex(dark)));
+            }
+        }
+    }
+    svg.replacen('\n', &format!("\n<style>{DARK} {{ {rules}}}</style>\n"), 1)
+}
+
+/// The width of a label in pixels.
+pub fn width_of(text: &str) -> i32 {
+    LETTER * text.width() as i32
+}
+
+/// The drawing area of a chart.
+pub struct Canvas<'a>(DrawingArea<SVGBackend<'a>, Shift>);
+
+impl Canvas<'_> {
+    /// Writes a label whose middle line passes through `at`.
+    pub fn label(&self, colour: RGBColor, text: &str, at: Pixel, anchor: HPos) {
+        let style = FONT.into_font().color(&colour).pos(Pos::new(anchor, VPos::Center));
+        self.0.draw(&Text::new(legal(text), at, style)).expect(INFALLIBLE);
+    }
+
+    pub fn line(&self, colour: RGBColor, width: u32, pixels: &[Pixel]) {
+        self.0.draw(&PathElement::new(pixels, colour.stroke_width(width))).expect(INFALLIBLE);
+    }
+
+    pub fn dashed_line(&self, colour: RGBColor, ends: [Pixel; 2]) {
+        self.0.draw(&DashedPathElement::new(ends, 4, 4, colour)).expect(INFALLIBLE);
+    }
+
+    pub fn dot(&self, colour: impl Color, radius: i32, at: Pixel) {
+        self.0.draw(&Circle::new(at, radius, colour.filled())).expect(INFALLIBLE);
+    }
+
+    pub fn rectangle(&self, colour: impl Color, corners: [Pixel; 2]) {
+        self.0.draw(&Rectangle::new(corners, colour.filled())).expect(INFALLIBLE);
+    }
+}
+
+/// Names with their colours, in as many rows as they need.
+pub struct Legend<'a> {
+    entries: Vec<LegendEntry<'a>>,
+}
+
+struct LegendEntry<'a> {
+    name: &'a str,
+    colour: RGBAColor,
+    /// The distance from the left edge.
+    x: i32,
+    /// The distance from the first row.
+    y: i32,
+}
+
+impl<'a> Legend<'a> {
+    /// `width` is that of the plot.
+    pub fn new(entries: impl Iterator<Item = (&'a str, RGBAColor)>, width: i32) -> Self {
+        let mut x = MARGIN;
+        let mut y = 0;
+        let mut placed = Vec::new();
+        for (name, colour) in entries {
+            let needed = width_of(name) + 32;
+            if x > MARGIN && x + needed > width {
+                x = MARGIN;
+                y += LINE;
+            }
+            placed.push(LegendEntry { name, colour, x, y });
+            x += needed;
+        }
+        Self { entries: placed }
+    }
+
+    pub fn height(&self) -> i32 {
+        self.entries.last().map_or(0, |last| last.y + LINE)
+    }
+
+    pub fn draw(&self, canvas: &Canvas<'_>, top: i32) {
+        for &LegendEntry { name, colour, x, y } in &self.entries {
+            let middle = top + y + LINE / 2;
+            canvas.dot(colour, 5, (x + 5, middle));
+            canvas.label(TEXT, name, (x + 14, middle), HPos::Left);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_colour_of_a_plot_has_a_dark_one() {
+        let svg = render(100, 100, "title", &|canvas| canvas.line(SERIES[0], 1, &[(0, 0), (9, 9)]));
+        let style = svg.lines().nth(1).unwrap();
+        for rule in [r##"[fill="#FFFFFF"] { fill: #191F29 }"##, r##"[stroke="#0B6BCB"] { stroke: #62AEFF }"##] {
+            assert!(style.starts_with("<style>@media") && style.contains(rule), "{style}");
+        }
+        assert!(css_variables().contains("--c0: #0B6BCB;") && css_variables().contains("--c0: #62AEFF;"));
+    }
+
+    #[test]
+    fn a_legend_that_is_too_wide_takes_more_rows() {
+        let height =
+            |width| Legend::new(["offered", "acknowledged"].map(|it| (it, DIM.into())).into_iter(), width).height();
+        assert_eq!([height(400), height(150)], [LINE, 2 * LINE]);
+    }
+}

@@ -1,0 +1,46 @@
+//! Lines about the application around a group: its autoscaler, its crashes, and the records that it gave up.
+
+use history::counted;
+
+use crate::measure::ApplicationRow;
+use crate::render::terminal::notes::say;
+use crate::render::terminal::page::{Style, seconds};
+use crate::result::RunResult;
+use crate::text::format::count;
+
+/// How many changes of an autoscaler are shown without `-v`.
+const SCALINGS_SHOWN: usize = 8;
+
+pub(super) fn applications(out: &mut String, result: &RunResult, style: Style) {
+    for row in &result.delivery.applications {
+        scalings(out, row, style);
+        let mut failures = Vec::new();
+        if row.crashes > 0 {
+            failures.push(format!("members crashed {}", counted(row.crashes, "time")));
+        }
+        if row.dead_letters > 0 {
+            failures.push(format!("{} went to the dead-letter topic", counted(row.dead_letters, "record")));
+        }
+        if row.skipped > 0 {
+            failures.push(format!("members gave up {}", counted(row.skipped, "record")));
+        }
+        if !failures.is_empty() {
+            say(out, "  failures ", &format!("{}: {}", row.group, failures.join("; ")));
+        }
+    }
+    out.push('\n');
+}
+
+fn scalings(out: &mut String, row: &ApplicationRow, style: Style) {
+    for own in row.scalings.chunk_by(|one, next| one.load == next.load) {
+        let shown = if style.verbose { own.len() } else { own.len().min(SCALINGS_SHOWN) };
+        let mut steps = Vec::new();
+        for scaling in &own[..shown] {
+            steps.push(format!("{} at {} (lag {})", scaling.members, seconds(scaling.at_ns), count(scaling.lag)));
+        }
+        if shown < own.len() {
+            steps.push(format!("and {} more changes (-v)", own.len() - shown));
+        }
+        say(out, "  scaled   ", &format!("members of {}: {}", own[0].load, steps.join(", ")));
+    }
+}

@@ -1,0 +1,37 @@
+//! The metrics of a workload in a terminal, with the names and units of the OpenMessaging Benchmark.
+
+use crate::measure::benchmark::statistics_ms;
+use crate::render::terminal::page::{Style, push, table};
+use crate::result::RunResult;
+use crate::text::format::duration;
+
+/// The benchmark's MB.
+const MIB: f64 = (1 << 20) as f64;
+
+pub(super) fn benchmark(out: &mut String, result: &RunResult, style: Style) {
+    let Some(metrics) = &result.benchmark else { return };
+    let rate = |per_s: f64| format!("{per_s:.1} msg/s / {:.1} MB/s", per_s * metrics.layout.message_size as f64 / MIB);
+    let length = duration(metrics.time.end - metrics.time.start);
+    push(out, &format!("OpenMessaging's figures of all topics, over the {length} that were measured"));
+    let errors = metrics.per_s(|sample| sample.errors);
+    push(out, &format!("  Pub rate   {}   Pub err {errors:.1} err/s", rate(metrics.per_s(|sample| sample.published))));
+    let backlog = metrics.backlogs().last().map_or(0.0, |records| *records as f64 / 1e3);
+    let consumed = rate(metrics.per_s(|sample| sample.consumed));
+    push(out, &format!("  Cons rate  {consumed}   Backlog {backlog:.1} K at the end"));
+    let mut rows = Vec::new();
+    let mut censored = 0;
+    for (name, latencies) in [("Pub Latency", &metrics.publish), ("E2E Latency", &metrics.end_to_end)] {
+        if latencies.samples() > 0 {
+            let mut cells = vec![name.to_owned()];
+            cells.extend(statistics_ms(latencies).map(|millis| format!("{millis:.1}")));
+            rows.push(cells);
+            censored += latencies.censored();
+        }
+    }
+    table(out, &["ms", "avg", "50%", "75%", "95%", "99%", "99.9%", "99.99%", "Max"], &rows, 1);
+    push(out, &style.dim("  Both count from when a record was due, or at full speed from when it entered the buffer."));
+    if censored > 0 {
+        push(out, &style.dim("  They are lower bounds: records that never arrived count with their age at the end."));
+    }
+    out.push('\n');
+}

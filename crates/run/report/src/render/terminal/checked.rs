@@ -1,0 +1,183 @@
+//! What was evaluated in a run: failures, crashes, stuck partitions, SLOs, goals, and the verdict.
+
+use history::grouped;
+
+use crate::render::terminal::page::{Style, WIDTH, printed, push, story_time};
+use crate::result::{RunResult, SloVerdict, ViolationRow};
+use crate::text::format::{count, duration, words_of, wrap};
+use crate::verdict::reason::Verdict;
+
+pub(super) fn failure(out: &mut String, slug: &str, violation: &ViolationRow, style: Style) {
+    for line in wrap("FAIL  ", &words_of(&format!("{slug} — {}", violation.claim)), " ", WIDTH) {
+        push(out, &line.strip_prefix("FAIL").map_or_else(|| line.clone(), |rest| style.bad("FAIL") + rest));
+    }
+    for (label, text) in violation.details() {
+        let label = printed(label);
+        for line in wrap(&format!("  {label:<8} "), &words_of(text), " ", WIDTH) {
+            push(out, &line);
+        }
+    }
+    if violation.count > 1 {
+        push(out, &format!("  {:<8} {} in all, this is the first", "count", grouped(violation.count.cast_signed())));
+    }
+    for (index, line) in violation.story.iter().enumerate() {
+        let head =
+            format!("  {:<8} {:>9}  {:<6} ", if index == 0 { "story" } else { "" }, story_time(line.at_ns), line.host);
+        let mut words = words_of(&line.text);
+        if line.first_wrong {
+            words.push("<- first wrong step".to_owned());
+        }
+        for text in wrap(&head, &words, " ", WIDTH) {
+            let text = if line.first_wrong { style.bold(&text) } else { text };
+            push(out, &text);
+        }
+    }
+}
+
+pub(super) fn crashes(out: &mut String, result: &RunResult, style: Style) {
+    for crash in &result.crashes {
+        let head = format!("  crash    {:>9}  {:<6} ", story_time(crash.at_ns), crash.host);
+        for line in wrap(&head, &words_of(&crash.message), " ", WIDTH) {
+            push(out, &style.bad(&line));
+        }
+    }
+    for stop in &result.stops {
+        let head = format!("  stopped  {:>9}  {:<6} ", story_time(stop.at_ns), stop.host);
+        for line in wrap(&head, &words_of(&stop.message), " ", WIDTH) {
+            push(out, &line);
+        }
+    }
+}
+
+/// The core: its hosts, how long its recovery took, and how long it may take.
+pub(super) fn core(out: &mut String, result: &RunResult, style: Style) {
+    let Some(core) = &result.core else { return };
+    let bound = duration(core.bound.total_ns);
+    let how = match core.took_ns {
+        Some(took) => format!("recovered after {} of {bound}", duration(took)),
+        None => format!("not recovered within {bound}"),
+    };
+    let mut words = words_of(&format!("{} {how}", core.hosts.join(", ")));
+    if !core.rest.is_empty() {
+        let rest: Vec<String> = core.rest.iter().map(|(host, how)| format!("{host}: {how}")).collect();
+        words.extend(words_of(&format!("(meanwhile {})", rest.join(", "))));
+    }
+    if !core.replaced.is_empty() {
+        words.extend(words_of(&format!("(with a new disk: {})", core.replaced.join(", "))));
+    }
+    for line in wrap("  core     ", &words, " ", WIDTH) {
+        push(out, &if core.took_ns.is_some() { line } else { style.bad(&line) });
+    }
+    let terms: Vec<String> =
+        core.bound.terms.iter().map(|(name, nanos)| format!("{name} {}", duration(*nanos))).collect();
+    for line in wrap(&format!("           bound {bound} = "), &terms, " + ", WIDTH) {
+        push(out, &style.dim(&line));
+    }
+}
+
+/// How many stuck partitions are shown.
+const STUCK_LINES: usize = 5;
+
+/// What did not recover in time, by class.
+pub(super) fn stuck(out: &mut String, result: &RunResult, style: Style) {
+    for row in result.stuck.iter().take(STUCK_LINES) {
+        let allowed = if row.allowed { " (allowed)" } else { "" };
+        let whom = row.partition.as_deref().unwrap_or("the cluster");
+        let when = if row.phase == "core" { " in the core" } else { "" };
+        // Results of earlier releases have `bug` without a broken check.
+        let class = row.class_given(result.violation().is_some());
+        let words = words_of(&format!("{whom}{when} — {class}{allowed}: {}", row.why));
+        for line in wrap("  stuck    ", &words, " ", WIDTH) {
+            push(out, &if row.allowed { line } else { style.bad(&line) });
+        }
+    }
+    if result.stuck.len() > STUCK_LINES {
+        push(out, &format!("           and {} more", result.stuck.len() - STUCK_LINES));
+    }
+}
+
+pub(super) fn slos(out: &mut String, result: &RunResult, style: Style) {
+    if result.slo.is_empty() {
+        return;
+    }
+    let met = result.slo.iter().filter(|row| row.verdict == SloVerdict::Met).count();
+    push(out, &format!("  slo      {met}/{} met", result.slo.len()));
+    for row in &result.slo {
+        let (mark, painted) = match row.verdict {
+            SloVerdict::Met => ("✓", style.good("✓")),
+            SloVerdict::Missed => ("✗", style.bad("✗")),
+            SloVerdict::Allowed => ("~", "~".to_owned()),
+            SloVerdict::NoSamples | SloVerdict::NotJudged => ("?", style.dim("?")),
+        };
+        let left = row.expr.split(&format!(" {} ", row.op)).next().unwrap_or(&row.expr).to_owned();
+        let mut words = vec![left, row.value.clone(), row.op.clone(), row.limit.clone()];
+        if let Some(why) = &row.why {
+            words.push(format!("— {why}"));
+        }
+        for line in wrap(&format!("           {mark} "), &words_of(&words.join(" ")), " ", WIDTH) {
+            push(out, &line.replacen(mark, &painted, 1));
+        }
+    }
+}
+
+/// The terms of the longest outage that the configuration explains, if anything was evaluated by it.
+pub(super) fn bound(out: &mut String, result: &RunResult, style: Style) {
+    if let Some(bound) = &result.bound
+        && !result.slo.is_empty()
+        && (result.keep == "service" || result.slo.iter().any(|row| row.limit.starts_with("bound")))
+    {
+        let terms: Vec<String> =
+            bound.terms.iter().map(|(name, nanos)| format!("{name} {}", duration(*nanos))).collect();
+        for line in wrap(&format!("  bound    {} = ", duration(bound.total_ns)), &terms, " + ", WIDTH) {
+            push(out, &style.dim(&line));
+        }
+    }
+}
+
+pub(super) fn reached(out: &mut String, result: &RunResult, style: Style) {
+    if result.reached.is_empty() {
+        return;
+    }
+    let hit = result.reached.iter().filter(|row| row.times > 0).count();
+    let words: Vec<String> = result
+        .reached
+        .iter()
+        .map(|row| if row.times > 0 { format!("{} {}x", row.what, row.times) } else { format!("never: {}", row.what) })
+        .collect();
+    for line in wrap(&format!("  reached  {hit}/{} ", result.reached.len()), &words, " · ", WIDTH) {
+        push(out, &if hit < result.reached.len() { style.bad(&line) } else { line });
+    }
+}
+
+pub(super) fn sometimes(out: &mut String, result: &RunResult, with_never: bool) {
+    let passed = || result.sometimes.iter().filter(|(_, times)| *times > 0);
+    let words: Vec<String> = passed().map(|(name, times)| format!("{name} {}", count(*times))).collect();
+    if words.is_empty() {
+        return;
+    }
+    for line in wrap("  passed   ", &words, " · ", WIDTH) {
+        push(out, &line);
+    }
+    if !with_never {
+        return;
+    }
+    let never = || result.sometimes.iter().filter(|(_, times)| *times == 0);
+    let width = never().map(|(name, _)| name.len()).max().unwrap_or(0);
+    for (index, (name, _)) in never().enumerate() {
+        let about = probe::PROBES.iter().find(|probe| probe.name == name).map_or("", |probe| probe.about);
+        let head = format!("  {:<8} {name:<width$}  ", if index == 0 { "never" } else { "" });
+        for line in wrap(&head, &words_of(about), " ", WIDTH) {
+            push(out, &line);
+        }
+    }
+}
+
+pub(super) fn verdict(out: &mut String, verdict: Verdict, reason: &str, style: Style) {
+    let word = verdict.word();
+    let painted = if verdict == Verdict::Pass { style.good(word) } else { style.bad(word) };
+    let mut words = words_of(reason);
+    words.extend((verdict != Verdict::Pass).then(|| format!("(exit {})", verdict.exit_code())));
+    for (index, line) in wrap(&format!("{word}   "), &words, " ", WIDTH).into_iter().enumerate() {
+        push(out, &if index == 0 { line.replacen(word, &painted, 1) } else { line });
+    }
+}

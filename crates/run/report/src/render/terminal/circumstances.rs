@@ -1,0 +1,98 @@
+//! The context of a run's metrics in a terminal: timeouts, hardware, outages, and records with acks=0 or acks=1.
+
+use crate::measure::lower_bounds::LowerBounds;
+use crate::render::terminal::page::{Style, WIDTH, push, seconds};
+use crate::result::RunResult;
+use crate::text::format::{count, duration, words_of, wrap};
+
+/// Compatibility mode, timeouts and hardware as sentences, the themes of the seed, and the values of `--set`.
+pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
+    let mut line = |name: &str, text: &str| {
+        for line in wrap(&format!("  {name:<10} "), &words_of(text), " ", WIDTH) {
+            push(out, &style.dim(&line));
+        }
+    };
+    if let Some(real) = &result.real {
+        for (name, text) in &real.notes {
+            line(name, text);
+        }
+    } else {
+        if let Some(whose) = &result.whose {
+            line("mode", &whose.sentence);
+        }
+        if let Some(timeouts) = result.conditions.timeouts() {
+            line("timeouts", &timeouts);
+        }
+        line("hardware", &result.conditions.hardware(&result.hardware, &result.usage));
+        if let Some(scale) = result.scale.sentence() {
+            line("scale", &scale);
+        }
+    }
+    if !result.themes.is_empty() {
+        line("themes", &result.themes.join(", "));
+    }
+    if !result.sets.is_empty() {
+        line("set", &result.sets.join("  "));
+    }
+}
+
+/// How many outages are shown without `-v`. The longest ones are chosen.
+const OUTAGES: usize = 3;
+
+/// How many causes of an outage are shown.
+const CAUSES: usize = 4;
+
+/// When partitions were unavailable, and why.
+pub(super) fn outages(out: &mut String, result: &RunResult, bounds: &LowerBounds, style: Style) {
+    let mut lengths: Vec<u64> = result.outages.iter().map(|outage| outage.longest_ns).collect();
+    lengths.sort_unstable_by(|a, b| b.cmp(a));
+    let least = if style.verbose { 0 } else { lengths.get(OUTAGES - 1).copied().unwrap_or(0) };
+    let shown = result.outages.iter().zip(&bounds.outages).filter(|(outage, _)| outage.longest_ns >= least);
+    for (outage, is_bound) in shown {
+        let from = seconds(outage.from_ns);
+        let to = seconds(outage.to_ns);
+        let partitions = outage.partitions;
+        let of = history::counted(outage.of, "partition");
+        let longest = duration(outage.longest_ns);
+        let more = if *is_bound { " or more: not over at the end" } else { "" };
+        push(out, &format!("  outage   {from} to {to}  {partitions} of {of}, up to {longest}{more}"));
+        let most = if style.verbose { usize::MAX } else { CAUSES };
+        for cause in outage.causes.iter().take(most) {
+            for line in wrap("           ", &words_of(cause), " ", WIDTH) {
+                push(out, &line);
+            }
+        }
+        if outage.causes.len() > most {
+            push(out, &format!("           and {} more (-v)", outage.causes.len() - most));
+        }
+    }
+    let shorter = lengths.iter().filter(|length| **length < least).count();
+    if shorter > 0 {
+        push(out, &format!("           and {shorter} shorter ones (-v)"));
+    }
+    if !result.outages.is_empty() {
+        out.push('\n');
+    }
+}
+
+/// How many records with acks=0 or acks=1 are there at the end.
+pub(super) fn acks(out: &mut String, result: &RunResult) {
+    for row in &result.acks {
+        let how = if row.acks == 0 { "sent" } else { "acknowledged" };
+        let mut text =
+            format!("{}: {} of {} records {how} are there at the end", row.load, count(row.there), count(row.acked));
+        for (number, what) in [
+            (row.gone(), "gone, which acks=1 allows"),
+            (row.deleted, "deleted with the beginning of their log"),
+            (row.unread, "in partitions that could not be read"),
+        ] {
+            if number > 0 {
+                let what = if row.acks == 0 { what.replace("acks=1", "acks=0") } else { what.to_owned() };
+                text.push_str(&format!("; {} {what}", count(number)));
+            }
+        }
+        for line in wrap(&format!("  acks={}   ", row.acks), &words_of(&text), " ", WIDTH) {
+            push(out, &line);
+        }
+    }
+}

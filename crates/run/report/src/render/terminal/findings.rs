@@ -1,0 +1,102 @@
+//! The result of the black-box checks alone, for people and for programs.
+
+use check::{ExemptItems, Findings, ReasonKind};
+use serde::Serialize;
+
+use crate::render::terminal::checked::failure;
+use crate::render::terminal::checks::Checks;
+use crate::render::terminal::page::{Style, WIDTH, push};
+use crate::result::exemption::Exemption;
+use crate::result::not_checked::{NotChecked, obstacles};
+use crate::result::{CheckOutcome, CheckRow};
+use crate::text::format::{words_of, wrap};
+use crate::verdict::failure_timeline::check_rows;
+use crate::verdict::reason::{Verdict, VerdictReason};
+
+/// The most partitions that a text names.
+const NAMED: usize = 8;
+
+/// A history that was checked.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct CheckedHistory {
+    pub verdict: Verdict,
+    /// The reason of the verdict.
+    pub why: String,
+    pub checks: Vec<CheckRow>,
+    pub excused: Vec<Exemption>,
+    /// The partitions with acknowledged records that were not read back.
+    pub unread: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub by_design: Vec<Exemption>,
+    #[serde(rename = "unjudged", skip_serializing_if = "Vec::is_empty")]
+    pub not_judged: Vec<NotChecked>,
+}
+
+impl CheckedHistory {
+    pub fn of(findings: Findings) -> Self {
+        let unread: Vec<String> = findings.unread.iter().map(ToString::to_string).collect();
+        let mut excused = Vec::new();
+        let mut by_design = Vec::new();
+        let mut not_judged = Vec::new();
+        for &ExemptItems { slug, items, reason, .. } in &findings.set_aside {
+            match reason.kind {
+                ReasonKind::ByDesign => by_design.push(Exemption::new(slug, items, reason.why)),
+                ReasonKind::Exemption => excused.push(Exemption::new(slug, items, reason.why)),
+                _ => not_judged.push(NotChecked::new(slug, items, reason)),
+            }
+        }
+        let doubts: Vec<_> = obstacles(&not_judged, &[]).iter().map(ToString::to_string).collect();
+        let (verdict, why) = match findings.broken().count() {
+            broken @ 1.. => (Verdict::Safety, VerdictReason::Violations(broken).to_string()),
+            _ if findings.passed() => (Verdict::Pass, "black-box checks only".to_owned()),
+            _ if !doubts.is_empty() => (Verdict::Inconclusive, doubts.join("; ")),
+            _ if unread.is_empty() => (Verdict::Inconclusive, VerdictReason::NothingChecked.to_string()),
+            _ => (Verdict::Inconclusive, "acknowledged records were not read back".to_owned()),
+        };
+        Self {
+            verdict,
+            why,
+            checks: check_rows(findings.checks, &[], &[], &[]),
+            excused,
+            unread,
+            by_design,
+            not_judged,
+        }
+    }
+
+    /// Each violated guarantee with its evidence, what held, and the verdict on `subject` as the last line.
+    pub fn text(&self, subject: &str, style: Style) -> String {
+        let mut out = String::new();
+        for check in &self.checks {
+            if let CheckOutcome::Violated(violation) = &check.outcome {
+                failure(&mut out, &check.slug, violation, style);
+                push(&mut out, "");
+            }
+        }
+        let checks = Checks {
+            rows: &self.checks,
+            excused: &self.excused,
+            by_design: &self.by_design,
+            not_judged: &self.not_judged,
+        };
+        checks.list(&mut out, style);
+        checks.brief(&mut out, style, true);
+        if !self.unread.is_empty() {
+            let mut names = self.unread[..self.unread.len().min(NAMED)].join(", ");
+            if self.unread.len() > NAMED {
+                names += &format!(" and {} more", self.unread.len() - NAMED);
+            }
+            let text = format!(
+                "{names}: no complete `read_back`, with transactions also one with `read_committed` from the same start"
+            );
+            for line in wrap("  unread   ", &words_of(&text), " ", WIDTH) {
+                push(&mut out, &line);
+            }
+        }
+        let word = self.verdict.word();
+        let word = if self.verdict == Verdict::Pass { style.good(word) } else { style.bad(word) };
+        push(&mut out, &format!("{word}   {subject}  {}", self.why));
+        out
+    }
+}

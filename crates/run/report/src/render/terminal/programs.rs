@@ -1,0 +1,145 @@
+//! The report of a run with programs: what they did wrong, with evidence and fix, and what was checked.
+
+use history::counted;
+
+use crate::render::headline::Headline;
+use crate::render::terminal::notes::say;
+use crate::render::terminal::page::{Style, WIDTH, printed, push, seconds, story_time};
+use crate::result::programs::{Activity, Commits, GroupProtocol, ProgramRow};
+use crate::result::{CheckOutcome, RunResult, ViolationRow};
+use crate::text::format::{count, duration, words_of, wrap};
+
+/// How many warnings, things that were not checked, and faults are shown without `-v`.
+const SHOWN: usize = 4;
+
+/// What follows the first line, which has the claim of the first broken check.
+pub(super) fn findings(out: &mut String, result: &RunResult, style: Style) {
+    let first = if result.blames_program() { result.violation() } else { None };
+    if let Some((_, violation)) = first {
+        evidence(out, violation, true, style);
+    }
+    for check in result.checks.iter().filter(|check| check.is_of_programs()) {
+        let CheckOutcome::Violated(violation) = &check.outcome else { continue };
+        if first.is_none_or(|(told, _)| told.slug != check.slug) {
+            out.push('\n');
+            say(
+                out,
+                if violation.allowed { "allowed  " } else { "also   " },
+                &format!("{}: {}", check.slug, violation.claim),
+            );
+            if style.verbose || !violation.allowed {
+                evidence(out, violation, style.verbose, style);
+            }
+        }
+    }
+    for program in &result.programs {
+        out.push('\n');
+        row(out, program, style);
+    }
+    if !result.programs.is_empty() {
+        for user in &result.users {
+            say(out, "  warning  ", &user.to_string());
+        }
+    }
+}
+
+fn evidence(out: &mut String, violation: &ViolationRow, with_story: bool, style: Style) {
+    let width = violation.story.iter().map(|line| line.host.len()).max().unwrap_or(0);
+    if with_story {
+        for line in &violation.story {
+            say(out, &format!("  {:>9}  {:<width$}  ", story_time(line.at_ns), line.host), &line.text);
+        }
+    }
+    for (label, text) in violation.details() {
+        let label = printed(label);
+        for line in wrap(&format!("  {label:>9}  "), &words_of(text), " ", WIDTH) {
+            push(out, &style.bold(&line));
+        }
+    }
+}
+
+fn row(out: &mut String, program: &ProgramRow, style: Style) {
+    let mut what = vec![counted(program.hosts.len(), "instance"), counted(program.activity.requests, "request")];
+    what.extend(activity(&program.activity));
+    say(out, &format!("  {:<8} ", program.name.escape_debug().to_string()), &what.join("; "));
+    let tried: Vec<String> = program.cases.iter().filter(|it| it.end.had_effect()).map(|it| it.name.clone()).collect();
+    if !tried.is_empty() {
+        for line in wrap("  cases    ", &tried, " · ", WIDTH) {
+            push(out, &line);
+        }
+    }
+    for (head, numbers) in [("  held     ", &program.held), ("  counted  ", &program.counts)] {
+        let words: Vec<String> = numbers.iter().map(|(what, number)| format!("{what} {}", count(*number))).collect();
+        if !words.is_empty() {
+            for line in wrap(head, &words, " · ", WIDTH) {
+                push(out, &line);
+            }
+        }
+    }
+    for (head, texts) in [("  warning  ", &program.warnings), ("  unjudged ", &program.unjudged)] {
+        let shown = if style.verbose { texts.len() } else { texts.len().min(SHOWN) };
+        for text in &texts[..shown] {
+            say(out, head, text);
+        }
+        if shown < texts.len() {
+            push(out, &format!("           and {} more (-v)", texts.len() - shown));
+        }
+    }
+}
+
+/// What a program did, in a few phrases.
+fn activity(activity: &Activity) -> Vec<String> {
+    let reads = activity.reads.iter().map(|it| format!("read {} of {}", counted(it.records, "record"), it.topic));
+    let groups = activity.groups.iter().map(|group| {
+        let session = format!("session {}", duration(group.session_ms * 1_000_000));
+        let members = if group.protocol == GroupProtocol::Manual { "no members" } else { &session };
+        let commits = match group.commits {
+            Commits::Never => ", no commits",
+            Commits::Directly | Commits::Acknowledgements => "",
+            Commits::InTransactions => ", commits in transactions",
+        };
+        let kind = if group.protocol == GroupProtocol::Share { "share group" } else { "group" };
+        format!("{kind} {} ({members}{commits})", group.name.escape_debug())
+    });
+    let writes = activity.writes.iter().map(|it| {
+        let how = match (it.is_transactional, it.is_idempotent, it.acks) {
+            (true, ..) => "in transactions".to_owned(),
+            (_, true, _) => "idempotent".to_owned(),
+            (.., -1) => "acks=all".to_owned(),
+            (.., acks) => format!("acks={acks}"),
+        };
+        format!("sent {} to {} ({how})", counted(it.records, "record"), it.topic)
+    });
+    [first_of(reads), first_of(groups), first_of(writes)].concat()
+}
+
+/// The first phrases, and how many more there are.
+fn first_of(phrases: impl ExactSizeIterator<Item = String>) -> Vec<String> {
+    let more = phrases.len().saturating_sub(SHOWN);
+    phrases.take(SHOWN).chain((more > 0).then(|| format!("and {more} more"))).collect()
+}
+
+/// The faults and the cluster, each in a line or two.
+pub(super) fn surroundings(out: &mut String, result: &RunResult, headline: &Headline) {
+    let faults = &result.measured.faults;
+    let mut words: Vec<String> = Vec::new();
+    for span in faults.iter().take(SHOWN).map(|row| &row.span) {
+        words.push(format!(
+            "{} {}{}",
+            seconds(span.start_ns),
+            span.what,
+            if span.hits == 0 { " (no effect)" } else { "" }
+        ));
+    }
+    if faults.len() > SHOWN {
+        words.push(format!("{} more (-v)", faults.len() - SHOWN));
+    }
+    say(out, "  faults   ", &if faults.is_empty() { "none".to_owned() } else { words.join(" · ") });
+    let of_cluster = result.checks.iter().filter(|check| !check.is_of_programs());
+    let held = of_cluster.filter(|check| matches!(check.outcome, CheckOutcome::Held { .. })).count();
+    let mut words = vec![format!("{} held", counted(held, "check"))];
+    words.extend(headline.figures.iter().map(|metric| format!("{} {}", metric.name, metric.value)));
+    for line in wrap("  cluster  ", &words, " · ", WIDTH) {
+        push(out, &line);
+    }
+}

@@ -1,0 +1,51 @@
+//! The table of the bytes between racks.
+
+use history::grouped;
+
+use crate::measure::racks::RackTraffic;
+use crate::render::terminal::notes::say;
+use crate::render::terminal::page::table;
+use crate::result::RunResult;
+use crate::text::format::megabytes;
+
+pub(super) fn racks(out: &mut String, result: &RunResult) {
+    let Some(traffic) = result.usage.racks.as_ref().filter(|traffic| traffic.measured_ns > 0) else { return };
+    let mut rows = Vec::new();
+    for row in &traffic.kinds {
+        rows.push(cells(traffic, row.kind.word(), [row.crossing_bytes, row.bytes], row.month_cost_micros));
+    }
+    let bytes = traffic.kinds.iter().map(|row| row.bytes).sum();
+    rows.push(cells(traffic, "in all", [traffic.crossing_bytes(), bytes], traffic.month_cost_micros()));
+    table(out, &["between racks", "MB/s", "of its bytes", "GB a month", "cost a month"], &rows, 1);
+    if !traffic.without_rack.is_empty() {
+        let names = traffic.without_rack.join(", ");
+        say(out, "  ", &format!("not counted, since they stand in no rack (see `racks`): {names}"));
+    }
+    let without_price = traffic.links.iter().filter(|link| link.price_per_gb_micros.is_none());
+    match Vec::from_iter(without_price.map(|link| format!("{} -> {}", link.from, link.to))) {
+        links if links.is_empty() => {}
+        links if links.len() < traffic.links.len() => say(out, "  ", &format!("without a price: {}", links.join(", "))),
+        _ => say(out, "  ", "for the cost, give a price: --set hardware.between_racks.price=0.02/GB"),
+    }
+    out.push('\n');
+}
+
+/// `bytes` are those between racks, and all.
+fn cells(traffic: &RackTraffic, name: &str, bytes: [u64; 2], cost_micros: Option<u64>) -> Vec<String> {
+    let [crossing, all] = bytes;
+    vec![
+        name.to_owned(),
+        megabytes(crossing as f64 * 1e9 / traffic.measured_ns as f64),
+        if all == 0 { "-".to_owned() } else { format!("{:.0} %", 100.0 * crossing as f64 / all as f64) },
+        amount(traffic.month_gb(crossing)),
+        match cost_micros.map(|micros| amount(micros as f64 / 1e6)) {
+            None => "-".to_owned(),
+            Some(cost) if traffic.currency.chars().count() > 1 => format!("{cost} {}", traffic.currency),
+            Some(cost) => format!("{}{cost}", traffic.currency),
+        },
+    ]
+}
+
+fn amount(value: f64) -> String {
+    if value < 100.0 { format!("{value:.2}") } else { grouped(value.round() as i64) }
+}

@@ -1,0 +1,75 @@
+//! Consistency checks of consumers: every acknowledged record is accounted for, and `until` sees the lag of the
+//! reports.
+
+use collections::SortedMap;
+use history::SendOutcome;
+
+use crate::measure::RecordOutcome;
+use crate::verdict::consistency::discrepancy::Discrepancy;
+use crate::verdict::consistency::input::{ConsistencyInput, DrainedPhase, SingleRecords};
+
+/// The acknowledgements are those of the phases' rows, the reads are counted in the history, and the lag is the last
+/// point of the series. The other terms count records for which there is evidence.
+pub(super) fn records_add_up(input: &ConsistencyInput<'_>, records: &SingleRecords<'_>) -> Result<(), Discrepancy> {
+    let history = records.history;
+    let measured = input.measured;
+    let mut lag_of_groups: SortedMap<&str, u64> = SortedMap::new();
+    for (reader, row) in records.consumption.readers.iter().zip(&input.delivery.readers) {
+        let acked: u64 = measured.phases.iter().filter(|it| it.topic == row.topic).map(|it| it.acked_within).sum();
+        let mut is_read = vec![false; history.sends.len()];
+        let own = history.processed().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
+        for send in own.filter_map(|read| history.send_of(read.value)) {
+            is_read[send.id as usize] = matches!(send.outcome, SendOutcome::Ok(_)) && send.done_ns < input.end_ns;
+        }
+        let read = is_read.into_iter().filter(|is_read| *is_read).count() as u64;
+        let lag: u64 = reader.lag.values().filter_map(|series| series.last()).sum();
+        let mut terms = vec![(read, "read"), (lag, "lag")];
+        terms.extend(row.unread());
+        if !records.is_sound {
+            let missed = reader.waits.values().flatten().filter(|wait| wait.outcome == RecordOutcome::Unexplained);
+            terms.push((missed.count() as u64, "missed"));
+        }
+        if terms.iter().map(|(records, _)| records).sum::<u64>() != acked || (row.read, row.lag) != (read, lag) {
+            return Err(Discrepancy::Reader {
+                reader: row.reader.clone(),
+                topic: row.topic.clone(),
+                acked,
+                terms,
+                read: row.read,
+                lag: row.lag,
+            });
+        }
+        if reader.is_group {
+            *lag_of_groups.entry(&reader.name).or_default() += lag;
+        }
+    }
+    for group in &measured.groups {
+        let shown = group.lag.last().map_or(0, |(_, lag)| *lag);
+        let lag = lag_of_groups[group.group.as_str()];
+        if shown != lag {
+            return Err(Discrepancy::GroupLag { group: group.group.clone(), lag, shown });
+        }
+    }
+    Ok(())
+}
+
+/// During the run `until` follows offsets; the report follows each record afterwards.
+pub(super) fn drained_phases_have_no_lag(
+    _: &ConsistencyInput<'_>,
+    records: &SingleRecords<'_>,
+) -> Result<(), Discrepancy> {
+    for &DrainedPhase { name, seen_ns, end_ns, allowed_lag } in records.drained {
+        let mut slowest: SortedMap<&str, u64> = SortedMap::new();
+        for reader in &records.consumption.readers {
+            let waits = reader.waits.values().flatten().filter(|wait| wait.shows_in_offsets);
+            let lag = waits.filter(|wait| wait.acked_ns < seen_ns && wait.until_ns > end_ns).count() as u64;
+            let most = slowest.entry(&reader.topic).or_default();
+            *most = lag.max(*most);
+        }
+        let lag: u64 = slowest.values().sum();
+        if lag > allowed_lag {
+            return Err(Discrepancy::NotDrained { phase: name.to_owned(), lag, allowed: allowed_lag });
+        }
+    }
+    Ok(())
+}

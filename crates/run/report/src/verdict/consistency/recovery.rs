@@ -1,0 +1,101 @@
+//! The consistency check of recovery: at the time at which a fault's row says `recovered`, nothing is stalled.
+
+use std::ops::Range;
+
+use collections::SortedMap;
+use history::SendOutcome;
+
+use crate::verdict::consistency::discrepancy::Discrepancy;
+use crate::verdict::consistency::input::{ConsistencyInput, SingleRecords, Source};
+
+/// A record that waited for its acknowledgement or for a reader.
+struct WaitingRecord {
+    from_ns: u64,
+    to_ns: u64,
+    /// Whether it got what it waited for.
+    is_progress: bool,
+}
+
+/// The longest time around `at_ns` in which one record waited and none was served. It is taken from the records, not
+/// from the gaps that the row was computed from.
+fn silence(records: &[WaitingRecord], at_ns: u64) -> Range<u64> {
+    let progress = || records.iter().filter(|it| it.is_progress).map(|it| it.to_ns);
+    let before = progress().filter(|at| *at <= at_ns).max().unwrap_or(0);
+    let after = progress().filter(|at| *at > at_ns).min().unwrap_or(u64::MAX);
+    let waiting = records.iter().filter(|it| it.from_ns <= at_ns && at_ns < it.to_ns);
+    let times = waiting.map(|it| it.from_ns.max(before)..it.to_ns.min(after));
+    times.max_by_key(|time| time.end - time.start).unwrap_or_default()
+}
+
+/// A fault whose row says that it has recovered.
+struct RecoveredFault<'a> {
+    label: &'a str,
+    start_ns: u64,
+    recover_ns: u64,
+    standstill_ns: u64,
+}
+
+/// Compares each recovery with the other metrics of its row, and with the records if the run has them.
+pub(super) fn nothing_is_stalled(input: &ConsistencyInput<'_>) -> Result<(), Discrepancy> {
+    let mut faults = Vec::new();
+    for (row, more) in input.measured.faults.iter().zip(&input.delivery.faults) {
+        let Some(recover_ns) = row.recover_ns else { continue };
+        let longest_ns = row.unavailable_ns.max(more.no_progress_ns.unwrap_or(0));
+        if longest_ns > more.standstill_ns.max(recover_ns) {
+            return Err(Discrepancy::Standstill { fault: row.span.label.clone(), recover_ns, longest_ns });
+        }
+        faults.push(RecoveredFault {
+            label: &row.span.label,
+            start_ns: row.span.start_ns,
+            recover_ns,
+            standstill_ns: more.standstill_ns,
+        });
+    }
+    match &input.source {
+        Source::Records(records) if !faults.is_empty() => no_record_waits(&faults, records, input.end_ns),
+        _ => Ok(()),
+    }
+}
+
+fn no_record_waits(faults: &[RecoveredFault<'_>], run: &SingleRecords<'_>, end_ns: u64) -> Result<(), Discrepancy> {
+    let examine = |who: &dyn Fn() -> String, records: &[WaitingRecord], paused: &[Range<u64>]| {
+        for &RecoveredFault { label, start_ns, recover_ns, standstill_ns } in faults {
+            let time = silence(records, start_ns + recover_ns);
+            let is_paused = paused.iter().any(|pause| pause.start < time.end && time.start < pause.end);
+            if time.end - time.start > standstill_ns && !is_paused {
+                let fault = label.to_owned();
+                return Err(Discrepancy::Stalled {
+                    fault,
+                    recover_ns,
+                    who: who(),
+                    from_ns: time.start,
+                    to_ns: time.end,
+                });
+            }
+        }
+        Ok(())
+    };
+    let mut partitions: SortedMap<_, Vec<WaitingRecord>> = SortedMap::new();
+    for send in run.responses.sends.iter() {
+        partitions.entry(send.partition).or_default().push(WaitingRecord {
+            from_ns: send.intended_ns,
+            to_ns: if send.outcome == SendOutcome::Unresolved { end_ns } else { send.done_ns },
+            is_progress: matches!(send.outcome, SendOutcome::Ok(_)),
+        });
+    }
+    for (partition, records) in &partitions {
+        examine(&|| partition.to_string(), records, &[])?;
+    }
+    for reader in &run.consumption.readers {
+        for (place, waits) in &reader.waits {
+            let records = waits.iter().map(|wait| WaitingRecord {
+                from_ns: wait.acked_ns,
+                to_ns: wait.until_ns.min(end_ns),
+                is_progress: wait.is_progress(),
+            });
+            let who = || format!("{} in {}", reader.name, run.history.partitions[*place as usize]);
+            examine(&who, &records.collect::<Vec<_>>(), &reader.paused)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,176 @@
+//! Consistency checks of sums: the rows of the phases and the series have every send of a load.
+
+use history::counts::{Counts, LoadCounts};
+use history::{History, SendOutcome};
+
+use crate::measure::{AbortedSends, Bin, PhaseRow, is_owed};
+use crate::verdict::consistency::discrepancy::Discrepancy;
+use crate::verdict::consistency::input::{ConsistencyInput, Source};
+
+/// The metrics of a load that writes, and its records that they do not show.
+struct Load<'a> {
+    name: &'a str,
+    rows: Vec<&'a PhaseRow>,
+    bins: Vec<&'a Bin>,
+    /// Copies that a pipeline still owed. They were offered, and have no outcome.
+    owed: u64,
+    /// Records of transactions that were aborted on purpose within the series. They are no errors.
+    aborted: u64,
+    /// Records that got no outcome within the series.
+    open: u64,
+    /// Records that were intended after the series, before their writer heard of the end.
+    intended_later: u64,
+}
+
+impl<'a> Load<'a> {
+    fn named(input: &ConsistencyInput<'a>, name: &'a str) -> Self {
+        let rows = input.measured.phases.iter().filter(|row| row.load == name).collect();
+        let bins = input.measured.bins.iter().filter(|bin| bin.load == name).collect();
+        Self { name, rows, bins, owed: 0, aborted: 0, open: 0, intended_later: 0 }
+    }
+
+    fn of_history(input: &ConsistencyInput<'a>, history: &'a History, aborted: &AbortedSends, index: usize) -> Self {
+        let mut load = Self::named(input, &history.loads[index].name);
+        for send in history.sends.iter().filter(|send| usize::from(send.load) == index) {
+            load.owed += u64::from(is_owed(send));
+            load.aborted += u64::from(aborted.has(send) && send.done_ns < input.end_ns);
+            load.open += u64::from(send.intended_ns < input.end_ns && send.done_ns >= input.end_ns);
+        }
+        load
+    }
+
+    fn of_counts(input: &ConsistencyInput<'a>, counts: &'a LoadCounts) -> Self {
+        let mut load = Self::named(input, &counts.name);
+        load.open = counts.latency.iter().map(|second| second.censored()).sum();
+        for later in counts.bins.iter().skip(load.bins.len()) {
+            load.open += later.acked + later.errors;
+            load.intended_later += later.offered;
+        }
+        load
+    }
+}
+
+/// The loads whose rows must have each of their records once.
+fn loads<'a>(input: &ConsistencyInput<'a>) -> Vec<Load<'a>> {
+    match input.source {
+        Source::Records(records) => {
+            let history = records.history;
+            let producing = (0..history.loads.len()).filter(|index| history.loads[*index].produces);
+            producing.map(|index| Load::of_history(input, history, records.aborted, index)).collect()
+        }
+        Source::Counts(counts) if has_one_window_for_each_span(input, counts) => {
+            counts.loads.iter().map(|load| Load::of_counts(input, load)).collect()
+        }
+        Source::Counts(_) => Vec::new(),
+    }
+}
+
+/// The windows of merged shards are those of the first, which may have stopped before the others.
+fn has_one_window_for_each_span(input: &ConsistencyInput<'_>, counts: &Counts) -> bool {
+    counts.spans.iter().all(|span| input.windows.iter().filter(|window| window.name == span.phase).count() == 1)
+}
+
+pub(super) fn sends_add_up(input: &ConsistencyInput<'_>) -> Result<(), Discrepancy> {
+    for Load { name, rows, bins, owed, aborted, open, .. } in loads(input) {
+        let sent = rows.iter().map(|row| row.offered).sum();
+        let own = input.measured.phases.iter().zip(&input.delivery.phases).filter(|(row, _)| row.load == name);
+        let aborted_in_rows: u64 = own.map(|(_, more)| more.aborted).sum();
+        let outcomes = rows.iter().map(|row| row.acked + row.errors()).sum::<u64>() + aborted_in_rows + owed;
+        if sent != outcomes {
+            return Err(Discrepancy::Outcomes { load: name.to_owned(), sent, outcomes });
+        }
+        let acked: u64 = bins.iter().map(|bin| bin.acked).sum();
+        let failed = bins.iter().map(|bin| bin.errors).sum::<u64>() + aborted;
+        if sent != acked + failed + open {
+            return Err(Discrepancy::OutcomesInSeries { load: name.to_owned(), sent, acked, failed, open });
+        }
+    }
+    if let Source::Records(records) = input.source {
+        let sends = records.history.sends.iter();
+        let in_history = sends.filter(|send| send.outcome == SendOutcome::Unresolved && !is_owed(*send)).count() as u64;
+        if in_history != records.pending {
+            return Err(Discrepancy::OpenSends { in_history, counted: records.pending });
+        }
+    }
+    Ok(())
+}
+
+/// A metric that both rows and bins have.
+struct Column {
+    name: &'static str,
+    of_row: fn(&PhaseRow) -> u64,
+    of_bin: fn(&Bin) -> u64,
+    join: fn(u64, u64) -> u64,
+}
+
+impl Column {
+    const fn sum(name: &'static str, of_row: fn(&PhaseRow) -> u64, of_bin: fn(&Bin) -> u64) -> Self {
+        Self { name, of_row, of_bin, join: u64::saturating_add }
+    }
+
+    const fn max(name: &'static str, of_row: fn(&PhaseRow) -> u64, of_bin: fn(&Bin) -> u64) -> Self {
+        Self { name, of_row, of_bin, join: u64::max }
+    }
+}
+
+const COLUMNS: [Column; 7] = [
+    Column::sum("offered", |row| row.offered, |bin| bin.offered),
+    Column::sum("acknowledged", |row| row.acked_within, |bin| bin.acked),
+    Column::sum("bytes", |row| row.bytes_within, |bin| bin.bytes),
+    Column::sum("latencies", |row| row.latency.samples, |bin| bin.latency.samples),
+    Column::sum("e2e latencies", |row| row.e2e.samples, |bin| bin.e2e.samples),
+    Column::max("max in us", |row| row.latency.max_us, |bin| bin.latency.max_us),
+    Column::max("e2e max in us", |row| row.e2e.max_us, |bin| bin.e2e.max_us),
+];
+
+pub(super) fn series_add_up(input: &ConsistencyInput<'_>) -> Result<(), Discrepancy> {
+    for load in loads(input) {
+        match input.source {
+            Source::Records(_) => each_phase_adds_up(&load)?,
+            Source::Counts(_) => offered_records_add_up(&load)?,
+        }
+    }
+    Ok(())
+}
+
+fn each_phase_adds_up(load: &Load<'_>) -> Result<(), Discrepancy> {
+    // A bin that lies in two phases joins them.
+    let begins_a_bin = |at: u64| load.bins.binary_search_by_key(&at, |bin| bin.at_ns).is_ok();
+    for rows in load.rows.chunk_by(|_, next| !begins_a_bin(next.start_ns)) {
+        let time = rows[0].start_ns..rows[rows.len() - 1].end_ns;
+        for Column { name, of_row, of_bin, join } in COLUMNS {
+            let in_phases = rows.iter().map(|row| of_row(row)).fold(0, join);
+            let bins = load.bins.iter().filter(|bin| time.contains(&bin.at_ns));
+            let in_series = bins.map(|bin| of_bin(bin)).fold(0, join);
+            if in_phases != in_series {
+                let load = load.name.to_owned();
+                return Err(Discrepancy::Series {
+                    column: name,
+                    load,
+                    phase: rows[0].phase.clone(),
+                    in_phases,
+                    in_series,
+                });
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Counts can be compared only in this: each shard begins its phases at its own moment, a bin has the latencies of its
+/// second, and the last one reaches beyond the end.
+fn offered_records_add_up(load: &Load<'_>) -> Result<(), Discrepancy> {
+    let in_phases = load.rows.iter().map(|row| row.offered).sum();
+    let in_series = load.bins.iter().map(|bin| bin.offered).sum::<u64>() + load.intended_later;
+    if in_phases != in_series {
+        let load = load.name.to_owned();
+        return Err(Discrepancy::Series {
+            column: "offered",
+            load,
+            phase: "all phases".to_owned(),
+            in_phases,
+            in_series,
+        });
+    }
+    Ok(())
+}

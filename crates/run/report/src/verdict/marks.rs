@@ -1,0 +1,165 @@
+//! Finds what had happened to the subject of a violation before its first violation, in the events of the run.
+
+use audit::event::{Stamped, partition_of};
+use history::hosts::{original_of, partition_of_file};
+use history::topics::{name_of, named};
+use protocol::TopicPartition;
+use protocol::run_time::Time;
+use protocol::topics::METADATA_TOPIC;
+use runtime::Observation;
+
+use crate::result::ViolationRow;
+use crate::result::loss_events::LossEventRow;
+use crate::verdict::fingerprint::Mark;
+
+/// What a violation is about. Partitions have the names that clients use.
+struct Subject<'a> {
+    partitions: Vec<String>,
+    /// Its groups and transactional ids.
+    names: Vec<&'a str>,
+    /// The host of the first violation; for a twin, that of its original.
+    host: Option<&'a str>,
+}
+
+impl<'a> Subject<'a> {
+    fn of(violation: &'a ViolationRow, past: &[Stamped]) -> Self {
+        let step = violation.story.iter().find(|line| line.first_wrong);
+        let host = step.map(|line| original_of(&line.host).unwrap_or(&line.host));
+        let mut subject = Self { partitions: Vec::new(), names: Vec::new(), host };
+        if let Some(partition) = &violation.partition {
+            subject.add_partition(partition);
+        }
+        for (label, text) in &violation.evidence {
+            let name = text.split([' ', ',']).next().unwrap_or_default();
+            match label.as_str() {
+                "partition" => subject.add_partition(name),
+                "group" | "transaction" | "transactional id" => subject.names.push(name),
+                _ => {}
+            }
+        }
+        for event in past {
+            if let Observation::GroupState { partition, group, .. } = &event.what
+                && subject.names.contains(&group.as_str())
+                && !subject.has(partition)
+            {
+                subject.partitions.push(partition.to_string());
+            }
+        }
+        subject
+    }
+
+    fn add_partition(&mut self, text: &str) {
+        if let Some((topic, index)) = text.rsplit_once('/') {
+            self.partitions.push(format!("{}/{index}", name_of(topic)));
+        }
+    }
+
+    fn has(&self, partition: &TopicPartition) -> bool {
+        self.partitions.contains(&named(partition).to_string())
+    }
+
+    fn is_on(&self, host: &str) -> bool {
+        self.host == Some(original_of(host).unwrap_or(host))
+    }
+
+    fn is_behind(&self, loss_event: &LossEventRow) -> bool {
+        let mut crossed = loss_event.groups.iter().chain(&loss_event.transactional_ids);
+        self.partitions.contains(&loss_event.partition) || crossed.any(|name| self.names.contains(&name.as_str()))
+    }
+
+    /// The log of another partition does not concern a subject that has one.
+    fn is_damaged_by(&self, event: &Stamped) -> bool {
+        let Observation::DiskFault { path, error: false, .. } = &event.what else { return false };
+        match partition_of_file(path) {
+            Some(log) if log.topic != METADATA_TOPIC && !self.partitions.is_empty() => self.has(&log),
+            _ => self.is_on(&event.host),
+        }
+    }
+
+    fn is_twinned_by(&self, event: &Stamped) -> bool {
+        original_of(&event.host).is_some()
+            && (self.is_on(&event.host) || partition_of(&event.what).is_some_and(|partition| self.has(partition)))
+    }
+}
+
+/// The mark of a violation whose first violation was at this time.
+pub(crate) fn mark(
+    violation: &ViolationRow,
+    at: Time,
+    loss_events: &[LossEventRow],
+    milestones: &[Stamped],
+) -> Option<Mark> {
+    let past = &milestones[..milestones.partition_point(|event| event.at() <= at)];
+    let subject = Subject::of(violation, past);
+    if loss_events.iter().any(|loss_event| Time(loss_event.opened_ns) <= at && subject.is_behind(loss_event)) {
+        Some(Mark::LossEvent)
+    } else if past.iter().any(|event| subject.is_damaged_by(event)) {
+        Some(Mark::Damaged)
+    } else if past.iter().any(|event| subject.is_twinned_by(event)) {
+        Some(Mark::Twinned)
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::NodeId;
+
+    use super::*;
+    use crate::result::StoryRow;
+
+    const AT: Time = Time(10);
+
+    /// A first violation of b1 in orders/0, for the group `billing`.
+    fn violation() -> ViolationRow {
+        let host = "b1".to_owned();
+        ViolationRow {
+            claim: String::new(),
+            evidence: vec![("group".to_owned(), "billing".to_owned())],
+            count: 1,
+            first_wrong: Some(1),
+            allowed: false,
+            story: vec![StoryRow { at_ns: AT.0, host, text: String::new(), first_wrong: true, id: 1, by_check: true }],
+            site: String::new(),
+            partition: Some("orders~2/0".to_owned()),
+            at_ns: Some(AT.0),
+        }
+    }
+
+    fn after(at_ns: u64, host: &str, what: Observation) -> Option<Mark> {
+        let event = Stamped { id: 0, at_ns, host: host.into(), node: NodeId::NONE, cause: 0, what };
+        mark(&violation(), AT, &[], &[event])
+    }
+
+    #[test]
+    fn only_earlier_damage_of_the_subject_marks_it() {
+        let rot = |path: &str| Observation::DiskFault { fault: String::new(), path: path.to_owned(), error: false };
+        assert_eq!(after(9, "b2", rot("orders-0/0.log")), Some(Mark::Damaged));
+        assert_eq!(after(9, "b1", rot("meta.properties")), Some(Mark::Damaged));
+        assert_eq!(after(11, "b2", rot("orders-0/0.log")), None);
+        assert_eq!(after(9, "b1", rot("orders-1/0.log")), None);
+        assert_eq!(after(9, "b2", rot("meta.properties")), None);
+    }
+
+    #[test]
+    fn only_a_twin_of_its_node_or_with_its_partition_marks_it() {
+        let removed = Observation::LogRemoved { partition: TopicPartition::new("orders", 0) };
+        assert_eq!(after(9, "b1-twin", Observation::ProcessStarted), Some(Mark::Twinned));
+        assert_eq!(after(9, "b2-twin", removed.clone()), Some(Mark::Twinned));
+        assert_eq!(after(9, "b2-twin", Observation::ProcessStarted), None);
+        assert_eq!(after(9, "b1", removed), None);
+    }
+
+    #[test]
+    fn only_an_earlier_data_loss_event_of_its_partition_or_its_group_marks_it() {
+        let behind = |partition: &str, group: &str, opened_ns| {
+            let partition = partition.to_owned();
+            let loss_event =
+                LossEventRow { partition, groups: vec![group.to_owned()], opened_ns, ..LossEventRow::default() };
+            mark(&violation(), AT, &[loss_event], &[]) == Some(Mark::LossEvent)
+        };
+        assert!(behind("orders/0", "other", 9) && behind("orders/1", "billing", 9));
+        assert!(!behind("orders/0", "billing", 11) && !behind("orders/1", "other", 9));
+    }
+}

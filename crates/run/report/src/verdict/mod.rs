@@ -1,0 +1,15 @@
+//! Decides whether a run has passed, and identifies its failures.
+//!
+//! `slo`, `work` and `consistency` produce findings. `decision` turns the measurements and findings into a list of
+//! reasons, from which the verdict follows. `symptom` and `fingerprint` let sweeps group equal failures.
+
+pub(crate) mod consistency;
+pub(crate) mod decision;
+pub(crate) mod failure_timeline;
+pub(crate) mod fingerprint;
+pub(crate) mod marks;
+pub(crate) mod reason;
+pub mod rules;
+pub mod slo;
+pub mod symptom;
+pub(crate) mod work;

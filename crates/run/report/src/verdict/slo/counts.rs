@@ -1,0 +1,252 @@
+//! The values of the SLO `lost` and of those that count events of groups, as far as a run can know them.
+
+use collections::SortedSet;
+use history::counted;
+use protocol::run_time::Time;
+use scenario::{Metric, Scenario, Scope, When, Work};
+
+use super::value::Value;
+use crate::measure::circumstances::AcksRow;
+use crate::measure::{Delivery, Measured, ReaderRow, Window};
+
+/// What a run has kept of its records.
+#[derive(Clone, Copy)]
+pub(crate) enum Kept<'a> {
+    /// Each of them. Every load that had records acknowledged in a topic without compaction has a row.
+    Records(&'a [AcksRow]),
+    /// The counts of the load generator, and whether it has certainly read every log back.
+    Counts { is_read_back: bool },
+}
+
+/// What the counts of one SLO are taken from.
+pub(super) struct CountSources<'a> {
+    pub scenario: &'a Scenario,
+    pub measured: &'a Measured,
+    pub delivery: &'a Delivery,
+    pub windows: &'a [Window],
+    pub kept: Kept<'a>,
+    pub scope: Scope<'a>,
+    pub when: &'a When,
+}
+
+impl CountSources<'_> {
+    /// `None` for the other metrics.
+    pub(super) fn count(&self, metric: Metric) -> Option<Value> {
+        match metric {
+            Metric::Lost => Some(self.lost()),
+            Metric::Evicted => Some(match self.kept {
+                Kept::Records(_) => self.events(|row| &row.evicted_at),
+                Kept::Counts { .. } => Value::unknown("the load generator does not count evictions"),
+            }),
+            Metric::Repeated => Some(self.repeated()),
+            Metric::Redelivered => Some(self.events_of_queues(|row| &row.redelivered_at)),
+            Metric::Archived => Some(self.events_of_queues(|row| &row.archived_at)),
+            Metric::Rebalances => Some(self.rebalances()),
+            _ => None,
+        }
+    }
+
+    fn lost(&self) -> Value {
+        let own = || self.measured.phases.iter().filter(|row| self.scope.has_writer(&row.load, &row.topic));
+        match self.kept {
+            Kept::Records(all) => {
+                let rows = || all.iter().filter(|row| own().any(|own| own.load == row.load));
+                let number = rows().map(AcksRow::gone).sum();
+                let samples = rows().map(|row| row.acked).sum();
+                let unread: u64 = rows().map(|row| row.unread).sum();
+                if unread > 0 {
+                    Value::at_least(number, format!("{} could not be read back", counted(unread, "record")))
+                } else if samples == 0 {
+                    Value::unknown("no record was acknowledged in a topic without compaction")
+                } else {
+                    Value::count(number, samples)
+                }
+            }
+            Kept::Counts { is_read_back } => {
+                let number = self.measured.lost;
+                let samples = own().map(|row| row.acked).sum();
+                let mut loads = self.scenario.loads.iter().filter(|it| own().any(|row| row.load == it.name.value));
+                if number > 0 && own().count() < self.measured.phases.len() {
+                    Value::unknown("the load generator counts lost records only for all loads together")
+                } else if loads.any(|load| matches!(&load.work, Work::Produce(produce) if produce.acks == 0)) {
+                    Value::at_least(number, "the load generator does not follow records with acks=0".to_owned())
+                } else if !is_read_back {
+                    Value::at_least(number, "not every log may have been read back".to_owned())
+                } else if samples == 0 {
+                    Value::unknown("no record was acknowledged")
+                } else {
+                    Value::count(number, samples)
+                }
+            }
+        }
+    }
+
+    fn repeated(&self) -> Value {
+        let number = self.groups().map(|row| row.repeated).sum();
+        if matches!(self.kept, Kept::Records(_)) || number == 0 {
+            self.events(|row| &row.repeated_at)
+        } else if self.scenario.phases.iter().all(|phase| self.is_meant(&phase.name.value, phase.measure)) {
+            Value::count(number, self.groups().map(|row| row.read).sum())
+        } else {
+            Value::unknown("the load generator counts repeated records only for all phases together")
+        }
+    }
+
+    fn rebalances(&self) -> Value {
+        let names: SortedSet<&str> = self.groups().map(|row| row.reader.as_str()).collect();
+        let rows = || self.measured.groups.iter().filter(|row| names.contains(row.group.as_str()));
+        let all = rows().flat_map(|row| &row.rebalances);
+        let number = all.filter(|rebalance| self.covers(Time(rebalance.start_ns))).count() as u64;
+        // Every group begins with a rebalance.
+        match rows().find(|row| row.rebalances.is_empty()) {
+            Some(row) => Value::at_least(number, format!("the group {} was never seen to form", row.group)),
+            None => Value::count(number, names.len() as u64),
+        }
+    }
+
+    fn events(&self, of: fn(&ReaderRow) -> &Vec<Time>) -> Value {
+        let number = self.groups().flat_map(of).filter(|at| self.covers(**at)).count() as u64;
+        let samples = self.groups().map(|row| row.read).sum();
+        if number == 0 && samples == 0 {
+            return Value::unknown("no group has read a record");
+        }
+        Value::count(number, samples)
+    }
+
+    fn events_of_queues(&self, of: fn(&ReaderRow) -> &Vec<Time>) -> Value {
+        let number = self.groups().flat_map(of).filter(|at| self.covers(**at)).count() as u64;
+        match self.groups().flat_map(|row| &row.queue).map(|queue| queue.deliveries).sum::<u64>() {
+            0 => Value::at_least(number, "no share group has got a record".to_owned()),
+            samples => Value::count(number, samples),
+        }
+    }
+
+    /// The groups of the scope, once for each of their topics in it.
+    fn groups(&self) -> impl Iterator<Item = &ReaderRow> {
+        self.delivery.readers.iter().filter(|row| {
+            self.scope.reader.is_none_or(|reader| reader == row.reader)
+                && self.scope.topic.is_none_or(|topic| topic == row.topic)
+                && (row.queue.is_some() || self.measured.groups.iter().any(|group| group.group == row.reader))
+        })
+    }
+
+    fn covers(&self, at: Time) -> bool {
+        self.windows.iter().any(|it| self.is_meant(&it.name, it.measured) && (it.start_ns..it.end_ns).contains(&at.0))
+    }
+
+    fn is_meant(&self, phase: &str, is_measured: bool) -> bool {
+        match self.when {
+            When::Phase(name) => name.value == phase,
+            When::Run | When::After(_) => is_measured,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::measure::synthetic::S;
+    use crate::measure::{GroupRow, PhaseRow, Rebalance};
+
+    const SCENARIO: &str = r#"
+schema = 2
+name = "counts"
+about = "Two topics, each with a writer and a group."
+cluster.brokers = 1
+topics.orders = { partitions = 1, replicas = 1 }
+topics.logs = { partitions = 1, replicas = 1 }
+load.shop = { produce = "orders", rate = "10/s" }
+load.agent = { produce = "logs", rate = "10/s", acks = 0 }
+load.clerks = { consume = "orders", group = "billing" }
+load.tails = { consume = "logs", group = "search" }
+timeline.phases = [
+  { name = "warmup", for = "10s", measure = false },
+  { name = "calm", for = "10s" },
+  { name = "rush", for = "10s" },
+]
+expect.safety = "all"
+"#;
+
+    /// `billing` has one event of each kind in each phase. `search` has read nothing, and never formed.
+    fn count(metric: &str, kept: Kept<'_>, lost: u64) -> Value {
+        let scenario = &scenario::good(SCENARIO);
+        let slo = scenario::slo::read(&format!("{metric} == 0")).unwrap();
+        let windows = scenario.phases.iter().zip(0..).map(|(phase, index)| Window {
+            name: phase.name.value.clone(),
+            start_ns: index * 10 * S,
+            end_ns: (index + 1) * 10 * S,
+            measured: phase.measure,
+        });
+        let times = vec![Time(S), Time(11 * S), Time(21 * S)];
+        let rebalance = |at: &Time| Rebalance { start_ns: at.0, end_ns: at.0 + S, generation: 1, members: 1 };
+        let rebalances = times.iter().map(rebalance).collect();
+        let phase = |load: &str, topic: &str| PhaseRow {
+            load: load.into(),
+            topic: topic.into(),
+            acked: 300,
+            ..PhaseRow::default()
+        };
+        let group = |name: &str| GroupRow { group: name.into(), ..GroupRow::default() };
+        let measured = &Measured {
+            phases: vec![phase("shop", "orders"), phase("agent", "logs")],
+            groups: vec![GroupRow { rebalances, ..group("billing") }, group("search")],
+            lost,
+            ..Measured::default()
+        };
+        let reader =
+            |name: &str, topic: &str| ReaderRow { reader: name.into(), topic: topic.into(), ..ReaderRow::default() };
+        let billing = ReaderRow {
+            read: 300,
+            repeated: 3,
+            repeated_at: times.clone(),
+            evicted_at: times,
+            ..reader("billing", "orders")
+        };
+        let delivery = &Delivery { readers: vec![billing, reader("search", "logs")], ..Delivery::default() };
+        let scope = Scope::of(&slo, scenario).unwrap();
+        let windows = &Vec::from_iter(windows);
+        CountSources { scenario, measured, delivery, windows, kept, scope, when: &slo.when }.count(slo.metric).unwrap()
+    }
+
+    fn shown(count: Value) -> String {
+        match count {
+            Value::Exact { number, .. } => number.to_string(),
+            Value::AtLeast { number, .. } => format!("{number} or more"),
+            Value::Unknown { .. } => "?".to_owned(),
+        }
+    }
+
+    #[test]
+    fn the_events_of_groups_count_in_their_scope_and_their_phases() {
+        let of = |metric: &str| shown(count(metric, Kept::Records(&[]), 0));
+        for name in ["evicted", "repeated", "rebalances"] {
+            assert_eq!(of(&format!("{name}(billing)")), "2", "the warm-up is not measured");
+            assert_eq!(of(&format!("{name}(clerks) in rush")), "1");
+            assert_eq!(of(&format!("{name}(orders) in calm")), "1");
+            assert_eq!(of(&format!("{name}(search)")), "?");
+        }
+        assert_eq!(["evicted", "rebalances"].map(of), ["2", "2 or more"]);
+    }
+
+    #[test]
+    fn records_that_were_not_read_back_make_a_loss_a_lower_bound() {
+        let row =
+            |load: &str, there, unread| AcksRow { load: load.into(), acks: 1, acked: 300, there, unread, deleted: 0 };
+        let rows = [row("shop", 293, 0), row("agent", 290, 10)];
+        let of = |metric| shown(count(metric, Kept::Records(&rows), 7));
+        assert_eq!(["lost(shop)", "lost(orders)", "lost", "lost(logs)"].map(of), ["7", "7", "7 or more", "?"]);
+        assert_eq!(shown(count("lost", Kept::Records(&[]), 0)), "?");
+    }
+
+    #[test]
+    fn what_the_load_generator_does_not_count_is_unknown() {
+        let of = |metric, is_read_back, lost| shown(count(metric, Kept::Counts { is_read_back }, lost));
+        assert_eq!(of("lost(shop)", true, 0), "0");
+        assert_eq!(of("lost(shop)", false, 0), "?");
+        assert_eq!(of("lost(shop)", true, 7), "?");
+        assert_eq!(of("lost", true, 7), "7 or more");
+        assert_eq!(of("evicted", true, 0), "?");
+        assert_eq!(of("repeated", true, 0), "?");
+        assert_eq!(of("rebalances(billing)", true, 0), "2");
+    }
+}

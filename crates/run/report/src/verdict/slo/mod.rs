@@ -1,0 +1,548 @@
+//! Checks SLOs: the value, the limit, the number of samples, and the reason if an SLO was missed.
+//!
+//! Metrics that an SLO can limit to a topic, such as `lag(orders) in rush`, are computed here from the run's records.
+//! All others are looked up in `crate::metrics`, so a new metric needs no code in this folder.
+
+use history::{History, Keep, Seconds, SendOutcome, SendRef, counted};
+use protocol::TopicPartition;
+use protocol::run_time::Time;
+use scenario::metric::{Need, Quantity};
+use scenario::timers::{self, Bound};
+use scenario::{Limit, Metric, Op, Phase, Scenario, Scope, Slo, Statistic, When};
+
+use crate::measure::scale::Scale;
+use crate::measure::{
+    BIN_NS, Bin, Delivery, FaultRow, FaultSpan, Gap, Gaps, Latency, Measured, OUTAGE_NS, Period, PhaseDelivery,
+    PhaseRow, ReaderRow, Totals, Window, lag_max, late_after,
+};
+use crate::metrics::amount::{Amount, Amounts};
+use crate::metrics::kind::{scoped_key, slo_key};
+use crate::metrics::record::Tables;
+use crate::metrics::unit::Unit;
+use crate::{PhasesEnd, SloRow, SloVerdict, StoredResult, count, duration, percent, rate};
+use counts::CountSources;
+use value::Value;
+
+pub(crate) use counts::Kept;
+
+mod counts;
+#[cfg(test)]
+mod tests;
+mod value;
+
+/// What SLOs are evaluated by.
+pub(crate) struct SloInput<'a> {
+    pub scenario: &'a Scenario,
+    pub history: &'a History,
+    /// When partitions were not served.
+    pub gaps: &'a Gaps<'a>,
+    pub measured: &'a Measured,
+    pub delivery: &'a Delivery,
+    /// As they ran.
+    pub windows: &'a [Window],
+    /// As they happened.
+    pub faults: &'a [FaultSpan],
+    /// Those of them that hit the active controller.
+    pub faults_of_controller: &'a [FaultSpan],
+    /// When leaders of the quorum were elected.
+    pub elections: &'a [u64],
+    /// When nodes became candidates.
+    pub candidacies: &'a [u64],
+    /// What was seen of the cluster during a gap.
+    pub causes: &'a dyn Fn(&Gap, &TopicPartition) -> Vec<String>,
+    pub kept: Kept<'a>,
+    /// Makes the result so far, in the units of the real cluster.
+    pub stored: &'a dyn Fn() -> StoredResult,
+    /// Limits are in the units of the real cluster, and the metrics here in those of the simulation.
+    pub scale: Scale,
+    /// When the loads ended.
+    pub end_ns: u64,
+}
+
+/// A value with the number of its samples.
+type SampledValue = Option<(f64, u64)>;
+
+/// What the checker of programs has found for an SLO.
+#[derive(Clone, PartialEq, Debug)]
+pub enum ProgramRecovery {
+    /// The SLO is not `recover(PROGRAM)`.
+    NotAsked,
+    Took {
+        nanos: f64,
+    },
+    Unknown {
+        why: String,
+    },
+}
+
+impl SloInput<'_> {
+    /// Checks every SLO, unless a guarantee was violated (`safe` is false). `recoveries` has one per SLO, or none.
+    ///
+    /// Also returns the values that the tables of a result do not have: those of the SLOs, and two metrics of the run.
+    pub fn judge(&self, safe: bool, recoveries: &[ProgramRecovery]) -> (Vec<SloRow>, Amounts) {
+        let mut amounts = Amounts::new();
+        let mut record = |key, metric, when: &When, number: Option<f64>, is_lower_bound| {
+            let amount = match number {
+                // The consumers never caught up, so they would have needed longer than the phase.
+                Some(f64::INFINITY) => Amount::time(self.drain_phase(when).map_or(0, |it| it.length), true),
+                Some(number) => Amount { value: Unit::of(metric).convert_slo_value(number), is_lower_bound },
+                None => return,
+            };
+            amounts.insert(key, amount.rounded());
+        };
+
+        let mut rows = Vec::new();
+        for (index, slo) in self.scenario.expect.slo.iter().enumerate() {
+            let value = match recoveries.get(index) {
+                Some(ProgramRecovery::Took { nanos }) => Some(Value::Exact { number: *nanos, samples: 1 }),
+                Some(ProgramRecovery::Unknown { why }) => Some(Value::unknown(why)),
+                Some(ProgramRecovery::NotAsked) | None => self.value(slo, &slo.when),
+            };
+            let is_exact = matches!(value, Some(Value::Exact { .. }));
+            let row = self.row(slo, safe, value);
+            record(slo_key(&row.expr), slo.metric, &slo.when, row.value_raw, !is_exact);
+            rows.push(row);
+        }
+
+        let run = &When::Run;
+        for (metric, value) in
+            [(Metric::Availability, self.availability(run, None)), (Metric::DrainTime, self.drain_time(run))]
+        {
+            record(metric.name(), metric, run, value.map(|(number, _)| number), false);
+        }
+        (rows, amounts)
+    }
+
+    /// The bound in the report: the one that the first SLO with a bound uses, or else the one that every send
+    /// must meet.
+    pub fn bound(&self) -> Bound {
+        let with = self.scenario.expect.slo.iter().find(|slo| slo.value == Limit::Bound);
+        with.map_or_else(
+            || timers::bound(self.scenario, self.scenario.expect.keep == Keep::Service),
+            |slo| self.bound_of(slo),
+        )
+    }
+
+    fn bound_of(&self, slo: &Slo) -> Bound {
+        let lost = match self.window(slo) {
+            Some((from, to)) => {
+                let within = |fault: &FaultSpan| (from..to).contains(&fault.start_ns);
+                self.faults_of_controller.iter().any(within)
+            }
+            None => false,
+        };
+        timers::bound(self.scenario, lost)
+    }
+
+    fn row(&self, slo: &Slo, safe: bool, measured: Option<Value>) -> SloRow {
+        let (value, why_bound) = match &measured {
+            Some(Value::Exact { number, samples }) => (Some((*number, *samples)), None),
+            Some(Value::AtLeast { number, samples, why }) => (Some((*number, *samples)), Some(why)),
+            Some(Value::Unknown { .. }) | None => (None, None),
+        };
+        let (limit, limit_text) = self.limit(slo);
+        let mut row = SloRow {
+            expr: slo.text.value.clone(),
+            value: value.map_or("-".to_owned(), |(value, _)| show(slo.metric, value)),
+            limit: limit_text,
+            op: slo.op.to_string(),
+            value_raw: value.map(|(value, _)| value),
+            limit_raw: limit,
+            margin: None,
+            samples: value.map_or(0, |(_, samples)| samples),
+            verdict: SloVerdict::NoSamples,
+            why: None,
+        };
+        if why_bound.is_some() {
+            row.value = format!("{} {}", if is_count(slo.metric) { ">=" } else { ">" }, row.value);
+        }
+
+        if !safe {
+            row.verdict = SloVerdict::NotJudged;
+            row.why = Some("not judged: safety failed".to_owned());
+            return row;
+        }
+        if let Some(Value::Unknown { why }) = measured {
+            row.why = Some(why);
+            return row;
+        }
+        let (Some((value, _)), Some(limit)) = (value, limit) else {
+            let recovery = self.recovery(slo);
+            let certain = recovery.and_then(|fault| fault.recover_after_ns).zip(limit);
+            // The fault had no effect any more when the observation ended, which may be enough to evaluate the
+            // SLO.
+            if let Some((after, limit)) = certain.filter(|(after, limit)| *after as f64 >= *limit) {
+                let met = matches!(slo.op, Op::AtLeast | Op::Above);
+                row.value = format!("> {}", duration(after));
+                row.value_raw = Some(after as f64);
+                row.margin = (limit != 0.0).then(|| (after as f64 / limit - 1.0) * if met { 1.0 } else { -1.0 });
+                row.samples = 1;
+                row.verdict = self.verdict(met);
+            }
+            let why = recovery.and_then(|fault| fault.recover_why_not.clone());
+            row.why = Some(why.unwrap_or_else(|| "no samples".to_owned()));
+            return row;
+        };
+
+        let met = match slo.op {
+            Op::AtMost => value <= limit,
+            Op::AtLeast => value >= limit,
+            Op::Below => value < limit,
+            Op::Above => value > limit,
+            Op::Equal => value == limit,
+        };
+        let good_side = if matches!(slo.op, Op::AtLeast | Op::Above) { value - limit } else { limit - value };
+        row.margin = (limit != 0.0).then_some(good_side / limit);
+        row.verdict = self.verdict(met);
+        if !met && slo.metric == Metric::Unavailable {
+            if good_side <= 0.0 && !matches!(slo.op, Op::AtLeast | Op::Above) {
+                row.why = self.overrun(slo);
+            }
+        } else {
+            row.why = self.other_phase(slo, value);
+        }
+
+        if let Some(why) = why_bound {
+            // A bound decides only what every higher value would.
+            let is_decided = value > limit || value == limit && matches!(slo.op, Op::AtLeast | Op::Below);
+            if !is_decided {
+                row.verdict = SloVerdict::NoSamples;
+                row.margin = None;
+            }
+            if !is_decided || is_count(slo.metric) {
+                row.why = Some(format!("only a lower bound: {why}"));
+            }
+        }
+        row
+    }
+
+    /// Why the time or the rate of an SLO is only a lower bound, if it is.
+    fn why_bound(&self, slo: &Slo) -> Option<String> {
+        match slo.metric {
+            Metric::Unavailable => {
+                let (from_ns, to_ns) = self.window(slo)?;
+                let stretch = Period { from_ns, to_ns, faults: self.faults };
+                let end = PhasesEnd::of(&self.measured.phases, &self.measured.faults);
+                let mut parts = self.gaps_of(Scope::of(slo, self.scenario)?.topic).flat_map(|gaps| stretch.parts(gaps));
+                let is_cut = parts.any(|part| end.cuts(Time(part.from_ns), Time(part.to_ns)));
+                is_cut.then(|| "an outage was not over when the phases ended; make the last one longer".to_owned())
+            }
+            Metric::Capacity => {
+                let ramp = self.measured.ramps.iter().rfind(|ramp| covers(&slo.when, &ramp.phase))?;
+                (!ramp.is_saturated).then(|| "the ramp ended before two steps in a row were saturated".to_owned())
+            }
+            _ => Some(format!(
+                "{} had not finished in the end; add a last phase with `measure = false` that pauses the producers, so \
+                 that they get time",
+                counted(self.unfinished(slo)?, "record")
+            )),
+        }
+    }
+
+    /// The records that make the latency of an SLO a lower bound, if any do.
+    fn unfinished(&self, slo: &Slo) -> Option<u64> {
+        let (Metric::Produce(statistic) | Metric::Echo(statistic) | Metric::EndToEnd(statistic)) = slo.metric else {
+            return None;
+        };
+        let is_e2e = matches!(slo.metric, Metric::EndToEnd(_));
+        let rows = self.rows(&slo.when, Scope::of(slo, self.scenario)?);
+        rows.filter_map(|(row, more)| more.unfinished(row, is_e2e, statistic)).max()
+    }
+
+    /// Says so if the value of a phase comes from the backlog of an earlier one, or from a fault of a later one.
+    fn other_phase(&self, slo: &Slo, value: f64) -> Option<String> {
+        let When::Phase(_) = slo.when else { return None };
+        let scope = Scope::of(slo, self.scenario)?;
+        let rows = || self.rows(&slo.when, scope);
+        if slo.metric == Metric::Throughput {
+            let backlog: u64 = rows().filter_map(|(row, more)| more.notable_backlog(row)).sum();
+            let backlog = backlog * self.scale.records;
+            return (backlog > 0).then(|| format!("with a backlog of {} records of earlier phases", count(backlog)));
+        }
+        let spill = rows().find_map(|(row, more)| {
+            let spill = more.spill.as_ref()?;
+            let is_theirs = |nanos: f64, own_us: u64| nanos == value && value > late_after(own_us * 1_000) as f64;
+            let nanos = |statistic, latency: &Latency| latency.us(statistic) as f64 * 1e3;
+            let is_theirs = match slo.metric {
+                Metric::Produce(it) | Metric::Echo(it) => is_theirs(nanos(it, &row.latency), spill.own_max_us),
+                Metric::EndToEnd(it) => is_theirs(nanos(it, &row.e2e), spill.own_e2e_max_us),
+                Metric::Errors => spill.errors > 0,
+                _ => false,
+            };
+            is_theirs.then_some(spill)
+        })?;
+        Some(format!("of records that were on their way when {} began, in a later phase", spill.fault))
+    }
+
+    fn verdict(&self, met: bool) -> SloVerdict {
+        match (met, self.scenario.allows("slo")) {
+            (true, _) => SloVerdict::Met,
+            (false, true) => SloVerdict::Allowed,
+            (false, false) => SloVerdict::Missed,
+        }
+    }
+
+    /// The fault whose recovery the SLO is about.
+    fn recovery(&self, slo: &Slo) -> Option<&FaultRow> {
+        match (&slo.metric, &slo.when) {
+            (Metric::Recover, When::After(label)) if slo.scope.is_none() => {
+                self.measured.faults.iter().find(|row| row.span.label == label.value)
+            }
+            _ => None,
+        }
+    }
+
+    /// The longest gap of an SLO, and what the run's events show of it.
+    fn overrun(&self, slo: &Slo) -> Option<String> {
+        let (from_ns, to_ns) = self.window(slo)?;
+        let stretch = Period { from_ns, to_ns, faults: self.faults };
+        let topic = Scope::of(slo, self.scenario)?.topic;
+        let own = self.gaps.iter().filter(|(partition, _)| topic.is_none_or(|topic| partition.topic == topic));
+        let gaps = own.flat_map(|(partition, gaps)| gaps.iter().map(move |gap| (*partition, gap)));
+        let (partition, gap) = gaps.max_by_key(|(_, gap)| stretch.longest(std::slice::from_ref(gap)))?;
+        if stretch.longest(std::slice::from_ref(gap)) == 0 {
+            return None;
+        }
+        let mut causes = (self.causes)(gap, partition);
+        let within = |times: &[u64]| times.iter().filter(|at| (gap.from_ns..gap.to_ns).contains(*at)).count() as u64;
+        let candidacies = within(self.candidacies);
+        let elections = within(self.elections);
+        if candidacies > elections + timers::ROUNDS {
+            causes.push(format!("the quorum had {candidacies} candidacies for {}", counted(elections, "election")));
+        }
+        if causes.is_empty() {
+            causes.push("no cause was seen".to_owned());
+        }
+        Some(format!("{partition} from {:.1}: {}", Seconds(gap.from_ns), causes.join("; ")))
+    }
+
+    /// The time that an SLO covers.
+    fn window(&self, slo: &Slo) -> Option<(u64, u64)> {
+        self.window_of(&slo.when)
+    }
+
+    fn window_of(&self, when: &When) -> Option<(u64, u64)> {
+        match when {
+            When::Run => {
+                let mut measured = self.windows.iter().filter(|window| window.measured);
+                let first = measured.next()?;
+                Some((first.start_ns, measured.next_back().unwrap_or(first).end_ns))
+            }
+            When::Phase(name) => self.phase(&name.value).map(|window| (window.start_ns, window.end_ns)),
+            When::After(label) => {
+                let fault = self.faults.iter().find(|fault| fault.label == label.value)?;
+                Some((fault.start_ns, self.end_ns))
+            }
+        }
+    }
+
+    fn phase(&self, name: &str) -> Option<&Window> {
+        self.windows.iter().find(|window| window.name == name)
+    }
+
+    fn limit(&self, slo: &Slo) -> (Option<f64>, String) {
+        let limit = match &slo.value {
+            Limit::Count(millionths) if slo.metric.spec().quantity == Quantity::Decimal => {
+                let limit = *millionths as f64 / 1e6;
+                return (Some(limit), limit.to_string());
+            }
+            Limit::Duration(number) | Limit::Count(number) => *number as f64,
+            Limit::Rate(thousandths) => *thousandths as f64 / 1e3,
+            Limit::Share(millionths) => f64::from(*millionths) / 1e6,
+            Limit::Bound => {
+                let bound = self.bound_of(slo);
+                return (Some(bound.total_ns as f64), format!("bound {}", duration(bound.total_ns)));
+            }
+            Limit::PercentOf(hundredths, phase) => {
+                let base = match self.value(slo, &When::Phase(phase.clone())) {
+                    Some(Value::Exact { number, .. }) => Some(number),
+                    Some(Value::AtLeast { number, .. }) if !is_count(slo.metric) => Some(number),
+                    _ => None,
+                };
+                let limit = base.map(|base| base * *hundredths as f64 / 1e4);
+                let percent = *hundredths as f64 / 100.0;
+                let text = limit.map_or("-".to_owned(), |limit| show(slo.metric, limit));
+                return (limit, format!("{text} ({percent}% of {})", phase.value));
+            }
+        };
+        (Some(limit), show(slo.metric, limit))
+    }
+
+    /// In the units of the real cluster. `None` without samples.
+    fn value(&self, slo: &Slo, when: &When) -> Option<Value> {
+        let mut value = self.simulated_value(slo, when)?;
+        if let Value::Exact { number, .. } | Value::AtLeast { number, .. } = &mut value {
+            *number *= self.scale.of_metric(slo.metric);
+        }
+        Some(value)
+    }
+
+    fn simulated_value(&self, slo: &Slo, when: &When) -> Option<Value> {
+        let scope = Scope::of(slo, self.scenario)?;
+        let totals = Totals::of(self.rows(when, scope).map(|(row, _)| row));
+        let of = |statistic: Statistic, latency: &Latency| {
+            (latency.samples > 0).then(|| (latency.us(statistic) as f64 * 1e3, latency.samples))
+        };
+
+        let (number, samples) = match slo.metric {
+            Metric::Produce(statistic) | Metric::Echo(statistic) => of(statistic, &totals.latency),
+            Metric::EndToEnd(statistic) => of(statistic, &totals.e2e),
+            Metric::Throughput => Some((totals.throughput()?, totals.acked)),
+            Metric::Errors => (totals.offered > 0).then_some((totals.errors as f64, totals.offered)),
+            Metric::Unavailable => self.unavailable(when, scope.topic),
+            Metric::Lag | Metric::Expired => {
+                let is_read = |topic: &str| self.delivery.readers.iter().any(|reader| reader.topic == topic);
+                let rows: Vec<_> = self.rows(when, scope).filter(|(row, _)| is_read(&row.topic)).collect();
+                let records = if slo.metric == Metric::Expired {
+                    rows.iter().map(|(_, more)| more.expired).sum()
+                } else {
+                    let bins = self.measured.bins.iter().filter(|bin| {
+                        rows.iter().any(|(row, _)| {
+                            bin.has_lag_of(row.start_ns..row.end_ns, self.end_ns) && row.load == bin.load
+                        })
+                    });
+                    if scope.reader.is_some() { self.reader_lag_max(scope, bins) } else { lag_max(bins) }.unwrap_or(0)
+                };
+                (!rows.is_empty()).then_some((records as f64, 1))
+            }
+            Metric::Capacity => {
+                let ramp = self.measured.ramps.iter().rfind(|ramp| covers(when, &ramp.phase))?;
+                Some((ramp.capacity_per_s, ramp.steps.len() as u64))
+            }
+            Metric::DrainTime => self.drain_time(when),
+            Metric::Availability => self.availability(when, scope.topic),
+            Metric::Recover if matches!(when, When::After(_)) => Some((self.recovery(slo)?.recover_ns? as f64, 1)),
+            Metric::Recover => None,
+            metric => {
+                let Self { scenario, measured, delivery, windows, kept, .. } = *self;
+                let count = CountSources { scenario, measured, delivery, windows, kept, scope, when }.count(metric);
+                return Some(count.unwrap_or_else(|| self.look_up(slo, when, scope)));
+            }
+        }?;
+
+        Some(match self.why_bound(slo) {
+            Some(why) => Value::AtLeast { number, samples, why },
+            None => Value::Exact { number, samples },
+        })
+    }
+
+    /// The value of a metric that `crate::metrics` computes.
+    fn look_up(&self, slo: &Slo, when: &When, scope: Scope<'_>) -> Value {
+        let needs = slo.metric.spec().needs;
+        let key = match &slo.scope {
+            Some(name) => scoped_key(slo.metric, scope.reader.unwrap_or(&name.value)),
+            None => slo.metric.name(),
+        };
+        let phase = if let When::Phase(phase) = when { Some(phase.value.as_str()) } else { None };
+
+        let result = (self.stored)();
+        let amounts = Tables { phase, ..result.tables() }.measure_all_scopes();
+        let Some(amount) = amounts.get(&key) else {
+            return Value::Unknown { why: format!("this run did not measure `{key}`: it needs {}", needs.describe()) };
+        };
+
+        let number = Unit::of(slo.metric).to_slo_value(amount.value);
+        if needs == Need::ClusterState && result.real().is_some() {
+            Value::at_least(number as u64, "a real cluster is polled, so a brief change may be missed".to_owned())
+        } else if amount.is_lower_bound {
+            Value::AtLeast { number, samples: 1, why: "it was not over when the phases ended".to_owned() }
+        } else {
+            Value::Exact { number, samples: 1 }
+        }
+    }
+
+    fn drain_phase(&self, when: &When) -> Option<&Phase> {
+        self.scenario.phases.iter().rfind(|phase| phase.until_no_lag && covers(when, &phase.name.value))
+    }
+
+    /// Infinite if the phase ran out of time.
+    fn drain_time(&self, when: &When) -> SampledValue {
+        let phase = self.drain_phase(when)?;
+        let took = self.phase(&phase.name.value).map(|window| window.end_ns - window.start_ns)?;
+        Some((if took < phase.length { took as f64 } else { f64::INFINITY }, 1))
+    }
+
+    /// The group or load that an SLO names, once for each of its topics.
+    fn readers<'s>(&'s self, scope: Scope<'s>) -> impl Iterator<Item = &'s ReaderRow> {
+        self.delivery.readers.iter().filter(move |row| Some(row.reader.as_str()) == scope.reader)
+    }
+
+    /// Its highest lag at the ends of these bins.
+    fn reader_lag_max<'s>(&self, scope: Scope<'_>, bins: impl Iterator<Item = &'s Bin>) -> Option<u64> {
+        let begin_ns = self.measured.bins.first()?.at_ns;
+        let indexes = bins.map(|bin| ((bin.at_ns + BIN_NS / 2).saturating_sub(begin_ns) / BIN_NS) as usize);
+        indexes.map(|index| self.readers(scope).filter_map(|row| row.lag_by_bin.get(index)).sum()).max()
+    }
+
+    fn rows<'s>(&'s self, when: &'s When, scope: Scope<'s>) -> impl Iterator<Item = (&'s PhaseRow, &'s PhaseDelivery)> {
+        let phases = if scope.reader.is_none() { &self.measured.phases[..] } else { &[] };
+        let of_all = phases.iter().zip(&self.delivery.phases);
+        let of_reader = self.readers(scope).flat_map(|reader| &reader.phases).map(|(row, more)| (row, more));
+        of_all.chain(of_reader).filter(move |(row, _)| {
+            let here = match when {
+                When::Run => row.measured,
+                When::Phase(name) => row.phase == name.value,
+                When::After(_) => false,
+            };
+            here && scope.has_writer(&row.load, &row.topic)
+        })
+    }
+
+    /// The gaps of each partition of a topic, or of all.
+    fn gaps_of(&self, topic: Option<&str>) -> impl Iterator<Item = &Vec<Gap>> {
+        let wanted = move |partition: &TopicPartition| topic.is_none_or(|topic| partition.topic == topic);
+        self.gaps.iter().filter(move |(partition, _)| wanted(partition)).map(|(_, list)| list)
+    }
+
+    /// How many records were intended in a time, and how many were acknowledged. The load generator has only bins.
+    fn sends_within(&self, from: u64, to: u64, scope: Option<&str>) -> (u64, u64) {
+        let is_meant = |topic: &str| scope.is_none_or(|meant| topic == meant);
+        if self.history.sends.is_empty() {
+            let bins = self.measured.bins.iter().filter(|bin| is_meant(&bin.topic));
+            let bins = bins.filter(|bin| from < bin.at_ns + BIN_NS && bin.at_ns < to);
+            return bins.fold((0, 0), |(offered, acked), bin| (offered + bin.offered, acked + bin.acked));
+        }
+        let within = |send: &SendRef<'_>| (from..to).contains(&send.intended_ns) && is_meant(&send.partition.topic);
+        let sends = || self.history.sends.iter().filter(within);
+        (sends().count() as u64, sends().filter(|send| matches!(send.outcome, SendOutcome::Ok(_))).count() as u64)
+    }
+
+    /// The share of the time without an outage: the mean over all partitions that were written to.
+    fn availability(&self, when: &When, scope: Option<&str>) -> SampledValue {
+        let (from, to) = self.window_of(when)?;
+        let (samples, _) = self.sends_within(from, to, scope);
+        let all: Vec<&Vec<Gap>> = self.gaps_of(scope).collect();
+        let outages = all.iter().copied().flatten().filter(|gap| gap.length_ns() > OUTAGE_NS);
+        let out: u64 = outages.map(|gap| gap.within(from, to)).sum();
+        let whole = (to - from) as f64 * all.len() as f64;
+        (samples > 0 && whole > 0.0).then(|| (1.0 - out as f64 / whole, samples))
+    }
+
+    fn unavailable(&self, when: &When, scope: Option<&str>) -> SampledValue {
+        let (from, to) = self.window_of(when)?;
+        let stretch = Period { from_ns: from, to_ns: to, faults: self.faults };
+        let worst = self.gaps_of(scope).map(|gaps| stretch.longest(gaps)).max()?;
+        let (offered, samples) = self.sends_within(from, to, scope);
+        (offered > 0).then_some((worst as f64, samples))
+    }
+}
+
+/// Whether an SLO is about this phase, or about none.
+fn covers(when: &When, phase: &str) -> bool {
+    !matches!(when, When::Phase(name) if name.value != phase)
+}
+
+fn is_count(metric: Metric) -> bool {
+    metric.spec().quantity == Quantity::Count
+}
+
+fn show(metric: Metric, value: f64) -> String {
+    match metric.spec().quantity {
+        _ if value.is_infinite() => "never".to_owned(),
+        Quantity::Time => duration(value as u64),
+        Quantity::Rate => rate(value),
+        Quantity::Count => count(value as u64),
+        Quantity::Decimal => Unit::Count.show(value),
+        Quantity::Share => percent(value),
+    }
+}

@@ -1,0 +1,105 @@
+//! Finds the written faults that had no effect.
+
+use collections::SortedMap;
+use protocol::ErrorCode;
+use scenario::{Action, FaultLine, Requirement, SecurityFault, TopicAction, TopicOrder};
+
+use crate::result::RunResult;
+use crate::result::idle::IdleRow;
+use crate::verdict::work::input::{WorkInput, is_shard};
+
+pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
+    let hits = hits_by_label(result);
+    let mut missed = SortedMap::new();
+    for fault in input.missed_faults {
+        missed.entry(fault.label.as_str()).or_insert(&fault.why);
+    }
+    let mut rows = Vec::new();
+    for line in input.fault_lines.iter().filter(|line| !line.is_generated()) {
+        let label = line.label.as_str();
+        let why = match (missed.get(label), hits.get(label)) {
+            (Some(why), _) => Some((*why).clone()),
+            (None, Some(1..)) => None,
+            (None, Some(0)) => Some(format!("had no effect: {}", line.action.kind().spec().no_effect)),
+            (None, None) => not_begun(line, result),
+        };
+        if let Some(why) = why {
+            rows.push(IdleRow::new(input.scenario, Requirement::Effect(label), format!("the fault {label} {why}")));
+        }
+    }
+    rows
+}
+
+/// Whether a fault that a seed drew had an effect.
+pub(super) fn has_drawn_effect(input: &WorkInput<'_>, result: &RunResult) -> bool {
+    let hits = hits_by_label(result);
+    let mut drawn = input.fault_lines.iter().filter(|line| line.is_generated());
+    drawn.any(|line| hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
+}
+
+/// Whether a fault that a seed drew has changed the limit, the right or the clock by which a leader gives this error.
+pub(super) fn has_drawn_limit(input: &WorkInput<'_>, result: &RunResult, error: ErrorCode) -> bool {
+    let hits = hits_by_label(result);
+    let mut drawn = input.fault_lines.iter().filter(|line| line.is_generated());
+    drawn.any(|line| may_cause(&line.action, error) && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
+}
+
+const DENIALS: [ErrorCode; 3] = [
+    ErrorCode::TopicAuthorizationFailed,
+    ErrorCode::GroupAuthorizationFailed,
+    ErrorCode::TransactionalIdAuthorizationFailed,
+];
+
+fn may_cause(action: &Action, error: ErrorCode) -> bool {
+    let config = match action {
+        Action::Clock(_) => return error == ErrorCode::InvalidTimestamp,
+        Action::Security(SecurityFault::Revoke(_)) if DENIALS.contains(&error) => {
+            instrument::sometimes!("revocation_refused_all_records");
+            return true;
+        }
+        Action::Topic(TopicAction { order: TopicOrder::AlterConfig(config), .. }) => config,
+        Action::BrokerConfig(change) => &change.config,
+        _ => return false,
+    };
+    config.keys().any(|key| match error {
+        ErrorCode::MessageTooLarge => key == "max.message.bytes" || key == "message.max.bytes",
+        ErrorCode::RecordListTooLarge => key.ends_with("segment.bytes"),
+        ErrorCode::InvalidTimestamp => key.contains("message.timestamp."),
+        _ => false,
+    })
+}
+
+/// Whether a fault had an effect that can take a right away, or force the error of a missing one.
+pub(super) fn may_have_denied(input: &WorkInput<'_>, result: &RunResult) -> bool {
+    let hits = hits_by_label(result);
+    input.fault_lines.iter().any(|line| {
+        let denies = match &line.action {
+            // A seed draws only errors between nodes.
+            Action::ForceError(_) => !line.is_generated(),
+            action => matches!(action, Action::Security(SecurityFault::Revoke(_))),
+        };
+        denies && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0)
+    })
+}
+
+/// Of the faults that have begun. One that follows events may begin several times.
+fn hits_by_label(result: &RunResult) -> SortedMap<&str, u64> {
+    let mut hits = SortedMap::new();
+    for row in &result.measured.faults {
+        *hits.entry(row.span.label.as_str()).or_default() += row.span.hits;
+    }
+    hits
+}
+
+fn not_begun(line: &FaultLine, result: &RunResult) -> Option<String> {
+    if matches!(line.action, Action::Heal(_)) || is_shard(result) {
+        return None;
+    }
+    if let Some(skipped) = result.skipped.iter().find(|row| row.label == line.label) {
+        return Some(format!("was left out: {}", skipped.why));
+    }
+    Some(match &line.on {
+        Some(trigger) => format!("never began: it follows `{}`", trigger.event.value),
+        None => "never began: the phases ended before its time".to_owned(),
+    })
+}

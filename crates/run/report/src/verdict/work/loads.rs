@@ -1,0 +1,86 @@
+//! Finds the loads that did not do what they are there for.
+
+use collections::SortedSet;
+use scenario::{Load, Requirement, Work};
+
+use crate::result::RunResult;
+use crate::result::idle::{IdleExemption, IdleRow};
+use crate::verdict::work::faults::{has_drawn_effect, has_drawn_limit, may_have_denied};
+use crate::verdict::work::input::{LoadSource, WorkInput, is_shard};
+use crate::verdict::work::missing_work::{MissingWork, MissingWorkKind, with_refusal};
+use crate::verdict::work::reading::Reading;
+use crate::verdict::work::writing::Writing;
+
+/// In a run with drawn faults, the loads of one role may stand in for each other.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    Writer,
+    Reader,
+    /// Its work needs that of a writer, or it has topics of its own.
+    Other,
+}
+
+pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
+    let scenario = input.scenario;
+    let mut working = SortedSet::new();
+    let mut idle = Vec::new();
+    for (index, load) in scenario.loads.iter().enumerate() {
+        match lack(input, result, index) {
+            None => working.extend([role(load), Role::Other]),
+            Some(lack) if lack.kind == MissingWorkKind::Unasked && is_shard(result) => {}
+            Some(lack) => idle.push((load, lack)),
+        }
+    }
+    let is_drawn = !idle.is_empty() && has_drawn_effect(input, result);
+    let mut rows = Vec::new();
+    for (load, lack) in idle {
+        let name = &load.name.value;
+        let mut row = IdleRow::new(scenario, Requirement::Work(name), with_refusal(lack.sentence, name, result));
+        let is_ruled_out = match lack.kind {
+            MissingWorkKind::Refused(error) => !has_drawn_limit(input, result, error),
+            kind => kind == MissingWorkKind::RuledOut,
+        };
+        if is_drawn && !is_ruled_out && working.contains(&role(load)) {
+            row.excuse.get_or_insert(IdleExemption::Drawn);
+        }
+        rows.push(row);
+    }
+    rows
+}
+
+const fn role(load: &Load) -> Role {
+    match load.work {
+        Work::Produce(_) | Work::Echo { .. } => Role::Writer,
+        Work::Consume { .. } if load.options.copies_to.is_none() => Role::Reader,
+        Work::Consume { .. } | Work::Fuzzer { .. } => Role::Other,
+    }
+}
+
+fn lack(input: &WorkInput<'_>, result: &RunResult, index: usize) -> Option<MissingWork> {
+    let load = &input.scenario.loads[index];
+    match &load.work {
+        Work::Produce(produce) if produce.acks == 0 => Writing::of(load, input.loads, result).lack_in_log(load),
+        Work::Produce(_) => {
+            let writing = Writing::of(load, input.loads, result);
+            match writing.lack(load) {
+                None if !may_have_denied(input, result) => writing.lack_of_right(load),
+                lack => lack,
+            }
+        }
+        Work::Echo { .. } => Writing::of(load, input.loads, result).lack_of_echoes(load),
+        Work::Consume { .. } => {
+            let reading = Reading::of(input.scenario, load, input.loads, result);
+            match reading.lack(load) {
+                None if load.options.copies_to.is_some() => Writing::of(load, input.loads, result).lack(load),
+                lack => lack,
+            }
+        }
+        Work::Fuzzer { .. } => match input.loads {
+            LoadSource::Records { checked_responses, .. } if checked_responses.get(index) > Some(&0) => None,
+            _ => {
+                let sentence = format!("`{}` got no response that was judged", load.name.value);
+                Some(MissingWork { sentence, kind: MissingWorkKind::Undone })
+            }
+        },
+    }
+}

@@ -1,0 +1,116 @@
+//! What a load or its group has read, and whether that is work.
+
+use history::{History, counted, grouped};
+use protocol::run_time::Time;
+use scenario::{Load, Scenario};
+
+use crate::result::RunResult;
+use crate::verdict::work::input::LoadSource;
+use crate::verdict::work::missing_work::{MissingWork, MissingWorkKind};
+
+/// A reader owes one of so many records.
+pub(crate) const OWES_ONE_IN: u64 = 10;
+
+#[derive(Default)]
+pub(super) struct Reading {
+    /// The records that it got until the end of the run, each counted once.
+    pub read: u64,
+    /// The acknowledged records that it could have got before the scenario paused it for good.
+    pub readable: u64,
+    /// Whether the scenario makes it slow, and it got new records in the second half of its time.
+    pub is_slow_and_steady: bool,
+    /// Whether any load or program may write to its topic.
+    pub has_writer: bool,
+}
+
+impl Reading {
+    /// Of all its topics together.
+    pub(super) fn of(scenario: &Scenario, load: &Load, source: LoadSource<'_>, result: &RunResult) -> Self {
+        let mut all = Self::default();
+        for topic in load.consumed_topics() {
+            let one = Self::of_topic(scenario, load, &topic.value, source, result);
+            all.read += one.read;
+            all.readable += one.readable;
+            all.is_slow_and_steady |= one.is_slow_and_steady;
+            all.has_writer |= one.has_writer;
+        }
+        all
+    }
+
+    fn of_topic(scenario: &Scenario, load: &Load, topic: &str, source: LoadSource<'_>, result: &RunResult) -> Self {
+        let name = load.reader();
+        let has_writer = !scenario.programs.is_empty() || scenario.loads.iter().any(|other| other.writes_to(topic));
+        let mut reading = Self { has_writer, ..Self::default() };
+
+        // The first window is that of the setup.
+        let is_active = |phase: &str| {
+            let mut own = scenario.loads.iter().filter(|other| other.reader() == name);
+            own.any(|other| !scenario.pauses(&other.name.value, phase))
+        };
+        let active: Vec<_> = result.windows.iter().skip(1).filter(|window| is_active(&window.name)).collect();
+        let from = Time(active.first().map_or(0, |window| window.start_ns));
+        let to = Time(active.last().map_or(0, |window| window.end_ns));
+        if let Some(row) = result.delivery.readers.iter().find(|row| row.reader == name && row.topic == topic) {
+            let later = result.measured.phases.iter().filter(|it| it.topic == topic && Time(it.start_ns) >= to);
+            let acked_later: u64 = later.map(|it| it.acked_within).sum();
+            reading.readable = (row.read + row.lag + row.expired).saturating_sub(acked_later);
+        }
+
+        match source {
+            LoadSource::Records { history, .. } => {
+                let last = reading.add_reads(history, name, topic);
+                let options = &load.options;
+                let has_quota = result.users.iter().any(|user| user.throttled > 0);
+                let is_slow = options.shape.handling.works() || options.silence > 0 || has_quota;
+                reading.is_slow_and_steady = is_slow && last >= from + (to - from) / 2;
+            }
+            LoadSource::Counts(counts) => {
+                let own = counts.readers.iter().filter(|it| it.name == name && it.topic == topic);
+                reading.read = own.map(|it| it.read).sum();
+            }
+        }
+        reading
+    }
+
+    /// Returns when the reader last got a new record.
+    fn add_reads(&mut self, history: &History, name: &str, topic: &str) -> Time {
+        let mut is_own = Vec::new();
+        // The run writes records of its own to see that the cluster has recovered. Reading those is no work.
+        let mut is_of_scenario = Vec::new();
+        for (load, index) in history.loads.iter().zip(0..) {
+            is_of_scenario.push(load.produces);
+            let reader = history.reader_of(index);
+            is_own.push(!load.produces && reader == name && load.topic == topic);
+        }
+        let mut is_read = vec![false; history.sends.len()];
+        let mut last = Time::ZERO;
+        for read in history.processed().filter(|read| is_own.get(usize::from(read.load)) == Some(&true)) {
+            // A record that no load has sent is a program's.
+            let is_work = match history.index_of(read.value) {
+                Some(send) if !is_of_scenario[usize::from(history.sends.at(send).load)] => false,
+                Some(send) => !std::mem::replace(&mut is_read[send], true),
+                None => true,
+            };
+            if is_work {
+                self.read += 1;
+                last = Time(read.at_ns);
+            }
+        }
+        last
+    }
+
+    pub(super) fn lack(&self, load: &Load) -> Option<MissingWork> {
+        let topic = Vec::from_iter(load.consumed_topics().map(|topic| topic.value.as_str())).join(", ");
+        let name = &load.name.value;
+        if self.read > 0 && (self.read * OWES_ONE_IN >= self.readable || self.is_slow_and_steady) {
+            return None;
+        }
+        if self.readable == 0 {
+            let kind = if self.has_writer { MissingWorkKind::Unasked } else { MissingWorkKind::RuledOut };
+            return Some(MissingWork { sentence: format!("`{name}` had nothing to read in {topic}"), kind });
+        }
+        let read = grouped(self.read.cast_signed());
+        let sentence = format!("`{name}` read {read} of {} in {topic}", counted(self.readable, "record"));
+        Some(MissingWork { sentence, kind: MissingWorkKind::Undone })
+    }
+}

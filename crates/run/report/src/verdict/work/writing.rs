@@ -1,0 +1,144 @@
+//! What a load has written, and whether that is work.
+
+use collections::SortedMap;
+use history::{History, SendOutcome, counted, grouped};
+use protocol::ErrorCode;
+use scenario::Load;
+
+use crate::result::RunResult;
+use crate::verdict::work::input::LoadSource;
+use crate::verdict::work::missing_work::{MissingWork, MissingWorkKind};
+
+/// The errors with which a leader enforces a configuration, and the properties behind each.
+const LIMITS: &[(ErrorCode, &str)] = &[
+    (ErrorCode::MessageTooLarge, "max.message.bytes of the topic, or message.max.bytes"),
+    (ErrorCode::RecordListTooLarge, "segment.bytes of the topic, or log.segment.bytes"),
+    (ErrorCode::InvalidTimestamp, "log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms"),
+    (ErrorCode::TopicAuthorizationFailed, "the ACLs of the topic"),
+];
+
+/// All transactions, in parts per million.
+const ALL: u64 = 1_000_000;
+
+/// Numbers of records.
+#[derive(Default)]
+pub(super) struct Writing {
+    pub offered: u64,
+    /// By their partitions; with acks=0, sent.
+    pub acked: u64,
+    /// Those of them that are in no transaction, or in one that was committed.
+    pub committed: u64,
+    /// With acks=0: whether any was seen in its log. `None` if nobody has looked.
+    pub is_found: Option<bool>,
+    /// By error code: those that were not acknowledged.
+    pub errors: SortedMap<i16, u64>,
+}
+
+impl Writing {
+    pub(super) fn of(load: &Load, source: LoadSource<'_>, result: &RunResult) -> Self {
+        let name = &load.name.value;
+        let mut writing = Self::default();
+        match source {
+            LoadSource::Records { history, responses, .. } => {
+                // A pipeline has a second entry for what it writes.
+                if let Some(index) = history.loads.iter().position(|it| it.produces && it.name == *name) {
+                    writing.add_sends(index, history, responses);
+                    if let Some(row) = result.acks.iter().find(|row| row.load == *name && row.acks == 0) {
+                        writing.is_found = Some(row.there + row.deleted > 0 || was_read(index, history));
+                    }
+                }
+            }
+            LoadSource::Counts(counts) => {
+                for counted in counts.loads.iter().filter(|it| it.name == *name) {
+                    writing.offered = counted.bins.iter().map(|bin| bin.offered).sum();
+                    writing.acked = counted.bins.iter().map(|bin| bin.acked).sum();
+                    writing.committed = writing.acked;
+                    for (code, by_bin) in &counted.refused {
+                        writing.errors.insert(*code, by_bin.iter().sum());
+                    }
+                    writing.is_found = counted.in_logs.map(|records| records > 0);
+                }
+            }
+        }
+        writing
+    }
+
+    fn add_sends(&mut self, load: usize, history: &History, responses: &History) {
+        for (send, response) in history.sends.iter().zip(responses.sends.iter()) {
+            if usize::from(send.load) != load {
+                continue;
+            }
+            self.offered += 1;
+            self.committed += u64::from(matches!(send.outcome, SendOutcome::Ok(_)));
+            match response.outcome {
+                SendOutcome::Ok(_) => self.acked += 1,
+                SendOutcome::NOT_TAKEN | SendOutcome::Failed(-1) | SendOutcome::Unknown(-1) => {}
+                SendOutcome::Failed(code) | SendOutcome::Unknown(code) => *self.errors.entry(code).or_default() += 1,
+                SendOutcome::Unresolved => {}
+            }
+        }
+    }
+
+    /// Of a writer or a pipeline.
+    pub(super) fn lack(&self, load: &Load) -> Option<MissingWork> {
+        let name = &load.name.value;
+        let aborts_all = load.options.aborts + load.options.abandons >= ALL;
+        if self.committed > 0 || aborts_all && self.acked > 0 {
+            return None;
+        }
+        if self.offered == 0 {
+            return Some(MissingWork { sentence: format!("`{name}` sent no record"), kind: MissingWorkKind::Unasked });
+        }
+        let mut lack =
+            MissingWork { sentence: format!("no record of `{name}` was acknowledged"), kind: MissingWorkKind::Undone };
+        if self.acked > 0 {
+            lack.sentence = format!("`{name}` committed no transaction");
+        }
+        if let Some((error, keys)) = LIMITS.iter().find(|(error, _)| self.errors.contains_key(&error.code())) {
+            lack.sentence.push_str(&format!(": {} (see {keys})", error.name()));
+            if self.acked == 0 {
+                lack.kind = MissingWorkKind::Refused(*error);
+            }
+        } else if let Some((code, _)) = self.errors.iter().max_by_key(|(_, records)| **records) {
+            lack.sentence.push_str(&format!(": {}", ErrorCode::from_code(*code).name()));
+        }
+        Some(lack)
+    }
+
+    /// Of a writer that has some records acknowledged, but lacked the right for more than nine tenths.
+    pub(super) fn lack_of_right(&self, load: &Load) -> Option<MissingWork> {
+        let error = ErrorCode::TopicAuthorizationFailed;
+        let denied = *self.errors.get(&error.code())?;
+        if denied * 10 <= self.offered * 9 {
+            return None;
+        }
+        let offered = counted(self.offered, "record");
+        let denied = grouped(denied.cast_signed());
+        let sentence = format!("{denied} of {offered} of `{}` were refused: {}", load.name.value, error.name());
+        Some(MissingWork { sentence, kind: MissingWorkKind::Undone })
+    }
+
+    /// Of a writer with acks=0, which hears of no refusal.
+    pub(super) fn lack_in_log(&self, load: &Load) -> Option<MissingWork> {
+        if self.acked == 0 || self.is_found != Some(false) {
+            return self.lack(load);
+        }
+        let sentence = format!("no record that `{}` sent with acks=0 was found in the log", load.name.value);
+        Some(MissingWork { sentence, kind: MissingWorkKind::Undone })
+    }
+
+    pub(super) fn lack_of_echoes(&self, load: &Load) -> Option<MissingWork> {
+        if self.acked > 0 {
+            return None;
+        }
+        Some(MissingWork {
+            sentence: format!("no echo of `{}` was answered", load.name.value),
+            kind: MissingWorkKind::Undone,
+        })
+    }
+}
+
+/// Whether a reader got a record of this load.
+fn was_read(load: usize, history: &History) -> bool {
+    history.processed().filter_map(|read| history.send_of(read.value)).any(|send| usize::from(send.load) == load)
+}

@@ -1,0 +1,15 @@
+//! Values that follow from a scenario, such as the properties of each node and the time bounds of recovery.
+
+pub mod buffers;
+pub(crate) mod effective;
+pub mod hardware;
+pub mod node;
+pub mod offered;
+pub mod queues;
+pub(crate) mod racks;
+pub(crate) mod requirements;
+pub(crate) mod scaling;
+pub(crate) mod scope;
+pub(crate) mod secure;
+pub mod setup;
+pub mod timers;

@@ -1,0 +1,46 @@
+//! The rules of `fail_disk`, `move_replicas` and `bad_start`.
+
+use crate::fault::{Action, DirectoryFault, Mistake};
+use crate::generate::dice::Dice;
+use crate::generate::drawn::{DrawnFault, MS, S, at_once, lasting};
+use crate::generate::targets::{BrokerDirectories, Targets, placeless};
+use crate::syntax::term::NodeTerm;
+
+pub(crate) fn failure(broker: &BrokerDirectories, dice: &mut Dice) -> DrawnFault {
+    let mut fault = at_once(Action::Directory(DirectoryFault::Fail(placeless(NodeTerm::Host(broker.host.clone())))));
+    fault.details.dir = Some(placeless(dice.pick(&broker.directories).clone()));
+    fault.restart_after = Some(dice.log(500 * MS, 10 * S));
+    fault
+}
+
+pub(crate) fn moving(broker: &BrokerDirectories, dice: &mut Dice) -> DrawnFault {
+    let mut fault = at_once(Action::Directory(DirectoryFault::Move(placeless(NodeTerm::Host(broker.host.clone())))));
+    if dice.one_in(2) {
+        fault.details.dir = Some(placeless(dice.pick(&broker.directories).clone()));
+    }
+    fault
+}
+
+pub(crate) fn bad_start(targets: &Targets, dice: &mut Dice) -> DrawnFault {
+    // A broker runs on without a disk, which leads to more states than a refused start.
+    let mut mistake = if dice.one_in(2) { Mistake::Unmounted } else { dice.pick(Mistake::WORDS).1 };
+    let mut host = dice.pick(&targets.all_brokers()).clone();
+    let mut dir = None;
+
+    // A voter whose metadata log goes back in time may vote twice.
+    let spares_metadata = mistake == Mistake::Dropped || mistake.changes_data() && targets.brokers_vote();
+    if let Some(broker) = targets.with_directories(dice) {
+        host = NodeTerm::Host(broker.host.clone());
+        let mut directories = broker.directories.clone();
+        directories.retain(|dir| !spares_metadata || *dir != broker.for_metadata);
+        if spares_metadata || !dice.one_in(3) {
+            dir = Some(placeless(dice.pick(&directories).clone()));
+        }
+    } else if spares_metadata {
+        mistake = *dice.pick(&[Mistake::ReadOnly, Mistake::OtherNode, Mistake::OtherCluster]);
+    }
+
+    let mut fault = lasting(Action::Directory(DirectoryFault::BadStart(placeless(host), mistake)), dice.log(S, 8 * S));
+    fault.details.dir = dir;
+    fault
+}

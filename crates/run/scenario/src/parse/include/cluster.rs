@@ -1,0 +1,242 @@
+//! The cluster that the properties of one of its nodes describe. What one node cannot know of the others is assumed,
+//! and a warning says so.
+
+use config::inheritance;
+use config::secure::Protocol;
+use security::sasl::Mechanism;
+
+use super::files::Setting;
+use crate::model::security::NEEDED;
+use crate::parse::configs::read_properties;
+use crate::parse::property::{self, PropertyOf, PropertyProblem};
+use crate::parse::set::Change;
+use crate::syntax::diagnostic::{Problems, closest, code};
+use crate::syntax::document::{Entry, TomlNode, TomlValue};
+use crate::syntax::tree::{self, entry};
+
+/// The number of brokers, of controllers and of racks, if nothing says more.
+const USUAL: i64 = 3;
+
+/// The tables `[cluster]` and `[security]` by a file's settings. `root` is the scenario, whose own values win.
+pub(super) fn describe(
+    root: &[Entry],
+    changes: &[Change],
+    settings: &[Setting],
+    problems: &mut Problems,
+) -> Vec<Entry> {
+    let mut file = Description { root, changes, settings, assumed: Vec::new(), replaced: Vec::new() };
+    let (brokers, controllers) = file.hosts();
+    let mut entries =
+        vec![entry("brokers", TomlValue::Integer(brokers)), entry("controllers", TomlValue::Integer(controllers))];
+    entries.extend(file.racks(brokers, controllers));
+    entries.push(entry("config", TomlValue::Table(file.config(problems))));
+    let tables = [entry("cluster", TomlValue::Table(entries))].into_iter().chain(file.security()).collect();
+    for (code, title, notes) in [
+        (code::ASSUMED, "this file does not describe the whole cluster, so the rest is assumed", file.assumed),
+        (code::REPLACED, "the cluster is not as this file says, since other values win", file.replaced),
+    ] {
+        if !notes.is_empty() {
+            problems.warning(code, 0..0, title).notes = notes;
+        }
+    }
+    tables
+}
+
+/// The name under which the scenario has a value in place of a file's: the same one, or a weaker synonym.
+pub(super) fn replacement<'a>(root: &'a [Entry], name: &str) -> Option<&'a str> {
+    let mut own = tree::keys(root, &["cluster", "config"]).into_iter();
+    own.find(|own| *own == name || inheritance::overriding(own).contains(&name))
+}
+
+struct Description<'a> {
+    root: &'a [Entry],
+    changes: &'a [Change],
+    settings: &'a [Setting],
+    assumed: Vec<String>,
+    /// What the scenario says otherwise.
+    replaced: Vec<String>,
+}
+
+impl<'a> Description<'a> {
+    fn value(&self, wanted: &str) -> Option<&'a str> {
+        let setting = self.settings.iter().rfind(|(name, _)| name.value == wanted);
+        setting.map(|(_, value)| value.value.trim()).filter(|value| !value.is_empty())
+    }
+
+    /// The number of items of a list.
+    fn count(&self, name: &str) -> Option<i64> {
+        let items = self.value(name)?.split(',');
+        Some(items.filter(|item| !item.trim().is_empty()).count() as i64)
+    }
+
+    fn own(&self, path: &[&str]) -> Option<&'a TomlValue> {
+        tree::find(self.root, path).map(|entry| &entry.node.value)
+    }
+
+    fn own_number(&self, key: &str) -> Option<i64> {
+        if let TomlValue::Integer(number) = self.own(&["cluster", key])? { Some(*number) } else { None }
+    }
+
+    /// The numbers of brokers and of controllers with hosts of their own.
+    fn hosts(&mut self) -> (i64, i64) {
+        const SERVERS: &str = "controller.quorum.bootstrap.servers";
+        let roles = self.value("process.roles");
+        let is_zookeepers = roles.is_none() && self.value("zookeeper.connect").is_some();
+        let is_apart = is_zookeepers || matches!(roles, Some("broker" | "controller"));
+        let voters = if is_zookeepers { None } else { self.count("controller.quorum.voters") };
+        // One name often stands for several hosts, and a quorum has an odd number of them.
+        let named = self.count(if is_zookeepers { "zookeeper.connect" } else { SERVERS });
+        let quorum = voters.or(named.filter(|names| [3, 5, 7, 9].contains(names))).unwrap_or(USUAL);
+        let own_brokers = self.own_number("brokers");
+        let own_controllers = self.own_number("controllers");
+        let controllers = own_controllers.unwrap_or(if is_apart { quorum } else { 0 });
+        let brokers = own_brokers.unwrap_or(if is_apart { USUAL } else { quorum });
+
+        if is_zookeepers {
+            self.assumed
+                .push("the file is for ZooKeeper, and this cluster has KRaft, whose failovers differ".to_owned());
+        }
+        if roles == Some("controller") {
+            self.assumed.push("the file is a controller's, and the brokers have its properties, too".to_owned());
+        }
+        if own_brokers.is_none() && (is_apart || voters.is_none()) {
+            let which = if is_apart { "" } else { ", which are the controllers" };
+            self.assumed.push(format!("{brokers} brokers{which}; `--brokers N` sets their number"));
+        }
+        if own_controllers.is_none() && is_apart && voters.is_none() {
+            let why = if self.value(SERVERS).is_some() { "bootstrap servers are not the voters" } else { "no voters" };
+            self.assumed.push(format!("{quorum} controllers ({why}); `--set cluster.controllers=N` sets their number"));
+        }
+        let voting = if controllers == 0 { brokers } else { controllers };
+        if let Some(voters) = voters.filter(|voters| *voters != voting || is_apart == (controllers == 0)) {
+            let kind = |is_apart| if is_apart { "on hosts of their own" } else { "that are brokers" };
+            let theirs = kind(is_apart);
+            let ours = kind(controllers > 0);
+            self.replaced.push(format!(
+                "the file has {voters} voters {theirs}, and the cluster {voting} {ours}; \
+                 `--brokers` and `cluster.controllers` set them"
+            ));
+        }
+        (brokers, controllers)
+    }
+
+    /// `racks`, if the node has a rack and the scenario says nothing about racks.
+    fn racks(&mut self, brokers: i64, controllers: i64) -> Option<Entry> {
+        let rack = self.value("broker.rack")?;
+        let has = |table: &str, more: &[&str]| {
+            let keys = tree::keys(self.root, &[table]);
+            keys.iter().filter_map(|key| self.own(&[&[table, key], more].concat())).collect::<Vec<_>>()
+        };
+        if self.own(&["cluster", "racks"]).is_some() || !has("cluster", &["broker.rack"]).is_empty() {
+            return None;
+        }
+        // A load's rack is the name of a host, unless the brokers have racks.
+        let reads_elsewhere = has("load", &["rack"]).iter().any(|own| **own != TomlValue::Text(rack.to_owned()));
+        if reads_elsewhere || self.own(&["swarm", "cluster"]).is_some() {
+            self.replaced.push("`broker.rack` is left out; `racks` of [cluster] names racks".to_owned());
+            return None;
+        }
+        let count = brokers.clamp(1, USUAL);
+        let mut racks = Vec::new();
+        let mut shown = Vec::new();
+        for number in 1..=count {
+            let of =
+                |letter, all: i64| (number..=all.min(99)).step_by(count as usize).map(move |n| format!("{letter}{n}"));
+            let hosts: Vec<String> = of('b', brokers).chain(of('c', controllers)).collect();
+            let name = if number == 1 { rack.to_owned() } else { format!("{rack}-other-{}", number - 1) };
+            shown.push(format!("{name} ({})", hosts.join(", ")));
+            let hosts = hosts.into_iter().map(|host| TomlNode { span: 0..0, value: TomlValue::Text(host) });
+            racks.push(entry(&name, TomlValue::List(hosts.collect())));
+        }
+        self.assumed.push(format!("{count} racks: {}; `racks` of [cluster] names others", shown.join(", ")));
+        Some(entry("racks", TomlValue::Table(racks)))
+    }
+
+    fn takes_security(&self) -> bool {
+        self.own(&["cluster", "takes_security"]) == Some(&TomlValue::Boolean(true))
+    }
+
+    /// `[security]`, by the first listener that is secure.
+    fn security(&mut self) -> Option<Entry> {
+        if !self.takes_security() {
+            return None;
+        }
+        let items = |name| self.value(name).unwrap_or_default().split(',').map(str::trim);
+        let listeners = items("listeners").filter_map(|it| Some(it.split_once(':')?.0));
+        let mut protocols = listeners.filter_map(|name| {
+            let mut map = items("listener.security.protocol.map").filter_map(|it| it.split_once(':'));
+            Protocol::named(map.find(|it| it.0.trim().eq_ignore_ascii_case(name)).map_or(name, |it| it.1))
+        });
+        let protocol = protocols.find(|it| *it != Protocol::Plaintext)?;
+        let enabled = self.settings.iter().filter(|(name, _)| name.value.ends_with("sasl.enabled.mechanisms"));
+        let mut mechanisms =
+            enabled.flat_map(|(_, it)| it.value.split(',')).filter_map(|it| Mechanism::named(it.trim()));
+        let mechanism = mechanisms.find(|it| *it != Mechanism::Bearer).unwrap_or(Mechanism::Plain);
+        let text = |text: &str| TomlValue::Text(text.to_owned());
+        let mut entries = vec![entry("protocol", text(protocol.name()))];
+        entries.extend(protocol.has_sasl().then(|| entry("mechanism", text(mechanism.name()))));
+        if self.value("authorizer.class.name").is_some()
+            && self.own(&["security", "protocol"]) != Some(&text("PLAINTEXT"))
+        {
+            entries.push(entry("acls", TomlValue::List(vec![TomlNode { span: 0..0, value: text(NEEDED) }])));
+        }
+        self.assumed
+            .push(format!("all listeners are {}, and loads have their rights; see [security]", protocol.name()));
+        Some(entry("security", TomlValue::Table(entries)))
+    }
+
+    /// Whether the scenario has a value in place of the file's.
+    fn is_replaced(&mut self, name: &str, value: &str) -> bool {
+        let Some(own) = replacement(self.root, name) else { return false };
+        let path = ["cluster", "config", own];
+        let is_same = own == name && self.own(&path).and_then(TomlValue::as_property).as_deref() == Some(value);
+        if !is_same && self.changes.iter().all(|change| change.path != path) {
+            self.replaced.push(format!("`config` of the scenario replaces `{name}`"));
+        }
+        true
+    }
+
+    /// What all nodes take of one node's properties. Values without effect, such as passwords, reach no report.
+    fn config(&mut self, problems: &mut Problems) -> Vec<Entry> {
+        if self.settings.is_empty() {
+            problems.warning(code::IN_VAIN, 0..0, "this file has no properties");
+        }
+        let mut entries = Vec::new();
+        let mut idle = Vec::new();
+        for (name, value) in self.settings.iter().filter(|(name, _)| name.value != "broker.rack").cloned() {
+            match property::check(PropertyOf::Node, &name.value, &value.value) {
+                Err(PropertyProblem::Ours) => {}
+                _ if property::OF_DIRECTORIES.contains(&name.value.as_str()) && self.count("log.dirs") < Some(2) => {}
+                Err(PropertyProblem::Idle(_))
+                    if self.takes_security() && property::is_of_security_table(&name.value) => {}
+                Err(PropertyProblem::Idle(_)) => idle.push(name),
+                Err(PropertyProblem::Name) => {
+                    let best = closest(&name.value, &property::names(PropertyOf::Node));
+                    let title = format!("Kafka has no property `{}`", name.value);
+                    problems.warning(code::UNKNOWN_PROPERTY, name.span, title).label =
+                        best.map(|best| format!("did you mean `{best}`?"));
+                }
+                _ if self.is_replaced(&name.value, value.value.trim()) => {}
+                Ok(()) | Err(PropertyProblem::Value(_)) => {
+                    if self.own(&["swarm", "cluster", "config", &name.value]).is_some() {
+                        self.replaced.push(format!("[swarm] draws `{}`", name.value));
+                    }
+                    let node = TomlNode { span: value.span, value: TomlValue::Text(value.value) };
+                    entries.push(Entry { key: name.value, key_span: name.span, node });
+                }
+            }
+        }
+        if let Some(first) = idle.first() {
+            let names: Vec<&str> = idle.iter().map(|name| name.value.as_str()).collect();
+            problems
+                .warning(code::UNKNOWN_PROPERTY, first.span.clone(), "these properties have no effect here")
+                .note(names.join(", "))
+                .notes
+                .extend(
+                    names.into_iter().any(property::is_of_security_table).then(|| property::SECURITY_TABLE.to_owned()),
+                );
+        }
+        read_properties(&entries, PropertyOf::Node, problems);
+        entries
+    }
+}

@@ -1,0 +1,16 @@
+//! The caller's access to the files that a scenario names.
+
+use crate::syntax::diagnostic::{Problems, Source, Spanned};
+
+/// A property of a file: its name and its value.
+pub type Setting = (Spanned<String>, Spanned<String>);
+
+/// Reads the files that a scenario names.
+pub trait Files {
+    /// The path and the bytes of a file. `Err` says why it cannot be read.
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String>;
+
+    /// The properties in a node's configuration file, as a real node reads them. A value with a placeholder that cannot
+    /// be resolved stays as it is written, and has a problem `code::UNRESOLVED` at its place.
+    fn settings(&self, source: &Source, problems: &mut Problems) -> Vec<Setting>;
+}

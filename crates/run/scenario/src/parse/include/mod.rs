@@ -1,0 +1,311 @@
+//! Puts what a scenario names into its document: the hardware profile, properties, and files of rates and lines.
+//!
+//! Each file is checked by itself, so that its problems are shown at its own lines. Its values then stand at the place
+//! that names it. The resolved scenario has all of them, and needs no file.
+
+pub(crate) mod clients;
+mod cluster;
+mod files;
+pub(crate) mod placeholders;
+mod rates;
+mod records;
+
+use std::ops::Range;
+
+pub use files::{Files, Setting};
+
+use crate::model::costs::IDEAL;
+use crate::parse::key::context::Context;
+use crate::parse::key::kafka::Of;
+use crate::parse::presets;
+use crate::parse::reader;
+use crate::parse::set::Change;
+use crate::syntax::diagnostic::{Problems, Source, closest, code};
+use crate::syntax::document::{self, Entry, Fields, TomlNode, TomlValue};
+use crate::syntax::formula;
+use crate::syntax::tree::{self, entry};
+use crate::syntax::units;
+
+const FILE: &str = "file:";
+
+/// A file with its errors.
+pub(crate) type Refused = Box<(Source, Problems)>;
+
+pub(crate) struct Includer<'a> {
+    pub files: Option<&'a dyn Files>,
+    /// Those of the scenario.
+    pub problems: &'a mut Problems,
+}
+
+/// What a file that only describes a program need not say.
+const OF_DESCRIPTION: &str = r#"
+schema = 2
+name = "program"
+about = "Does the program keep its promises in all cases that fit it?"
+cluster.brokers = 3
+cluster.timers = "fast"
+cluster.config = { "min.insync.replicas" = 2, "num.partitions" = 3, "default.replication.factor" = 3 }
+timeline.phases = [{ name = "warmup", for = "3m", until = "working" }, { name = "cases", for = "1h", cases = "all" }]
+expect.safety = "all"
+"#;
+
+/// Makes a scenario of a file that has a program and no timeline.
+pub(crate) fn complete_description(root: &mut Vec<Entry>) {
+    // A misspelt table gets its own error, and none for the keys that only a scenario needs.
+    let is_program = |entry: &&Entry| closest(&entry.key, &["program"]).is_some();
+    if node(root, "timeline").is_none()
+        && let Some(span) = root.iter().find(is_program).map(|entry| entry.key_span.clone())
+    {
+        put_below(root, document::parse_piece(OF_DESCRIPTION, 0, &mut Problems::default()), &span);
+    }
+}
+
+pub(crate) fn include(
+    root: &mut Vec<Entry>,
+    changes: &[Change],
+    files: Option<&dyn Files>,
+    problems: &mut Problems,
+) -> Result<(), Refused> {
+    let mut includer = Includer { files, problems };
+    if let Some(TomlNode { value: TomlValue::Integer(2..), span }) = node(root, "schema").cloned() {
+        let profile = entry("profile", TomlValue::Text(presets::DEFAULT.to_owned()));
+        put_below(root, vec![entry("hardware", TomlValue::Table(vec![profile]))], &span);
+    }
+    if let Some(hardware) = table(root, "hardware") {
+        includer.profile(hardware)?;
+        preset(hardware);
+    }
+    let length = length_of_phases(root);
+    includer.properties(root, changes)?;
+    for load in table(root, "load").into_iter().flatten() {
+        let TomlValue::Table(keys) = &mut load.node.value else { continue };
+        if let Some((rate, span)) = text(keys, "rate")
+            && let Some(name) = rate.strip_prefix(FILE)
+            && let Some(steps) =
+                includer.read(name, &span, |_, source, problems| rates::read(&source.text, length, problems))?
+        {
+            *rate = formula::show_steps(&steps);
+        }
+        includer.lines(keys)?;
+        includer.avro(keys)?;
+        includer.clients(&load.key, keys, changes)?;
+    }
+    for program in table(root, "program").into_iter().flatten() {
+        if let TomlValue::Table(keys) = &mut program.node.value
+            && let Some(copies) = table(keys, "copies")
+        {
+            includer.avro(copies)?;
+        }
+    }
+    Ok(())
+}
+
+/// The length of all phases in ns. `None` if they have a mistake, which their reader reports.
+fn length_of_phases(root: &mut [Entry]) -> Option<u64> {
+    let TomlValue::List(phases) = &mut node(table(root, "timeline")?, "phases")?.value else { return None };
+    phases.iter_mut().try_fold(0, |sum: u64, phase| {
+        let TomlValue::Table(phase) = &mut phase.value else { return None };
+        sum.checked_add(units::duration(text(phase, "for")?.0).ok()?)
+    })
+}
+
+impl Includer<'_> {
+    /// Reads the file that is named at `span`. Its warnings become those of that place.
+    pub fn read<T>(
+        &mut self,
+        name: &str,
+        span: &Range<usize>,
+        read: impl FnOnce(&dyn Files, &Source, &mut Problems) -> T,
+    ) -> Result<Option<T>, Refused> {
+        let opened = self.files.ok_or_else(|| "this reader has no files".to_owned()).and_then(|files| {
+            let (path, bytes) = files.read(name.trim())?;
+            Ok((files, source(path, problem::decode_text(&bytes).map_err(|why| why.to_string())?.text)))
+        });
+        let (files, source) = match opened {
+            Ok(opened) => opened,
+            Err(why) => {
+                self.problems.error(code::UNREADABLE, span.clone(), format!("`{name}` cannot be read")).label(why);
+                return Ok(None);
+            }
+        };
+        let mut problems = Problems::default();
+        let value = read(files, &source, &mut problems);
+        problems.sort();
+        if problems.has_errors() {
+            return Err(Box::new((source, problems)));
+        }
+        for warning in problems.list {
+            let own = warning.place.and_then(|place| place.span).filter(|own| *own != (0..0));
+            let line = own.map_or(String::new(), |own| format!(":{}", source.line_and_column(own.start).0));
+            let title = format!("{}{line}: {}", source.path, warning.title);
+            let problem = self.problems.warning(warning.code, span.clone(), title);
+            problem.label = warning.label;
+            problem.notes = warning.notes;
+        }
+        Ok(Some(value))
+    }
+
+    fn profile(&mut self, hardware: &mut Vec<Entry>) -> Result<(), Refused> {
+        let Some((profile, span)) = text(hardware, "profile") else { return Ok(()) };
+        let Some(name) = profile.strip_prefix(FILE) else { return Ok(()) };
+        let entries = self.read(name, &span, |_, source, problems| {
+            let entries = document::parse(source, problems);
+            if entries.is_empty() {
+                problems.whole(code::UNREADABLE, "this profile is empty").label("`simctl calibrate` writes one");
+            } else if !problems.has_errors() {
+                reader::hardware::read(Fields::new("[hardware]", 0..0, &entries), &mut Context::new(problems, source));
+            }
+            entries
+        })?;
+        let short = name.rsplit(['/', '\\']).next().unwrap_or(name);
+        let defaults =
+            [("profile", IDEAL), ("name", short)].map(|(key, text)| entry(key, TomlValue::Text(text.to_owned())));
+        hardware.retain(|entry| entry.key != "profile");
+        put_below(hardware, entries.unwrap_or_default(), &span);
+        put_below(hardware, defaults.into(), &span);
+        Ok(())
+    }
+
+    fn avro(&mut self, keys: &mut [Entry]) -> Result<(), Refused> {
+        if let Some((schema, span)) = table(keys, "avro").and_then(|avro| text(avro, "schema"))
+            && let Some(name) = schema.strip_prefix(FILE)
+            && let Some(text) = self.read(name, &span, |_, source, _| source.text.clone())?
+        {
+            *schema = text;
+        }
+        Ok(())
+    }
+
+    fn lines(&mut self, load: &mut [Entry]) -> Result<(), Refused> {
+        let names_file = text(load, "value").is_some_and(|(value, _)| value.starts_with(FILE));
+        if names_file && load.iter().all(|entry| entry.key != "lines") {
+            for entry in load.iter_mut().filter(|entry| entry.key == "value") {
+                "lines".clone_into(&mut entry.key);
+            }
+        }
+        let Some((name, span)) = text(load, "lines") else { return Ok(()) };
+        let lines = self.read(name.strip_prefix(FILE).unwrap_or(name), &span, |_, source, problems| {
+            let records = records::read(source, problems).into_iter();
+            Vec::from_iter(records.map(|record| TomlNode { span: span.clone(), value: TomlValue::Text(record) }))
+        })?;
+        if let Some((node, lines)) = node(load, "lines").zip(lines) {
+            node.value = TomlValue::List(lines);
+        }
+        Ok(())
+    }
+
+    /// A load's keys win over its `properties`. A key and its property in `config` are a mistake, unless one of them is
+    /// from the command line.
+    fn clients(&mut self, name: &str, load: &mut Vec<Entry>, changes: &[Change]) -> Result<(), Refused> {
+        let mut kind = clients::Kind::of(load, &[]);
+        if !kind.is(Of::All) {
+            return Ok(());
+        }
+        let mut of_file = None;
+        if let Some((file, span)) = text(load, "properties").map(|(file, span)| (file.clone(), span)) {
+            let entries = self.read(&file, &span, |files, source, problems| {
+                let mut settings = files.settings(source, problems);
+                kind = clients::Kind::of(load, &settings);
+                placeholders::drop_unneeded(&mut settings, problems, |name, _| kind.takes(name));
+                let entries = clients::translate(&kind, &settings, true, problems);
+                placeholders::hide_resolved(&settings, source, problems);
+                entries
+            })?;
+            of_file = entries.zip(Some(span));
+        }
+        let settings = clients::take_config(load, self.problems);
+        for (property, entry) in clients::translate(&kind, &settings, false, self.problems) {
+            let is_set = |path: &[&str]| changes.iter().any(|it| it.path == [&["load", name], path].concat());
+            if entry.key == "config" || node(load, &entry.key).is_none() || is_set(&["config", property]) {
+                tree::merge(load, vec![entry]);
+            } else if !is_set(&[&entry.key]) {
+                let title = format!("`{property}` is the load's key `{}`, which it has, too", entry.key);
+                self.problems.error(code::NAMED_TWICE, entry.key_span, title).label("take one of them out");
+            }
+        }
+        if let Some((entries, span)) = of_file {
+            put_below(load, entries.into_iter().map(|(_, entry)| entry).collect(), &span);
+        }
+        Ok(())
+    }
+
+    fn properties(&mut self, root: &mut Vec<Entry>, changes: &[Change]) -> Result<(), Refused> {
+        let Some(TomlNode { value: TomlValue::Text(name), span }) =
+            tree::find(root, &["cluster", "properties"]).map(|entry| entry.node.clone())
+        else {
+            return Ok(());
+        };
+        let entries = self.read(&name, &span, |files, source, problems| {
+            let mut settings = files.settings(source, problems);
+            placeholders::drop_unresolved(&mut settings, |name| cluster::replacement(root, name).is_some(), problems);
+            let entries = cluster::describe(root, changes, &settings, problems);
+            placeholders::hide_resolved(&settings, source, problems);
+            entries
+        })?;
+        put_below(root, entries.unwrap_or_default(), &span);
+        Ok(())
+    }
+}
+
+fn preset(hardware: &mut Vec<Entry>) {
+    let Some((profile, span)) = text(hardware, "profile") else { return };
+    let Some((_, own)) = presets::PRESETS.iter().find(|(word, _)| word == profile) else { return };
+    for text in [own, presets::PRESETS[0].1, presets::SERVER] {
+        let mut problems = Problems::default();
+        put_below(hardware, document::parse(&source(String::new(), text.to_owned()), &mut problems), &span);
+        assert!(problems.list.is_empty(), "a preset is no TOML: {problems:?}");
+    }
+}
+
+fn source(path: String, text: String) -> Source {
+    Source { path, sets_from: text.len(), text }
+}
+
+/// Adds the entries that a table lacks, as if they stood at `span`.
+pub(crate) fn put_below(own: &mut Vec<Entry>, below: Vec<Entry>, span: &Range<usize>) {
+    for mut entry in below {
+        match (node(own, &entry.key), &mut entry.node.value) {
+            (Some(TomlNode { value: TomlValue::Table(own), .. }), TomlValue::Table(below)) => {
+                put_below(own, std::mem::take(below), span)
+            }
+            (Some(_), _) => {}
+            (None, _) => {
+                entry.key_span = span.clone();
+                relocate(&mut entry.node, span);
+                own.push(entry);
+            }
+        }
+    }
+}
+
+fn relocate(node: &mut TomlNode, span: &Range<usize>) {
+    node.span = span.clone();
+    match &mut node.value {
+        TomlValue::List(nodes) => {
+            for node in nodes {
+                relocate(node, span);
+            }
+        }
+        TomlValue::Table(entries) => {
+            let below = std::mem::take(entries);
+            put_below(entries, below, span);
+        }
+        _ => {}
+    }
+}
+
+fn node<'a>(entries: &'a mut [Entry], key: &str) -> Option<&'a mut TomlNode> {
+    entries.iter_mut().find(|entry| entry.key == key).map(|entry| &mut entry.node)
+}
+
+fn table<'a>(entries: &'a mut [Entry], key: &str) -> Option<&'a mut Vec<Entry>> {
+    if let TomlValue::Table(inner) = &mut node(entries, key)?.value { Some(inner) } else { None }
+}
+
+fn text<'a>(entries: &'a mut [Entry], key: &str) -> Option<(&'a mut String, Range<usize>)> {
+    if let TomlNode { value: TomlValue::Text(text), span } = node(entries, key)? {
+        Some((text, span.clone()))
+    } else {
+        None
+    }
+}

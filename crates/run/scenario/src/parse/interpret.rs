@@ -1,0 +1,30 @@
+//! Makes a scenario of a document whose values have been set.
+
+use crate::model::Scenario;
+use crate::parse::include::{self, Files, Refused};
+use crate::parse::precedence;
+use crate::parse::reader;
+use crate::parse::set::Change;
+use crate::syntax::diagnostic::{Problems, Source};
+use crate::syntax::document::Entry;
+
+/// `changes` are the values that win over the others. `Err` is another file, with its errors.
+pub(crate) fn interpret(
+    root: &mut Vec<Entry>,
+    changes: &[Change],
+    files: Option<&dyn Files>,
+    source: &Source,
+    problems: &mut Problems,
+) -> Result<Option<Scenario>, Refused> {
+    if !problems.has_errors() {
+        precedence::of_profile(root, changes, problems);
+        include::include(root, changes, files, problems)?;
+        precedence::of_values(root, changes, problems);
+    }
+    // The parser goes on after broken TOML, which would lead to wrong problems here.
+    let mut scenario = if problems.has_errors() { None } else { reader::read(root, problems, source) };
+    if let Some(scenario) = &mut scenario {
+        precedence::in_scenario(scenario, changes, problems);
+    }
+    Ok(scenario)
+}

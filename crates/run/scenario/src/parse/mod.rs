@@ -1,0 +1,18 @@
+//! Turns the text of a file and the options of a command into a scenario.
+//!
+//! `set` and `precedence` apply `--set` to the document, and `include` adds the files that it names. `interpret` then
+//! calls the key tables in `reader`. `workload` translates an OpenMessaging workload into the same kind of document.
+
+pub(crate) mod client_properties;
+pub(crate) mod configs;
+pub(crate) mod include;
+pub(crate) mod interpret;
+pub(crate) mod key;
+pub(crate) mod precedence;
+pub(crate) mod presets;
+pub(crate) mod property;
+pub mod reader;
+pub(crate) mod schema;
+pub(crate) mod set;
+pub mod slo;
+pub(crate) mod workload;

@@ -1,0 +1,180 @@
+//! The keys of `[cluster]`, `[topics.NAME]` and `[scale]`.
+
+use std::collections::BTreeMap;
+
+use config::Conduct;
+
+use crate::model::scale::Scale;
+use crate::model::swarm::Kind;
+use crate::model::{Cluster, Timers, Topic};
+use crate::parse::configs;
+use crate::parse::key::context::{Context, Store};
+use crate::parse::key::declaration::{Place, field};
+use crate::parse::key::format::{Format, boolean, custom, integer, string, words};
+use crate::parse::key::table::keys;
+use crate::parse::property::{PropertyOf, range_in_worlds};
+use crate::parse::reader::common::{HostLists, host_lists};
+use crate::syntax::diagnostic::{Spanned, code};
+use crate::syntax::document::{self, Entry, Fields};
+use crate::syntax::term;
+use crate::syntax::toml_text;
+use crate::syntax::tree;
+
+const MAX_BROKERS: i64 = 99;
+const MAX_PARTITIONS: i64 = 10_000;
+
+keys! {
+    static CLUSTER: Cluster = "Cluster";
+
+    /// The number of brokers. A `properties` file can supply it.
+    "brokers": integer(1..=MAX_BROKERS) => field!(brokers), required, swarm;
+    /// The number of dedicated controllers. With 0, the brokers are also the controllers.
+    "controllers": integer(0..=9) => field!(controllers), default(0), always, swarm;
+    /// Kafka's default timeouts, or all of them scaled down together: a broker session lasts 1.5 s instead of 9 s.
+    /// Runs with `"fast"` are shorter and find the same bugs. Their outages are shorter too.
+    "timers": words(Timers::WORDS) => field!(timers), derived("`\"kafka\"` since schema 2"), swarm, lint_extremes;
+    /// The [compatibility mode](docs/compatibility.md#compatibility-mode). Use `"kafka"` for questions about a Kafka
+    /// cluster. Other keys and properties override it.
+    "conduct": words(Conduct::WORDS) => COMPATIBILITY_MODE, derived("Wavetank's own");
+    /// [Kafka properties](docs/cluster.md#properties) for all nodes. They override `timers`. `config_b3` overrides
+    /// them for the host `b3`.
+    "config": property_table(PropertyOf::Node) => NODE_CONFIG, swarm, lint_extremes;
+    /// The path of a [`server.properties`](docs/cluster.md#the-cluster-of-a-file) file. It overrides `timers`, and the
+    /// other keys override it.
+    "properties": string();
+    /// Fills `[security]` from that file: the protocol and mechanism of its first secure listener, and the ACL `needed`
+    /// if it has an authorizer. `simctl whatif --config` sets this key.
+    "takes_security": boolean(), default(false);
+    /// Sets `broker.rack` of the listed nodes. Loads and their hosts can [be in racks](docs/zones.md) too.
+    "racks": host_lists(toml_text::table) => Place::Computed(|_| None, set_racks);
+}
+
+keys! {
+    static TOPIC: Topic = "Topics";
+
+    /// The number of partitions. Partitions and `config` entries together must be fewer than 10,000.
+    "partitions": integer(1..=MAX_PARTITIONS) => field!(partitions), derived("`num.partitions`"), swarm;
+    /// The replication factor, at most the number of brokers.
+    "replicas": integer(1..=MAX_BROKERS) => field!(replicas.value), derived("`default.replication.factor`"), swarm,
+        hint("replication"), hint("replication_factor");
+    /// [Kafka properties](docs/cluster.md#properties) of this topic.
+    "config": property_table(PropertyOf::Topic) => field!(config), swarm, lint_extremes;
+}
+
+keys! {
+    static SCALE: Scale = "Scale";
+
+    /// How many real records one simulated record represents.
+    "records": integer(1..=1_000_000) => field!(records), default(1), always;
+    /// How many real brokers one broker of `[cluster]` represents. It has their combined capacity.
+    "brokers": integer(1..=1_000) => field!(brokers), default(1), always;
+}
+
+/// The compatibility mode is kept in `config`, because nodes receive it as a property.
+const COMPATIBILITY_MODE: Place<Cluster, Conduct> =
+    Place::Computed(Cluster::named_compatibility_mode, |cluster, conduct| {
+        cluster.config.insert(Conduct::PROPERTY.to_owned(), conduct.word().to_owned());
+    });
+
+const NODE_CONFIG: Place<Cluster, BTreeMap<String, String>> = Place::Computed(
+    |cluster| Some(cluster.config.clone().into_iter().filter(|(name, _)| name != Conduct::PROPERTY).collect()),
+    |cluster, config| cluster.config.extend(config),
+);
+
+fn property_table(of: PropertyOf) -> Format<BTreeMap<String, String>> {
+    let show = |config| toml_text::properties(&config);
+    let format = custom("table", move |fields, _, cx| Some(configs::properties(fields, of, cx.problems)), show);
+    Format { kind: Some(Kind::Property(of)), ..format }
+}
+
+fn set_racks(cluster: &mut Cluster, racks: HostLists) {
+    for (rack, hosts) in racks {
+        for host in hosts {
+            cluster.host_config.entry(host.value).or_default().insert("broker.rack".to_owned(), rack.clone());
+        }
+    }
+}
+
+pub(super) fn read(mut fields: Fields<'_>, schema: u32, cx: &mut Context<'_>) -> Cluster {
+    // If `brokers` is invalid, the rest of the file is checked against three brokers.
+    let mut cluster = Cluster { brokers: 3, timers: Timers::of_schema(schema), ..Cluster::default() };
+    let is_host_config = |key: &str| key.strip_prefix("config_").is_some_and(term::is_host);
+    for extra in fields.rest(is_host_config) {
+        let Some(entries) = document::table(&extra.node, &extra.key, cx.problems) else { continue };
+        for Entry { key, key_span, .. } in entries.iter().filter(|entry| range_in_worlds(&entry.key).is_some()) {
+            cx.conflict(key_span.clone(), format!("`{key}` holds for a whole world"), "set it in `config`");
+        }
+        let host = extra.key.trim_start_matches("config_").to_owned();
+        cluster.host_config.insert(host, configs::read_properties(entries, PropertyOf::Node, cx.problems));
+    }
+
+    CLUSTER.read(&mut cluster, &mut fields, cx);
+    fields.hint("config_", "config_b3");
+    fields.finish_except(cx.problems, is_host_config);
+
+    if let Some(span) = fields.valid("conduct")
+        && let Some(other) = cluster.config.insert(Conduct::PROPERTY.to_owned(), fields.peek("conduct").to_owned())
+        && Conduct::named(&other) != cluster.named_compatibility_mode()
+    {
+        let title = format!("the property `{}` is `{other}`", Conduct::PROPERTY);
+        cx.conflict(span, title, "this key sets the same: keep one of them");
+    }
+    cluster
+}
+
+pub(super) fn write(cluster: &mut Cluster, store: &Store) -> Vec<String> {
+    let mut lines = CLUSTER.write(cluster, store);
+    for (host, config) in &cluster.host_config {
+        lines.push(format!("config_{host} = {}", toml_text::properties(config)));
+    }
+    lines
+}
+
+pub(super) fn read_topic(entry: &Entry, root: &[Entry], cx: &mut Context<'_>) -> Option<Topic> {
+    let mut fields = Fields::of(entry, format!("[topics.{}]", entry.key), cx.problems)?;
+    fields.later(&["count"]);
+    fields.hint("min_insync", "config = { \"min.insync.replicas\" = 2 }");
+    fields.hint("min_insync_replicas", "config = { \"min.insync.replicas\" = 2 }");
+
+    let name = entry.key.as_str();
+    let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+    if name.len() > 249 || !name.chars().all(is_legal) || matches!(name, "" | "." | "..") {
+        cx.problems
+            .error(code::OUT_OF_RANGE, entry.key_span.clone(), format!("`{name}` is no name of a topic"))
+            .label("letters, digits, `.`, `_` and `-`, at most 249");
+    }
+
+    let replicas = Spanned::new(1, entry.key_span.clone());
+    let blank = Topic { name: entry.name(), partitions: 1, replicas, config: BTreeMap::new() };
+    let mut topic = TOPIC.read_all(blank, &mut fields, cx)?;
+    if fields.valid("partitions").is_none() {
+        topic.partitions = inherited(root, "num.partitions", MAX_PARTITIONS, cx).map_or(1, |count| count.value);
+    }
+    if let Some(span) = fields.valid("replicas") {
+        topic.replicas.span = span;
+    } else {
+        topic.replicas = inherited(root, "default.replication.factor", MAX_BROKERS, cx).unwrap_or(topic.replicas);
+    }
+    Some(topic)
+}
+
+/// The value of a cluster-wide property, for a topic that does not set its own count.
+fn inherited(root: &[Entry], property: &str, max: i64, cx: &mut Context<'_>) -> Option<Spanned<u32>> {
+    let node = &tree::find(root, &["cluster", "config", property])?.node;
+    let count: i64 = node.value.as_property()?.trim().parse().ok()?;
+    if !(1..=max).contains(&count) {
+        let title = format!("`{property}` = {count} is out of range for a topic of a scenario");
+        cx.problems.error(code::OUT_OF_RANGE, node.span.clone(), title).label(format!("from 1 to {max}"));
+        return None;
+    }
+    Some(Spanned::new(count as u32, node.span.clone()))
+}
+
+pub(super) fn read_scale(mut fields: Fields<'_>, has_programs: bool, cx: &mut Context<'_>) -> Scale {
+    let scale = SCALE.read_all(Scale::default(), &mut fields, cx).unwrap_or_default();
+    if has_programs && !scale.is_full() {
+        let advice = "a program works on real records: take [scale] out, and lower the rates";
+        cx.conflict(fields.span, "a scenario with a program cannot be scaled down", advice);
+    }
+    scale
+}

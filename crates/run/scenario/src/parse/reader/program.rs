@@ -1,0 +1,195 @@
+//! The keys of `[program.NAME]`.
+
+use std::collections::BTreeMap;
+
+use regex_lite::Regex;
+
+use crate::model::program::{Copies, Guarantee, Identity, Life, Pattern, Program, Says};
+use crate::parse::key::context::Context;
+use crate::parse::key::declaration::{Place, field};
+use crate::parse::key::format::{Format, boolean, custom, duration, integer, list_of, parsed, string, words};
+use crate::parse::key::table::{keys, nested};
+use crate::parse::reader::avro;
+use crate::parse::reader::common::file_name;
+use crate::parse::reader::racks::client_racks;
+use crate::syntax::diagnostic::{Spanned, Suggest, code};
+use crate::syntax::document::{self, Entry, Fields, TomlNode, TomlValue, read_at};
+use crate::syntax::toml_text::{self, quoted};
+use crate::syntax::tree;
+use crate::syntax::units::ParseError;
+
+keys! {
+    static PROGRAM: Program = "Programs";
+
+    /// The number of processes. They run as the hosts `app-1`, `app-2`, …
+    "instances": integer(1..=64) => field!(instances), default(1), always, hint("clients"), hint("replicas");
+    /// The instances are spread over these [racks](docs/zones.md) in turn.
+    "racks": client_racks() => field!(racks), unset("none"), hint("zone"), hint("zones");
+    /// A test suite: the run ends with it, and its exit code counts. Other programs restart 1 s after they exit.
+    "once": boolean() => LIFE, default(false);
+    /// A step that runs before the other programs start. If it fails, the run has no verdict.
+    "at_start": boolean() => LIFE, default(false);
+    /// A check that runs after the other programs have ended. Its exit code counts.
+    "at_end": boolean() => LIFE, default(false);
+    /// Additional environment variables. `{bootstrap}`, `{instance}` and `{dir}` stand for the brokers, the instance
+    /// number and the run's empty folder. Export secrets in the shell instead.
+    "env": custom("table", |fields, _, cx| Some(env(fields, cx)), show_env) => field!(env);
+    /// The program's consumer group, so that random faults can target its coordinator.
+    "group": string().optional() => field!(group);
+    /// The program's [working folder](docs/testing.md#files-and-databases).
+    "folder" as HAS_OWN_FOLDER<bool>: words(&[("shared", false), ("own", true)]), default("shared");
+    /// Whether committed offsets show what the program has processed, or it
+    /// [stores its own](docs/program-checks.md#offsets-that-are-kept-elsewhere).
+    "offsets": words(&[("kafka", false), ("elsewhere", true)]) => field!(keeps_offsets_elsewhere), default("kafka");
+    /// The program writes one record for each record that it reads.
+    "copies": nested(&COPIES, read_copies).optional() => field!(copies);
+    /// The guarantees for the copies: `"at-least-once"`, `"exactly-once"` and `"order"`.
+    "promise": list_of(read_promise, |promise| quoted(promise.word())) => field!(promises),
+        derived("`[\"at-least-once\"]`"), written_if(|program| program.copies.is_some());
+    /// Whether an input may have no output.
+    "filters": boolean() => field!(filters), default(false), always, written_if(|program| program.copies.is_some());
+    /// Recognizes output lines about records. The program must flush these lines.
+    "says": nested(&SAYS, |fields, _, cx| SAYS.read_all(Says::default(), fields, cx)) => field!(says);
+    /// How long the phases wait for each instance's first request. With `once`, they do not wait by default.
+    "startup": duration() => field!(startup), default("30s"), always;
+    /// How long the program may take to catch up after the faults. With `once`, `at_start` or `at_end`, how long it
+    /// may take to exit.
+    "patience": duration() => field!(patience), default("60s"), always;
+}
+
+keys! {
+    static COPIES: Copies = "Copies";
+
+    /// The input topic.
+    "from": string().spanned() => field!(from), required;
+    /// The output topic.
+    "to": string().spanned() => field!(to), required;
+    /// What input and output have in common: `"key"`, `"value"`, `"header:NAME"`, `"json:/id"`, or `"number:2"` for the
+    /// second run of digits in the value. `json:` also reads Avro.
+    "match": parsed("text", identity, |it| it.to_string()) => field!(by), required;
+    /// The schema of the outputs.
+    "avro": avro::schema() => field!(avro);
+    /// Where the output has the common part.
+    "as": parsed("text", identity, |it| it.to_string()) => field!(output_by), derived("as in `match`"),
+        written_if(|copies| copies.output_by != copies.by);
+}
+
+keys! {
+    static SAYS: Says = "Says";
+
+    /// Matches the lines that report a record as stored.
+    "accepted": line_pattern() => field!(accepted);
+    /// Matches the lines that report a record as processed.
+    "done": line_pattern() => field!(done);
+}
+
+const LIVES: [(&str, Life); 3] = [("once", Life::Once), ("at_start", Life::AtStart), ("at_end", Life::AtEnd)];
+
+const LIFE: Place<Program, bool> = Place::Named(
+    |program, key| Some(LIVES.contains(&(key, program.life))),
+    |program, key, is_set| program.life = LIVES.iter().find(|it| is_set && it.0 == key).map_or(program.life, |it| it.1),
+);
+
+pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
+    let mut fields = Fields::of(entry, format!("[program.{}]", entry.key), cx.problems)?;
+    let name = read_at(&entry.key, entry.key_span.clone(), cx.problems, cx.source, file_name);
+    let mut program = Program::default();
+    PROGRAM.read(&mut program, &mut fields, cx);
+    fields.finish_except(cx.problems, |key| key == "command");
+
+    if let Some(command) = tree::find(std::slice::from_ref(entry), &[&entry.key, "command"]) {
+        let advice = "give it on the command line: simctl test FILE -- COMMAND";
+        cx.conflict(command.key_span.clone(), "a scenario never holds a command", advice);
+    }
+    let lives = LIVES.iter().filter(|(key, _)| fields.value(key) == Some(&TomlValue::Boolean(true)));
+    if let [(first, _), .., (last, _)] = Vec::from_iter(lives)[..] {
+        cx.conflict(fields.place_of(first)?, format!("`{last}` runs once anyway"), format!("take `{first}` out"));
+    }
+    if !fields.has("copies") && (program.filters || !program.promises.is_empty()) {
+        let span = match fields.value("promise") {
+            Some(TomlValue::List(guarantees)) if !program.promises.is_empty() => guarantees[0].span.clone(),
+            _ => fields.place_of("filters")?,
+        };
+        let advice = "add `copies = { from = \"orders\", to = \"invoices\", match = \"key\" }`";
+        cx.conflict(span, "this is about copies, and the program has none", advice);
+    }
+
+    if program.copies.is_some() && !fields.has("promise") {
+        program.promises.push(Guarantee::AtLeastOnce);
+    }
+    if program.life != Life::Service && fields.valid("startup").is_none() {
+        program.startup = 0;
+    }
+    Some(Program { name: name?, ..program })
+}
+
+fn env(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> BTreeMap<String, String> {
+    let mut env = BTreeMap::new();
+    for Entry { key, key_span, node } in fields.entries("env", cx.problems) {
+        let mut refuse = |title: String, label: &str| {
+            cx.problems.error(code::OUT_OF_RANGE, key_span.clone(), title).label(label);
+        };
+        match node.value.as_property() {
+            _ if key.is_empty() || key.contains(['=', '\0']) => {
+                refuse(format!("`{key}` is no name of an environment variable"), "like `KAFKA_BROKERS`");
+            }
+            Some(value) if value == "{password}" => drop(env.insert(key.clone(), value)),
+            _ if problem::secret::is_secret(key) => refuse(
+                format!("`{key}` may be a secret, and every report has the scenario"),
+                "export it in the shell: programs inherit the environment of simctl",
+            ),
+            Some(value) if !value.contains('\0') => drop(env.insert(key.clone(), value)),
+            _ => refuse(format!("`{key}` has no value that an environment can hold"), "text, a number, true or false"),
+        }
+    }
+    env
+}
+
+fn show_env(env: BTreeMap<String, String>) -> String {
+    let variables = env.iter().map(|(name, value)| format!("{} = {}", toml_text::key(name), quoted(value)));
+    toml_text::table(&Vec::from_iter(variables))
+}
+
+fn read_copies(fields: &mut Fields<'_>, _: &Fields<'_>, cx: &mut Context<'_>) -> Option<Copies> {
+    let copies = COPIES.read_all(Copies::default(), fields, cx)?;
+    Some(if fields.valid("as").is_some() { copies } else { Copies { output_by: copies.by.clone(), ..copies } })
+}
+
+fn identity(text: &str) -> Result<Identity, ParseError> {
+    if let Some(place) = text.strip_prefix("number:")
+        && let Ok(place @ 1..) = place.parse()
+    {
+        return Ok(Identity::Number(place));
+    }
+    match (text, text.split_once(':')) {
+        ("key", _) => Ok(Identity::Key),
+        ("value", _) => Ok(Identity::Value),
+        (_, Some(("header", name))) if !name.is_empty() => Ok(Identity::Header(name.to_owned())),
+        (_, Some(("json", pointer))) if pointer.starts_with('/') => Ok(Identity::Json(pointer.to_owned())),
+        _ => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no part of a record"))
+            .label("`key`, `value`, `header:NAME`, `number:1`, or a JSON pointer like `json:/id`")),
+    }
+}
+
+fn read_promise(node: &TomlNode, key: &str, cx: &mut Context<'_>) -> Option<Guarantee> {
+    let Spanned { value, span } = document::text(node, key, cx.problems)?;
+    let known = Guarantee::WORDS.iter().find(|(word, _)| *word == value);
+    if known.is_none() {
+        let problem = cx.problems.error(code::OUT_OF_RANGE, span, format!("there is no promise `{value}`"));
+        problem.suggest(value, "promises", Guarantee::WORDS.iter().map(|(word, _)| *word));
+    }
+    known.map(|(_, guarantee)| *guarantee)
+}
+
+fn line_pattern() -> Format<Option<Pattern>> {
+    parsed("regular expression", pattern, |pattern| pattern.regex().as_str().to_owned()).optional()
+}
+
+fn pattern(text: &str) -> Result<Pattern, ParseError> {
+    let error = |title: String| ParseError::new(code::OUT_OF_RANGE, 0..text.len(), title);
+    match Regex::new(text) {
+        Ok(regex) if regex.captures_len() > 1 => Ok(Pattern(regex)),
+        Ok(_) => Err(error("this pattern names no record".to_owned()).label(r"put a group around it: 'sent (\S+)'")),
+        Err(why) => Err(error("this is no regular expression".to_owned()).label(why.to_string())),
+    }
+}

@@ -1,0 +1,231 @@
+//! Reads the keys of a workload, with the defaults of the OpenMessaging Benchmark.
+
+use std::ops::RangeInclusive;
+
+use super::yaml::TOPIC_LISTS;
+use crate::syntax::diagnostic::{Problems, Spanned, code};
+use crate::syntax::document::{Entry, Fields, TomlValue};
+
+pub(super) const KEYS: [&str; 22] = [
+    "name",
+    "topics",
+    "partitionsPerTopic",
+    "keyDistributor",
+    "messageSize",
+    "useRandomizedPayloads",
+    "randomBytesRatio",
+    "randomizedPayloadPoolSize",
+    "payloadFile",
+    "subscriptionsPerTopic",
+    "producersPerTopic",
+    "consumerPerSubscription",
+    "producerRate",
+    "consumerBacklogSizeGB",
+    "backlogDrainRatio",
+    "testDurationMinutes",
+    "warmupDurationMinutes",
+    // Those of the forks.
+    "consumerOnly",
+    "sampleRateMillis",
+    // Ours.
+    "driver",
+    "replicationFactor",
+    "holdRate",
+];
+
+/// Both distributors with keys have 10,000 of them.
+const DISTRIBUTORS: [(&str, &str); 3] =
+    [("NO_KEY", "none"), ("KEY_ROUND_ROBIN", "uniform(10000)"), ("RANDOM_NANO", "uniform(10000)")];
+/// One process makes all clients. Each topic and each subscription has at least one, with connections of its own.
+const MAX_TOPICS: i64 = 10_000;
+const MAX_GROUPS: i64 = 10_000;
+/// The benchmark's files ask for this rate when they mean all that the cluster takes.
+const UNLIMITED_RATE: i64 = 10_000_000;
+const MAX_MINUTES: f64 = 10_000.0;
+
+pub(super) struct Workload {
+    pub name: Option<Spanned<String>>,
+    pub topics: Spanned<i64>,
+    pub partitions: Spanned<i64>,
+    /// As a load's `keys`.
+    pub keys: Option<Spanned<&'static str>>,
+    pub size: Spanned<i64>,
+    /// The share of a value that is random, if the rest is zeros.
+    pub random: Option<Spanned<f64>>,
+    pub subscriptions: Spanned<i64>,
+    pub producers: Spanned<i64>,
+    pub consumers: Spanned<i64>,
+    pub rate: Spanned<i64>,
+    /// In GiB; above 0.
+    pub backlog: Option<Spanned<f64>>,
+    pub drained: f64,
+    pub minutes: Spanned<f64>,
+    pub warmup_minutes: Spanned<f64>,
+    /// The producers stop when the backlog has its size.
+    pub consumer_only: Option<Spanned<bool>>,
+    /// The name of the driver's file.
+    pub driver: Option<Spanned<String>>,
+    /// It wins over the driver's.
+    pub replicas: Option<Spanned<i64>>,
+    holds_rate: bool,
+}
+
+/// What `producerRate` asks for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Demand {
+    Fixed,
+    /// All that the cluster takes.
+    Unlimited,
+    /// The highest rate that producers and consumers keep up with, for the whole test.
+    Sustainable,
+    /// A ramp up to that rate.
+    Ramp,
+}
+
+/// `None` if there are errors.
+pub(super) fn read(entries: &[Entry], problems: &mut Problems) -> Option<Workload> {
+    let first = entries.first().map_or(0..0, |entry| entry.key_span.clone());
+    if let Some(entry) = entries.iter().find(|entry| entry.key == "driverClass") {
+        problems
+            .error(code::UNKNOWN_KEY, entry.key_span.clone(), "this is the file of a driver")
+            .label("give it with --driver, beside a workload, which has `topics` and `producerRate`");
+        return None;
+    }
+    let mut fields = Fields::new("a workload", first.clone(), entries);
+    let name = fields.get("name").and_then(|it| Some(Spanned::new(it.node.value.as_property()?, it.node.span.clone())));
+    let mut needed = |key, range| {
+        let value = fields.integer(key, range, problems);
+        fields.require(key, value, problems)
+    };
+    let topics = needed("topics", 1..=i32::MAX.into());
+    let partitions = needed("partitionsPerTopic", 1..=i32::MAX.into());
+    let size = needed("messageSize", 16..=1 << 20);
+    let subscriptions = needed("subscriptionsPerTopic", 0..=MAX_GROUPS);
+    let producers = needed("producersPerTopic", 1..=1_000);
+    let consumers = needed("consumerPerSubscription", 0..=1_000);
+    let rate = needed("producerRate", 0..=i32::MAX.into());
+    let keys = fields.word("keyDistributor", &DISTRIBUTORS, &[], problems);
+    let is_random = fields.boolean("useRandomizedPayloads", problems).filter(|it| it.value);
+    let random = number(&mut fields, "randomBytesRatio", 0.0..=1.0, problems);
+    fields.integer("randomizedPayloadPoolSize", 0..=i32::MAX.into(), problems);
+    fields.text("payloadFile", problems);
+    let backlog = number(&mut fields, "consumerBacklogSizeGB", 0.0..=1e6, problems).filter(|it| it.value > 0.0);
+    let drained = number(&mut fields, "backlogDrainRatio", 0.0..=1.0, problems);
+    let minutes = number(&mut fields, "testDurationMinutes", 0.001..=MAX_MINUTES, problems);
+    let minutes = fields.require("testDurationMinutes", minutes, problems);
+    let warmup = number(&mut fields, "warmupDurationMinutes", 0.0..=MAX_MINUTES, problems);
+    let consumer_only = fields.boolean("consumerOnly", problems).filter(|it| it.value);
+    let driver = fields.text("driver", problems).map(|it| Spanned::new(it.value.to_owned(), it.span));
+    let replicas = fields.integer("replicationFactor", 1..=99, problems);
+    let holds_rate = fields.boolean("holdRate", problems).is_some_and(|it| it.value);
+    warn_of_idle_keys(&mut fields, problems);
+    fields.finish(problems);
+    let workload = Workload {
+        name,
+        topics: topics?,
+        partitions: partitions?,
+        keys,
+        size: size?,
+        random: is_random.map(|it| random.unwrap_or(Spanned::new(0.0, it.span))),
+        subscriptions: subscriptions?,
+        producers: producers?,
+        consumers: consumers?,
+        rate: rate?,
+        backlog,
+        drained: drained.map_or(1.0, |it| it.value),
+        minutes: minutes?,
+        warmup_minutes: warmup.unwrap_or(Spanned::new(1.0, first)),
+        consumer_only,
+        driver,
+        replicas,
+        holds_rate,
+    };
+    workload.check(problems);
+    (!problems.has_errors()).then_some(workload)
+}
+
+/// The keys of Redpanda's fork.
+fn warn_of_idle_keys(fields: &mut Fields<'_>, problems: &mut Problems) {
+    if let Some(millis) = fields.integer("sampleRateMillis", 1..=i32::MAX.into(), problems)
+        && millis.value != 10_000
+    {
+        problems
+            .warning(code::IN_VAIN, millis.span, "`sampleRateMillis` has no effect")
+            .label("openmessaging.json has a sample for each 10s, and timeseries.csv one for each 250ms");
+    }
+    for key in TOPIC_LISTS {
+        if let Some([first, ..]) = fields.list(key, problems) {
+            problems
+                .warning(code::IN_VAIN, first.span.clone(), format!("`{key}` has no effect"))
+                .label("a run makes topics of its own, and needs `topics` and `partitionsPerTopic`");
+        }
+    }
+}
+
+impl Workload {
+    pub const fn demand(&self) -> Demand {
+        match self.rate.value {
+            0 if self.holds_rate => Demand::Sustainable,
+            0 => Demand::Ramp,
+            // The time in which a backlog grows follows from the rate.
+            UNLIMITED_RATE.. if self.backlog.is_none() => Demand::Unlimited,
+            _ => Demand::Fixed,
+        }
+    }
+
+    /// The groups that read each topic.
+    pub fn groups(&self) -> i64 {
+        if self.consumers.value == 0 { 0 } else { self.subscriptions.value }
+    }
+
+    fn check(&self, problems: &mut Problems) {
+        let groups = self.topics.value * self.groups();
+        if self.topics.value > MAX_TOPICS {
+            problems
+                .error(code::OUT_OF_RANGE, self.topics.span.clone(), format!("these are {} topics", self.topics.value))
+                .label(format!("one process makes the clients of all topics, and takes {MAX_TOPICS} of them"));
+        } else if groups > MAX_GROUPS {
+            problems
+                .error(code::OUT_OF_RANGE, self.subscriptions.span.clone(), format!("these are {groups} subscriptions"))
+                .label(format!("all topics together may have {MAX_GROUPS}"));
+        }
+        if let Some(backlog) = &self.backlog
+            && (self.rate.value == 0 || groups == 0)
+        {
+            problems
+                .error(code::NOT_TOGETHER, backlog.span.clone(), "a backlog needs consumers and a fixed rate")
+                .label("`producerRate`, `subscriptionsPerTopic` and `consumerPerSubscription` must be above 0");
+        }
+        if let Some(only) = &self.consumer_only
+            && self.backlog.is_none()
+        {
+            problems
+                .error(code::NOT_TOGETHER, only.span.clone(), "without a backlog these consumers have nothing to read")
+                .label("`consumerBacklogSizeGB` must be above 0");
+        }
+    }
+}
+
+/// A number that may have a fraction.
+fn number(
+    fields: &mut Fields<'_>,
+    key: &'static str,
+    range: RangeInclusive<f64>,
+    problems: &mut Problems,
+) -> Option<Spanned<f64>> {
+    let node = &fields.get(key)?.node;
+    let (value, code) = match node.value {
+        TomlValue::Integer(whole) => (whole as f64, code::OUT_OF_RANGE),
+        TomlValue::Float(value) => (value, code::OUT_OF_RANGE),
+        _ => (f64::NAN, code::WRONG_TYPE),
+    };
+    if !range.contains(&value) {
+        problems.error(code, node.span.clone(), format!("`{key}` cannot have this value")).label(format!(
+            "a number from {} to {}",
+            range.start(),
+            range.end()
+        ));
+        return None;
+    }
+    Some(Spanned::new(value, node.span.clone()))
+}

@@ -1,0 +1,142 @@
+//! Reads a workload file of the OpenMessaging Benchmark, with that of a driver, as the document of a scenario.
+
+mod convert;
+mod driver;
+mod keys;
+mod yaml;
+
+#[cfg(test)]
+mod tests;
+
+use std::path::Path;
+
+use collections::SortedSet;
+
+use crate::parse::include::{Files, Includer, Refused, put_below};
+use crate::parse::set::{self, Change};
+use crate::syntax::diagnostic::{Problems, Source, Spanned, closest, code};
+use crate::syntax::document::{Entry, TomlNode, TomlValue};
+use crate::syntax::tree;
+use driver::Driver;
+
+const REPLICAS: i64 = 3;
+
+/// Whether a file is read as a workload of the OpenMessaging Benchmark.
+pub fn is_workload(path: &str) -> bool {
+    Path::new(path).extension().is_some_and(|it| it.eq_ignore_ascii_case("yaml") || it.eq_ignore_ascii_case("yml"))
+}
+
+/// The file of the driver that these values of `--set` name.
+pub fn driver_of(sets: &[String]) -> Option<&str> {
+    sets.iter().rev().find_map(|set| set.strip_prefix("driver="))
+}
+
+/// The document with the driver and the values of `--set`, and those of them that are the scenario's. It is empty if
+/// the file is, or if there are errors. `Err` is the driver's file, with its errors.
+pub(crate) fn document(
+    source: &Source,
+    files: Option<&dyn Files>,
+    problems: &mut Problems,
+) -> Result<(Vec<Entry>, Vec<Change>), Refused> {
+    let mut entries = yaml::parse(&source.text[..source.sets_from], yaml::OF_WORKLOAD, problems);
+    if entries.is_empty() || problems.has_errors() {
+        return Ok(Default::default());
+    }
+    let (own, others): (Vec<_>, Vec<_>) = set::lines(source).partition(|(at, line)| setting(*at, line).is_some());
+    tree::merge(&mut entries, own.into_iter().filter_map(|(at, line)| setting(at, line)).collect());
+    let Some(workload) = keys::read(&entries, problems) else { return Ok(Default::default()) };
+    let mut driver = None;
+    if let Some(Spanned { value: name, span }) = &workload.driver {
+        driver = Includer { files, problems }.read(name, span, driver::read)?.map(|it| Spanned::new(it, span.clone()));
+    }
+    let of_driver = driver.as_ref().and_then(|it| Some(Spanned::new(it.value.replicas?, it.span.clone())));
+    let replicas = workload.replicas.clone().or(of_driver);
+    let brokers = replicas.as_ref().map_or(REPLICAS, |it| it.value.max(REPLICAS));
+    let stem = Path::new(&source.path).file_stem().unwrap_or_default().to_string_lossy();
+    let mut root = convert::document(&workload, &stem, brokers);
+    if let Some(driver) = &driver {
+        add_driver(&mut root, driver);
+    }
+    let changes = set::apply_lines(&mut root, others, problems);
+    add_replicas(&mut root, replicas.as_ref(), problems);
+    Ok((root, changes))
+}
+
+/// Reports a `--driver` for a file that is no workload.
+pub(crate) fn refuse_driver(changes: &[Change], problems: &mut Problems) {
+    if let Some(change) = changes.iter().find(|change| change.path == ["driver"]) {
+        problems
+            .error(code::NOT_TOGETHER, change.span.clone(), "a driver is for a workload, whose file ends with `.yaml`")
+            .label("a load of a scenario takes the properties of clients with `properties = \"FILE\"`");
+    }
+}
+
+/// The entry of a line of `--set` that begins at `at`, if its key is one of a workload or resembles one.
+fn setting(at: usize, line: &str) -> Option<Entry> {
+    let (written, value) = line.split_once('=')?;
+    let key = written.trim();
+    let word = value.trim();
+    let is_table = word.starts_with('{');
+    if is_table || key.contains('.') || closest(key, &keys::KEYS).is_none() {
+        return None;
+    }
+    let quoted = word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    let value = quoted.map_or_else(|| yaml::plain(word), |text| TomlValue::Text(text.to_owned()));
+    let node = TomlNode { span: at + written.len() + 1..at + line.len(), value };
+    Some(Entry { key: key.to_owned(), key_span: at..at + written.len(), node })
+}
+
+/// Gives all topics and loads the keys of a driver.
+fn add_driver(root: &mut Vec<Entry>, Spanned { value: driver, span }: &Spanned<Driver>) {
+    for topic in tree::table_mut(root, &["topics"]).into_iter().flatten() {
+        if let TomlValue::Table(keys) = &mut topic.node.value {
+            put_below(keys, driver.topic.clone(), span);
+        }
+    }
+    for load in tree::table_mut(root, &["load"]).into_iter().flatten() {
+        if let TomlValue::Table(keys) = &mut load.node.value {
+            let more = if tree::find(keys, &["produce"]).is_some() { &driver.producer } else { &driver.consumer };
+            put_below(keys, more.clone(), span);
+        }
+    }
+}
+
+/// Gives each topic without `replicas` the wanted ones; without a wish three, or one on each broker if there are fewer.
+fn add_replicas(root: &mut Vec<Entry>, wanted: Option<&Spanned<i64>>, problems: &mut Problems) {
+    let brokers = match tree::find(root, &["cluster", "brokers"]).map(|entry| &entry.node.value) {
+        Some(TomlValue::Integer(brokers)) => *brokers,
+        _ => REPLICAS,
+    };
+    let mut is_used = false;
+    for topic in tree::table_mut(root, &["topics"]).into_iter().flatten() {
+        if let TomlValue::Table(keys) = &mut topic.node.value
+            && keys.iter().all(|entry| entry.key != "replicas")
+        {
+            let usual = Spanned::new(brokers.clamp(1, REPLICAS), topic.key_span.clone());
+            keys.push(convert::whole("replicas", wanted.unwrap_or(&usual)));
+            is_used = true;
+        }
+    }
+    if let Some(wanted) = wanted
+        && is_used
+        && (1..wanted.value).contains(&brokers)
+    {
+        let has = history::counted(brokers.cast_unsigned(), "broker");
+        let title = format!("`replicationFactor` is {}, and the cluster has {has}", wanted.value);
+        problems
+            .error(code::TOO_FEW_BROKERS, wanted.span.clone(), title)
+            .label(format!("`--set replicationFactor={brokers}` takes fewer replicas"));
+    }
+}
+
+/// Keeps the first problem of each kind at each place, since one value of a workload goes to every topic. Those before
+/// `from` are of the files themselves, and all stay.
+pub(crate) fn without_repeats(problems: &mut Problems, from: usize) {
+    let mut seen = SortedSet::new();
+    for problem in problems.list.split_off(from) {
+        let span = problem.place.as_ref().and_then(|place| place.span.as_ref());
+        if span.is_none_or(|span| seen.insert((problem.code, span.start, span.end))) {
+            problems.list.push(problem);
+        }
+    }
+}
