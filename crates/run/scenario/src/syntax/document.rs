@@ -10,7 +10,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::syntax::asked::{Asked, Expected, Listener};
 use crate::syntax::diagnostic::{Problem, Problems, SHOWN_MAX, Source, Spanned, Suggest, code};
-use crate::syntax::units::{self, ParseError};
+use crate::syntax::units::ParseError;
 
 /// A value with its place.
 #[derive(Clone, PartialEq, Debug)]
@@ -481,14 +481,4 @@ pub fn within(span: &Range<usize>, at: Range<usize>, text: &str, source: &Source
     } else {
         span.clone()
     }
-}
-
-/// The duration of a key.
-pub fn duration(
-    fields: &mut Fields<'_>,
-    key: &'static str,
-    problems: &mut Problems,
-    source: &Source,
-) -> Option<Spanned<u64>> {
-    fields.read(key, problems, source, units::duration)
 }

@@ -81,7 +81,7 @@ const FAULTS: &[FaultSpec] = &[
         parse: parse_alter_config,
         impact: |_, _| &[],
         no_effect: NOT_CONFIRMED,
-        random: Generated(chaos::configs::draw),
+        random: Generated(generate::configs::draw),
     },
     FaultSpec {
         kind: FaultKind::DeleteRecords,
