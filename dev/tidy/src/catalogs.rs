@@ -6,7 +6,7 @@ use crate::sources::{crates, rust};
 #[test]
 fn each_rule_and_reason_is_listed_and_used() {
     let mut wrong = Vec::new();
-    for (_, folder) in crates() {
+    for folder in crates().values() {
         let source = folder.join("src");
         let files = rust(&source);
         let catalog = source.join("catalog.rs");

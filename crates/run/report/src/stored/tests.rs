@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::measure::ReaderRow;
-use crate::render::files;
+use crate::render::files::files;
 use crate::tests::{failing, result};
 use crate::{
     EventCount, Exemption, PredictionError, ProgramRow, ReadError, RealTarget, RunResult, StoredResult, WorkRow,
