@@ -95,15 +95,10 @@ fn a_batch_above_a_limit_of_its_own_topic_is_a_warning() {
 
 #[test]
 fn a_resolved_scenario_reads_back() {
-    let reading = read("x.toml", GOOD.as_bytes(), &[]).unwrap_or_else(|rejection| {
-        panic!("{}", rejection.problems.render(&rejection.source, false));
-    });
-    let resolved = reading.scenario.resolved();
-    let again = read("y.toml", resolved.as_bytes(), &[]).unwrap_or_else(|rejection| {
-        panic!("{}\n{resolved}", rejection.problems.render(&rejection.source, false));
-    });
-    assert_eq!(again.scenario.resolved(), resolved);
-    assert_eq!(again.scenario.faults.len(), 3);
+    let resolved = crate::good(GOOD).resolved();
+    let again = crate::good(&resolved);
+    assert_eq!(again.resolved(), resolved);
+    assert_eq!(again.faults.len(), 3);
     insta::assert_snapshot!(resolved);
 }
 

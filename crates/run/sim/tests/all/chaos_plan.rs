@@ -1,7 +1,7 @@
 //! The plan of a seed, written and run as a scenario of its own, gives the same run.
 
 use report::Build;
-use scenario::{Scenario, read};
+use scenario::Scenario;
 use sim::{Extras, Options, run};
 
 /// Small enough for twenty seeds in seconds, with every family of faults that does not depend on luck.
@@ -52,13 +52,6 @@ hardware.disk.fsync      = "log(100us..5ms)"
 allow = [{ what = "quorum-loss", why = "keep = nothing" }]
 "#;
 
-fn scenario(text: &str) -> Scenario {
-    match read("storm.toml", text.as_bytes(), &[]) {
-        Ok(reading) => reading.scenario,
-        Err(rejection) => panic!("{}\n{text}", rejection.problems.render(&rejection.source, false)),
-    }
-}
-
 fn trace_hash(scenario: &Scenario, seed: u64) -> (String, u64) {
     let build = Build { version: "test".to_owned(), commit: "test".to_owned(), profile: "test".to_owned() };
     let options = Options { path: "storm.toml".to_owned(), sets: Vec::new(), seed, trace: None, build, record: None };
@@ -69,10 +62,10 @@ fn trace_hash(scenario: &Scenario, seed: u64) -> (String, u64) {
 
 #[test]
 fn a_written_plan_gives_the_trace_of_its_seed() {
-    let storm = scenario(STORM);
+    let storm = scenario::good(STORM);
     let mut struck = 0;
     for seed in 1..21 {
-        let plan = scenario(&storm.derive(seed).resolved());
+        let plan = scenario::good(&storm.derive(seed).resolved());
         struck += plan.faults.len();
         assert_eq!(trace_hash(&storm, seed), trace_hash(&plan, seed), "seed {seed}");
     }

@@ -57,14 +57,14 @@ pub fn core_first(cluster: &str, min_isr: u32, expect: &str, faults: &[&str], se
 pub fn of_core_first(cluster: &str, min_isr: u32, expect: &str, faults: &[&str]) -> Scenario {
     let topic = format!("config = {{ \"min.insync.replicas\" = {min_isr}, \"flush.messages\" = 20 }}");
     let small = Small { cluster, topic: &topic, expect, timeline: "core_first = true", ..Small::default() };
-    read(&text(&small, faults, &[], 4))
+    scenario::good(&text(&small, faults, &[], 4))
 }
 
 /// The small cluster with controllers of their own, after a change of its scenario. Also returns what the world itself
 /// has done. The run may have any verdict.
 pub fn traced(faults: &[&str], reach: &[&str], change: impl FnOnce(String) -> String) -> (Run, String) {
     let small = Small { cluster: "controllers = 3", ..Small::default() };
-    let scenario = read(&change(text(&small, faults, reach, 10)));
+    let scenario = scenario::good(&change(text(&small, faults, reach, 10)));
     let outcome = outcome(&scenario, 1, Some(TraceOf::Hosts(vec!["world".to_owned()])));
     (Run(outcome.result), outcome.trace.lines.join("\n"))
 }
@@ -148,12 +148,7 @@ fn run_text(text: &str, seed: u64) -> Run {
 }
 
 fn any_verdict(text: &str, seed: u64) -> Run {
-    play(&read(text), seed)
-}
-
-fn read(text: &str) -> Scenario {
-    let reading = scenario::read("small.toml", text.as_bytes(), &[]);
-    reading.unwrap_or_else(|refused| panic!("{}\n{text}", refused.problems.render(&refused.source, false))).scenario
+    play(&scenario::good(text), seed)
 }
 
 /// A run that may have any verdict.
