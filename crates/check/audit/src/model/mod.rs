@@ -248,8 +248,7 @@ impl Model {
     }
 
     pub fn why_ineligible(&self, broker: NodeId) -> Option<Reason> {
-        let reason = FOLLOWER_SHUTTING_DOWN;
-        self.brokers.get(&broker)?.shuts_down.then_some(reason)
+        self.brokers.get(&broker)?.shuts_down.then_some(FOLLOWER_SHUTTING_DOWN)
     }
 
     fn record_broker_state(&mut self, broker: NodeId, epoch: i64, is_fenced: bool, offset: Offset) {

@@ -9,12 +9,12 @@ use protocol::{NodeId, Offset, TopicPartition, Uuid};
 use runtime::Observation;
 
 use crate::checks::requests::exchange::{Exchange, Paired};
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::event::Stamped;
 use crate::words::{Both, Or};
 
-check::rules! {
+rules! {
     /// Applies to BrokerRegistration, BrokerHeartbeat, AlterPartition, AllocateProducerIds. Checks the controller's
     /// role.
     NOT_CONTROLLER = "stale-refused/not-controller", "a node that does not lead the quorum acted as the controller", tags: [Quorum];
@@ -117,14 +117,13 @@ impl Controller {
     /// Checks that the request of a broker was rightly accepted.
     pub fn accepted(&self, x: &Exchange<'_>, broker: i32, epoch: i64) {
         let is_active = x.node.voter.leads.ever(x.read_at, Option::is_some);
-        x.require(Guarantee::Fence, is_active, NOT_CONTROLLER, format_args!("for broker {broker}"));
+        x.require(is_active, NOT_CONTROLLER, format_args!("for broker {broker}"));
         self.check_epoch(x, broker, epoch);
     }
 
     fn check_epoch(&self, x: &Exchange<'_>, broker: i32, epoch: i64) {
         let known = self.brokers.get(&NodeId(broker)).and_then(|records| records.known(x));
         x.require(
-            Guarantee::Fence,
             self.given.contains(&(broker, epoch)) && known.is_none_or(|known| known.epoch <= epoch),
             BROKER_EPOCH,
             format_args!("epoch {epoch} of broker {broker}, which is {}", Or(known, "not registered")),
@@ -148,7 +147,6 @@ impl Controller {
         let end = start + i64::from(response.producer_id_len);
         let before = self.blocks.range(..end).next_back();
         x.require(
-            Guarantee::Step,
             before.is_none_or(|(_, end)| *end <= start),
             PRODUCER_ID_BLOCK,
             format_args!(
@@ -181,7 +179,6 @@ impl Controller {
             };
             let steps = result.partition_epoch - asked.partition_epoch;
             x.require(
-                Guarantee::Fence,
                 known.is_none_or(is_current) && result.leader_epoch >= asked.leader_epoch && matches!(steps, 0 | 1),
                 ISR_CHANGE,
                 format_args!(
@@ -213,7 +210,6 @@ pub const fn only_accepted(code: i16) -> Ruling {
 fn check_committed(x: &Exchange<'_>, offset: Offset) {
     let high_watermark = *x.node.voter.high_watermark.now();
     x.require(
-        Guarantee::Early,
         high_watermark > offset,
         CONTROLLER_RESPONSE,
         format_args!("the record is at {offset} or later, and the high watermark is {high_watermark}"),

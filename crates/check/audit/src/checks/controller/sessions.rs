@@ -11,12 +11,12 @@ use protocol::{NodeId, Offset};
 
 use crate::checks::controller::requests::{Broker, Controller, Records, only_accepted};
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Guarantee, Judge, SLACK};
+use crate::checks::requests::judge::{Guarantee, Judge, SLACK, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::model::track::Track;
 use crate::reasons::UNANSWERED;
 
-check::rules! {
+rules! {
     /// Applies to BrokerHeartbeat. A heartbeat, or a new controller, gives the broker a whole session.
     BROKER_FENCED = "valid-accepted/broker-fenced", "the controller fenced a broker before its session had ended";
     /// Time limit for a silent broker: 9/8 `broker.session.timeout.ms`.
@@ -145,7 +145,6 @@ impl BrokerSessions {
             && voter.last.at(term.since) == Some(&None)
             && voter.end.at(term.since).is_some_and(|end| broker.1 < end.0);
         judge.require_unless(
-            Guarantee::Valid,
             has_asked || judge.clock().has_passed(renewed_at, limits.broker_session, written_at),
             is_own_former.then_some(OWN_FORMER),
             BROKER_FENCED,
@@ -215,7 +214,6 @@ impl Term {
             let certain = unaware.iter().find(|(_, session)| session.is_some_and(has_shown));
             let node = certain.map_or(NodeId::NONE, |(id, _)| *id);
             x.require_unless(
-                Guarantee::Early,
                 unaware.is_empty(),
                 certain.is_none().then_some(UNANSWERED),
                 EARLY_SHUTDOWN,
@@ -227,7 +225,6 @@ impl Term {
             let heard = self.sessions.iter().filter(|(of, it)| **of != key && x.read_at < it.read_at + timeout);
             let all = Vec::from_iter(others.map(|(_, it)| it).chain(heard.map(|(_, it)| Some(it))));
             x.require_unless(
-                Guarantee::Prompt,
                 !all.iter().all(|session| session.is_some_and(|it| it.offset.always(x.read_at, is_enough))),
                 all.iter().flatten().any(|it| !it.has_shown(x.read_at, is_enough)).then_some(UNANSWERED),
                 LATE_SHUTDOWN,
@@ -249,7 +246,6 @@ fn check_unfencing(x: &Exchange<'_>, controller: &Controller, request: &BrokerHe
         return Err(Skip::Unchecked(Guarantee::Prompt, Unknown::Change));
     }
     x.require(
-        Guarantee::Prompt,
         holds,
         UNFENCING,
         format_args!(

@@ -6,10 +6,10 @@ use collections::SortedMap;
 use protocol::messages::{GroupMetadataValue, SyncGroupRequest};
 use protocol::run_time::Time;
 
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Judge, rules};
 use crate::model::replica::Replica;
 
-check::rules! {
+rules! {
     /// Applies to SyncGroup. Checks the assignment.
     ASSIGNMENT = "responses-match-state/assignment", "a group's assignment is not the one that its leader sent", tags: [Group];
 }
@@ -37,7 +37,6 @@ impl Assignments {
         let has_just_begun = judge.is_in_time(judge.now, replica.role.since(), Duration::ZERO);
         self.0.retain(|(at, _)| has_just_begun && replica.role.during(*at).count() == 2);
         judge.require_unless(
-            Guarantee::State,
             judge.node.waiting.about(group).any(|request| is_record_of(request, new)),
             self.0.iter().any(|(_, request)| is_record_of(request, new)).then_some(LATE),
             ASSIGNMENT,

@@ -13,13 +13,13 @@ use runtime::WireMessage;
 use crate::checks::groups::generation::{Announced, Generation, InPhase, Phase};
 use crate::checks::groups::state::{AtCoordinator, Group, Groups};
 use crate::checks::requests::exchange::{Exchange, Led};
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::model::node::limits::millis;
 use crate::model::partition::lineage::View;
 use crate::words::Listed;
 
-check::rules! {
+rules! {
     /// Applies to a generation. The generation rises by one when a join phase ends. An empty group may have been
     /// removed, and begin again with 0.
     STEP_GENERATION = "epoch-steps/generation", "a generation did not rise by one at the end of a join phase, or changed at another time", tags: [Group];
@@ -166,7 +166,6 @@ impl Classic {
                 instrument::sometimes!("group_recreated_before_tombstone");
             }
             judge.require_unless(
-                Guarantee::Step,
                 generation == old + step || is_new,
                 is_upgraded.then_some(STATIC_MEMBER_UPGRADES_GROUP),
                 STEP_GENERATION,
@@ -181,7 +180,6 @@ impl Classic {
             let is_too_large = known.began_at == known.leads_since
                 && judge.node.limits.is_some_and(|limits| known.members.len() > limits.group_size);
             judge.require(
-                Guarantee::Valid,
                 is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(&judge)),
                 NEEDLESS_REBALANCE,
                 format_args!("its members are {}", Listed(known.members.keys())),
@@ -226,7 +224,7 @@ impl Classic {
         let old = stored(Guarantee::Step, group.classic.newest(view))?.1.generation;
         let detail = format_args!("generation {} after {old}", new.generation);
         let gone = group.classic.why_gone(view, |_| true);
-        judge.require_unless(Guarantee::Step, new.generation >= old, gone, RECORDED_GENERATION, detail);
+        judge.require_unless(new.generation >= old, gone, RECORDED_GENERATION, detail);
         if new.generation > old && !new.members.is_empty() {
             known.assignments.written(judge, judge.replica(&group.home).or_no_item()?, name, new);
         }
@@ -307,7 +305,6 @@ impl Classic {
             ErrorCode::None | ErrorCode::RebalanceInProgress => {
                 let is_other = known.always(x.read_at, |_, present| present != generation);
                 x.require(
-                    Guarantee::Fence,
                     !is_other,
                     STALE_GENERATION,
                     format_args!("accepts generation {generation}, while the group is {state}"),
@@ -317,8 +314,8 @@ impl Classic {
                     || is_stable
                         && x.count(led.states(Guarantee::Fence, &group.classic))
                             .is_some_and(|records| !records.ever(is_listed));
-                x.require(Guarantee::Fence, !is_stranger, NO_MEMBER, detail);
-                x.require(Guarantee::Valid, error.is_ok() || !is_stable, NEEDLESS_REJOIN, detail);
+                x.require(!is_stranger, NO_MEMBER, detail);
+                x.require(error.is_ok() || !is_stable, NEEDLESS_REJOIN, detail);
                 if renews && let Some(member) = known.members.get_mut(id) {
                     member.renewed_at = member.renewed_at.max(x.read_at);
                 }
@@ -326,7 +323,7 @@ impl Classic {
             ErrorCode::IllegalGeneration => {
                 let is_present =
                     known.always(x.read_at, |phase, present| phase != Phase::Empty && present == generation);
-                x.require(Guarantee::Valid, !is_present, PRESENT_GENERATION, detail);
+                x.require(!is_present, PRESENT_GENERATION, detail);
             }
             // A SyncGroup request also gets this when its member has sent a later one.
             ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId if x.request.frame.api != ApiKey::SyncGroup => {
@@ -336,7 +333,6 @@ impl Classic {
                     .or_no_item()?;
                 // The member may have been admitted after this request had been handled.
                 x.require(
-                    Guarantee::Valid,
                     member.may_be_removed(x) || known.began_at >= x.read_at,
                     CLASSIC_MEMBER_REMOVED,
                     format_args!("{detail}; its session was renewed at {}", Seconds(member.renewed_at.0)),
@@ -358,7 +354,6 @@ impl Classic {
         let claim = Claim { group: &request.group_id, member: &request.member_id, instance, generation, error };
         let known = self.check_claim(&x, (group, &led), &claim, true)?;
         x.require(
-            Guarantee::State,
             !error.is_ok() || !known.always(x.read_at, |phase, _| phase == Phase::Preparing),
             HEARTBEAT_IN_REBALANCE,
             format_args!("the group has waited for its members since {}", Seconds(known.phase.since().0)),
@@ -382,7 +377,7 @@ impl Classic {
                     && members.any(|it| it.member_id == *id && it.assignment == response.assignment)
             };
             let is_committed = led.states(Guarantee::Early, &group.classic)?.committed(has_it);
-            x.require(Guarantee::Early, is_committed, CLASSIC_ASSIGNMENT, format_args!("generation {generation}"));
+            x.require(is_committed, CLASSIC_ASSIGNMENT, format_args!("generation {generation}"));
         }
         let instance = request.group_instance_id.as_ref();
         let claim = Claim { group: &request.group_id, member: id, instance, generation, error };
@@ -423,7 +418,6 @@ impl Classic {
         let is_offered = request.protocols.iter().any(|it| Some(&it.name) == response.protocol_name.as_ref());
         let has_list = response.members.iter().any(|member| member.member_id == *id);
         x.require(
-            Guarantee::State,
             !known.always(x.read_at, |_, present| present != generation)
                 && others.is_none_or(|others| others == announced)
                 && is_offered
@@ -433,15 +427,10 @@ impl Classic {
         );
         if request.member_id.is_empty() {
             let is_late = known.always(x.read_at, |phase, _| phase == Phase::Completing);
-            x.require(Guarantee::State, !is_late, UNKNOWN_TO_LEADER, detail);
+            x.require(!is_late, UNKNOWN_TO_LEADER, detail);
             if known.always(x.read_at, |phase, _| phase == Phase::Stable) {
                 let has_it = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
-                x.require(
-                    Guarantee::Early,
-                    led.states(Guarantee::Early, &group.classic)?.committed(has_it),
-                    STATIC_MEMBER_ID,
-                    detail,
-                );
+                x.require(led.states(Guarantee::Early, &group.classic)?.committed(has_it), STATIC_MEMBER_ID, detail);
             }
         }
         if state.0 == Some((Phase::Completing, generation)) {
@@ -465,7 +454,7 @@ impl Classic {
             if known.members.contains_key(id) {
                 let stays = known.always(x.read_at, |phase, _| phase == Phase::Stable);
                 let detail = format_args!("it is {}", InPhase(*known.phase.now()));
-                x.require(Guarantee::State, !stays, MEMBER_LEFT, detail);
+                x.require(!stays, MEMBER_LEFT, detail);
                 known.left.insert(id.detached(), x.now);
             }
         }

@@ -8,12 +8,12 @@ use protocol::{ErrorCode, Str};
 
 use crate::checks::groups::state::{Assignment, AtCoordinator, Contact, Group, Groups, Partition};
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::model::node::limits::millis;
 use crate::words::Or;
 
-check::rules! {
+rules! {
     /// Applies to ConsumerGroupHeartbeat. Checks the member epoch, or the one before after a lost response.
     HEARTBEAT_EPOCH = "stale-refused/heartbeat-epoch", "a coordinator accepted a heartbeat with a wrong member epoch", tags: [Member];
     /// Applies to ConsumerGroupHeartbeat. Must not run ahead of the member's record.
@@ -80,7 +80,7 @@ impl Groups {
             Or(states.newest(), "no assignment")
         );
         if error.is_ok() {
-            x.require(Guarantee::Fence, epoch == 0 || states.ever(fits), HEARTBEAT_EPOCH, detail);
+            x.require(epoch == 0 || states.ever(fits), HEARTBEAT_EPOCH, detail);
             let given: Option<SortedSet<Partition>> = response.assignment.as_ref().map(|assignment| {
                 let topics = assignment.topic_partitions.iter();
                 topics.flat_map(|it| it.partitions.iter().map(|number| (it.topic_id, *number))).collect()
@@ -89,13 +89,13 @@ impl Groups {
                 state.epoch == response.member_epoch
                     && given.as_ref().is_none_or(|it| it.iter().eq(state.assigned.keys()))
             });
-            x.require(Guarantee::Early, is_committed, CONSUMER_ASSIGNMENT, detail);
+            x.require(is_committed, CONSUMER_ASSIGNMENT, detail);
         } else {
             let is_same_instance = |instance: &Str| {
                 member.subscription.value(led.view).is_some_and(|it| it.instance_id.as_ref() == Some(instance))
             };
             let is_valid = states.always(fits) && request.instance_id.as_ref().is_none_or(is_same_instance);
-            x.require_unless(Guarantee::Valid, !is_valid, group.why_unassigned(&x, member), MEMBER_EPOCH, detail);
+            x.require_unless(!is_valid, group.why_unassigned(&x, member), MEMBER_EPOCH, detail);
         }
         Ok(())
     }

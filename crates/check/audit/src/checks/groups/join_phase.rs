@@ -8,12 +8,12 @@ use protocol::Str;
 use protocol::messages::JoinGroupRequest;
 use protocol::run_time::Time;
 
-use crate::checks::requests::judge::Judge;
+use crate::checks::requests::judge::{Judge, rules};
 use crate::event::MessageTimes;
 use crate::model::node::limits::millis;
 use crate::reasons::UNANSWERED;
 
-check::rules! {
+rules! {
     /// Time limit for the join phase of a group that was stable: when all members have joined, and the clients that
     /// have only got an id have left or timed out.
     JOIN_PHASE = "answered-in-time/join-phase", "a join phase went on although all members had joined";

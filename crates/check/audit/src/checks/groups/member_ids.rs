@@ -5,10 +5,10 @@ use protocol::messages::JoinGroupRequest;
 use protocol::{ErrorCode, Str};
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::rules;
 use crate::checks::requests::ruling::{Ruling, Skip};
 
-check::rules! {
+rules! {
     /// Applies to JoinGroup of a static member, from version 9. Checks the leader (KIP-814).
     FORMER_ID_LEADS = "responses-match-state/former-id-leads", "a static member was told that its former id leads", tags: [Member];
     /// Applies to the id of a member of a classic group. The id is new, also for a static member that returns.
@@ -37,14 +37,13 @@ impl MemberIds {
         let instance = request.group_instance_id.as_ref().map(Str::detached);
         if instance.is_some() && error.is_ok() && x.request.version >= TELLS_LEADER_FROM {
             x.require(
-                Guarantee::State,
                 response.leader == *id || self.0.get(&key(&response.leader)) != Some(&instance),
                 FORMER_ID_LEADS,
                 format_args!("the leader is {}", response.leader),
             );
         }
         let is_new = self.0.insert(key(id), instance).is_none();
-        x.require(Guarantee::Step, is_new, MEMBER_ID, format_args!("{id}"));
+        x.require(is_new, MEMBER_ID, format_args!("{id}"));
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use protocol::{ErrorCode, Offset, Str, TopicPartition, Uuid};
 use crate::checks::groups::classic::{Claim, Classic};
 use crate::checks::groups::state::{Assignment, AtCoordinator, Commit, Group, Groups};
 use crate::checks::requests::exchange::{Exchange, Led};
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::parts::Key;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::disk::coordinator_log::NO_PRODUCER;
@@ -17,7 +17,7 @@ use crate::model::partition::written::TransactionEnd;
 use crate::reasons::{COMPACTED_AND_LOST, DELETED};
 use crate::words::{Listed, Or};
 
-check::rules! {
+rules! {
     /// Applies to OffsetCommit, TxnOffsetCommit. Must not run ahead of the offset's record.
     OFFSET_COMMIT = "committed-first/offset-commit", "a commit of an offset was confirmed before its record was committed", tags: [Offsets];
     /// Applies to OffsetCommit, TxnOffsetCommit. Checks the member epoch, or an epoch since which the member has owned
@@ -107,7 +107,6 @@ fn check_commit(
         let versions = group.offsets.get(&partition).unwrap_or(&none);
         let Some(states) = x.count(led.states(Guarantee::Early, versions)) else { continue };
         x.require(
-            Guarantee::Early,
             states.committed(is_it),
             OFFSET_COMMIT,
             format_args!("offset {offset} of {partition}; the high watermark is {}", led.view.epoch.committed),
@@ -149,7 +148,7 @@ fn check_member_epoch(
     let detail = format_args!("{} for epoch {epoch}; the member has {}", claim.error, Or(newest, "no assignment"));
     if claim.error.is_ok() {
         let is_owner = states.as_ref().is_some_and(|states| states.ever(fits));
-        x.require(Guarantee::Fence, is_owner, COMMIT_EPOCH, detail);
+        x.require(is_owner, COMMIT_EPOCH, detail);
     } else if STALE.contains(&claim.error) {
         let states = states.as_ref().or_no_item()?;
         let gone = group.why_unassigned(x, group.members.get(claim.member).or_no_item()?);
@@ -159,7 +158,6 @@ fn check_member_epoch(
                 || states.ever(|state| state.owned().any(|((id, _), _)| is_former(key, id)))
         };
         x.require_unless(
-            Guarantee::Valid,
             !states.always(fits),
             checked().any(is_deleted).then_some(DELETED).or(gone),
             COMMIT_OF_OWNER,
@@ -186,10 +184,10 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Ruling {
             let detail =
                 format_args!("{error} for epoch {}; the member has {}", member.1, Or(states.newest(), "no assignment"));
             if error.is_ok() {
-                x.require(Guarantee::Fence, states.ever(is_current), STALE_OFFSET_FETCH_EPOCH, detail);
+                x.require(states.ever(is_current), STALE_OFFSET_FETCH_EPOCH, detail);
             } else if STALE.contains(&error) {
                 let gone = group.why_unassigned(&x, known);
-                x.require_unless(Guarantee::Valid, !states.always(is_current), gone, VALID_OFFSET_FETCH_EPOCH, detail);
+                x.require_unless(!states.always(is_current), gone, VALID_OFFSET_FETCH_EPOCH, detail);
             }
         }
         if !error.is_ok() {
@@ -326,17 +324,11 @@ impl Possible {
                 || x.model.has_lacked(x.node, &partition.topic, x.read_at);
             let exemption = (offset == -1 && is_other_topic).then_some(DELETED);
             let why_gone = if self.older.contains(&offset) { self.why_gone } else { None };
-            x.require_unless(
-                Guarantee::State,
-                self.offsets.contains(&offset),
-                exemption.or(why_gone),
-                FETCHED_OFFSET,
-                detail,
-            );
+            x.require_unless(self.offsets.contains(&offset), exemption.or(why_gone), FETCHED_OFFSET, detail);
             let exemption = exemption.or((!self.is_pending_kept).then_some(COMPACTED_AND_LOST));
-            x.require_unless(Guarantee::Early, !(stable && self.is_pending), exemption, PENDING_OFFSET, detail);
+            x.require_unless(!(stable && self.is_pending), exemption, PENDING_OFFSET, detail);
         } else if error == ErrorCode::UnstableOffsetCommit {
-            x.require(Guarantee::Valid, self.was_pending, OFFSET_FETCH_WAITS, detail);
+            x.require(self.was_pending, OFFSET_FETCH_WAITS, detail);
         }
     }
 }

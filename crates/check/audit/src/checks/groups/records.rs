@@ -15,7 +15,7 @@ use protocol::{Str, TopicPartition};
 use crate::checks::groups::classic::Classic;
 use crate::checks::groups::consumer::reported;
 use crate::checks::groups::state::{Assignment, Commit, Group, Groups, Member, Partition, key};
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::checks::requests::write::{RecordKey, Write, text};
 use crate::model::node::client_topic;
@@ -23,7 +23,7 @@ use crate::model::node::limits::millis;
 use crate::model::partition::lineage::View;
 use crate::words::{Listed, Or};
 
-check::rules! {
+rules! {
     /// Applies to a group epoch. The epoch rises by one with each record.
     GROUP_EPOCH = "epoch-steps/group-epoch", "the epoch of a consumer group did not rise by one", tags: [Group];
     /// Applies to consumer groups. Checks the target assignment.
@@ -82,13 +82,7 @@ impl Groups {
                     && let Some((_, old)) = judge.count(stored(Guarantee::Step, group.epoch.newest(view)))
                 {
                     let exemption = if new <= *old { group.epoch.why_gone(view, |_| true) } else { None };
-                    judge.require_unless(
-                        Guarantee::Step,
-                        new == old + 1,
-                        exemption,
-                        GROUP_EPOCH,
-                        format_args!("{new} after {old}"),
-                    );
+                    judge.require_unless(new == old + 1, exemption, GROUP_EPOCH, format_args!("{new} after {old}"));
                 }
                 group.epoch.push(stamp, new);
             }
@@ -174,7 +168,6 @@ impl Group {
             let exemption = if is_explained { why } else { None };
             let judge = judge.about("member", id);
             judge.require_unless(
-                Guarantee::State,
                 twice.is_none(),
                 exemption,
                 TARGET_TWO_OWNERS,
@@ -190,7 +183,6 @@ impl Group {
         let known = || shares.iter().filter(|(.., is_known)| *is_known).map(|(_, size, _)| *size);
         let are_known_balanced = known().max().unwrap_or(0) - known().min().unwrap_or(0) <= topics;
         judge.require_unless(
-            Guarantee::State,
             most - least <= topics || shares.iter().any(|(subscription, ..)| *subscription != shares[0].0),
             if are_known_balanced { why } else { None },
             TARGET_UNBALANCED,
@@ -210,7 +202,7 @@ impl Group {
             self.target_epoch.newest(view).or_unchecked(Guarantee::Step, Unknown::Log)?.map_or(1, |(_, epoch)| *epoch);
         let rises = new.epoch <= 0 || old.is_none_or(|old| old.epoch <= new.epoch);
         let exemption = if new.epoch <= target_epoch { member.assignment.why_gone(view, |_| true) } else { None };
-        judge.require_unless(Guarantee::Step, rises && new.epoch <= target_epoch, exemption, MEMBER_EPOCH, detail);
+        judge.require_unless(rises && new.epoch <= target_epoch, exemption, MEMBER_EPOCH, detail);
         let has_regex = subscription.subscribed_topic_regex.as_ref().is_some_and(|regex| !regex.is_empty());
         for partition in new.assigned.keys().filter(|partition| old.is_none_or(|old| !old.owns(partition))) {
             let owner = self.owners.get(partition).and_then(|owners| owners.value(view)).filter(|owner| *owner != id);
@@ -218,7 +210,6 @@ impl Group {
             let owner = owner.filter(owns);
             let exemption = owner.and_then(|owner| self.why_unassigned(judge, &self.members[owner]));
             judge.require_unless(
-                Guarantee::Early,
                 owner.is_none(),
                 exemption,
                 PARTITION_STILL_OWNED,
@@ -228,7 +219,7 @@ impl Group {
             let topic = if !has_regex && new.epoch > 0 { judge.model.topics.get(&partition.0) } else { None };
             let is_wanted =
                 topic.is_none_or(|topic| subscription.subscribed_topic_names.contains(&client_topic(topic)));
-            judge.require(Guarantee::State, is_wanted, UNSUBSCRIBED_TOPIC, detail);
+            judge.require(is_wanted, UNSUBSCRIBED_TOPIC, detail);
         }
         if new.epoch >= 0 && subscription.classic_member_metadata.is_none() {
             for (partition, _) in old.or_no_item()?.owned().filter(|(partition, _)| !new.owns(partition)) {
@@ -238,7 +229,7 @@ impl Group {
                     let is_own = request.member_id == *id || request.member_id.is_empty();
                     is_own && reported(request).is_some_and(|owned| !owned.contains(partition))
                 });
-                judge.require(Guarantee::Early, is_released, REVOCATION, detail);
+                judge.require(is_released, REVOCATION, detail);
             }
         }
         Ok(())
@@ -271,7 +262,6 @@ impl Group {
             !old.revoking.is_empty() && judge.has_passed(stamp.at, millis(subscription.rebalance_timeout_ms));
         let session_timeout = judge.limits(Guarantee::Valid)?.consumer_session;
         judge.require_unless(
-            Guarantee::Valid,
             is_too_slow || judge.has_passed(renewed_at, session_timeout),
             gone,
             CONSUMER_MEMBER_REMOVED,
@@ -288,7 +278,6 @@ fn check_subscription(judge: &Judge<'_>, old: &Subscription, new: &Subscription,
     let after = &new.subscribed_topic_names;
     let has_changed = before != after || has_regex(old) && !has_regex(new);
     judge.require(
-        Guarantee::Step,
         has_group_epoch || !has_changed,
         SUBSCRIPTION_CHANGE,
         format_args!(

@@ -8,13 +8,13 @@ use protocol::batch::{BatchError, BatchHeader, Batches};
 use protocol::messages::fetch_response::PartitionData;
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::ruling::{Ruling, Skip, Unknown};
 use crate::model::partition::written::{Kind, Marker, TransactionEnd, Written};
 use crate::model::replica::Replica;
 use crate::reasons::REMOVED;
 
-check::rules! {
+rules! {
     /// Applies to Fetch with `read_committed`. Checks the header of each batch, and each marker.
     UNREADABLE_BATCH = "responses-match-state/unreadable-batch", "a Fetch response has a batch that cannot be read", tags: [DataLoss];
     /// Applies to Fetch. Checks the aborted transactions, each by its marker in the replica's log.
@@ -77,7 +77,6 @@ pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &Partiti
 
 fn check_unreadable(x: &Exchange<'_>, replica: &Replica, offset: Offset, error: &dyn Display) {
     x.require_unless(
-        Guarantee::State,
         false,
         replica.damage.at(offset, x.read_at),
         UNREADABLE_BATCH,
@@ -112,9 +111,9 @@ fn check_transaction(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader, i
     };
     let detail = format_args!("offset {} of producer {producer}, whose marker is at {marker_at}", batch.base_offset);
     if marker.commits {
-        x.require_unless(Guarantee::State, holds, exemption, COMMITTED_LISTED_ABORTED, detail);
+        x.require_unless(holds, exemption, COMMITTED_LISTED_ABORTED, detail);
     } else {
-        x.require_unless(Guarantee::State, holds, exemption, ABORTED_NOT_LISTED, detail);
+        x.require_unless(holds, exemption, ABORTED_NOT_LISTED, detail);
     }
     Ok(marker)
 }

@@ -16,14 +16,14 @@ use crate::checks::partitions::offsets::{check_epoch_end, check_last_stable, div
 use crate::checks::partitions::roles::Roles;
 use crate::checks::partitions::sessions::{Answered, Asked, Fetched, Reader, is_plain, size};
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::ruling::Ruling;
 use crate::model::node::limits::millis;
 use crate::model::replica::Replica;
 use crate::reasons::REMOVED;
 use crate::words::{Or, hosts};
 
-check::rules! {
+rules! {
     /// Time limit for any Fetch: `MaxWaitMs`.
     FETCH_WAIT = "answered-in-time/fetch-wait", "a Fetch waited longer than it allows";
     /// Time limit for a Fetch of idle partitions: not before `MaxWaitMs` or 100 ms.
@@ -100,7 +100,6 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
     // A Fetch waits for no more bytes than it may get.
     if request.min_bytes.min(request.max_bytes) > 0 && is_idle(x, fetched) {
         x.require_unless(
-            Guarantee::Prompt,
             x.has_passed(x.read_at, max_wait.min(SCARCE_WAIT)),
             why_woken(x, fetched),
             EARLY_EMPTY_FETCH,
@@ -151,25 +150,23 @@ impl Part<'_> {
         let below_end = |end: &Offset| offset <= *end;
         if is_plain(self.data) {
             let is_inside = replica.start.ever(x.read_at, above_start) && replica.end.ever(x.read_at, below_end);
-            x.require(Guarantee::State, is_inside, OFFSET_OUTSIDE_LOG, detail);
+            x.require(is_inside, OFFSET_OUTSIDE_LOG, detail);
         } else if error == ErrorCode::OffsetOutOfRange {
             let knows_epoch = asked.last_epoch < 0
                 || replica.role.always(x.read_at, |role| role.leads() && asked.last_epoch <= role.epoch.0);
             let is_inside = replica.start.always(x.read_at, above_start) && replica.end.always(x.read_at, below_end);
-            x.require(Guarantee::Valid, !is_inside || !knows_epoch, OFFSET_IN_RANGE, detail);
+            x.require(!is_inside || !knows_epoch, OFFSET_IN_RANGE, detail);
         }
     }
 
     fn check_offsets(&self) {
         let Self { x, replica, data, .. } = self;
         x.require(
-            Guarantee::State,
             replica.high_watermark.ever(x.read_at, |it| it.0 == data.high_watermark),
             FETCH_HIGH_WATERMARK,
             format_args!("{} instead of {}", data.high_watermark, replica.high_watermark.now()),
         );
         x.require(
-            Guarantee::State,
             x.request.version < 5 || replica.start.ever(x.read_at, |it| it.0 == data.log_start_offset),
             FETCH_LOG_START,
             format_args!("{} instead of {}", data.log_start_offset, replica.start.now()),
@@ -178,7 +175,6 @@ impl Part<'_> {
         x.count(check_last_stable(x, replica, Offset(data.last_stable_offset), high_watermark..=high_watermark));
         if data.preferred_read_replica >= 0 {
             x.require(
-                Guarantee::State,
                 replica.isr.ever(x.read_at, |isr| isr.contains(&NodeId(data.preferred_read_replica))),
                 READ_REPLICA,
                 format_args!("to {}; the ISR is {}", HostOf(data.preferred_read_replica), hosts(replica.isr.now())),
@@ -198,7 +194,7 @@ impl Part<'_> {
         );
         let diverges = diverges(x, replica, last_epoch, asked.offset);
         if said.epoch < 0 {
-            x.require(Guarantee::State, !diverges, DIVERGENCE_MISSED, detail);
+            x.require(!diverges, DIVERGENCE_MISSED, detail);
             return Ok(());
         }
         // A follower that may have missed a marker or a tombstone has to copy the whole log again.
@@ -208,7 +204,7 @@ impl Part<'_> {
             return Ok(());
         }
         let may_diverge = diverges || end.is_none() && replica.end.ever(x.read_at, |end| *end < asked.offset);
-        x.require(Guarantee::State, may_diverge, FALSE_DIVERGENCE, detail);
+        x.require(may_diverge, FALSE_DIVERGENCE, detail);
         check_epoch_end(x, replica, last_epoch, (LeaderEpoch(said.epoch), Offset(said.end_offset)))
     }
 
@@ -231,7 +227,6 @@ impl Part<'_> {
                 instrument::sometimes!("stable_offset_in_compacted_gap");
             }
             return x.require_unless(
-                Guarantee::State,
                 !reads_beyond(offset) || !is_plain(data) || is_crowded_out(),
                 removed.or(replica.damage.at(offset, x.read_at)).or(reader.throttled(replica, x.read_at)),
                 EMPTY_FETCH,
@@ -242,7 +237,6 @@ impl Part<'_> {
         let first = batches.next();
         let exemption = replica.damage.at(offset, x.read_at);
         x.require_unless(
-            Guarantee::State,
             first.map_or(!is_first, |first| first.last_offset() >= offset),
             exemption,
             FIRST_BATCH,
@@ -253,7 +247,6 @@ impl Part<'_> {
         );
         let limit = room.min(usize::try_from(asked.max_bytes).unwrap_or(0));
         x.require_unless(
-            Guarantee::State,
             records.len() <= limit || is_first && first.is_some_and(|first| first.total_size() == records.len()),
             exemption,
             FETCH_SIZE,
@@ -263,7 +256,6 @@ impl Part<'_> {
             && let Some(last) = batches.last().or(first)
         {
             x.require_unless(
-                Guarantee::State,
                 last.base_offset.0 < data.last_stable_offset,
                 exemption,
                 BEYOND_LAST_STABLE,

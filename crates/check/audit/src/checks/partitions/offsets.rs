@@ -8,7 +8,7 @@ use protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
 use crate::checks::partitions::roles::{Demand, Roles};
 use crate::checks::requests::exchange::{Exchange, Paired};
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::model::partition::lineage::View;
 use crate::model::partition::written::WrittenLog;
@@ -16,7 +16,7 @@ use crate::model::replica::Replica;
 use crate::reasons::REMOVED;
 use crate::words::Both;
 
-check::rules! {
+rules! {
     /// Applies to Fetch, ListOffsets. Checks the last stable offset.
     LAST_STABLE_BEHIND = "responses-match-state/last-stable-behind",
         "the last stable offset stays behind although no transaction is open there", tags: [Offsets, Transaction];
@@ -72,12 +72,11 @@ pub fn check_last_stable(
     let (log, view) = steady_log(x, Guarantee::State, replica)?;
     let last_stable = |end| log.last_stable(view, end).or_unchecked(Guarantee::State, Unknown::Log);
     if let Some(least) = x.count(last_stable(*high_watermark.start())) {
-        x.require(Guarantee::State, said >= least, LAST_STABLE_BEHIND, format_args!("{said} instead of {least}"));
+        x.require(said >= least, LAST_STABLE_BEHIND, format_args!("{said} instead of {least}"));
     }
     // A log that was opened or cut does not wait for the commit of markers that it has.
     let open = last_stable(*replica.end.now())?.max(*replica.start.now());
     x.require_unless(
-        Guarantee::State,
         said <= open.min(*high_watermark.end()),
         log.is_removed(open.plus(-1)).then_some(REMOVED),
         LAST_STABLE_AHEAD,
@@ -118,7 +117,6 @@ pub fn diverges(x: &Exchange<'_>, replica: &Replica, last_epoch: LeaderEpoch, of
 pub fn check_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, said: (LeaderEpoch, Offset)) -> Ruling {
     let (epoch, end) = epoch_end(x, replica, asked)?;
     x.require(
-        Guarantee::State,
         said.0 == epoch && end.map_or(replica.end.ever(x.read_at, |end| *end == said.1), |end| end == said.1),
         EPOCH_END,
         format_args!(
@@ -174,7 +172,6 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             _ => continue,
         };
         x.require(
-            Guarantee::State,
             track.ever(x.read_at, |offset| *offset == said),
             LIST_OFFSETS,
             format_args!("{said} instead of {} for timestamp {}", track.now(), asked.timestamp),
@@ -191,13 +188,7 @@ fn check_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_commit
     let committed = *replica.high_watermark.now();
     let end = open.map_or(committed, |open| open.min(committed));
     let exemption = (found < committed && log.is_removed(end.plus(-1))).then_some(REMOVED);
-    x.require_unless(
-        Guarantee::Early,
-        found < end,
-        exemption,
-        LOOKUP_BY_TIME,
-        format_args!("offset {found}; it may read below {end}"),
-    );
+    x.require_unless(found < end, exemption, LOOKUP_BY_TIME, format_args!("offset {found}; it may read below {end}"));
     Ok(())
 }
 
@@ -210,9 +201,9 @@ fn check_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) -> Rul
     let start = led.view.epoch.start;
     let detail = format_args!("{error} with high watermark {}; its epoch begins at {start}", led.view.epoch.committed);
     if error.is_ok() {
-        x.require(Guarantee::Early, led.view.epoch.committed >= start, END_OF_NEW_LEADER, detail);
+        x.require(led.view.epoch.committed >= start, END_OF_NEW_LEADER, detail);
     } else if error == ErrorCode::OffsetNotAvailable {
-        x.require(Guarantee::Valid, led.from < start, LOG_END_WITHHELD, detail);
+        x.require(led.from < start, LOG_END_WITHHELD, detail);
     }
     Ok(())
 }
@@ -225,7 +216,6 @@ pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
         let judge = x.judge.on(&replica.partition);
         if error == ErrorCode::OffsetOutOfRange {
             judge.require(
-                Guarantee::Valid,
                 asked.offset < 0 || replica.high_watermark.ever(x.read_at, |end| end.0 < asked.offset),
                 VALID_DELETE_RECORDS,
                 format_args!("{} with high watermark {}", asked.offset, replica.high_watermark.now()),
@@ -236,7 +226,6 @@ pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             let behind =
                 members.find(|id| x.model.replica(**id, &replica.partition).is_some_and(|it| it.peaks.start < start));
             judge.require(
-                Guarantee::Early,
                 behind.is_none(),
                 EARLY_DELETE_RECORDS,
                 format_args!("the log of {} begins below {start}", HostOf(behind.map_or(-1, |id| id.0))),
@@ -263,11 +252,11 @@ pub fn metadata(x: &Exchange<'_>) -> Ruling {
             let detail = format_args!("leader {} in epoch {epoch}", said.leader_id);
             if let Some(replica) = x.model.replica(x.node.id, &partition) {
                 let is_behind = replica.role.always(x.read_at, |role| role.topic == *name && role.epoch > epoch);
-                judge.require(Guarantee::Step, !is_behind, METADATA_LEADER_EPOCH, detail);
+                judge.require(!is_behind, METADATA_LEADER_EPOCH, detail);
             }
             if let Some(view) = x.model.written_log(&partition).and_then(|log| log.lineage.view(epoch)) {
                 let is_right = said.leader_id < 0 || said.leader_id == view.epoch.leader.0;
-                judge.require(Guarantee::State, is_right, METADATA_LEADER, detail);
+                judge.require(is_right, METADATA_LEADER, detail);
             }
         }
     }

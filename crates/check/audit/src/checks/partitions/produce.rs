@@ -13,7 +13,7 @@ use runtime::observation::ProducerBatch;
 
 use crate::checks::partitions::roles::{Demand, Roles};
 use crate::checks::requests::exchange::{Exchange, Paired};
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown, stored};
 use crate::disk::damage::DISK_FAILED;
 use crate::model::node::limits::millis;
@@ -21,7 +21,7 @@ use crate::model::partition::lineage::View;
 use crate::model::partition::written::{Kind, Written, WrittenLog};
 use crate::model::replica::Replica;
 
-check::rules! {
+rules! {
     /// Applies to Produce. REQUEST_TIMED_OUT only after the timeout.
     PRODUCE_TIMEOUT = "valid-accepted/produce-timeout", "a Produce request timed out before its timeout";
     /// Time limit for Produce: when its batches are committed, or the leader is replaced.
@@ -68,7 +68,6 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
                 _ = x.count(check_fencing(&x, replica, &batch))
             }
             ErrorCode::RequestTimedOut if is_appended => x.require(
-                Guarantee::Valid,
                 x.has_passed(x.read_at, millis(request.timeout_ms)),
                 PRODUCE_TIMEOUT,
                 format_args!("it allows {}", Seconds(nanos(millis(request.timeout_ms)))),
@@ -119,7 +118,6 @@ fn is_badly_compressed(part: &PartitionProduceData) -> bool {
 fn check_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Offset) -> Ruling {
     if acks != ALL {
         x.require(
-            Guarantee::Early,
             replica.end.ever(x.read_at, |written| *written >= end),
             ACK_BEFORE_WRITE,
             format_args!("it ends at {end}, and the log at {}", replica.end.now()),
@@ -127,7 +125,6 @@ fn check_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Of
     } else {
         let led = x.led(replica)?;
         x.require(
-            Guarantee::Early,
             led.view.epoch.committed >= end,
             ACK_BEFORE_COMMIT,
             format_args!("it ends at {end}, and the leader's high watermark is {}", led.view.epoch.committed),
@@ -141,7 +138,6 @@ fn check_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) -> Ru
     let versions = led.log.producers.get(&batch.producer_id).or_unchecked(Guarantee::Valid, Unknown::Unwritten)?;
     let states = led.states(Guarantee::Valid, versions)?;
     x.require_unless(
-        Guarantee::Valid,
         states.ever(|written| written.epoch > batch.producer_epoch),
         (x.clock().failing_until() > x.read_at).then_some(DISK_FAILED),
         PRODUCER_FENCED,
@@ -158,7 +154,6 @@ pub fn out_of_order(judge: &Judge<'_>, partition: &TopicPartition, batch: Produc
     let expected = log.next_sequence(view, (batch.id, batch.epoch), next);
     let (sequence, told_at) = expected.or_unchecked(Guarantee::Valid, Unknown::Log)?;
     judge.on(partition).require_unless(
-        Guarantee::Valid,
         batch.epoch < last.epoch || batch.base_sequence != sequence,
         log.why_forgotten(batch.id, told_at),
         NEXT_BATCH,
@@ -184,7 +179,7 @@ pub fn submitted(
         batch.base_sequence, stamp.offset
     );
     if new.epoch < last.epoch {
-        judge.require_unless(Guarantee::Fence, false, exemption, PRODUCER_EPOCH, detail);
+        judge.require_unless(false, exemption, PRODUCER_EPOCH, detail);
     } else if let Kind::Marker { coordinator_epoch, .. } = new.kind {
         let mut held = log.producers[&producer].held(view).map_while(|version| version);
         let newer = held.find_map(|(stamp, written)| match written.as_ref()?.kind {
@@ -193,13 +188,13 @@ pub fn submitted(
         });
         let newer = newer.flatten();
         let exemption = newer.and_then(|stamp| log.why_forgotten(producer, stamp));
-        judge.require_unless(Guarantee::Fence, newer.is_none(), exemption, COORDINATOR_EPOCH, detail);
+        judge.require_unless(newer.is_none(), exemption, COORDINATOR_EPOCH, detail);
     } else if partition.topic != OFFSETS_TOPIC {
         let expected = log.next_sequence(view, (producer, new.epoch), Offset(i64::MAX));
         let (sequence, told_at) = expected.or_unchecked(Guarantee::Fence, Unknown::Log)?;
         let follows = batch.base_sequence == sequence;
         let exemption = log.why_forgotten(producer, told_at);
-        judge.require_unless(Guarantee::Fence, follows, exemption, SEQUENCE, detail);
+        judge.require_unless(follows, exemption, SEQUENCE, detail);
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::parts::Key;
 use crate::checks::requests::ruling::Unknown;
 use crate::disk::damage::DISK_FAILED;
@@ -20,7 +20,7 @@ use crate::event::Stamped;
 use crate::model::replica::{Replica, Role};
 use crate::words::Or;
 
-check::rules! {
+rules! {
     /// Applies to the APIs of partitions. A leader serves clients for as long as it commits in its epoch. It may pass
     /// on the UNKNOWN_TOPIC_OR_PARTITION of a transaction coordinator.
     OWN_EPOCH = "valid-accepted/own-epoch", "a leader sent a request of its own epoch elsewhere";
@@ -125,22 +125,21 @@ impl Roles {
             {
                 if error == ErrorCode::NotLeaderOrFollower && hides_storage_error(x) {
                     instrument::sometimes!("storage_error_in_old_version");
-                    judge.require_unless(Guarantee::Valid, false, Some(DISK_FAILED), OWN_EPOCH, detail);
+                    judge.require_unless(false, Some(DISK_FAILED), OWN_EPOCH, detail);
                 } else {
                     let violation = judge.violation(OWN_EPOCH, detail);
                     self.refusals.entry((x.node.id, replica.partition.clone())).or_insert((x.now, violation));
                 }
             }
         } else if !ever(&|role| demand.allows_role(role)) {
-            judge.require(Guarantee::Fence, false, ROLE, detail);
+            judge.require(false, ROLE, detail);
         } else if !ever(&|role| demand.is_met_by(role)) {
-            judge.require(Guarantee::Fence, false, LEADER_EPOCH, detail);
+            judge.require(false, LEADER_EPOCH, detail);
         } else {
-            judge.require(Guarantee::Fence, ever(&is_of_topic), TOPIC_ID, detail);
+            judge.require(ever(&is_of_topic), TOPIC_ID, detail);
             let leader = replica.filter(|replica| replica.role.now().leads());
             if let Some(since) = leader.and_then(|leader| x.model.outdated_since(x.node, leader)) {
                 judge.require(
-                    Guarantee::Fence,
                     x.clock().is_in_time(x.read_at, since, Duration::ZERO),
                     ENDED_EPOCH,
                     format_args!("{detail}; its metadata have had a later one since {}", Seconds(since.0)),

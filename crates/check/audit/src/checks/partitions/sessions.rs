@@ -14,14 +14,14 @@ use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 use crate::checks::partitions::offsets::diverges;
 use crate::checks::partitions::roles::Demand;
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::parts::{Key, Partitioned};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::model::replica::Replica;
 use crate::reasons::{REMOVED, THROTTLED};
 use crate::words::{Both, Or};
 
-check::rules! {
+rules! {
     /// Applies to Fetch. Checks the session's id.
     UNKNOWN_SESSION = "stale-refused/unknown-session", "a broker served a fetch session that it never began";
     /// The next epoch is accepted.
@@ -222,7 +222,7 @@ impl Sessions {
             Or(expected, "none: there is no such session")
         );
         let is_known = session.is_some() || !error.is_ok();
-        x.require(Guarantee::Fence, is_known, UNKNOWN_SESSION, detail);
+        x.require(is_known, UNKNOWN_SESSION, detail);
         let session = session.or_no_item()?;
         if session.is_lost {
             return Err(if error.is_ok() { LOST } else { Skip::NoItem });
@@ -232,11 +232,11 @@ impl Sessions {
         let is_next = request.session_epoch == session.epoch;
         if !error.is_ok() {
             let is_wrong = is_alone && is_next && error == ErrorCode::InvalidFetchSessionEpoch;
-            x.require(Guarantee::Session, !is_wrong, NEXT_EPOCH, detail);
+            x.require(!is_wrong, NEXT_EPOCH, detail);
             return Err(Skip::NoItem);
         }
         let may_be_next = is_next || !is_alone && request.session_epoch > session.epoch;
-        x.require(Guarantee::Fence, may_be_next, SESSION_EPOCH, detail);
+        x.require(may_be_next, SESSION_EPOCH, detail);
         if !is_alone || !is_next {
             *session = Session { is_lost: true, ..Session::default() };
             return Err(LOST);
@@ -286,7 +286,7 @@ impl Session {
         let has_records = response.parts().any(|(_, data)| size(data) > 0);
         for (key, data) in response.parts() {
             let entry = self.entries.get_mut(&key).filter(|entry| entry.answered < self.responses);
-            x.require(Guarantee::Session, entry.is_some(), FOREIGN_PARTITION, format_args!("{key}"));
+            x.require(entry.is_some(), FOREIGN_PARTITION, format_args!("{key}"));
             let Some(entry) = entry else { continue };
             entry.answered = self.responses;
             entry.known =
@@ -329,7 +329,6 @@ impl Session {
             }
             let most = 2 * wait.partitions + 2;
             judge.require_unless(
-                Guarantee::Session,
                 !has_records || wait.passed_over <= most,
                 (wait.passed_over - wait.throttled <= most).then_some(THROTTLED),
                 STARVATION,
@@ -360,7 +359,7 @@ impl Session {
                 let exemption = if has_other_news { None } else { throttled.or(replica.damage.at(offset, x.read_at)) };
                 match exemption {
                     None => self.suspected = Some(judge.violation(NEWS_LEFT_OUT, detail)),
-                    exemption => judge.require_unless(Guarantee::Session, false, exemption, NEWS_LEFT_OUT, detail),
+                    exemption => judge.require_unless(false, exemption, NEWS_LEFT_OUT, detail),
                 }
             } else if !has_records && reads_beyond(offset) {
                 judge.exempt(Guarantee::Session, REMOVED);

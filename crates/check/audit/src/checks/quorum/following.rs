@@ -11,11 +11,11 @@ use runtime::WireMessage;
 use runtime::observation::QuorumRole;
 
 use crate::checks::quorum::raft::is_of_quorum;
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::event::MessageTimes;
 
-check::rules! {
+rules! {
     /// Applies to a follower in the quorum. Each response of the leader without an error gives the follower a whole
     /// `controller.quorum.fetch.timeout.ms`, unless an EndQuorumEpoch of that epoch or a later one comes.
     LEADER_GIVEN_UP = "valid-accepted/leader-given-up", "a voter gave up its leader before its fetch timeout";
@@ -54,7 +54,6 @@ impl Followers {
         }
         let heard_at = before.and_then(|follower| follower.heard_at).or_no_item()?;
         judge.require(
-            Guarantee::Valid,
             judge.has_passed(heard_at, judge.limits(Guarantee::Valid)?.quorum_fetch),
             LEADER_GIVEN_UP,
             format_args!("the leader had last answered it at {}", Seconds(heard_at.0)),
@@ -106,7 +105,6 @@ fn served_epoch(judge: &Judge<'_>, request: &WireMessage, response: &WireMessage
     let Served { epoch, error, partition_error } = Served::of(request, response)?;
     if error != 0 {
         judge.require(
-            Guarantee::Valid,
             partition_error != Some(0),
             REFUSED_AND_SERVED,
             format_args!("its error is {}", ErrorCode::from_code(error)),

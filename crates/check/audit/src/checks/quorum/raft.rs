@@ -13,13 +13,13 @@ use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::WireMessage;
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip};
 use crate::model::node::limits::millis;
 use crate::model::node::voter::Election;
 use crate::words::{Both, Or};
 
-check::rules! {
+rules! {
     /// Applies to Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchSnapshot. Checks the quorum epoch.
     STALE_QUORUM_EPOCH = "stale-refused/quorum-epoch", "a voter accepted a request of an old quorum epoch", tags: [Quorum];
     /// Applies to the APIs of the quorum. FENCED_LEADER_EPOCH only for an old epoch.
@@ -84,16 +84,15 @@ fn check_epoch(x: &Exchange<'_>, epoch: i32, code: i16) {
     let is_old = |known: &Option<Election>| known.is_some_and(|known| known.epoch.0 > epoch);
     let detail = format_args!("{error} for epoch {epoch}, while it has {}", Or(*election.now(), UNREAD));
     if error.is_ok() {
-        x.require(Guarantee::Fence, !election.always(x.read_at, is_old), STALE_QUORUM_EPOCH, detail);
+        x.require(!election.always(x.read_at, is_old), STALE_QUORUM_EPOCH, detail);
     } else if error == ErrorCode::FencedLeaderEpoch {
-        x.require(Guarantee::Valid, election.ever(x.read_at, is_old), VALID_QUORUM_EPOCH, detail);
+        x.require(election.ever(x.read_at, is_old), VALID_QUORUM_EPOCH, detail);
     }
 }
 
 fn check_leader(x: &Exchange<'_>, epoch: i32, code: i16) {
     check_epoch(x, epoch, code);
     x.require(
-        Guarantee::Fence,
         code != 0 || x.node.voter.leads.ever(x.read_at, |leads| *leads == Some(LeaderEpoch(epoch))),
         STALE_METADATA_FETCH,
         format_args!("epoch {epoch}, while the epoch that it leads is {}", Or(*x.node.voter.leads.now(), "none")),
@@ -114,7 +113,6 @@ fn vote(x: &Exchange<'_>) -> Ruling {
     let last = |last: (LeaderEpoch, Offset)| Both(["last epoch", "end"], last);
     let is_repeated = !asked.pre_vote && voter.election.at(x.read_at) == Some(&vote);
     x.require(
-        Guarantee::Fence,
         is_repeated || voter.last.ever(x.read_at, |own| own.is_none_or(|own| own <= candidate)),
         VOTE_FOR_OLDER_LOG,
         format_args!(
@@ -124,7 +122,6 @@ fn vote(x: &Exchange<'_>) -> Ruling {
         ),
     );
     x.require(
-        Guarantee::Early,
         asked.pre_vote || voter.election.ever(x.read_at, |election| *election == vote),
         VOTE,
         format_args!("{}, while its disk has {}", Or(vote, "no vote"), Or(*voter.election.now(), UNREAD)),
@@ -139,7 +136,6 @@ fn fetch(x: &Exchange<'_>) -> Ruling {
     let voter = &x.node.voter;
     check_leader(x, asked.current_leader_epoch, data.error_code);
     x.require(
-        Guarantee::Early,
         data.high_watermark <= voter.high_watermark.now().0,
         QUORUM_HIGH_WATERMARK,
         format_args!("{} instead of {}", data.high_watermark, voter.high_watermark.now()),
@@ -164,7 +160,6 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Ruling {
             let is_present = voter.election.now().is_some_and(|it| it.epoch.0 == asked.current_leader_epoch);
             if is_present && judge.model.voters.configured.contains_key(&judge.node.id) {
                 judge.require(
-                    Guarantee::Early,
                     voter.durable.ever(voter.election.since(), |end| end.0 >= asked.fetch_offset),
                     VOTER_FETCH,
                     format_args!("offset {}; its log is durable below {}", asked.fetch_offset, voter.durable.now()),
@@ -174,7 +169,6 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Ruling {
         }
     };
     judge.require(
-        Guarantee::Early,
         voter.election.now().is_none_or(|election| election.epoch.0 >= epoch),
         EARLY_QUORUM_EPOCH,
         format_args!("epoch {epoch}, while its disk has {}", Or(*voter.election.now(), UNREAD)),

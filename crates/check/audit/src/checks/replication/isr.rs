@@ -13,7 +13,7 @@ use runtime::Observation;
 
 use crate::checks::partitions::sessions::{Asked, Fetched, is_plain};
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Guarantee, Judge, SLACK};
+use crate::checks::requests::judge::{Guarantee, Judge, SLACK, rules};
 use crate::checks::requests::parts::{Key, Partitioned};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::event::Stamped;
@@ -21,7 +21,7 @@ use crate::model::node::client_name;
 use crate::model::replica::Replica;
 use crate::words::hosts;
 
-check::rules! {
+rules! {
     /// Time limit for a follower outside the ISR: when the follower fetches at the high watermark and the start of the
     /// epoch. No other change may be under way, and the leader must have known for 50 ms that the follower's broker is
     /// unfenced and not shutting down.
@@ -112,7 +112,6 @@ impl Leader {
         *joinable_since = (is_joinable && exemption.is_none()).then_some(since);
         if is_joinable {
             x.on(&replica.partition).require_unless(
-                Guarantee::Prompt,
                 x.is_in_time(x.now, since, Duration::ZERO),
                 exemption,
                 ISR_EXPAND,
@@ -164,14 +163,9 @@ impl Leaders {
                     hosts(&before),
                     hosts(maximal)
                 );
-                judge.require(Guarantee::Step, *partition_epoch >= epoch, PARTITION_EPOCH, detail);
+                judge.require(*partition_epoch >= epoch, PARTITION_EPOCH, detail);
                 let keeps_all = before.iter().all(|member| maximal.contains(member));
-                judge.require(
-                    Guarantee::Early,
-                    keeps_all || *partition_epoch != epoch || leader.was_refused,
-                    MAXIMAL_ISR,
-                    detail,
-                );
+                judge.require(keeps_all || *partition_epoch != epoch || leader.was_refused, MAXIMAL_ISR, detail);
                 // A refusal raises the partition epoch, and the metadata may bring that before the response. A change
                 // that was made gains nothing here: with another ISR the whole lag begins again.
                 let has_waited = std::mem::take(&mut leader.has_proposed) || !keeps_all;
@@ -248,7 +242,6 @@ impl Leaders {
                 continue;
             };
             judge.on(partition).require(
-                Guarantee::Early,
                 highest >= needed,
                 ISR_JOIN,
                 format_args!("{} has fetched at offset {highest}; it needs all below {needed}", HostOf(id.0)),
@@ -268,7 +261,6 @@ impl Leaders {
             let seen_at = judge.clock().decided_from(caught_up_at, SLACK);
             let was_recent = follower.caught_up_at.is_some() && !judge.clock().has_passed(seen_at, lag, judge.now);
             judge.on(partition).require(
-                Guarantee::Valid,
                 !has_all && !was_recent,
                 FOLLOWER_REMOVED,
                 format_args!(
@@ -318,7 +310,6 @@ pub fn fetch_written(judge: &Judge<'_>, request: &FetchRequest) {
         };
         let Some(replica) = replica.filter(is_present) else { continue };
         judge.on(&replica.partition).require(
-            Guarantee::Early,
             replica.end.ever(replica.role.since(), |end| end.0 >= part.fetch_offset),
             FOLLOWER_FETCH,
             format_args!("offset {}; its log ends at {}", part.fetch_offset, replica.end.now()),
@@ -335,7 +326,6 @@ pub fn check_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fe
     if epoch >= 0 && served.is_some_and(|it| is_listed(&it.key)) {
         let since = x.model.superseded_since(x.node, replica, epoch).unwrap_or(x.read_at);
         x.require(
-            Guarantee::Fence,
             x.clock().is_in_time(x.read_at, since, Duration::ZERO),
             FOLLOWER_BROKER_EPOCH,
             format_args!("epoch {epoch} of {}; a later one is known since {}", HostOf(replica.0), Seconds(since.0)),

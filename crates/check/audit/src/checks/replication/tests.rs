@@ -56,16 +56,14 @@ fn a_fetch_above_the_high_watermark_is_found() {
     let mut fixture = committed(Keep::Committed);
     fixture.append(1, 1, 1, 0xbb);
     fixture.served(1, 0, 2, 1);
-    let claim = "reads-below-high-watermark/served-above";
-    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some(claim));
+    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some("reads-below-high-watermark/served-above"));
 }
 
 #[test]
 fn a_fetch_above_the_present_high_watermark_is_found() {
     let mut fixture = committed(Keep::Committed);
     fixture.served_under(1, 0, 0, 1, 1);
-    let claim = "reads-below-high-watermark/served-above";
-    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some(claim));
+    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some("reads-below-high-watermark/served-above"));
 }
 
 #[test]
@@ -74,8 +72,7 @@ fn a_follower_serving_uncommitted_records_is_found() {
     fixture.append(2, 1, 1, 0xbb);
     fixture.high_watermark(2, ReplicaRole::Follower, 1, 2, &[]);
     fixture.served(2, 0, 2, 1);
-    let claim = "reads-below-high-watermark/uncommitted";
-    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some(claim));
+    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some("reads-below-high-watermark/uncommitted"));
 }
 
 #[test]
@@ -85,8 +82,7 @@ fn a_fetch_with_other_records_is_found() {
     fixture.append(2, 0, 2, 0xee);
     fixture.high_watermark(2, ReplicaRole::Follower, 2, 1, &[]);
     fixture.served(2, 0, 1, 2);
-    let claim = "reads-below-high-watermark/other-records";
-    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some(claim));
+    assert_eq!(fixture.violated_rule("C-READ-HW").as_deref(), Some("reads-below-high-watermark/other-records"));
 }
 
 #[test]
@@ -184,8 +180,7 @@ fn a_high_watermark_decreasing_in_its_epoch_is_found() {
         fixture.high_watermark(node, role, epoch, 0, &[1, 2, 3]);
         fixture.violated_rule("C-HWMONO")
     };
-    let claim = "latest-never-back/high-watermark";
-    assert_eq!(back(1, ReplicaRole::Leader, 1).as_deref(), Some(claim));
+    assert_eq!(back(1, ReplicaRole::Leader, 1).as_deref(), Some("latest-never-back/high-watermark"));
     assert_eq!(back(3, ReplicaRole::Follower, 1), None, "a follower takes its leader's");
     assert_eq!(back(2, ReplicaRole::Leader, 2), None, "a new leader begins with what it had as follower");
 }
@@ -197,11 +192,10 @@ fn an_acknowledgement_before_the_append_is_found() {
     let mut fixture = committed(Keep::Committed);
     fixture.answered(1, 0, 0, 1, 1);
     assert!(held(fixture, "C-ACK1"));
-    let claim = "acks-one/not-in-log";
     for (base, last, epoch) in [(1, 1, 1), (0, 1, 1), (0, 0, 2)] {
         let mut fixture = committed(Keep::Committed);
         fixture.answered(1, base, last, 1, epoch);
-        assert_eq!(fixture.violated_rule("C-ACK1").as_deref(), Some(claim));
+        assert_eq!(fixture.violated_rule("C-ACK1").as_deref(), Some("acks-one/not-in-log"));
     }
 }
 
@@ -310,8 +304,7 @@ fn only_an_unclean_stop_may_forget_a_log_start() {
     };
     assert_eq!(restart(ProcessEnd::Exited, 3), None);
     assert_eq!(restart(ProcessEnd::Killed, 0), None);
-    let claim = "log-start-monotone/back-over-clean-stop";
-    assert_eq!(restart(ProcessEnd::Exited, 0).as_deref(), Some(claim));
+    assert_eq!(restart(ProcessEnd::Exited, 0).as_deref(), Some("log-start-monotone/back-over-clean-stop"));
 }
 
 /// Everything below offset 2 was deleted, and the client was told so at time 50; then `then` happens.

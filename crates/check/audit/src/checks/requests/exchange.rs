@@ -8,7 +8,7 @@ use protocol::run_time::Time;
 use protocol::{ErrorCode, Offset, Request, TopicPartition};
 use runtime::WireMessage;
 
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::parts::{Key, Partitioned};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::model::partition::lineage::View;
@@ -18,7 +18,7 @@ use crate::model::replica::{Replica, Role};
 use crate::reasons::TOO_LARGE;
 use crate::words::Or;
 
-check::rules! {
+rules! {
     /// Applies to the APIs of partitions, groups and transactions. No UNKNOWN_SERVER_ERROR, except for a compressed
     /// batch that does not expand and a change that is too large for its coordinator's log. A replica gives no error of
     /// coordinators, and a coordinator none of replicas.
@@ -101,7 +101,6 @@ impl<'a> Exchange<'a> {
         let error = ErrorCode::from_code(code);
         if !error.is_ok() {
             self.require_unless(
-                Guarantee::Valid,
                 error != ErrorCode::UnknownServerError && !foreign.contains(&error),
                 exemption,
                 UNKNOWN_ERROR,
@@ -134,12 +133,7 @@ impl<'a> Exchange<'a> {
             }
         }
         let wrong = wrong.or_else(|| asked.into_iter().find(|(_, (_, is_answered))| !is_answered).map(|(key, _)| key));
-        self.require(
-            Guarantee::Valid,
-            wrong.is_none(),
-            PARTITIONS_OF_RESPONSE,
-            format_args!("{}", Or(wrong.as_ref(), "none")),
-        );
+        self.require(wrong.is_none(), PARTITIONS_OF_RESPONSE, format_args!("{}", Or(wrong.as_ref(), "none")));
         pairs
     }
 
@@ -160,7 +154,6 @@ impl<'a> Exchange<'a> {
         let replica = self.replica(home);
         if is_accepted {
             self.require(
-                Guarantee::Fence,
                 replica.is_some_and(|replica| replica.role.ever(self.read_at, Role::leads)),
                 NOT_COORDINATOR,
                 format_args!("it does not lead {home}"),

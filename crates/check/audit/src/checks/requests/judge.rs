@@ -48,6 +48,66 @@ pub enum Guarantee {
     ShareReplay,
 }
 
+/// A rule with the check that counts its items.
+#[derive(Clone, Copy)]
+pub struct ProtocolRule {
+    declaration: &'static Rule,
+    pub guarantee: Guarantee,
+}
+
+impl ProtocolRule {
+    /// Finds the check by the slug with which the rule's name begins. `rules!` calls this at compile time.
+    pub const fn new(declaration: &'static Rule) -> Self {
+        let name = declaration.name.as_bytes();
+        let mut slash = 0;
+        while name[slash] != b'/' {
+            slash += 1;
+        }
+
+        let guarantee = match name.split_at(slash).0 {
+            b"stale-refused" => Guarantee::Fence,
+            b"valid-accepted" => Guarantee::Valid,
+            b"committed-first" => Guarantee::Early,
+            b"epoch-steps" => Guarantee::Step,
+            b"answered-in-time" => Guarantee::Prompt,
+            b"fetch-sessions" => Guarantee::Session,
+            b"responses-match-state" => Guarantee::State,
+            b"authorized" => Guarantee::Acl,
+            b"authenticated" => Guarantee::Login,
+            b"quotas-kept" => Guarantee::Quota,
+            b"share-done" => Guarantee::ShareDone,
+            b"share-exclusive" => Guarantee::ShareExclusive,
+            b"share-owner" => Guarantee::ShareOwner,
+            b"share-count" => Guarantee::ShareCount,
+            b"share-complete" => Guarantee::ShareComplete,
+            b"share-start" => Guarantee::ShareStart,
+            b"share-true" => Guarantee::ShareTrue,
+            b"share-window" => Guarantee::ShareWindow,
+            b"share-replay" => Guarantee::ShareReplay,
+            _ => panic!("the rule's name does not begin with the slug of a protocol check"),
+        };
+        Self { declaration, guarantee }
+    }
+}
+
+/// Like `check::rules!`, but each constant is a [`ProtocolRule`].
+macro_rules! declare_protocol_rules {
+    ($(
+        $(#[doc = $doc:literal])*
+        $vis:vis $constant:ident = $name:literal, $message:literal $(, tags: $tags:tt)?;
+    )+) => {
+        mod declarations {
+            check::rules!($($(#[doc = $doc])* pub(super) $constant = $name, $message $(, tags: $tags)?;)+);
+        }
+
+        $($vis const $constant: $crate::checks::requests::judge::ProtocolRule =
+            $crate::checks::requests::judge::ProtocolRule::new(declarations::$constant);)+
+
+        pub(crate) const RULES: &[&check::Rule] = declarations::RULES;
+    };
+}
+pub(crate) use declare_protocol_rules as rules;
+
 /// By [`Guarantee`].
 pub type Tallies = RefCell<[Tally; 19]>;
 
@@ -116,39 +176,32 @@ impl<'a> Judge<'a> {
 
     /// Checks one rule. `detail` has the values that show a violation.
     #[track_caller]
-    pub fn require(&self, guarantee: Guarantee, holds: bool, rule: &Rule, detail: Arguments<'_>) {
-        self.require_unless(guarantee, holds, None, rule, detail);
+    pub fn require(&self, holds: bool, rule: ProtocolRule, detail: Arguments<'_>) {
+        self.require_unless(holds, None, rule, detail);
     }
 
     /// Like [`Self::require`]. `exemption` names an observed event that allows a violation.
     #[track_caller]
-    pub fn require_unless(
-        &self,
-        guarantee: Guarantee,
-        holds: bool,
-        exemption: Option<Reason>,
-        rule: &Rule,
-        detail: Arguments<'_>,
-    ) {
+    pub fn require_unless(&self, holds: bool, exemption: Option<Reason>, rule: ProtocolRule, detail: Arguments<'_>) {
         if holds {
-            self.tallies.borrow_mut()[guarantee as usize].judged += 1;
+            self.tallies.borrow_mut()[rule.guarantee as usize].judged += 1;
         } else {
-            self.violation_unless(guarantee, exemption, rule, detail);
+            self.violation_unless(exemption, rule, detail);
         }
     }
 
     #[cold]
     #[track_caller]
-    fn violation_unless(&self, guarantee: Guarantee, exemption: Option<Reason>, rule: &Rule, detail: Arguments<'_>) {
+    fn violation_unless(&self, exemption: Option<Reason>, rule: ProtocolRule, detail: Arguments<'_>) {
         match exemption {
-            Some(why) => self.exempt(guarantee, why),
-            None => self.record_violation(guarantee, self.violation(rule, detail)),
+            Some(why) => self.exempt(rule.guarantee, why),
+            None => self.record_violation(rule.guarantee, self.violation(rule, detail)),
         }
     }
 
     /// Checks that the host's fault-adjusted clock shows no more than `bound` and [`SLACK`] since a time.
     #[track_caller]
-    pub fn within(&self, since: Time, bound: Duration, rule: &Rule, detail: Arguments<'_>) {
+    pub fn within(&self, since: Time, bound: Duration, rule: ProtocolRule, detail: Arguments<'_>) {
         self.within_unless(since, bound, None, rule, detail);
     }
 
@@ -159,21 +212,21 @@ impl<'a> Judge<'a> {
         since: Time,
         bound: Duration,
         exemption: Option<Reason>,
-        rule: &Rule,
+        rule: ProtocolRule,
         detail: Arguments<'_>,
     ) {
         if self.now > since + bound + SLACK && self.clock().is_disk_full() {
-            return self.exempt(Guarantee::Prompt, DISK_FULL);
+            return self.exempt(rule.guarantee, DISK_FULL);
         }
         if self.is_in_time(self.now, since, bound) {
             if self.node.too_large_at >= Some(since) && self.now > self.clock().deadline(since, bound, []).at {
                 instrument::sometimes!("deadline_extended_by_large_change");
             }
-            return self.require(Guarantee::Prompt, true, rule, detail);
+            return self.require(true, rule, detail);
         }
         let deadline = self.deadline(since, bound);
         let detail = format_args!("{detail}; due at {}; the host's stopwatch {deadline}", Seconds((since + bound).0));
-        self.require_unless(Guarantee::Prompt, false, exemption, rule, detail);
+        self.require_unless(false, exemption, rule, detail);
     }
 
     /// Whether the node may act as late as `at` on a wait that began at `since` and may take `bound`.
@@ -198,8 +251,8 @@ impl<'a> Judge<'a> {
     /// Describes a violation. Only a later step may prove it: see [`Self::record_violation`].
     #[cold]
     #[track_caller]
-    pub fn violation(&self, rule: &Rule, detail: Arguments<'_>) -> Violation {
-        let mut violation = Violation::of(rule);
+    pub fn violation(&self, rule: ProtocolRule, detail: Arguments<'_>) -> Violation {
+        let mut violation = Violation::of(rule.declaration);
         violation.partition = self.partition.cloned();
         violation.evidence.extend(self.partition.map(|partition| ("partition", partition.to_string())));
         let names = self.names.iter().flatten().filter(|(_, name)| !name.is_empty());

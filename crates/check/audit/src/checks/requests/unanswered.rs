@@ -8,12 +8,12 @@ use protocol::messages::{DeleteRecordsRequest, FetchRequest, ProduceRequest};
 use protocol::run_time::{Time, nanos};
 use runtime::WireMessage;
 
-use crate::checks::requests::judge::Judge;
+use crate::checks::requests::judge::{Judge, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip};
 use crate::event::MessageTimes;
 use crate::model::node::limits::millis;
 
-check::rules! {
+rules! {
     /// Time limit for a request whose connection is closed: `MaxWaitMs`; the timeout of DeleteRecords, and of Produce
     /// outside transactions; 500 ms if the request waits for no other node.
     NO_RESPONSE = "answered-in-time/no-response", "a request got no response in its time";

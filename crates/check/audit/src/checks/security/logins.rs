@@ -12,14 +12,14 @@ use protocol::{ApiKey, ErrorCode, Str};
 use runtime::WireMessage;
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Guarantee, SLACK};
+use crate::checks::requests::judge::{SLACK, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling};
 use crate::checks::security::client::Client;
 use crate::checks::security::needs;
 use crate::event::MessageTimes;
 use crate::words::Listed;
 
-check::rules! {
+rules! {
     /// A request between handshake and login gets ILLEGAL_SASL_STATE.
     DURING_LOGIN = "authenticated/during-login", "a node served a connection in the middle of its login";
     /// Only ApiVersions and SASL come before the login.
@@ -96,17 +96,15 @@ impl Login {
                 let mut codes = SortedSet::new();
                 x.count(needs::parts(x, &mut |_, code| _ = codes.insert(code)));
                 x.require(
-                    Guarantee::Login,
                     codes == [ErrorCode::IllegalSaslState.code()].into(),
                     DURING_LOGIN,
                     format_args!("the codes are {}", Listed(codes.iter().copied().map(ErrorCode::from_code))),
                 );
             }
             (_, None) => {
-                x.require(Guarantee::Login, false, WITHOUT_LOGIN, format_args!("it has no user"));
+                x.require(false, WITHOUT_LOGIN, format_args!("it has no user"));
             }
             (_, Some((user, since))) => x.about("user", user).require(
-                Guarantee::Login,
                 client.limits.login.is_zero() || x.shown(x.read_at) <= x.shown(*since) + client.limits.login + SLACK,
                 AFTER_SESSION,
                 format_args!("its last login was at {}, for {}", Seconds(since.0), Seconds(nanos(client.limits.login))),
@@ -122,7 +120,6 @@ impl Login {
         let salt = field(&response.auth_bytes, "s=").and_then(|salt| STANDARD.decode(salt).ok());
         let mut known = client.versions.clone().map(|version| client.committed.salt(version, &user, mechanism));
         x.about("user", &user).require(
-            Guarantee::Login,
             known.any(|known| known.map(|it| &it[..]) == salt.as_deref()),
             CREDENTIAL,
             format_args!("{}", if salt.is_some() { "its challenge has another salt" } else { "it refused the user" }),

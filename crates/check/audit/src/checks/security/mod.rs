@@ -25,7 +25,7 @@ use runtime::{Fact, WireMessage};
 use crate::checker::Hindered;
 use crate::checks::partitions::produce::header;
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::parts::Partitioned;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::checks::security::client::Client;
@@ -39,7 +39,7 @@ use crate::model::clock::Restart;
 use crate::model::track::Track;
 use crate::words::Or;
 
-check::rules! {
+rules! {
     /// The connection is muted during the wait.
     SERVED_EARLY = "quotas-kept/served-early", "a throttled connection was served before its wait was over";
     /// A broker's metadata have its own registration.
@@ -230,7 +230,6 @@ impl Access {
         }
         if let Some(ends_at) = self.muted.get(&request.route.connection).map(|end| *end.start()) {
             x.require(
-                Guarantee::Quota,
                 x.shown(x.now) >= ends_at,
                 SERVED_EARLY,
                 format_args!("it ends at {}", Seconds(x.clock().timers.true_time(ends_at).0)),
@@ -248,7 +247,7 @@ impl Access {
                         Or(*applied, "no offset"),
                         Or(*registered, "no offset")
                     );
-                    x.require(Guarantee::Acl, false, BEFORE_ACLS, detail);
+                    x.require(false, BEFORE_ACLS, detail);
                 }
                 client.check_part(x, in_force, permissions, code);
                 is_denied |= permissions::is_denial(code);
@@ -286,7 +285,6 @@ impl Access {
                 let request =
                     known::of(&mut self.processes, &judge.node.host).denied.remove(&batch.header.crc).or_no_item()?;
                 judge.on(partition).about("user", &self.user(&request)).require(
-                    Guarantee::Acl,
                     self.may_write(judge, &request, Resource::Topic(name_of(&partition.topic)))?,
                     FORBIDDEN_APPEND,
                     format_args!("it came with acks=0 from {}", request.route.from),

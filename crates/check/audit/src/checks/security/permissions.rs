@@ -3,14 +3,14 @@
 use check::Reason;
 use protocol::ErrorCode;
 
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Judge, rules};
 use crate::checks::security::client::Client;
 use crate::checks::security::committed::{Resource, Version};
 use crate::checks::security::needs::Right;
 use crate::reasons::REFUSED_FIRST;
 use crate::words::Listed;
 
-check::rules! {
+rules! {
     /// A part is denied only if a right is missing.
     DENIED = "authorized/denied", "a node denied what its ACLs allow";
     /// A part that is not denied has its rights, and so has each name in a list.
@@ -66,7 +66,6 @@ impl Client<'_> {
         if is_denial(code.code()) {
             let mut meant = permissions.iter().filter(|right| denial(right.1) == code);
             judge.require(
-                Guarantee::Acl,
                 meant.any(|right| self.versions.clone().any(|version| !self.has(version, right))),
                 DENIED,
                 format_args!("{code}, but none of {} explains that", Listed(permissions)),
@@ -76,7 +75,6 @@ impl Client<'_> {
                 let is_allowed_here = self.versions.clone().any(|version| self.has(version, right));
                 let is_allowed = || (in_force..=self.committed.newest()).any(|version| self.has(version, right));
                 judge.require_unless(
-                    Guarantee::Acl,
                     is_allowed_here && (*self.versions.start() >= in_force || is_allowed()),
                     is_allowed_here.then_some(BEHIND).or(self.why_undecided(permissions, code)),
                     FORBIDDEN_REQUEST,

@@ -13,7 +13,7 @@ use runtime::WireMessage;
 
 use crate::checks::partitions::sessions::{Reader, size};
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::parts::Partitioned;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::checks::security::client::Client;
@@ -21,7 +21,7 @@ use crate::checks::security::committed::Account;
 use crate::model::clock::TIMER_STEP;
 use crate::model::node::limits::millis;
 
-check::rules! {
+rules! {
     /// A wait is at most the time that the client's own bytes of 12 s take, and for Produce 10 s less. A wait for
     /// request time is at most 1 s. Without a quota there is no wait.
     THROTTLED_TOO_MUCH = "quotas-kept/throttled-too-much", "a client was throttled for more than it had used";
@@ -158,7 +158,6 @@ impl QuotaUsage {
             });
             let most = waits.chain(quotas("request_percentage").flatten().map(|_| span)).max();
             x.require(
-                Guarantee::Quota,
                 most.is_some_and(|most| wait <= most.saturating_add(TIMER_STEP)),
                 THROTTLED_TOO_MUCH,
                 format_args!(
@@ -187,7 +186,6 @@ impl QuotaUsage {
         // `ThrottleTimeMs` has 31 bits.
         let required_end = time(before, quota).saturating_add(own).saturating_sub(window + span).min(millis(i32::MAX));
         x.require(
-            Guarantee::Quota,
             wait >= required_end,
             THROTTLED_TOO_LITTLE,
             format_args!(

@@ -6,13 +6,13 @@
 use protocol::ErrorCode;
 use protocol::run_time::Time;
 
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::share_groups::spans::{ALL, Offsets, Shown, Spans};
 use crate::checks::share_groups::state::{Acknowledging, Action, Confirmed, Delivery, Leader, Target, Term};
 use crate::checks::share_groups::subject::Subject;
 
-check::rules! {
+rules! {
     /// Offsets that the start offset may have passed are ignored.
     FOREIGN = "share-owner/foreign", "an acknowledgement succeeded for a record that its member did not hold", tags: [Member];
     /// With INVALID_RECORD_STATE. For all other rules such a request has changed nothing, like one that is malformed,
@@ -114,7 +114,6 @@ fn check_holder(subject: &Subject<'_>, leader: &Leader, term: &Term, request: &A
         foreign.remove(0..source.highest_start(leader, term));
     }
     subject.require_none(
-        Guarantee::ShareOwner,
         foreign.within(ALL).flat_map(|(offsets, _)| source.records(offsets, term)),
         FOREIGN,
         format_args!("by {}", request.member),
@@ -136,12 +135,7 @@ fn check_refusal(subject: &Subject<'_>, leader: &Leader, request: &Acknowledging
         }
         named = offsets;
     }
-    subject.require_always(
-        Guarantee::ShareOwner,
-        !holds_all,
-        REFUSED,
-        format_args!("{} by {}", Shown(&named), request.member),
-    );
+    subject.require_always(!holds_all, REFUSED, format_args!("{} by {}", Shown(&named), request.member));
 }
 
 fn take_back(leader: &mut Leader, term: &mut Term, request: &Acknowledging) {

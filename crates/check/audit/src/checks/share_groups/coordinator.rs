@@ -7,7 +7,7 @@ use protocol::messages::{
 use protocol::{LeaderEpoch, Offset};
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown, stored};
 use crate::checks::requests::write::Write;
 use crate::checks::share_groups::losses::Part;
@@ -18,7 +18,7 @@ use crate::model::partition::lineage::{Stamp, View};
 use crate::model::partition::versions::States;
 use crate::words::Or;
 
-check::rules! {
+rules! {
     /// Since its last tombstone.
     NO_SNAPSHOT = "share-replay/no-snapshot", "an update of a share-partition has no snapshot before it";
     /// Each DeleteShareGroupState allows one tombstone to the process that has read it. After a timeout that is
@@ -83,12 +83,7 @@ pub fn written(subject: &Subject<'_>, share: &mut SharePartition, kind: i16, wri
     let after = if kind == SNAPSHOT {
         snapshot(write, last_tombstone)?
     } else {
-        subject.require(
-            Guarantee::ShareReplay,
-            before.is_some(),
-            NO_SNAPSHOT,
-            format_args!("at {}", write.stamp.offset),
-        );
+        subject.require(before.is_some(), NO_SNAPSHOT, format_args!("at {}", write.stamp.offset));
         updated(before.or_no_item()?, &write.value().or_undecoded()?)
     };
     check_epochs(subject, share, before, &after);
@@ -135,7 +130,6 @@ fn deleted(subject: &Subject<'_>, share: &mut SharePartition, write: &Write<'_>)
     match share.asked_deletions.iter().position(is_own).map(|index| share.asked_deletions.remove(index)) {
         Some(request) if request.has_timed_out => subject.unchecked(Guarantee::ShareReplay, Unknown::Outcome),
         request => subject.require_always(
-            Guarantee::ShareReplay,
             request.is_some() || !step.access.has_topic(subject.key.topic_id),
             DELETED,
             format_args!("at {}", write.stamp.offset),
@@ -196,7 +190,6 @@ fn check_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&S
             let old = before.leader_epoch;
             let new = after.leader_epoch;
             subject.require(
-                Guarantee::ShareReplay,
                 new == old || new > old && share.asked_leader_epochs.contains(&new),
                 LEADER_EPOCH,
                 format_args!("{new} after {old}"),
@@ -206,7 +199,6 @@ fn check_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&S
             let old = before.map(|before| before.term.state_epoch);
             let new = after.term.state_epoch;
             subject.require(
-                Guarantee::ShareReplay,
                 Some(new) > old && share.asked_state_epochs.contains(&new),
                 STATE_EPOCH,
                 format_args!("{new} after {}", Or(old, "none")),
@@ -217,18 +209,12 @@ fn check_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&S
 
 fn check_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Content) {
     let detail = format_args!("{} after {}", after.start, before.start);
-    subject.require(Guarantee::ShareStart, after.start >= before.start, FELL, detail);
-    subject.require(
-        Guarantee::ShareReplay,
-        after.covers(before),
-        WRONG_SNAPSHOT,
-        format_args!("{after}; before: {before}"),
-    );
+    subject.require(after.start >= before.start, FELL, detail);
+    subject.require(after.covers(before), WRONG_SNAPSHOT, format_args!("{after}; before: {before}"));
     let Some(source) = subject.source(Guarantee::ShareStart) else { return };
     // The result of `share.auto.offset.reset` is stored only with the first write.
     let from = if before.start < 0 { term.loaded_start } else { before.start };
     subject.require_none(
-        Guarantee::ShareStart,
         source.unfinished(from..after.start, term),
         PASSED,
         format_args!("from {from} to {}", after.start),
@@ -236,7 +222,6 @@ fn check_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Co
     for (offsets, _) in after.states.within(ALL).filter(|(_, state)| state.is_finished()) {
         for new in term.stored_finished.gaps(offsets) {
             subject.require_none(
-                Guarantee::ShareComplete,
                 source.unfinished(new, term),
                 FINISHED_EARLY,
                 format_args!("in the state with {after}"),
@@ -250,7 +235,6 @@ fn check_change(subject: &Subject<'_>, term: &Term, before: &Content, after: &Co
 pub fn pruned(subject: &Subject<'_>, share: &SharePartition, view: View<'_>, start: Offset) -> Ruling<Stamp> {
     let (_, state) = stored(Guarantee::ShareReplay, share.stored.below(view, view.epoch.committed))?;
     subject.require(
-        Guarantee::ShareReplay,
         start <= state.snapshot.offset,
         PRUNED,
         format_args!("it is {start}, and the last committed snapshot is at {}", state.snapshot.offset),
@@ -268,7 +252,6 @@ pub fn read(subject: &Subject<'_>, x: &Exchange<'_>, share: &SharePartition, res
     let states = states(subject, x, share)?;
     let content = content!(result);
     subject.require(
-        Guarantee::ShareReplay,
         states.committed(|it| it.term.state_epoch == result.state_epoch && it.content == content),
         READ,
         format_args!("{content}; the log has {}", Or(states.newest().map(|it| &it.content), "none")),
@@ -280,14 +263,12 @@ pub fn wrote(subject: &Subject<'_>, x: &Exchange<'_>, share: &SharePartition, as
     let states = states(subject, x, share)?;
     let passes = |asked: i32, stored: i32| asked == -1 || asked >= stored;
     subject.require(
-        Guarantee::ShareReplay,
         states.ever(|it| passes(asked.state_epoch, it.term.state_epoch) && passes(asked.leader_epoch, it.leader_epoch)),
         UNFENCED,
         format_args!("state epoch {} and leader epoch {}", asked.state_epoch, asked.leader_epoch),
     );
     let content = content!(asked);
     subject.require(
-        Guarantee::ShareReplay,
         states.committed(|it| it.content.start >= content.start && it.content.covers(&content)),
         EARLY,
         format_args!("{content}"),

@@ -9,9 +9,10 @@ use crate::checks::requests::exchange::Exchange;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip};
 use crate::checks::share_groups::followed::{Followed, Shares};
 use crate::checks::share_groups::losses::has_taken;
-use crate::checks::share_groups::state::{Deletion, Key, RequestId};
+use crate::checks::share_groups::state::{Deletion, Key};
 use crate::checks::share_groups::subject::Step;
 use crate::checks::share_groups::{coordinator, offsets};
+use crate::model::coordinators::deletions::RequestId;
 
 impl Shares {
     pub(super) fn coordinator_is_asked(&mut self, step: Step<'_>, message: &WireMessage) -> Ruling {

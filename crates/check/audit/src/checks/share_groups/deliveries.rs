@@ -7,7 +7,7 @@ use protocol::Str;
 use protocol::run_time::nanos;
 use runtime::ShareLimits;
 
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::share_groups::settings::InWords;
 use crate::checks::share_groups::spans::{Offsets, Shown};
@@ -15,7 +15,7 @@ use crate::checks::share_groups::state::{Confirmed, Delivery, Leader, Term};
 use crate::checks::share_groups::subject::Subject;
 use crate::checks::share_groups::{acknowledgements, progress};
 
-check::rules! {
+rules! {
     /// Lock time, limit, window and isolation level, by the metadata that the leader has applied.
     PROPERTIES = "share-exclusive/properties", "a leader delivers records under other properties than their group has", tags: [Group];
     /// A leader of an earlier epoch than the confirming one may deliver it. Records below the log's start, and those
@@ -92,7 +92,6 @@ pub fn acquired(subject: &Subject<'_>, leader: &mut Leader, term: &mut Term, acq
 fn check_settings(subject: &Subject<'_>, used: ShareLimits) {
     let Some(set) = subject.settings() else { return subject.unchecked(Guarantee::ShareExclusive, Unknown::Limits) };
     subject.require_always(
-        Guarantee::ShareExclusive,
         used == set,
         PROPERTIES,
         format_args!("it uses {}, the group has {}", InWords(used), InWords(set)),
@@ -108,10 +107,10 @@ fn check_done(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Ac
         }
         let detail = format_args!("{}, in leader epoch {}", Shown(&offsets), leader.epoch);
         let exemption = || why_unaware(subject, leader, confirmed, &offsets);
-        subject.require_unless(Guarantee::ShareDone, false, exemption, DELIVERED_AGAIN, detail);
+        subject.require_unless(false, exemption, DELIVERED_AGAIN, detail);
     }
     for offsets in term.done.gaps(acquired.offsets.clone()) {
-        subject.require_always(Guarantee::ShareDone, true, DELIVERED_AGAIN, format_args!("{}", Shown(&offsets)));
+        subject.require_always(true, DELIVERED_AGAIN, format_args!("{}", Shown(&offsets)));
     }
 }
 
@@ -137,44 +136,38 @@ fn check_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) 
             Seconds(nanos(lock))
         );
         let has_lock_ended = subject.has_passed(before.locked_earliest, lock);
-        subject.require_always(Guarantee::ShareExclusive, is_given_up || has_lock_ended, LOCKED, detail);
+        subject.require_always(is_given_up || has_lock_ended, LOCKED, detail);
         if is_given_up && !has_lock_ended {
             // A write that fails gives the record back to its holder.
-            subject.require_always(
-                Guarantee::ShareExclusive,
-                leader.writing.within(offsets.clone()).next().is_none(),
-                IN_TRANSITION,
-                detail,
-            );
+            subject.require_always(leader.writing.within(offsets.clone()).next().is_none(), IN_TRANSITION, detail);
         }
     }
     for offsets in leader.deliveries.gaps(acquired.offsets.clone()) {
-        subject.require_always(Guarantee::ShareExclusive, true, LOCKED, format_args!("{}", Shown(&offsets)));
+        subject.require_always(true, LOCKED, format_args!("{}", Shown(&offsets)));
     }
 }
 
 fn check_count(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &Acquired<'_>) {
     let Acquired { ref offsets, count, limits, .. } = *acquired;
     subject.require_always(
-        Guarantee::ShareCount,
         (1..=limits.deliveries).contains(&count),
         LIMIT,
         format_args!("{count} for {}; the limit is {}", Shown(offsets), limits.deliveries),
     );
     for (offsets, before) in leader.deliveries.within(offsets.clone()) {
         let detail = format_args!("{count} after {} for {}", before.count, Shown(&offsets));
-        subject.require_always(Guarantee::ShareCount, count == before.count + 1, STEP, detail);
+        subject.require_always(count == before.count + 1, STEP, detail);
     }
     for first in leader.deliveries.gaps(offsets.clone()) {
         let is_new = !term.counts.gaps(first.clone()).is_empty();
         let before = if is_new { 0 } else { term.counts.within(first.clone()).map(|(_, it)| *it).min().unwrap_or(0) };
         let detail = format_args!("{count} after {before} for {}", Shown(&first));
-        subject.require(Guarantee::ShareCount, count <= before + 1, INVENTED, detail);
+        subject.require(count <= before + 1, INVENTED, detail);
         for (offsets, release) in term.released.each_within(first.clone()) {
             if release.leader_epoch <= leader.epoch {
                 let detail = format_args!("{count} after {} for {}", release.count, Shown(&offsets));
                 let exemption = || why_unaware(subject, leader, release, &offsets);
-                subject.require_unless(Guarantee::ShareCount, count > release.count, exemption, FORGOTTEN, detail);
+                subject.require_unless(count > release.count, exemption, FORGOTTEN, detail);
             }
         }
     }
@@ -188,7 +181,6 @@ fn check_window(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &
     let start = source.highest_start(leader, term);
     let window = acquired.limits.window;
     subject.require_unless(
-        Guarantee::ShareWindow,
         base - start < window,
         || subject.why_replaced(start).or_else(|| subject.why_replaced(base)),
         EXCEEDED,

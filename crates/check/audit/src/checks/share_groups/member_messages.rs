@@ -11,10 +11,11 @@ use crate::checks::requests::judge::Guarantee;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown};
 use crate::checks::share_groups::followed::{Followed, Shares};
 use crate::checks::share_groups::spans::{ALL, Spans, inclusive};
-use crate::checks::share_groups::state::{Acknowledging, Action, Key, RequestId};
+use crate::checks::share_groups::state::{Acknowledging, Action, Key};
 use crate::checks::share_groups::subject::{Step, Subject};
 use crate::checks::share_groups::{acknowledgements, progress, responses};
 use crate::event::MessageTimes;
+use crate::model::coordinators::deletions::RequestId;
 
 /// Takes the acknowledgements of a ShareFetch or a ShareAcknowledge request, whose parts differ only in their types.
 macro_rules! acknowledge {

@@ -4,13 +4,13 @@ use check::Reason;
 use check::lost::GROUP_CROSSED;
 use protocol::run_time::Time;
 
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::share_groups::spans::Offsets;
 use crate::checks::share_groups::state::{SharePartition, Term};
 use crate::checks::share_groups::subject::Subject;
 use crate::words::Listed;
 
-check::rules! {
+rules! {
     /// Else an earlier write is not fenced (KAFKA-20910).
     RESET = "share-start/reset", "an altered start offset was not stored with a new state epoch", tags: [Offsets];
     /// In DescribeShareGroupOffsets.
@@ -22,7 +22,6 @@ check::rules! {
 pub fn altered(subject: &Subject<'_>, share: &SharePartition, starts: &[i64], read_at: Time) {
     let mut initializations = share.terms.values().map(|term| term.initialized);
     subject.require(
-        Guarantee::ShareStart,
         initializations.any(|(at, stored)| at >= read_at && starts.contains(&stored)),
         RESET,
         format_args!("offset {}", Listed(starts.iter())),
@@ -38,7 +37,7 @@ pub fn described(subject: &Subject<'_>, share: &SharePartition, start: i64, lag:
     if is_current && lag >= 0 && term.done.gaps(start..end.0).is_empty() {
         let exemption = || why_any_forgotten(subject, term, start..end.0);
         let detail = format_args!("{lag}, from {start} to {end}");
-        subject.require_unless(Guarantee::ShareComplete, lag == 0, exemption, LAG, detail);
+        subject.require_unless(lag == 0, exemption, LAG, detail);
     }
 }
 

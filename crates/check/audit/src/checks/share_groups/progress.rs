@@ -8,7 +8,7 @@ use history::Seconds;
 use protocol::run_time::Time;
 use protocol::{Offset, Str};
 
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::share_groups::acknowledgements::{is_surely_held, log_start};
 use crate::checks::share_groups::source::Source;
@@ -16,7 +16,7 @@ use crate::checks::share_groups::spans::{ALL, Shown, Spans};
 use crate::checks::share_groups::state::{Leader, PassedOver, Term};
 use crate::checks::share_groups::subject::Subject;
 
-check::rules! {
+rules! {
     /// The write must begin as soon as no other is under way.
     SESSION_END = "share-complete/session-end", "a leader does not release a record whose member's session has ended", tags: [Member];
     /// Fetches get later records or none for 1 s, although no lock and no write holds it.
@@ -49,7 +49,6 @@ pub fn check_releases(subject: &Subject<'_>, leader: &mut Leader) {
     let Some((offsets, &ended_at)) = leader.unreleased.within(log_start(subject)..i64::MAX).next() else { return };
     if subject.keeps(leader) && leader.writes == 0 && !judge.is_in_time(judge.now, ended_at, Duration::ZERO) {
         subject.require_always(
-            Guarantee::ShareComplete,
             false,
             SESSION_END,
             format_args!("{}; the session ended at {}", Shown(&offsets), Seconds(ended_at.0)),
@@ -84,7 +83,7 @@ pub fn passed_over(subject: &Subject<'_>, leader: &mut Leader, term: &Term, end:
     let Some(offset) = first_available(&judge, source, leader, term, end) else {
         leader.looked_at = judge.now;
         leader.passed_over = None;
-        return subject.require(Guarantee::ShareComplete, true, PASSED_OVER, format_args!("none below {end}"));
+        return subject.require(true, PASSED_OVER, format_args!("none below {end}"));
     };
     let delivery = leader.deliveries.within(offset..offset + 1).next().map(|(_, delivery)| delivery);
     // The end of its delivery may wait for this write or for the next one.
@@ -97,7 +96,6 @@ pub fn passed_over(subject: &Subject<'_>, leader: &mut Leader, term: &Term, end:
     leader.passed_over = Some(PassedOver { offset, since });
     let damage = subject.replica().and_then(|replica| replica.damage.at(Offset(offset), since));
     subject.require_unless(
-        Guarantee::ShareComplete,
         judge.is_in_time(asked_at, since, GRACE),
         || damage.or(subject.why_deleted()).or_else(|| subject.why_replaced(offset)),
         PASSED_OVER,

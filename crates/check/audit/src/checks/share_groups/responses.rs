@@ -5,7 +5,7 @@ use protocol::messages::share_fetch_response::PartitionData;
 use protocol::run_time::Time;
 use protocol::{Offset, Str};
 
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::share_groups::source::Source;
 use crate::checks::share_groups::spans::{ALL, Shown, Spans, inclusive};
@@ -15,7 +15,7 @@ use crate::model::partition::written::TransactionEnd;
 use crate::model::replica::Replica;
 use crate::reasons::REMOVED;
 
-check::rules! {
+rules! {
     /// Also with another delivery count.
     NOT_ACQUIRED = "share-exclusive/not-acquired", "a ShareFetch response delivers records that were not acquired for its member", tags: [Member];
     /// The high watermark is that of the partition's leader.
@@ -38,7 +38,6 @@ pub fn check_acquired(subject: &Subject<'_>, leader: &Leader, term: &Term, membe
         let is_known = leader.deliveries.gaps(offsets.clone()).into_iter().all(|gap| term.done.gaps(gap).is_empty());
         let mut deliveries = leader.deliveries.within(offsets.clone());
         subject.require_always(
-            Guarantee::ShareExclusive,
             is_known && deliveries.all(|(_, it)| it.count > count || it.count == count && it.member == *member),
             NOT_ACQUIRED,
             format_args!("{} with delivery count {count} to {member}", Shown(&offsets)),
@@ -55,7 +54,6 @@ pub fn check_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
     }
     let end = Offset(missing.end());
     subject.require_always(
-        Guarantee::ShareTrue,
         replica.high_watermark.ever(read_at, |committed| end <= *committed),
         UNCOMMITTED,
         format_args!("offset {}; the high watermark is {}", end.plus(-1), replica.high_watermark.now()),
@@ -72,7 +70,6 @@ pub fn check_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
         let harm = source.log.is_removed(base).then_some(REMOVED).or(replica.damage.at(base, read_at));
         let committed = source.batch_at(base.0);
         subject.require_unless(
-            Guarantee::ShareTrue,
             committed.is_some_and(|(first, batch)| first == base.0 && batch.crc == header.crc),
             || harm.or_else(|| subject.why_replaced(base.0)),
             OTHER_BATCH,
@@ -83,7 +80,6 @@ pub fn check_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
         }
     }
     subject.require_none_unless(
-        Guarantee::ShareTrue,
         missing.within(ALL).flat_map(|(offsets, ())| source.records(offsets, term)),
         |absent| replica.damage.at(Offset(absent), read_at),
         ABSENT,
@@ -101,7 +97,6 @@ fn check_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica,
     let misread = replica.damage.has_misread_batches().then_some(Unknown::Damage.into());
     let harm = source.log.is_removed(stable).then_some(REMOVED).or(misread);
     subject.require_unless(
-        Guarantee::ShareTrue,
         base < stable,
         || harm.or_else(|| subject.why_replaced(stable.0)),
         UNSTABLE,
@@ -116,7 +111,6 @@ fn check_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica,
     let is_missed = subject.step.judge.is_some_and(|judge| source.log.may_have_missed(judge.node.id, marker));
     let harm = is_missed.then_some(REMOVED).or(replica.damage.between(base, marker.stamp.offset, read_at)).or(misread);
     subject.require_unless(
-        Guarantee::ShareTrue,
         marker.commits,
         || harm.or_else(|| subject.why_replaced(base.0)),
         ABORTED,

@@ -7,9 +7,9 @@ use std::time::Duration;
 use collections::{SortedMap, SortedSet};
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset, Str, Uuid};
-use runtime::WireMessage;
 
 use crate::checks::share_groups::spans::{ALL, Offsets, Shown, Spans};
+use crate::model::coordinators::deletions::RequestId;
 use crate::model::partition::lineage::Stamp;
 use crate::model::partition::versions::Versions;
 
@@ -23,18 +23,6 @@ pub struct Key {
 impl Key {
     pub fn new(group: &Str, topic_id: Uuid, partition: i32) -> Self {
         Self { group: group.detached(), topic_id, partition }
-    }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct RequestId {
-    connection: u64,
-    correlation_id: i32,
-}
-
-impl RequestId {
-    pub fn of(request: &WireMessage) -> Self {
-        Self { connection: request.route.connection, correlation_id: request.correlation_id }
     }
 }
 

@@ -4,14 +4,14 @@ use std::fmt::Arguments;
 use std::sync::Arc;
 use std::time::Duration;
 
+use check::Reason;
 use check::lost::GROUP_CROSSED;
-use check::{Reason, Rule};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
 use runtime::ShareLimits;
 
 use crate::checks::groups::state::Groups;
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, ProtocolRule};
 use crate::checks::requests::ruling::Unknown;
 use crate::checks::security::Access;
 use crate::checks::share_groups::losses::{self, Part, StateRecords};
@@ -95,61 +95,53 @@ impl<'a> Subject<'a> {
 
     /// Checks a rule about the memory of one process, which holds across data-loss events too.
     #[track_caller]
-    pub fn require_always(&self, guarantee: Guarantee, holds: bool, rule: &Rule, detail: Arguments<'_>) {
+    pub fn require_always(&self, holds: bool, rule: ProtocolRule, detail: Arguments<'_>) {
         if let Some(judge) = self.judge() {
-            judge.require(guarantee, holds, rule, detail);
+            judge.require(holds, rule, detail);
         }
     }
 
     /// Checks a rule that rests on the stored state as a whole.
     #[track_caller]
-    pub fn require(&self, guarantee: Guarantee, holds: bool, rule: &Rule, detail: Arguments<'_>) {
-        self.require_unless(guarantee, holds, || self.why_forgotten(), rule, detail);
+    pub fn require(&self, holds: bool, rule: ProtocolRule, detail: Arguments<'_>) {
+        self.require_unless(holds, || self.why_forgotten(), rule, detail);
     }
 
     /// Checks a rule about the records of the log, which these offsets break. The evidence names one before `detail`.
     #[track_caller]
-    pub fn require_none(
-        &self,
-        guarantee: Guarantee,
-        wrong: impl Iterator<Item = i64>,
-        rule: &Rule,
-        detail: Arguments<'_>,
-    ) {
-        self.require_none_unless(guarantee, wrong, |_| None, rule, detail);
+    pub fn require_none(&self, wrong: impl Iterator<Item = i64>, rule: ProtocolRule, detail: Arguments<'_>) {
+        self.require_none_unless(wrong, |_| None, rule, detail);
     }
 
     #[track_caller]
     pub fn require_none_unless(
         &self,
-        guarantee: Guarantee,
         wrong: impl Iterator<Item = i64>,
         exemption: impl Fn(i64) -> Option<Reason>,
-        rule: &Rule,
+        rule: ProtocolRule,
         detail: Arguments<'_>,
     ) {
-        let Some(source) = self.source(guarantee) else { return };
+        let Some(source) = self.source(rule.guarantee) else { return };
         let items = losses::items_of(source, wrong);
         if items.is_empty() {
-            self.require_always(guarantee, true, rule, detail);
+            self.require_always(true, rule, detail);
         }
         for offset in items {
             let exemption = || exemption(offset).or_else(|| self.why_replaced(offset));
-            self.require_unless(guarantee, false, exemption, rule, format_args!("offset {offset}, {detail}"));
+            self.require_unless(false, exemption, rule, format_args!("offset {offset}, {detail}"));
         }
     }
 
     #[track_caller]
     pub fn require_unless(
         &self,
-        guarantee: Guarantee,
         holds: bool,
         exemption: impl FnOnce() -> Option<Reason>,
-        rule: &Rule,
+        rule: ProtocolRule,
         detail: Arguments<'_>,
     ) {
         if let Some(judge) = self.judge() {
-            judge.require_unless(guarantee, holds, if holds { None } else { exemption() }, rule, detail);
+            judge.require_unless(holds, if holds { None } else { exemption() }, rule, detail);
         }
     }
 

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use protocol::{Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown};
 use crate::disk::damage::DAMAGED;
 use crate::model::node::misread::{LOG_STARTS, RECOVERY_POINTS};
 
-check::rules! {
+rules! {
     /// Applies to the checkpoints of high watermarks, recovery points, log starts and the cleaner. Must not run ahead
     /// of commits, fsyncs and deletions.
     CHECKPOINT = "committed-first/checkpoint", "a checkpoint has an offset that its replica has never reached", tags: [Offsets];
@@ -31,7 +31,6 @@ pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition,
         };
         let is_misread = Some(*offset) <= judge.node.checkpoints.most(file, partition);
         judge.on(&replica.partition).require_unless(
-            Guarantee::Early,
             offset.0 <= reached,
             is_misread.then_some(DAMAGED),
             CHECKPOINT,
@@ -47,7 +46,6 @@ pub fn adopted(judge: &Judge<'_>, partition: &TopicPartition, high_watermark: Of
     let replica = model.replica(node.id, partition).or_unchecked(Guarantee::Early, Unknown::Log)?;
     let known = log.committed.unwrap_or(Offset::ZERO).max(*replica.start.now());
     judge.on(partition).require_unless(
-        Guarantee::Early,
         high_watermark <= known,
         (Some(high_watermark) <= log.misread_committed).then_some(DAMAGED),
         REPLICA_HIGH_WATERMARK,

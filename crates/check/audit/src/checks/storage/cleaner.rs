@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use protocol::TopicPartition;
 
-use crate::checks::requests::judge::{Guarantee, Judge};
+use crate::checks::requests::judge::{Guarantee, Judge, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown};
 use crate::disk::damage::DISK_FAILED;
 
-check::rules! {
+rules! {
     /// Applies to the cleaner. The cleaner gives up a log only after damage of that log, or an error of the disk.
     CLEANER_GAVE_UP = "valid-accepted/cleaner-gave-up", "the cleaner gave up a sound log";
 }
@@ -19,12 +19,6 @@ pub fn gave_up(judge: &Judge<'_>, partition: &TopicPartition, after: Duration, e
     let began_at = judge.now - after;
     let damaged = replica.damage.anywhere(began_at);
     let failed = (judge.clock().failing_until() > began_at).then_some(DISK_FAILED);
-    judge.on(partition).require_unless(
-        Guarantee::Valid,
-        false,
-        damaged.or(failed),
-        CLEANER_GAVE_UP,
-        format_args!("{error}"),
-    );
+    judge.on(partition).require_unless(false, damaged.or(failed), CLEANER_GAVE_UP, format_args!("{error}"));
     Ok(())
 }

@@ -13,7 +13,7 @@ use runtime::WireMessage;
 
 use crate::checks::partitions::roles::{Demand, Roles};
 use crate::checks::requests::exchange::{Exchange, Led};
-use crate::checks::requests::judge::{Guarantee, Judge, SLACK};
+use crate::checks::requests::judge::{Guarantee, Judge, SLACK, rules};
 use crate::checks::requests::parts::Key;
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::checks::transactions::requests::added;
@@ -24,7 +24,7 @@ use crate::model::partition::written::{Kind, Written, WrittenLog};
 use crate::reasons::DELETED;
 use crate::words::{Or, with_epoch};
 
-check::rules! {
+rules! {
     /// Applies to a transaction's first batch in a log (KIP-890). Must not run ahead of AddPartitionsToTxn.
     VERIFICATION = "committed-first/verification", "a leader began a transaction in its log before the coordinator had confirmed it", tags: [Transaction];
     /// Applies to the record that a transaction is complete. Must not run ahead of the responses to all its markers.
@@ -111,7 +111,6 @@ impl Markers {
         let epochs = self.joined.get(&key);
         let ended_at = last.map_or(Time::ZERO, |(stamp, _)| stamp.at);
         judge.require(
-            Guarantee::Early,
             epochs.and_then(|epochs| epochs.get(&producer.1)).is_some_and(|at| *at + SLACK >= ended_at),
             VERIFICATION,
             format_args!("{}", with_epoch(producer)),
@@ -125,7 +124,6 @@ impl Markers {
             let key = ProducerKey { node: judge.node.id, producer: transaction.producer, partition: partition.clone() };
             let done_at = self.done.get(&key);
             judge.on(partition).require_unless(
-                Guarantee::Early,
                 done_at.is_some_and(|at| *at >= prepared.at),
                 judge.model.has_lacked(judge.node, &partition.topic, transaction.began.at).then_some(DELETED),
                 TRANSACTION_COMPLETE,
@@ -150,12 +148,7 @@ fn check_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableT
         judge.model.written_log(&id.home).and_then(|log| log.lineage.view(LeaderEpoch(marker.coordinator_epoch)));
     let view = view.filter(|view| view.epoch.leader == judge.node.id);
     let producer = (marker.producer_id, marker.producer_epoch);
-    judge.require(
-        Guarantee::Step,
-        view.is_some(),
-        COORDINATOR_EPOCH,
-        format_args!("epoch {}", marker.coordinator_epoch),
-    );
+    judge.require(view.is_some(), COORDINATOR_EPOCH, format_args!("epoch {}", marker.coordinator_epoch));
     let view = view.or_no_item()?;
     let state = id
         .states
@@ -164,7 +157,6 @@ fn check_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableT
         .map(|(_, state)| state);
     let outcome = Phase::Prepare(marker.transaction_result);
     judge.require(
-        Guarantee::Early,
         state.is_some_and(|state| state.is_of(producer) && state.phase == outcome),
         MARKER_SENT,
         format_args!("{outcome} of {}; committed is {}", with_epoch(producer), Or(state, "nothing")),
@@ -208,12 +200,12 @@ fn check_result(x: &Exchange<'_>, led: &Led<'_>, marker: &WritableTxnMarker, err
     if error.is_ok() {
         let kind = Kind::Marker { commits: marker.transaction_result, coordinator_epoch: marker.coordinator_epoch };
         let is_committed = states.committed(|written| written.kind == kind && written.epoch == epoch);
-        x.require(Guarantee::Early, is_committed, MARKER_CONFIRMED, detail);
+        x.require(is_committed, MARKER_CONFIRMED, detail);
     } else {
         let is_later = |written: &Written| {
             written.epoch > epoch || written.epoch == epoch && marker.transaction_version >= 2 && written.is_open()
         };
-        x.require(Guarantee::Valid, states.ever(is_later), MARKER, detail);
+        x.require(states.ever(is_later), MARKER, detail);
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use history::Seconds;
 use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
 use protocol::{Offset, Str};
 
-use crate::checks::requests::judge::{Guarantee, Judge, SLACK};
+use crate::checks::requests::judge::{Guarantee, Judge, SLACK, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::checks::requests::write::Write;
 use crate::checks::transactions::markers::Markers;
@@ -16,7 +16,7 @@ use crate::model::clock::TIMER_STEP;
 use crate::model::clock::wall::LEADER_CLOCK_WRONG;
 use crate::model::partition::versions::Versions;
 
-check::rules! {
+rules! {
     /// Applies to a transaction's state. The state follows Kafka's table of transitions.
     TRANSACTION_STATE = "epoch-steps/transaction-state", "a transaction got a state that cannot follow its last one", tags: [Transaction];
     /// Applies to a producer's epoch. The epoch rises by one for a new producer and, in version 2, for each
@@ -104,7 +104,7 @@ fn check_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transactio
         Phase::Prepare(true) => old.phase == Phase::Ongoing,
         Phase::Complete(commits) => old.phase == Phase::Prepare(commits),
     };
-    judge.require_unless(Guarantee::Step, may_follow, gone, TRANSACTION_STATE, detail);
+    judge.require_unless(may_follow, gone, TRANSACTION_STATE, detail);
     let stays = new.is_of((old.producer, old.epoch));
     let rises = new.producer == old.producer && new.follows((old.producer, old.epoch));
     let is_renewed = new.producer != old.producer && old.epoch >= LAST_EPOCH;
@@ -119,9 +119,9 @@ fn check_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transactio
         Phase::Prepare(_) => rises || stays && !new.has_own_epoch,
         Phase::Complete(_) => stays || is_renewed,
     };
-    judge.require_unless(Guarantee::Step, is_right, gone, PRODUCER_EPOCH, detail);
+    judge.require_unless(is_right, gone, PRODUCER_EPOCH, detail);
     let keeps_all = old.phase != Phase::Ongoing || new.partitions.is_superset(&old.partitions);
-    judge.require_unless(Guarantee::Step, keeps_all, gone, TRANSACTION_PARTITIONS, detail);
+    judge.require_unless(keeps_all, gone, TRANSACTION_PARTITIONS, detail);
 }
 
 fn check_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction, commits: bool) {
@@ -130,7 +130,7 @@ fn check_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
         .about::<EndTxnRequest>(name)
         .any(|request| request.committed == commits && old.is_of((request.producer_id, request.producer_epoch)));
     let detail = format_args!("{new} after {old}, which began at {}", Seconds(old.began.at.0));
-    judge.require(Guarantee::Fence, is_asked || !commits && new.epoch != old.epoch, UNASKED_END, detail);
+    judge.require(is_asked || !commits && new.epoch != old.epoch, UNASKED_END, detail);
     if is_asked || commits || waiting.about::<InitProducerIdRequest>(name).next().is_some() {
         return;
     }
@@ -140,7 +140,6 @@ fn check_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
     let may_differ = old.began.host != judge.node.host || stepped_at >= Some(stamped_from);
     let by_stamps = if may_differ && new.stamped_age >= old.timeout { why_wrong_age(judge, old) } else { None };
     judge.require_unless(
-        Guarantee::Valid,
         judge.has_passed(old.began.at, old.timeout.saturating_sub(TIMER_STEP)),
         by_stamps,
         TRANSACTION_ABORTED,

@@ -9,13 +9,13 @@ use protocol::topics::OFFSETS_TOPIC;
 use protocol::{ErrorCode, Str, TopicPartition};
 
 use crate::checks::requests::exchange::Exchange;
-use crate::checks::requests::judge::Guarantee;
+use crate::checks::requests::judge::{Guarantee, rules};
 use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::checks::transactions::state::{Phase, Refusal, Transaction, Transactions};
 use crate::model::partition::versions::States;
 use crate::words::{Or, with_epoch};
 
-check::rules! {
+rules! {
     /// Applies to the APIs of transactions. The present producer is not fenced, and a repeated EndTxn succeeds.
     PRESENT_PRODUCER = "valid-accepted/present-producer", "a coordinator refused a valid request of the present producer for good";
     /// Applies to InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn. Checks producer id, epoch and outcome.
@@ -60,11 +60,11 @@ impl Outcome<'_> {
         let detail =
             format_args!("{error} for {}; the state is {}", with_epoch(*producer), Or(states.newest(), "none"));
         if FATAL.contains(error) {
-            x.require(Guarantee::Valid, !states.always(is_valid), PRESENT_PRODUCER, detail);
+            x.require(!states.always(is_valid), PRESENT_PRODUCER, detail);
         } else if error.is_ok() && !states.ever(|state| is_valid(state) || is_done(state)) {
-            x.require(Guarantee::Fence, false, TRANSACTION_REQUEST, detail);
+            x.require(false, TRANSACTION_REQUEST, detail);
         } else if error.is_ok() {
-            x.require(Guarantee::Early, states.committed(is_done), TRANSACTION_RESPONSE, detail);
+            x.require(states.committed(is_done), TRANSACTION_RESPONSE, detail);
         }
     }
 
@@ -171,7 +171,6 @@ impl Transactions {
         if bumps && outcome.error.is_ok() {
             let given = (response.producer_id, response.producer_epoch);
             outcome.x.require(
-                Guarantee::Step,
                 if given.0 == producer.0 { Some(given.1) == producer.1.checked_add(1) } else { given.1 == 0 },
                 END_TXN_EPOCH,
                 format_args!("{} after {}", with_epoch(given), with_epoch(producer)),

@@ -14,7 +14,7 @@ check::reasons! {
     UNANSWERED: Unchecked = "deletion-unanswered", "the deletion that asked for the tombstones got no response";
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId {
     connection: u64,
     correlation_id: i32,

@@ -338,7 +338,6 @@ fn a_marker_is_sent_until_it_is_confirmed() {
 
 #[test]
 fn a_transaction_with_all_markers_is_completed_also_after_a_refusal() {
-    let claim = "work-done/transaction-completion";
     let mut lab = decided();
     mark(&mut lab, ErrorCode::None);
     write_state(&mut lab, 1, 4);
@@ -348,5 +347,5 @@ fn a_transaction_with_all_markers_is_completed_also_after_a_refusal() {
     mark(&mut lab, ErrorCode::None);
     write_state(&mut lab, 1, 4);
     step(&mut lab, TRANSACTIONS_TOPIC, CoordinatorStep::Refused(Offset(1)));
-    lab.breaks_after(100, claim);
+    lab.breaks_after(100, "work-done/transaction-completion");
 }

@@ -402,8 +402,7 @@ fn a_producer_expires_unless_its_transaction_is_open() {
         );
         lab
     };
-    let claim = "work-done/producer-expiry";
-    with_producer(BatchBuilder::new(Codec::None)).breaks_after(2_000 - 1_400 + 300, claim);
+    with_producer(BatchBuilder::new(Codec::None)).breaks_after(2_000 - 1_400 + 300, "work-done/producer-expiry");
     with_producer(BatchBuilder::new(Codec::None).transactional()).wait(2_000);
 
     // Another leader has written the marker at an offset at which the replica has other records.

@@ -88,10 +88,8 @@ fn members_of_the_present_generation_are_accepted_and_no_others() {
         load(lab);
         beat(lab, member, generation, error);
     };
-    let claim = "stale-refused/generation";
-    rule(claim, |lab, wrong| heartbeat(lab, "a", pick(wrong, 2, 3), ErrorCode::None));
-    let claim = "stale-refused/no-member";
-    rule(claim, |lab, wrong| heartbeat(lab, pick(wrong, "b", "a"), 3, ErrorCode::None));
+    rule("stale-refused/generation", |lab, wrong| heartbeat(lab, "a", pick(wrong, 2, 3), ErrorCode::None));
+    rule("stale-refused/no-member", |lab, wrong| heartbeat(lab, pick(wrong, "b", "a"), 3, ErrorCode::None));
     let claim = "valid-accepted/present-generation";
     rule(claim, |lab, wrong| heartbeat(lab, "a", pick(wrong, 3, 2), ErrorCode::IllegalGeneration));
 }
@@ -106,10 +104,8 @@ fn heartbeats_tell_of_a_rebalance() {
         }
         beat(lab, "a", 3, error);
     };
-    let claim = "responses-match-state/heartbeat-in-rebalance";
-    rule(claim, |lab, wrong| heartbeat(lab, wrong, ErrorCode::None));
-    let claim = "valid-accepted/needless-rejoin";
-    rule(claim, |lab, wrong| heartbeat(lab, !wrong, ErrorCode::RebalanceInProgress));
+    rule("responses-match-state/heartbeat-in-rebalance", |lab, wrong| heartbeat(lab, wrong, ErrorCode::None));
+    rule("valid-accepted/needless-rejoin", |lab, wrong| heartbeat(lab, !wrong, ErrorCode::RebalanceInProgress));
 }
 
 fn fall_silent(lab: &mut Lab, ms: u64) {
@@ -152,8 +148,7 @@ fn a_member_stays_for_its_session() {
         fall_silent(lab, pick(wrong, 498, 500));
         enter(lab, "PreparingRebalance", 3);
     });
-    let claim = "answered-in-time/classic-session";
-    rule(claim, |lab, wrong| fall_silent(lab, pick(wrong, 551, 549)));
+    rule("answered-in-time/classic-session", |lab, wrong| fall_silent(lab, pick(wrong, 551, 549)));
     rule("responses-match-state/member-left", |lab, wrong| {
         load(lab);
         let members = vec![m!(leave_group_request::MemberIdentity { member_id: "a".into() })];
@@ -190,8 +185,7 @@ fn a_static_member_that_returns_has_a_new_id() {
 
 #[test]
 fn a_change_that_is_too_large_explains_only_its_own_error() {
-    let claim = "valid-accepted/unknown-error";
-    exempted(claim, "coordinator-write-too-large", |lab, wrong| {
+    exempted("valid-accepted/unknown-error", "coordinator-write-too-large", |lab, wrong| {
         let refuse = |lab: &mut Lab| {
             let now = Now { mono: Monotonic::default(), wall: Timestamp(0) };
             lab.fact(Fact::Coordinator { partition: partition(OFFSETS_TOPIC), now, step: CoordinatorStep::TooLarge });
@@ -254,8 +248,7 @@ fn the_record_of_an_assignment_that_timed_out_comes_only_with_the_epoch_that_it_
         (12, TIMED_OUT, "x", 3, 49),
         (12, TIMED_OUT, "x", 2, 51),
     ] {
-        let claim = "responses-match-state/assignment";
-        exempted(claim, "sync-group-timed-out", |lab, wrong| {
+        exempted("responses-match-state/assignment", "sync-group-timed-out", |lab, wrong| {
             let (image, error, assignment, last_epoch, ms) = pick(wrong, outside, (12, TIMED_OUT, "x", 2, 49));
             complete(lab);
             lab.elect((OFFSETS_TOPIC, protocol::Uuid::from_halves(9, 9)), 2, image);
@@ -273,10 +266,9 @@ fn the_record_of_an_assignment_that_timed_out_comes_only_with_the_epoch_that_it_
 fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
     const OWN: Option<&str> = Some("i");
     const LEFT: Option<&str> = Some("k");
-    let claim = "epoch-steps/generation";
     let others = [None, Some("j"), LEFT].map(|instance| (0, instance, 6, 1));
     for outside in [(0, OWN, 7, 1), (4, OWN, 6, 1), (0, OWN, 6, 2)].into_iter().chain(others) {
-        exempted(claim, "static-member-upgrades-group", |lab, wrong| {
+        exempted("epoch-steps/generation", "static-member-upgrades-group", |lab, wrong| {
             let (member_epoch, instance, generation, members) = pick(wrong, outside, (0, OWN, 6, 1));
             let instance_id = instance.map(Into::into);
             load(lab);
@@ -298,9 +290,8 @@ fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
 
 #[test]
 fn a_generation_goes_back_once_when_its_log_refuses_records() {
-    let claim = "epoch-steps/generation";
     for outside in [(1, 4), (0, 3)] {
-        exempted(claim, "group-phase-unknown", |lab, wrong| {
+        exempted("epoch-steps/generation", "group-phase-unknown", |lab, wrong| {
             let (number, next) = pick(wrong, outside, (0, 4));
             complete(lab);
             lab.fact(Fact::Coordinator {

@@ -287,14 +287,13 @@ fn a_member_may_lack_its_assignment_if_compaction_had_passed_a_lost_one() {
 
 #[test]
 fn a_member_may_be_unknown_if_both_its_records_are_gone_and_no_heartbeat_was_accepted() {
-    let claim = "answered-in-time/consumer-session";
     let signs: [fn(&mut Lab); 3] = [
         |lab| subscribe(lab, "a", ORDERS),
         |lab| assign(lab, "a", 5, &[0], &[1]),
         |lab| lab.call(beat(5, ErrorCode::None, 5)),
     ];
     for sign in signs {
-        group_rule(claim, |lab, wrong| {
+        group_rule("answered-in-time/consumer-session", |lab, wrong| {
             lose_member(lab, 9);
             if wrong {
                 sign(lab);

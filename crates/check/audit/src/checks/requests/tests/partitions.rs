@@ -238,8 +238,7 @@ fn metadata_names_the_leader_that_the_broker_knows() {
         let topics = vec![m!(metadata_response::MetadataResponseTopic { topic_id: ORDERS_ID, partitions })];
         lab.call((m!(MetadataRequest {}), m!(MetadataResponse { topics })));
     };
-    let claim = "epoch-steps/metadata-leader-epoch";
-    rule(claim, |lab, wrong| describe(lab, 1, pick(wrong, 0, 1)));
+    rule("epoch-steps/metadata-leader-epoch", |lab, wrong| describe(lab, 1, pick(wrong, 0, 1)));
     rule("responses-match-state/metadata-leader", |lab, wrong| describe(lab, pick(wrong, 2, 1), 1));
 }
 
@@ -401,9 +400,8 @@ const STAYS_OUT: &str = "answered-in-time/isr-expand";
 
 #[test]
 fn a_follower_whose_log_cannot_be_compared_need_not_join() {
-    let why = "follower-below-log-start";
     for outside in [(1, 1, 0), (2, -1, 0), (2, 2, 0), (2, 1, 2)] {
-        exempted(STAYS_OUT, why, |lab, wrong| {
+        exempted(STAYS_OUT, "follower-below-log-start", |lab, wrong| {
             let (deleted, last_epoch, start) = pick(wrong, outside, (2, 1, 0));
             let before = |lab: &mut Lab, fetch: &mut Fetch| {
                 lab.lead(ORDERS, 2);

@@ -367,14 +367,19 @@ fn the_only_voter_may_fence_its_former_process_at_once() {
     }
 }
 
+/// Broker 2 asks to shut down while broker 3 is unfenced.
+fn begin_shutdown(lab: &mut Lab) {
+    control(lab);
+    broker(lab, 3, 3, false, 3);
+    let request = m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, want_shut_down: true });
+    lab.serve(&request, |lab| commit(lab, 4), &m!(BrokerHeartbeatResponse {}));
+}
+
 #[test]
 fn a_broker_shuts_down_when_the_others_know_the_new_leaders() {
     // The partitions of broker 2 move with the record at offset 4, and broker 3 has read up to `known`.
     let shut_down = |lab: &mut Lab, known: i64, ms: u64, may: bool| {
-        control(lab);
-        broker(lab, 3, 3, false, 3);
-        let request = m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, want_shut_down: true });
-        lab.serve(&request, |lab| commit(lab, 4), &m!(BrokerHeartbeatResponse {}));
+        begin_shutdown(lab);
         beat(lab, (3, 3), known, None);
         lab.wait(ms);
         beat(lab, (2, 2), 4, Some(may));
@@ -385,17 +390,13 @@ fn a_broker_shuts_down_when_the_others_know_the_new_leaders() {
         lab.drift(1_000_000);
         shut_down(lab, 3, pick(wrong, TIMEOUT / 2 - 10, TIMEOUT / 2), true);
     });
-    let claim = "answered-in-time/shutdown";
-    rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 4, 3), 0, false));
+    rule("answered-in-time/shutdown", |lab, wrong| shut_down(lab, pick(wrong, 4, 3), 0, false));
 }
 
 #[test]
 fn a_heartbeat_without_a_response_may_not_have_reached_the_controller() {
     let shut_down = |lab: &mut Lab, (first, second): (i64, i64), is_answered: bool| {
-        control(lab);
-        broker(lab, 3, 3, false, 3);
-        let request = m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, want_shut_down: true });
-        lab.serve(&request, |lab| commit(lab, 4), &m!(BrokerHeartbeatResponse {}));
+        begin_shutdown(lab);
         beat(lab, (3, 3), first, None);
         if is_answered {
             beat(lab, (3, 3), second, None);
@@ -404,19 +405,14 @@ fn a_heartbeat_without_a_response_may_not_have_reached_the_controller() {
         }
         beat(lab, (2, 2), 4, Some(first == 4));
     };
-    let claim = "committed-first/shutdown";
-    exempted(claim, "request-unanswered", |lab, wrong| shut_down(lab, (4, 3), wrong));
-    let claim = "answered-in-time/shutdown";
-    exempted(claim, "request-unanswered", |lab, wrong| shut_down(lab, (3, 4), wrong));
+    exempted("committed-first/shutdown", "request-unanswered", |lab, wrong| shut_down(lab, (4, 3), wrong));
+    exempted("answered-in-time/shutdown", "request-unanswered", |lab, wrong| shut_down(lab, (3, 4), wrong));
 }
 
 #[test]
 fn a_fenced_broker_shuts_down_at_once() {
     rule("committed-first/shutdown", |lab, wrong| {
-        control(lab);
-        broker(lab, 3, 3, false, 3);
-        let request = m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, want_shut_down: true });
-        lab.serve(&request, |lab| commit(lab, 4), &m!(BrokerHeartbeatResponse {}));
+        begin_shutdown(lab);
         beat(lab, (3, 3), 3, None);
         broker(lab, 2, 2, !wrong, 5);
         beat(lab, (2, 2), 4, Some(true));

@@ -84,10 +84,8 @@ fn states_follow_each_other() {
         open(lab);
         write(lab, status, epoch, partitions);
     };
-    let claim = "epoch-steps/transaction-state";
-    rule(claim, |lab, wrong| step(lab, pick(wrong, COMPLETE_COMMIT, ONGOING), 3, &[0]));
-    let claim = "epoch-steps/producer-epoch";
-    rule(claim, |lab, wrong| step(lab, ONGOING, pick(wrong, 4, 3), &[0]));
+    rule("epoch-steps/transaction-state", |lab, wrong| step(lab, pick(wrong, COMPLETE_COMMIT, ONGOING), 3, &[0]));
+    rule("epoch-steps/producer-epoch", |lab, wrong| step(lab, ONGOING, pick(wrong, 4, 3), &[0]));
     rule("epoch-steps/transaction-partitions", |lab, wrong| step(lab, ONGOING, 3, pick(wrong, &[1], &[0, 1])));
 }
 
@@ -105,8 +103,7 @@ fn an_id_starts_over_if_its_last_record_is_lost_and_compaction_has_removed_the_o
 
 #[test]
 fn a_transaction_ends_by_request_or_by_its_timeout() {
-    let claim = "stale-refused/unasked-end";
-    rule(claim, |lab, wrong| {
+    rule("stale-refused/unasked-end", |lab, wrong| {
         open(lab);
         lab.read(&end(pick(wrong, 2, 3), ErrorCode::None, 4).0);
         write(lab, PREPARE_COMMIT, 4, &[0]);
