@@ -8,7 +8,7 @@ use check::{Judgement, NAMES, Reason};
 use collections::SortedMap;
 use history::sample::{self};
 use history::{Keep, Latest, Loss, SendOutcome, Setup};
-use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch};
+use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
 
@@ -17,6 +17,27 @@ use crate::event::Stamped;
 use crate::run_end::RunEnd;
 
 pub(super) use history::sample::orders;
+
+/// A replica takes a role in an epoch that begins at the `end` of its log. Its high watermark is 0.
+pub(super) fn takes_role(partition: TopicPartition, role: ReplicaRole, epoch: LeaderEpoch, end: Offset) -> Observation {
+    Observation::ReplicaRole {
+        partition,
+        role,
+        leader_epoch: epoch,
+        log_end_offset: end,
+        high_watermark: Offset::ZERO,
+        epoch_start: end,
+    }
+}
+
+/// The name of the violated rule, or why nothing was checked. `None` if the check held.
+pub(super) fn claim(judgement: Judgement) -> Option<String> {
+    match judgement {
+        Judgement::Violated(violation) => Some(violation.rule_name().to_owned()),
+        Judgement::Held { .. } => None,
+        Judgement::NothingToJudge { why } => Some(why),
+    }
+}
 
 /// A run that is given event by event.
 pub(super) struct StreamFixture {
@@ -78,17 +99,7 @@ impl StreamFixture {
     }
 
     pub(super) fn role(&mut self, node: i32, role: ReplicaRole, epoch: i32, end: i64) {
-        self.emit(
-            node,
-            Observation::ReplicaRole {
-                partition: orders(),
-                role,
-                leader_epoch: LeaderEpoch(epoch),
-                log_end_offset: Offset(end),
-                high_watermark: Offset(0),
-                epoch_start: Offset(end),
-            },
-        );
+        self.emit(node, takes_role(orders(), role, LeaderEpoch(epoch), Offset(end)));
     }
 
     pub(super) fn append(&mut self, node: i32, offset: i64, epoch: i32, crc: u32) {

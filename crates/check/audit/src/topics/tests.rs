@@ -4,14 +4,11 @@ use protocol::{Chunks, LeaderEpoch, NodeId, PartitionEpoch};
 
 use super::*;
 use crate::HostDisk;
+use crate::tests::orders;
 
 const FIRST: Uuid = Uuid([1; 16]);
 
 const SECOND: Uuid = Uuid([2; 16]);
-
-fn orders() -> TopicPartition {
-    TopicPartition::new("orders", 0)
-}
 
 fn on(host: &str, what: Observation) -> Stamped {
     Stamped { id: 1, at_ns: 1, host: host.into(), node: NodeId(1), cause: 0, what }

@@ -10,9 +10,7 @@ use protocol::messages::partition_change_record::PartitionChangeRecord;
 use protocol::messages::partition_record::PartitionRecord;
 use protocol::messages::register_broker_record::RegisterBrokerRecord;
 use protocol::messages::topic_record::TopicRecord;
-use protocol::{
-    BrokerEpoch, LeaderEpoch, MetadataRecord as Record, NodeId, Offset, PartitionEpoch, Timestamp, TopicPartition, Uuid,
-};
+use protocol::{BrokerEpoch, LeaderEpoch, MetadataRecord as Record, NodeId, Offset, PartitionEpoch, Timestamp, Uuid};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
 
@@ -20,12 +18,9 @@ use crate::auditor::Auditor;
 use crate::event::Stamped;
 use crate::model::metadata::replay::MetadataState;
 use crate::run_end::{HostDisk, RunEnd};
+use crate::tests::{orders, takes_role};
 
 const TOPIC: Uuid = Uuid([7; 16]);
-
-fn orders() -> TopicPartition {
-    TopicPartition::new("orders", 0)
-}
 
 fn broker(id: i32, epoch: i64, fenced: bool) -> Record {
     RegisterBrokerRecord { broker_id: id, broker_epoch: epoch, fenced, ..Default::default() }.into()
@@ -171,17 +166,7 @@ impl MetadataFixture {
     }
 
     fn role(&mut self, node: i32, role: ReplicaRole, epoch: i32) -> &mut Self {
-        self.emit(
-            node,
-            Observation::ReplicaRole {
-                partition: orders(),
-                role,
-                leader_epoch: LeaderEpoch(epoch),
-                log_end_offset: Offset(0),
-                high_watermark: Offset(0),
-                epoch_start: Offset(0),
-            },
-        )
+        self.emit(node, takes_role(orders(), role, LeaderEpoch(epoch), Offset(0)))
     }
 
     fn judge(&mut self) -> [Judgement; 2] {

@@ -4,6 +4,7 @@ use protocol::run_time::MILLISECOND;
 use protocol::{LeaderEpoch, Monotonic, NodeId, Now, Offset, Timestamp};
 
 use super::*;
+use crate::tests::takes_role;
 
 const fn at(ms: u64) -> Time {
     Time(ms * MILLISECOND)
@@ -115,14 +116,7 @@ fn it_starts_again_a_second_after_an_error_of_the_disk() {
 #[test]
 fn it_starts_again_with_the_process_and_at_the_changes_of_that_partition() {
     assert_eq!(Host::default().event(1_300, Observation::ProcessStarted).deadline(500).at, at(1_850));
-    let role = |number, role| Observation::ReplicaRole {
-        partition: partition(number),
-        role,
-        leader_epoch: LeaderEpoch(1),
-        log_end_offset: Offset::ZERO,
-        high_watermark: Offset::ZERO,
-        epoch_start: Offset::ZERO,
-    };
+    let role = |number, role| takes_role(partition(number), role, LeaderEpoch(1), Offset::ZERO);
     let opened = |now| Host::default().event(now, role(0, ReplicaRole::Follower));
     assert_eq!(opened(1_300).deadline(500).at, at(1_850));
     let after_role = |number, kind| opened(0).event(1_300, role(number, kind)).deadline(500).at;

@@ -13,6 +13,7 @@ use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
 use crate::event::Stamped;
 use crate::model::Model;
 use crate::model::partition::data_loss::Election;
+use crate::tests::takes_role;
 
 /// The events of one partition for a committed-log model. Each batch has one record, and times are in ms.
 pub(crate) struct Story {
@@ -48,14 +49,7 @@ impl Story {
     }
 
     pub fn role(&mut self, node: i32, role: ReplicaRole, epoch: i32, end: i64) -> &mut Self {
-        let what = Observation::ReplicaRole {
-            partition: self.partition.clone(),
-            role,
-            leader_epoch: LeaderEpoch(epoch),
-            log_end_offset: Offset(end),
-            high_watermark: Offset::ZERO,
-            epoch_start: Offset(end),
-        };
+        let what = takes_role(self.partition.clone(), role, LeaderEpoch(epoch), Offset(end));
         self.emit(node, what)
     }
 

@@ -27,7 +27,7 @@ use runtime::{CoordinatorStep, Damage, Fact, Frame, Observation, Outgoing, Route
 use crate::auditor::Auditor;
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
-use crate::tests::finish;
+use crate::tests::{finish, takes_role};
 
 #[derive(PartialEq, Eq, Debug)]
 enum Verdict {
@@ -285,14 +285,7 @@ fn a_coordinator_is_in_doubt_if_a_later_one_has_records_that_it_lacked() {
     let doubtful = |start: i64, key: &'static [u8]| {
         let mut scene = Scene::new(OFFSETS_TOPIC);
         scene.commit(1);
-        let role = Observation::ReplicaRole {
-            partition: scene.partition.clone(),
-            role: ReplicaRole::Leader,
-            leader_epoch: LeaderEpoch(1),
-            log_end_offset: Offset(start),
-            high_watermark: Offset::ZERO,
-            epoch_start: Offset(start),
-        };
+        let role = takes_role(scene.partition.clone(), ReplicaRole::Leader, LeaderEpoch(1), Offset(start));
         scene.event(10, 2, role);
         let lifetime = Duration::from_millis(100);
         scene.step(20, CoordinatorStep::Began { epoch: LeaderEpoch(2), lifetime, interval: lifetime });

@@ -3,14 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use check::Judgement;
-
 use super::*;
 use crate::disk::producers::Producers;
-
-fn orders() -> TopicPartition {
-    TopicPartition::new("orders", 0)
-}
+use crate::tests::{claim, orders, takes_role};
 
 /// Events of node 1 and the time of the next one.
 #[derive(Default)]
@@ -33,14 +28,7 @@ impl EpochFixture {
     }
 
     fn role(&mut self, role: ReplicaRole, epoch: i32, start: i64) -> &mut Self {
-        self.emit(Observation::ReplicaRole {
-            partition: orders(),
-            role,
-            leader_epoch: LeaderEpoch(epoch),
-            log_end_offset: Offset(start),
-            high_watermark: Offset(0),
-            epoch_start: Offset(start),
-        })
+        self.emit(takes_role(orders(), role, LeaderEpoch(epoch), Offset(start)))
     }
 
     fn answered(&mut self, asked: i32, epoch: i32, end: i64) -> &mut Self {
@@ -51,15 +39,7 @@ impl EpochFixture {
     }
 
     fn violated_rule(&mut self) -> Option<String> {
-        claim(&mut self.0)
-    }
-}
-
-fn claim(epochs: &mut Epochs) -> Option<String> {
-    match epochs.tally.verdict("nothing") {
-        Judgement::Violated(violation) => Some(violation.rule_name().to_owned()),
-        Judgement::Held { .. } => None,
-        Judgement::NothingToJudge { why } => Some(why),
+        claim(self.0.tally.verdict("nothing"))
     }
 }
 
@@ -168,7 +148,7 @@ fn file(text: &str, point: i64, at_end: bool) -> Option<String> {
     } else {
         epochs.before_start(&disk, &[log(&BATCHES)]);
     }
-    claim(&mut epochs)
+    claim(epochs.tally.verdict("nothing"))
 }
 
 #[test]

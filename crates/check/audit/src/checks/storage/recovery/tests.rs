@@ -8,6 +8,7 @@ use runtime::{Damage, Observation};
 
 use super::*;
 use crate::run_end::HostDisk;
+use crate::tests::claim;
 use crate::tests::rig::Rig;
 
 fn batch(base: i64, records: i32, epoch: i32, value: u8) -> Vec<u8> {
@@ -64,14 +65,6 @@ fn claim_when_opened(mut checker: Rig<RecoverySound>, end: i64) -> Option<String
 }
 
 const EXEMPTED: Option<&str> = Some("every item was excused");
-
-fn claim(judgement: Judgement) -> Option<String> {
-    match judgement {
-        Judgement::Violated(violation) => Some(violation.rule_name().to_owned()),
-        Judgement::Held { .. } => None,
-        Judgement::NothingToJudge { why } => Some(why),
-    }
-}
 
 #[test]
 fn a_recovered_log_must_match_its_disk() {
