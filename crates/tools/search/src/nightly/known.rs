@@ -136,7 +136,8 @@ impl<'a> Allowance<'a> {
 
 /// What the failure is, if no entry may cover it.
 pub(super) fn why_never_known(fingerprint: &Fingerprint) -> Option<&'static str> {
-    match NamedRule::find(&fingerprint.rule) {
+    // Stored fingerprints use `CHECK/unnamed` for any rule that their release could not identify.
+    match NamedRule::find(&fingerprint.rule).filter(|rule| !rule.name.ends_with("/unnamed")) {
         None => Some("a failure of a rule without a name"),
         Some(rule) if rule.name == rules::PANIC.name => Some("a panic"),
         Some(rule) if rule.check() == "run" => Some("a run without a result that can be trusted"),
