@@ -7,8 +7,8 @@ use audit::RunEnd;
 use collections::SortedMap;
 use history::{History, ReadBack, SendOutcome, SendRef, Setup, Value};
 
-use crate::AcksRow;
 use crate::measure::Logs;
+use crate::measure::circumstances::AcksRow;
 
 /// A row for each load with acks=0 or acks=1, in order of the file.
 pub fn count(history: &History, back: &ReadBack, logs: &Logs) -> Vec<AcksRow> {

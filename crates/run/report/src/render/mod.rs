@@ -1,6 +1,6 @@
 //! Renders a result as terminal text, charts and files. Each format has one renderer.
 //!
-//! `files` lists what a run writes. `terminal` prints the summary, and `chart` draws every time series on an `svg` canvas.
+//! `files` lists what a run writes. `terminal` prints the summary, and `chart` draws every time series.
 
 pub(crate) mod benchmark_file;
 pub mod chart;

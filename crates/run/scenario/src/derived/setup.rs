@@ -8,9 +8,11 @@ use history::{NodeInfo, Retention, Setup, TopicInfo};
 use probe::Scale;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
+use crate::derived::effective::Effective;
 use crate::derived::node;
 use crate::derived::timers;
-use crate::{Action, ClockAction, Effective, Scenario, Topic};
+use crate::fault::{Action, ClockAction};
+use crate::model::{Scenario, Topic};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 

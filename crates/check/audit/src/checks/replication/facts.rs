@@ -139,8 +139,7 @@ mod tests {
         for (compacted, read_end) in [(0, 0), (2, 2), (9, 3)] {
             let mut story = Story::new(orders(), false);
             story.compact(1, compacted);
-            let mut memory = Replication::default();
-            memory.deleting = Some((orders(), Offset(0)..Offset(3)));
+            let mut memory = Replication { deleting: Some((orders(), Offset(0)..Offset(3))), ..Replication::default() };
             let disk = HostDisk { host: "b1".into(), node: NodeId(1), files: [].into(), damage: Vec::new() };
             memory.read_deleted(&story.model, &disk);
             assert_eq!(memory.partitions.of(&orders()).read_end.0, Offset(read_end));

@@ -167,18 +167,17 @@ impl Process {
             self.cleaner_free_at = self.cleaner_free_at.max(at + cleaning);
         }
         match &event.what {
-            Observation::BrokerRunning { epoch } => {
-                if self.running.is_none_or(|running| running.epoch != epoch.0) {
-                    self.running = Some(Running { epoch: epoch.0, since: at });
-                }
+            Observation::BrokerRunning { epoch } if self.running.is_none_or(|running| running.epoch != epoch.0) => {
+                self.running = Some(Running { epoch: epoch.0, since: at });
             }
             Observation::Fatal { .. } | Observation::BrokerStopped => self.stage = Stage::Over,
-            Observation::QuorumState { role: QuorumRole::Leader, epoch, .. } => {
-                if self.leading.as_ref().is_none_or(|leading| leading.epoch != *epoch) {
+            Observation::QuorumState { role, epoch, .. } => {
+                if *role != QuorumRole::Leader {
+                    self.leading = None;
+                } else if self.leading.as_ref().is_none_or(|leading| leading.epoch != *epoch) {
                     self.leading = Some(Leading { epoch: *epoch, written: VecDeque::new(), decided_until: None });
                 }
             }
-            Observation::QuorumState { .. } => self.leading = None,
             Observation::QuorumAppended { last, epoch, .. } => {
                 if let Some(leading) = self.leading.as_mut().filter(|leading| leading.epoch == *epoch) {
                     leading.written.push_back((*last, at));

@@ -38,7 +38,7 @@ pub enum Held {
 /// What has happened to a log's bytes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Harm {
-    /// Its directory was exchanged for one with another id. The broker can see that, so it exempts no election.
+    /// Its directory was exchanged for one with another id. The broker can see that, so elections stay checked.
     OtherDirectory,
     /// The power failed, or the disk was replaced.
     Crash,

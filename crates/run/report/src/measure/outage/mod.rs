@@ -14,7 +14,7 @@ use protocol::{NodeId, TopicPartition, Uuid};
 use runtime::Observation;
 use scenario::Scenario;
 
-use crate::OutageRow;
+use crate::measure::circumstances::OutageRow;
 use crate::measure::controllers::ActiveControllers;
 use crate::measure::played::PlayedFault;
 use crate::measure::{FaultSpan, Gap, Gaps, OUTAGE_NS, gaps, pipelines};

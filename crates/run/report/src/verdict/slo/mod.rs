@@ -10,6 +10,7 @@ use scenario::metric::{Need, Quantity};
 use scenario::timers::{self, Bound};
 use scenario::{Limit, Metric, Op, Phase, Scenario, Scope, Slo, Statistic, When};
 
+use crate::measure::lower_bounds::PhasesEnd;
 use crate::measure::scale::Scale;
 use crate::measure::{
     BIN_NS, Bin, Delivery, FaultRow, FaultSpan, Gap, Gaps, Latency, Measured, OUTAGE_NS, Period, PhaseDelivery,
@@ -19,7 +20,9 @@ use crate::metrics::amount::{Amount, Amounts};
 use crate::metrics::kind::{scoped_key, slo_key};
 use crate::metrics::record::Tables;
 use crate::metrics::unit::Unit;
-use crate::{PhasesEnd, SloRow, SloVerdict, StoredResult, count, duration, percent, rate};
+use crate::result::{SloRow, SloVerdict};
+use crate::stored::result::StoredResult;
+use crate::text::format::{count, duration, percent, rate};
 use counts::CountSources;
 use value::Value;
 
