@@ -85,7 +85,7 @@ enum PlotError {
     Names { runs: usize, names: usize },
     #[error("the plot is SVG, and {} does not end with .svg\n  try -o {}", path.display(), meant.display())]
     NotSvg { path: PathBuf, meant: PathBuf },
-    #[error("{run} did not record {}, which needs {}", metric.name(), metric.spec().needs.describe())]
+    #[error("{run} did not record {}", report::metrics::describe_missing(*metric))]
     NotMeasured { run: String, metric: Metric },
     #[error(transparent)]
     File(#[from] folder::ReadError),

@@ -7,7 +7,6 @@ use collections::StableSort;
 use computer::folder;
 use report::metrics::{self, Amounts};
 use report::{Build, StoredResult, Verdict, read_result};
-use scenario::Statistic;
 use scenario::metric::{Metric, View};
 use search::child::ChildRun;
 use search::sweep::merge::{has_journal, journals};
@@ -77,20 +76,6 @@ fn about(build: &Build, options: &str, hardware: &str, trust: Option<&str>, whos
         trust.map_or(String::new(), |it| format!("; {it}")),
         whose.map_or(String::new(), |it| format!("; compatibility mode: {it}"))
     )
-}
-
-/// A sentence for each of the requested metrics that none of these runs has.
-fn explain_missing(requested: &[Metric], runs: &[&Amounts]) -> Vec<String> {
-    let has = |metric: Metric| runs.iter().any(|run| run.contains_key(&metric.name()));
-
-    // Journals do not list the metrics that their release knew, but only older ones have a p99 without a mean.
-    let is_older_sweep = has(Metric::Produce(Statistic::Quantile(990))) && !has(Metric::Produce(Statistic::Mean));
-    if !is_older_sweep {
-        return metrics::explain_missing(requested, runs);
-    }
-
-    let missing = requested.iter().filter(|metric| !has(**metric));
-    missing.map(|it| format!("the older sweep did not record {}; sweep again with this release", it.name())).collect()
 }
 
 /// Adds the folders of runs. It follows no link, such as `latest`, and skips hidden folders, whose runs are unfinished.
@@ -214,7 +199,7 @@ impl Side {
     /// Keeps only the metrics to compare. A requested one that no run has is a gap, so that a gate cannot pass on it.
     pub fn select(mut self, requested: &[Metric]) -> Self {
         let all = Vec::from_iter(self.runs.iter().map(|run| &run.figures));
-        self.gaps.extend(explain_missing(requested, &all));
+        self.gaps.extend(metrics::explain_missing(requested, &all));
         for kind in metrics::all_in(&all).iter().filter(|kind| !kind.is_shown(View::Compare, requested)) {
             for run in &mut self.runs {
                 run.figures.remove(&kind.key);
@@ -252,14 +237,4 @@ impl Run {
     fn key(&self) -> (&str, u64) {
         (&self.scenario, self.child.seed)
     }
-}
-
-#[test]
-fn an_older_sweep_is_not_told_what_a_metric_needs() {
-    let explain = |keys: &[&str]| {
-        let run: Amounts = keys.iter().map(|key| ((*key).to_owned(), metrics::Amount::exact(1.0))).collect();
-        explain_missing(&[Metric::Rebalances], &[&run]).concat()
-    };
-    assert!(explain(&["p99"]).starts_with("the older sweep did not record rebalances"));
-    assert!(explain(&["p99", "mean"]).starts_with("no run recorded rebalances, which needs"));
 }

@@ -51,7 +51,12 @@ pub fn distinct_in(runs: &[&Amounts]) -> Vec<Kind> {
 /// A sentence for each of the requested metrics that none of these runs has.
 pub fn explain_missing(requested: &[Metric], runs: &[&Amounts]) -> Vec<String> {
     let missing = requested.iter().filter(|metric| !runs.iter().any(|run| run.contains_key(&metric.name())));
-    missing.map(|it| format!("no run recorded {}, which needs {}", it.name(), it.spec().needs.describe())).collect()
+    missing.map(|it| format!("no run recorded {}", describe_missing(*it))).collect()
+}
+
+/// Names a metric with both reasons why a stored run may lack it. A result does not list what its release could record.
+pub fn describe_missing(metric: Metric) -> String {
+    format!("{}, which needs {} and a release that records it", metric.name(), metric.spec().needs.describe())
 }
 
 /// How many runs did not recover from their last fault, of those that can tell.
