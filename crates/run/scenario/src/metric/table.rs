@@ -106,7 +106,7 @@ metrics! {
     Dip = metric("dip", Share, Max, FAULT);
     /// The most records that one fault made slower than every record before it
     LateRecords = metric("late-records", Count, Max, FAULT);
-    /// The longest time in which records of a partition waited and a group read none
+    /// The longest time in which records of a partition waited and a group read none, including the warm-up
     NoProgress = metric("no-progress", Time, Max, ConsumerGroup).scopes(&[Reader]).shown(&[Compare, Whatif]);
     /// The time of all rebalances of groups that began after the first fault
     RebalanceTime = metric("rebalance-time", Time, Sum, Other("a consumer group and a fault")).scopes(&[Reader])
