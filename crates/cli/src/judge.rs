@@ -19,7 +19,7 @@ use crate::shared::terminal::Terminal;
   zcat history.jsonl.gz | simctl judge - --json         from standard input, for a program
   simctl run leader-failover --history history.jsonl    write the history of a simulated run
 
-A history has one JSON object in each line; docs/history.md describes them.
+A history has one JSON object in each line; docs/reference/history.md describes them.
 Exit codes: 0 passed, 1 an invariant was violated, 2 not a history, 4 inconclusive.")]
 pub struct JudgeArguments {
     /// The history; `-` is standard input

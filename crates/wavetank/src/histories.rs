@@ -6,7 +6,7 @@ use check::Findings;
 
 use crate::error::Error;
 
-/// What clients sent and read in a run, on any cluster. docs/history.md has the format of its files.
+/// What clients sent and read in a run, on any cluster. docs/reference/history.md has the format of its files.
 #[derive(Clone, Debug)]
 pub struct History(pub(crate) history::Run<'static>);
 

@@ -23,7 +23,7 @@
 //! # Ok::<(), wavetank::Error>(())
 //! ```
 //!
-//! docs/library.md has an example of each use. It also describes a side effect of linking this crate: on Linux, the
+//! docs/guides/rust.md has an example of each use. It also describes a side effect of linking this crate: on Linux, the
 //! crate replaces some functions of the C library.
 
 #![warn(missing_docs)]
@@ -150,5 +150,5 @@ pub mod world {
 
 /// The examples of the manual run as tests.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/library.md")]
+#[doc = include_str!("../../../docs/guides/rust.md")]
 struct Manual;

@@ -22,7 +22,7 @@ pub(crate) fn take_turn() -> MutexGuard<'static, ()> {
     ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A cluster with loads, faults and expectations, in the language of docs/scenarios.md.
+/// A cluster with loads, faults and expectations, in the language of docs/reference/scenarios.md.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     reading: Reading,
@@ -184,7 +184,7 @@ impl Report {
         &rows[rows.iter().take_while(|row| row.start_ns == 0).count()..]
     }
 
-    /// The names and the contents of the report's files, such as `result.json` and the tables (docs/reports.md).
+    /// The names and the contents of the report's files, such as `result.json` and the tables (docs/reference/reports.md).
     pub fn files(&self) -> Vec<(&'static str, Vec<u8>)> {
         report::files(&self.result, &self.resolved)
     }

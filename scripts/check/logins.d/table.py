@@ -22,9 +22,9 @@ class Row:
     name: str
     # Logs in. If it returns no outcome, the connection is then asked for its rights.
     attempt: Callable[[Connection], str | None]
-    # Where we refuse and Kafka does not: words that our log must then have, and docs/security-details.md too.
+    # Where we refuse and Kafka does not: words that our log must then have, and docs/broker/security.md too.
     stricter: str = ""
-    # Where we let in and Kafka does not: words of docs/security-details.md.
+    # Where we let in and Kafka does not: words of docs/broker/security.md.
     lenient: str = ""
 
 

@@ -29,7 +29,7 @@ reasons! {
     /// Used by C-DUP, C-ORD.
     PRODUCER_IN_EARLIER_TOPIC: ByDesign = "producer-in-earlier-topic", "the producer's batches were in an earlier topic of the name";
     /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
-    /// Used by C-DUP, C-ORD. A log that was cut counts too, since a [leader reads no further back](docs/kafka.md#logs).
+    /// Used by C-DUP, C-ORD. A log that was cut counts too, since a [leader reads no further back](docs/broker/compatibility.md#logs).
     /// The producer's last batch is never covered.
     PRODUCER_BEYOND_RECOVERY_SCAN: ByDesign = "producer-beyond-recovery-scan", "the producer's batches were more than 4 MiB before the end of an opened log";
     /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.

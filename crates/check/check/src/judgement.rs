@@ -16,7 +16,7 @@ pub const RULE_LABEL: &str = "rule name";
 /// The result of one check.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Finding {
-    /// As in docs/checks.md: `C-ACK`.
+    /// As in docs/internals/checks.md: `C-ACK`.
     pub id: &'static str,
     /// Its name in scenarios and reports: `acked-durable`.
     pub slug: &'static str,

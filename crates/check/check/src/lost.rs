@@ -38,8 +38,8 @@ reasons! {
     COPY: Exemption = "copy-lost-in-power-failure", "a power failure took a copy of the offset";
     /// Used by C-GRP-EXCL, C-GRP-OFF, C-GRP-FENCE, C-EOS, C-TXN-ATOM. Covers an assignment, a commit, a generation or a
     /// copy. Tested by `unclean_leader_forgets_groups`. The C-SHR checks use it for the steps of a [share
-    /// group](docs/protocol-checks.md#share-groups). See [permitted data
-    /// loss](docs/checks.md#the-ledger-and-its-borders).
+    /// group](docs/internals/checks.md#share-groups). See [permitted data
+    /// loss](docs/internals/checks.md#the-ledger-and-its-borders).
     pub GROUP_CROSSED: Unchecked = "group-lost-data", "the group has crossed a border";
     /// Used by all C-TXN checks, C-EOS, C-CMP-TXN, C-GRP-OFF, C-GRP-LOSS, C-GRP-COVER, C-API. Covers a transaction and
     /// its offsets. Tested by `unclean_leader_forgets_transactions` and `fence_abort_no_bump_after_cut`.

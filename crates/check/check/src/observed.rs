@@ -25,7 +25,7 @@ rules! {
 
 reasons! {
     /// Used by C-PHANTOM. Covers a record that no load wrote. A leader must have written a batch there that a
-    /// [program](docs/testing.md) had sent.
+    /// [program](docs/guides/programs.md) had sent.
     SENT_BY_PROGRAM: ByDesign = "sent-by-program", "a program sent the record at this offset";
 }
 

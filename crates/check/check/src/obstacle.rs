@@ -7,7 +7,7 @@ use crate::reason::{Reason, reasons};
 
 reasons! {
     /// Used by C-LIVE for one partition and its sends, and wherever `partition-not-recovered` is used. See
-    /// [Overload](docs/excuses.md#overload).
+    /// [Overload](docs/internals/checks.md#overload).
     pub(crate) OVERLOAD: Exemption = "overload", "it depends on a link or machine that was full before any fault";
     /// Used by C-GRP-COVER, C-GRP-LIVE, C-TXN-LSO. Covers a partition without an owner, a member without a place, and a
     /// transaction that hangs. Tested by `markers_wait_for_all_brokers`. The item's own partition, or the partition of

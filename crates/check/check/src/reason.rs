@@ -47,7 +47,7 @@ pub type DocumentedReason = (Reason, &'static str);
 ///
 /// ```text
 /// check::reasons! {
-///     /// The items that it covers, and the event that the run must show. This appears in docs/reasons.md.
+///     /// The items that it covers, and the event that the run must show. This appears in docs/reference/generated/exemptions.md.
 ///     EXPIRED: ByDesign = "offset-expired", "the offset had expired";
 /// }
 /// ```

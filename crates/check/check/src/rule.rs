@@ -42,7 +42,7 @@ pub fn name_in_check(name: &str, slug: &str) -> String {
 ///
 /// ```text
 /// check::rules! {
-///     /// Details that the message leaves out. They appear in docs/rules.md.
+///     /// Details that the message leaves out. They appear in docs/reference/generated/rules.md.
 ///     GONE = "commit-durable/gone", "a committed offset is gone", tags: [DataLoss, Offsets];
 /// }
 /// ```

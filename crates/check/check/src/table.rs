@@ -6,7 +6,7 @@ use Input::{Clients, Disks, Events, Messages, MetadataLog};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Check {
-    /// Its id in docs/checks.md: `C-ACK`.
+    /// Its id in docs/internals/checks.md: `C-ACK`.
     pub id: &'static str,
     /// Its name in scenarios and reports: `acked-durable`.
     pub slug: &'static str,

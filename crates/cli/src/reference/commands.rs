@@ -13,7 +13,7 @@ pub fn page() -> String {
     let mut page = "# Commands\n\n".to_owned();
     page += &paragraph(
         "Every command of `simctl`, with its options and examples. `simctl help COMMAND` prints the same. [Errors and \
-         exit codes](errors.md) says how a command can end.",
+         exit codes](docs/reference/generated/errors.md) says how a command can end.",
     );
     let mut rows = Vec::new();
     for Group { heading, commands } in GROUPS {

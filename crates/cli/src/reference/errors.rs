@@ -49,7 +49,7 @@ pub fn page() -> String {
     page += &paragraph(&format!(
         "{SEVERAL_RUNS} Real brokers (`simctl serve` without `--control`, and `wavetank-broker`) end with 0 if they \
          stopped in good order, 1 if they could not start or go on, and 2 for bad usage. The page of \
-         [commands](commands.md) says where another command gives a code a meaning of its own."
+         [commands](docs/reference/generated/commands.md) says where another command gives a code a meaning of its own."
     ));
     page += "## Errors\n\n";
     page += &paragraph(

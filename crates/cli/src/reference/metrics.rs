@@ -8,11 +8,11 @@ use super::markdown::{paragraph, table};
 
 const INTRODUCTION: &str = "# Run metrics
 
-Every metric on this page works in all of these places. The broker's own metrics have [another page](metrics.md).
+Every metric on this page works in all of these places. The broker's own metrics have [another page](docs/broker/operation.md).
 
 | place | example |
 |---|---|
-| an [SLO](scenarios.md#objectives) | `isr-shrinks == 0` |
+| an [SLO](docs/reference/scenarios.md#objectives) | `isr-shrinks == 0` |
 | a comparison | `simctl compare before after --gate --allow rebalances=5%` |
 | a sweep, with a plot | `simctl sweep mine.toml --seeds 20 --metric no-progress` |
 | a what-if question, with a plot | `simctl whatif --set num.replica.fetchers=4 --metric dip` |
@@ -22,7 +22,7 @@ Every metric on this page works in all of these places. The broker's own metrics
 A run leaves out the metrics that it did not measure, and an SLO on such a metric makes the run inconclusive. `compare`
 checks the metrics with a yes under *compared*, and those that `--allow` names. Files use the *unit* of the table. An
 SLO may name a *scope*, as in `lag(billing)`, and a *time*, as in `lag in rush`. A few metrics
-[differ slightly in SLOs](figures.md#names-in-slos).
+[differ slightly in SLOs](docs/reference/reports.md#names-in-slos).
 
 ";
 
@@ -57,7 +57,7 @@ pub fn page() -> String {
     }
 
     let statistics = Vec::from_iter(Statistic::WORDS.iter().map(|(word, _)| *word)).join("`, `");
-    let legend = format!("`STAT` is one of `{statistics}`. `WORK` is a [kind of work](cost-model.md#cpu-costs).");
+    let legend = format!("`STAT` is one of `{statistics}`. `WORK` is a [kind of work](docs/internals/cost-model.md#cpu-costs).");
     let head = ["name and aliases", "meaning", "unit", "better", "scope", "time", "compared"];
     [INTRODUCTION, &paragraph(&legend), &table(&head, &rows)].concat()
 }

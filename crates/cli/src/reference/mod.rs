@@ -18,14 +18,16 @@ fn command() -> String {
 
 #[expect(clippy::disallowed_methods, reason = "the test reads and writes the project's own files")]
 fn assert_current(name: &str, body: &str) {
-    let page = format!("<!-- Generated from the code. To renew it: {} -->\n\n{}\n", command(), body.trim_end());
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(name);
+    // Links in the code are relative to the root of the repository.
+    let body = body.replace("](docs/", "](../../");
+    let page = format!("<!-- Generated from the code. To update it: {} -->\n\n{}\n", command(), body.trim_end());
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/generated").join(name);
     if std::env::var_os(WRITE).is_some() {
         std::fs::write(&path, &page).expect("the page can be written");
     }
     let stored = std::fs::read_to_string(&path).unwrap_or_default();
     let same = stored.lines().zip(page.lines()).take_while(|(stored, new)| stored == new).count();
-    assert!(stored.lines().eq(page.lines()), "docs/{name} is stale from line {} on; run: {}", same + 1, command());
+    assert!(stored.lines().eq(page.lines()), "{name} is stale from line {} on; run: {}", same + 1, command());
 }
 
 #[test]
@@ -41,12 +43,12 @@ fn the_page_of_verdicts_is_current() {
 #[test]
 fn the_pages_of_rules_and_reasons_are_current() {
     assert_current("rules.md", &rules::rules_page());
-    assert_current("reasons.md", &rules::reasons_page());
+    assert_current("exemptions.md", &rules::reasons_page());
 }
 
 #[test]
 fn the_page_of_metrics_is_current() {
-    assert_current("run-metrics.md", &metrics::page());
+    assert_current("metrics.md", &metrics::page());
 }
 
 #[test]

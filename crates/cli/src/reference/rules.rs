@@ -8,15 +8,15 @@ use sim::catalog::{NamedRule, reasons};
 
 use super::markdown::{inline, paragraph, table};
 
-const RULES_INTRODUCTION: &str = "Each [check](checks.md) consists of rules. Search this page for the name or the \
+const RULES_INTRODUCTION: &str = "Each [check](docs/internals/checks.md) consists of rules. Search this page for the name or the \
     message that a report prints. Names stay the same from release to release; messages may change. `!` marks a rule \
-    that finds a lost, changed or invented record. The message of a [program rule](program-rules.md) is its advice. \
-    [Protocol checks](protocol-checks.md) defines the terms in the details.";
+    that finds a lost, changed or invented record. The message of a [program rule](docs/reference/program-checks.md) is its advice. \
+    [Protocol checks](docs/internals/checks.md) defines the terms in the details.";
 
 const REASONS_INTRODUCTION: &str = "Use this page to look up a sentence that a report prints after `exempted`, \
-    `design` or `unjudged`. [Exemptions](excuses.md) explains these kinds. Each heading is a stable id; in \
+    `design` or `unjudged`. [Exemptions](docs/internals/checks.md) explains these kinds. Each heading is a stable id; in \
     `result.json`, `reasons` maps the ids of a run to their sentences. *Tested by* names \
-    [injected bugs](checks.md#injected-bugs) that act only under the entry's condition. The checks find these bugs, \
+    [injected bugs](docs/internals/checks.md#injected-bugs) that act only under the entry's condition. The checks find these bugs, \
     which shows that the reason does not switch its check off.";
 
 /// The id and the slug of each check.
@@ -61,7 +61,7 @@ pub fn reasons_page() -> String {
 
 /// A doc comment as Markdown. Comments link from the repository's root, and pages from their own folder.
 fn doc_text(doc: &str) -> String {
-    doc.replace("\n ", "\n").replace("](docs/", "](").trim().to_owned()
+    doc.replace("\n ", "\n").trim().to_owned()
 }
 
 #[test]

@@ -23,7 +23,7 @@ use crate::arguments::values::{at_least_one, set, time};
   simctl test mine.toml --verify ./check.sh -- ./app    a check of your own at the end
 
 The program gets the brokers in $KAFKA_BOOTSTRAP_SERVERS. The report, the program's output and the
-journal for `simctl replay` are in results/runs/SCENARIO/SEED/. See docs/testing.md.")]
+journal for `simctl replay` are in results/runs/SCENARIO/SEED/. See docs/guides/programs.md.")]
 pub struct TestArguments {
     /// The description of a program, a scenario, or a name that `simctl list` shows
     #[arg(value_name = "FILE", value_parser = typed())]

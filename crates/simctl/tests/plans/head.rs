@@ -2,7 +2,7 @@
 //!
 //! | line | what its run must show |
 //! |---|---|
-//! | `# uses: ID` | A check sets an item aside for the reason with this id in docs/reasons.md |
+//! | `# uses: ID` | A check sets an item aside for the reason with this id in docs/reference/generated/exemptions.md |
 //! | `# reaches: NAME` | It reaches this branch of `simctl list --probes` |
 //! | `# finds: PLANT` | It fails with this injected bug |
 //!

@@ -1,4 +1,4 @@
-//! The run whose CPU time docs/library.md states.
+//! The run whose CPU time docs/guides/rust.md states.
 
 use std::time::Duration;
 

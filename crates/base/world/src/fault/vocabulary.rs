@@ -1,4 +1,4 @@
-//! Every fault word of a scenario. A test compares them with the table of faults in `docs/world.md`.
+//! Every fault word of a scenario. A test compares them with the table of faults in `docs/internals/simulator.md`.
 
 /// A fault word.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,4 +1,4 @@
-//! Compares the table of faults in `docs/world.md` with the code.
+//! Compares the table of faults in `docs/internals/simulator.md` with the code.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use world::{
     ProcessFault, ResetOf, VOCABULARY, Which,
 };
 
-const DOC: &str = include_str!("../../../../../docs/world.md");
+const DOC: &str = include_str!("../../../../../docs/internals/simulator.md");
 
 /// The words of the table's first column.
 fn table() -> BTreeSet<&'static str> {

@@ -1,4 +1,4 @@
-//! What the load generator has counted, in place of a history of single records (docs/generator.md).
+//! What the load generator has counted, in place of a history of single records (docs/guides/benchmarks.md).
 //!
 //! All times count from [`Counts::origin_ns`]. The counts of the shards of one scenario can be added.
 

@@ -6,7 +6,7 @@ use super::*;
 use crate::run::Run;
 use crate::sends::{SendOutcome, Value};
 
-const PAGE: &str = include_str!("../../../../../docs/history.md");
+const PAGE: &str = include_str!("../../../../../docs/reference/history.md");
 
 const HEAD: &str = r#"{"type": "history", "version": 1}
 {"type": "topic", "name": "orders", "partitions": 2}

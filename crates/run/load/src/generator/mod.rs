@@ -1,4 +1,4 @@
-//! A load generator that takes no lock and no memory for a record (docs/generator.md).
+//! A load generator that takes no lock and no memory for a record (docs/guides/benchmarks.md).
 //!
 //! `stream` has the arrivals, `pacing` decides when they become a batch, and `writer` makes and sends it. `reader` and
 //! `read_back` verify the `values`. All of them count in the `tally`. Times count from the origin of the loads.

@@ -31,7 +31,7 @@ impl Recorder {
         self.with(|state| state.has_other_brokers = true);
     }
 
-    /// Whether the brokers have the limits of docs/broker-details.md, which Kafka lacks.
+    /// Whether the brokers have the limits of docs/broker/operation.md, which Kafka lacks.
     pub fn has_own_limits(&self) -> bool {
         self.with(|state| !state.has_other_brokers)
     }

@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct ProgramCheck {
-    /// Its id in docs/program-checks.md: `P-ACK`.
+    /// Its id in docs/reference/program-checks.md: `P-ACK`.
     pub id: &'static str,
     /// Its name in scenarios and reports: `acked-lost`.
     pub slug: &'static str,

@@ -14,7 +14,7 @@ pub use problem::Severity;
 /// One problem, with a code of [`code`] and a place in the [`Source`].
 pub type Problem = problem::Problem<&'static str>;
 
-/// The codes, one for each kind of problem. Their comments are the rows of `docs/errors.md`: each says what its code
+/// The codes, one for each kind of problem. Their comments are the rows of `docs/reference/generated/errors.md`: each says what its code
 /// means as an error, as a warning, or as both.
 pub mod code {
     /// Error: The scenario, or a file that it names, cannot be read or is empty.

@@ -5,7 +5,7 @@ use crate::messages::headline;
 
 /// The example of the manual.
 fn example() -> &'static str {
-    let page = include_str!("../../../../../docs/history.md");
+    let page = include_str!("../../../../../docs/reference/history.md");
     page.split("```json\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap()
 }
 

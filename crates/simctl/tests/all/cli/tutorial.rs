@@ -1,4 +1,4 @@
-//! Follows `docs/tutorial.md` as a reader does, and compares what the commands print with the page.
+//! Follows `docs/start/tutorial.md` as a reader does, and compares what the commands print with the page.
 //!
 //! | the page has | the test |
 //! |---|---|
@@ -80,7 +80,7 @@ fn save(workdir: &Workdir, prose: &str, block: &str) {
 
 #[test]
 fn the_tutorial_prints_what_its_page_shows_and_ends_with_a_pass() {
-    let path = repository().join("docs/tutorial.md");
+    let path = repository().join("docs/start/tutorial.md");
     let page = std::fs::read_to_string(&path).expect("the page");
     let workdir = Workdir::new();
     let mut new_page = page.clone();

@@ -162,7 +162,7 @@ impl Draft<'_> {
         ));
         self.document.write_comment(&format!("{}.", summary(observed)));
         self.document
-            .write_comment("Correct the values that are marked as assumed. The manual's docs/init.md explains each.");
+            .write_comment("Correct the values that are marked as assumed. The manual's docs/guides/import.md explains each.");
         for part in left_out {
             self.document.write_comment(&format!("Left out: {part}"));
         }

@@ -47,7 +47,7 @@ rules! {
 
 check::reasons! {
     /// Used by C-PROMPT. Covers a follower at the leader's end that is not added to the ISR, until the follower has
-    /// [dropped these records](docs/kafka.md#replication).
+    /// [dropped these records](docs/broker/compatibility.md#replication).
     FOLLOWER_BELOW_LOG_START: ByDesign = "follower-below-log-start", "the follower's records were all below the leader's log start and first epoch";
 }
 

@@ -44,7 +44,7 @@ use crate::model::partition::written;
 use crate::run_end::RunEnd;
 
 check::reasons! {
-    /// Used by C-VALID. Covers one response that [`force_error`](docs/faults.md#forced-errors) has made. The other
+    /// Used by C-VALID. Covers one response that [`force_error`](docs/reference/faults.md#forced-errors) has made. The other
     /// rules pass over the response and its request. For the checks of groups and transactions that request exempts
     /// nothing, since no coordinator saw it.
     FORCED_RESPONSE: Unchecked = "forced-response", "a fault forced the response";

@@ -1,4 +1,4 @@
-//! Runs the rules of Kafka's protocols (docs/protocol-checks.md), at the step that breaks them.
+//! Runs the rules of Kafka's protocols (docs/internals/checks.md), at the step that breaks them.
 //!
 //! The rules themselves are in the folders of their subjects. For example, when a broker writes a Fetch response,
 //! `dispatch` pairs it with its request as an `Exchange`, and `partitions/fetch.rs` requires that the replica had the

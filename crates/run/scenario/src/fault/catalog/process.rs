@@ -40,8 +40,8 @@ const FAULTS: &[FaultSpec] = &[
         kind: FaultKind::Roll,
         help: "A rolling restart: one host after the other gets a controlled shutdown, is started again, and is \
                waited for until it is unfenced. That takes two or three `broker.heartbeat.interval.ms` for each host. \
-               The ISRs need not be whole by then, except on [real brokers](targets.md#on-a-cluster-that-others-use). \
-               With members of a group it is a [rolling deployment](applications.md#a-rolling-deployment)",
+               The ISRs need not be whole by then, except on [real brokers](docs/guides/real-clusters.md#on-a-cluster-that-others-use). \
+               With members of a group it is a [rolling deployment](docs/guides/consumers.md#a-rolling-deployment)",
         example: r#"roll = ["b1", "b2", "b3"], pause = "500ms", to = "this""#,
         traits: Traits {
             has_duration: false,
@@ -77,7 +77,7 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::CrashAt,
-        help: "The process ends exactly before or after one of its [effects](fault-details.md#effects-for-crash_at); \
+        help: "The process ends exactly before or after one of its [effects](docs/reference/faults.md#effects-for-crash_at); \
                with `for` it waits at most so long for that",
         example: r#"crash_at = "c1", effect = "quorum.persist", nth = 2, for = "5s", restart_after = "1s""#,
         traits: Traits { has_duration: true, on_real_cluster: Support::SimulationOnly, ..STOPPING },

@@ -1,4 +1,4 @@
-//! Checks the example of each fault, and generates the fault tables of `docs/faults.md`.
+//! Checks the example of each fault, and generates the fault tables of `docs/reference/faults.md`.
 
 use super::*;
 use crate::syntax::asked::Listener;
@@ -57,7 +57,7 @@ fn table_row(spec: &FaultSpec) -> String {
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test reads and writes the project's own files")]
 fn the_reference_of_faults_is_current() {
-    let path = "../../../docs/faults.md";
+    let path = "../../../docs/reference/faults.md";
     let stored = std::fs::read_to_string(path).expect("the page exists");
     let find = |page: &str, from: usize, text: &str| from + page[from..].find(text).expect(text);
 
@@ -79,6 +79,6 @@ fn the_reference_of_faults_is_current() {
     if std::env::var_os("WAVETANK_WRITE_DOCS").is_some() {
         std::fs::write(path, page).expect("the page can be written");
     } else {
-        assert!(page == stored, "docs/faults.md is stale; run this test with WAVETANK_WRITE_DOCS=1");
+        assert!(page == stored, "docs/reference/faults.md is stale; run this test with WAVETANK_WRITE_DOCS=1");
     }
 }

@@ -75,7 +75,7 @@ const FAULTS: &[FaultSpec] = &[
         help: "The topic gets these properties, and its former ones back at the end. If a late copy of the request \
                sets them again, a simulated run undoes that when it heals. `broker(b2)` is one broker, \
                `broker(default)` the default of all; brokers take the properties that topics inherit, those of the \
-               cleaner, and the rates of [replication throttles](security.md#quotas)",
+               cleaner, and the rates of [replication throttles](docs/broker/security.md#quotas)",
         example: r#"alter_config = "orders", config = { "retention.ms" = 1000 }, for = "5s""#,
         traits: Traits { target: TargetKind::Other("topic or brokers"), has_duration: true, ..TOPIC },
         parse: parse_alter_config,
@@ -146,10 +146,10 @@ const FAULTS: &[FaultSpec] = &[
     },
     FaultSpec {
         kind: FaultKind::Upgrade,
-        help: "The feature gets this level. [`wavetank.metadata.version`](kafka.md#properties-of-the-project) lets a \
+        help: "The feature gets this level. [`wavetank.metadata.version`](docs/broker/compatibility.md#properties-of-the-project) lets a \
                cluster begin with a lower one",
         example: r#"upgrade = "metadata.version", level = 30"#,
-        traits: Traits { target: TargetKind::Other("[feature](kafka.md#features)"), adds_up: false, ..Traits::ADMIN },
+        traits: Traits { target: TargetKind::Other("[feature](docs/broker/compatibility.md#features)"), adds_up: false, ..Traits::ADMIN },
         parse: parse_upgrade,
         impact: |_, _| &[],
         no_effect: NOT_CONFIRMED,

@@ -33,15 +33,15 @@ keys! {
     /// Each seed omits each fault of the menu with probability one half. It also scales `every` up or down by a factor
     /// of up to three, and each weight by up to four.
     "swarm": boolean() => field!(swarm), default(false), always;
-    /// The share of faults that wait for a random [event](docs/faults.md#faults-that-follow-an-event). With `swarm`,
+    /// The share of faults that wait for a random [event](docs/reference/faults.md#faults-that-follow-an-event). With `swarm`,
     /// half of the seeds have no such faults.
     "on_event": share() => field!(on_event), default("0%"), always;
-    /// The share of generated faults that are [chains](docs/chaos.md#chains).
+    /// The share of generated faults that are [chains](docs/reference/random-faults.md#chains).
     "chains": share() => field!(chains), default("0%"), always;
     /// The share of generated admin operations that may be
-    /// [repeated, reversed or overlapped](docs/chaos.md#follow-ups-of-admin-operations). Real targets ignore it.
+    /// [repeated, reversed or overlapped](docs/reference/random-faults.md#follow-ups-of-admin-operations). Real targets ignore it.
     "follow_ups": share() => field!(follow_ups), default("0%");
-    /// The share of seeds in which the cluster [must serve during the faults](docs/chaos.md#availability-seeds).
+    /// The share of seeds in which the cluster [must serve during the faults](docs/reference/random-faults.md#availability-seeds).
     "service": share() => field!(service), default("0%"), always;
     /// How many generated faults can be active at a time.
     "max_concurrent": integer(1..=99) => field!(max_concurrent), default(2), always;
@@ -50,7 +50,7 @@ keys! {
     /// Whether all faults are healed when the window ends, before the next phase.
     "heal_at_end": boolean() => field!(heal_at_end), default(true), always;
     /// Faults with their weights. With `{ kill = 4, cut = 5 }`, four of nine faults are kills. Every
-    /// [fault](docs/faults.md#faults) except `heal` is allowed.
+    /// [fault](docs/reference/faults.md#faults) except `heal` is allowed.
     "menu": custom("table", |fields, key, cx| Some(menu(fields.get(key)?, cx.problems)), show_menu) => field!(menu),
         required, hint("faults");
 }

@@ -33,19 +33,19 @@ keys! {
     /// Kafka's default timeouts, or all of them scaled down together: a broker session lasts 1.5 s instead of 9 s.
     /// Runs with `"fast"` are shorter and find the same bugs. Their outages are shorter too.
     "timers": words(Timers::WORDS) => field!(timers), derived("`\"kafka\"` since schema 2"), swarm, lint_extremes;
-    /// The [compatibility mode](docs/compatibility.md#compatibility-mode). Use `"kafka"` for questions about a Kafka
+    /// The [compatibility mode](docs/broker/compatibility.md#compatibility-mode). Use `"kafka"` for questions about a Kafka
     /// cluster. Other keys and properties override it.
     "conduct": words(Conduct::WORDS) => COMPATIBILITY_MODE, derived("Wavetank's own");
-    /// [Kafka properties](docs/cluster.md#properties) for all nodes. They override `timers`. `config_b3` overrides
+    /// [Kafka properties](docs/reference/scenarios.md#properties) for all nodes. They override `timers`. `config_b3` overrides
     /// them for the host `b3`.
     "config": property_table(PropertyOf::Node) => NODE_CONFIG, swarm, lint_extremes;
-    /// The path of a [`server.properties`](docs/cluster.md#the-cluster-of-a-file) file. It overrides `timers`, and the
+    /// The path of a [`server.properties`](docs/reference/scenarios.md#the-cluster-of-a-file) file. It overrides `timers`, and the
     /// other keys override it.
     "properties": string();
     /// Fills `[security]` from that file: the protocol and mechanism of its first secure listener, and the ACL `needed`
     /// if it has an authorizer. `simctl whatif --config` sets this key.
     "takes_security": boolean(), default(false);
-    /// Sets `broker.rack` of the listed nodes. Loads and their hosts can [be in racks](docs/zones.md) too.
+    /// Sets `broker.rack` of the listed nodes. Loads and their hosts can [be in racks](docs/guides/zones.md) too.
     "racks": host_lists(toml_text::table) => Place::Computed(|_| None, set_racks);
 }
 
@@ -57,7 +57,7 @@ keys! {
     /// The replication factor, at most the number of brokers.
     "replicas": integer(1..=MAX_BROKERS) => field!(replicas.value), derived("`default.replication.factor`"), swarm,
         hint("replication"), hint("replication_factor");
-    /// [Kafka properties](docs/cluster.md#properties) of this topic.
+    /// [Kafka properties](docs/reference/scenarios.md#properties) of this topic.
     "config": property_table(PropertyOf::Topic) => field!(config), swarm, lint_extremes;
 }
 

@@ -23,7 +23,7 @@ keys! {
     "group": parsed("name", parse_name, |name| name) => field!(group_mut()?.name),
         derived("none; a pipeline's own name"), kafka("group.id", Of::Readers, Form::Text);
     /// Consumers: how often a member commits the offsets of processed records. It also commits before it gives up a
-    /// partition. `"after work"` and `"before work"` commit [once per poll](docs/loads.md#consumers-that-work).
+    /// partition. `"after work"` and `"before work"` commit [once per poll](docs/reference/scenarios.md#consumers-that-work).
     /// `[swarm]` takes plain times, such as `"log(100ms..2s)"`.
     "commit": commit(|text| parse_commit(text, false)) => COMMIT, only(Load::is_consumer), default("5s"), always, swarm,
         kafka("enable.auto.commit", Of::Committers, Form::Words(&[("true", ""), ("false", "after work")])),
@@ -32,14 +32,14 @@ keys! {
     "commit": commit(|text| parse_commit(text, true)) => COMMIT, only(Load::is_pipeline), default("100ms"), always,
         swarm;
     /// Consumers: whether a member or the coordinator (KIP-848) assigns the partitions. With `"share"`, the group is
-    /// a [queue](docs/queues.md).
+    /// a [queue](docs/guides/consumers.md).
     "protocol": words(&[GROUP_PROTOCOLS, &[SHARE]].concat()) => field!(group_mut()?.protocol), only(Load::is_consumer),
         default("classic"), always, swarm_as(Kind::Word(&["classic", "consumer"])), lint_extremes,
         kafka("group.protocol", Of::Members, Form::Words(&[("classic", "classic"), ("consumer", "consumer")]));
     /// Pipelines: the same, without share groups.
     "protocol": words(GROUP_PROTOCOLS) => field!(group_mut()?.protocol), only(Load::is_pipeline), default("classic"),
         always, swarm;
-    /// [How partitions are assigned](docs/applications.md#several-topics-and-assignors).
+    /// [How partitions are assigned](docs/guides/consumers.md#several-topics-and-assignors).
     "assignor": words(GroupAssignor::WORDS) => field!(group_mut()?.assignor),
         derived("`range`; `uniform` with the protocol `consumer`"),
         swarm_as(Kind::Word(&["range", "cooperative-sticky", "uniform"])), lint_extremes,

@@ -23,7 +23,7 @@ keys! {
     /// Values have the size `record`, and a full batch compresses by this ratio. Every codec achieves the same ratio,
     /// so compare codecs with `template` or `lines`.
     "compressible": compressible() => VALUES, derived("random bytes");
-    /// Each value is this text, with its [fields](docs/loads.md#what-records-contain) filled in.
+    /// Each value is this text, with its [fields](docs/reference/scenarios.md#what-records-contain) filled in.
     "template": templated(template) => VALUES;
     /// A template in which `{id}` needs no `$`. `"file:orders.jsonl"` means `lines`.
     "value": templated(value) => VALUES, written_if(|_| false);

@@ -22,15 +22,15 @@ use crate::syntax::toml_text::{list, quoted};
 keys! {
     static EXPECT: Expect = "Expect";
 
-    /// The [checks](docs/checks.md) that run. A violation fails the run.
+    /// The [checks](docs/internals/checks.md) that run. A violation fails the run.
     "safety": custom("`\"all\"` or a list", read_safety, show_safety) => field!(safety), derived("`\"all\"`");
-    /// [SLOs](docs/scenarios.md#objectives) for latency, throughput and availability. A missed SLO fails the run.
+    /// [SLOs](docs/reference/scenarios.md#objectives) for latency, throughput and availability. A missed SLO fails the run.
     "slo": list_of(read_slo, |slo| quoted(&slo.text.value)) => field!(slo);
     /// The fault budget: what the faults must leave intact. `"committed"` preserves acknowledged records. With
     /// `"service"`, every acknowledgement also arrives within a bound that the report prints. With `"nothing"`,
     /// acknowledged records may be lost where Kafka allows it, and are counted.
     "keep": words(KEEP_WORDS) => field!(keep), default("committed"), always;
-    /// [Events](docs/scenarios.md#events-to-reach) that must happen. Otherwise the run is inconclusive, because it did
+    /// [Events](docs/reference/scenarios.md#events-to-reach) that must happen. Otherwise the run is inconclusive, because it did
     /// not test what it was written for.
     "reach": list_of(read_reach, |reach| quoted(&reach.text.value)) => field!(reach);
     /// [Expectations that may be missed](#allow).
@@ -41,7 +41,7 @@ keys! {
     static ALLOW: Allow = "Allow";
 
     /// The name of a check, `"slo"`, `"quorum-loss"` (a majority of the controllers is down at some time),
-    /// `"work(NAME)"` of a load or program, or `"effect(LABEL)"` of a fault. See [work](docs/reports.md#work).
+    /// `"work(NAME)"` of a load or program, or `"effect(LABEL)"` of a fault. See [work](docs/reference/reports.md#work).
     "what": custom("text", read_allowed, |what| quoted(&what)) => field!(what), required;
     /// The reason.
     "why": string() => field!(why), required;

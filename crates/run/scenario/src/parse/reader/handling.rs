@@ -30,7 +30,7 @@ keys! {
     /// leave first.
     "members": parsed("steps", formula::members, show_members) => field!(options.shape.handling.members),
         only(Load::reads), unset("all `clients`");
-    /// Groups: an [autoscaler](docs/applications.md#an-autoscaler) decides the number of members.
+    /// Groups: an [autoscaler](docs/guides/consumers.md#an-autoscaler) decides the number of members.
     "autoscale": nested(&AUTOSCALE, read_autoscale).optional() => field!(options.shape.handling.autoscale),
         only(Load::reads);
     /// Groups: how many records of a poll a member processes at a time.
@@ -42,10 +42,10 @@ keys! {
     "poison": nested(&POISON, read_poison).optional() => field!(options.shape.handling.poison), only(Load::reads);
     /// Groups: how long a process takes to join after an autoscaler, a roll or a crash has started it.
     "startup": short_time().optional() => field!(options.shape.handling.startup), only(Load::reads), unset("5 s");
-    /// Groups, except pipelines: [where the group begins](docs/applications.md#where-a-group-begins).
+    /// Groups, except pipelines: [where the group begins](docs/guides/consumers.md#where-a-group-begins).
     "reset": words(&OffsetReset::WORDS) => field!(options.shape.handling.reset), only(Load::reads), default("earliest"),
         kafka("auto.offset.reset", Of::Committers, kafka::RESETS);
-    /// Producers, consumers and pipelines: the clients are spread over these [racks](docs/zones.md) in turn.
+    /// Producers, consumers and pipelines: the clients are spread over these [racks](docs/guides/zones.md) in turn.
     "racks": client_racks() => field!(options.shape.racks), only(|load| load.reads() || load.writes()), unset("none"),
         hint("zone"), hint("zones");
 }

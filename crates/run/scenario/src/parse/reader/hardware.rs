@@ -29,18 +29,18 @@ keys! {
     "compared": string().optional() => field!(compared);
     /// The broker on which the CPU costs were measured. Reports print it.
     "prices_of": words(&[("wavetank", false), ("kafka", true)]) => field!(are_kafkas), default("wavetank");
-    /// How far real values were from the predictions. Reports then show [what to expect](docs/hardware.md#ranges).
+    /// How far real values were from the predictions. Reports then show [what to expect](docs/guides/benchmarks.md#ranges).
     "errors": nested(&ERRORS, read_errors) => field!(errors), unset("none");
-    /// From this size on, brokers send records [directly from files](docs/world.md#files-and-limits). Real brokers do
+    /// From this size on, brokers send records [directly from files](docs/internals/simulator.md#files-and-limits). Real brokers do
     /// so from 64 KiB on.
     "sendfile": size().optional() => field!(kernel.sendfile), unset("never");
-    /// The [open file limit](docs/operation.md#open-files) of each process. A controller that is also a broker has an
+    /// The [open file limit](docs/broker/operation.md#open-files) of each process. A controller that is also a broker has an
     /// eighth of it for its connections, and each broker needs up to five.
     "open_files": integer(64..=1 << 20).optional() => field!(kernel.open_files), unset("no limit");
     /// Hosts, loads or `all` that share the cores, disk and NIC of the first host in their list. Links between them
     /// take 1 µs.
     "hosts": host_lists(toml_text::table) => field!(shared), unset("none");
-    /// [Latency and price between racks](docs/zones.md#another-region).
+    /// [Latency and price between racks](docs/guides/zones.md#another-region).
     "between_racks": rack_links() => field!(between_racks), written_if(|costs| !costs.between_racks.is_empty());
 }
 
@@ -111,7 +111,7 @@ keys! {
     "cores": count(1_024) => OF_CPU, derived("1");
     /// How many cores one client uses at a time. In a real run, a client has one thread.
     "client_threads": count(1_024) => OF_CPU, derived("no limit");
-    /// Multiplies all [CPU costs](docs/cost-model.md#cpu-costs).
+    /// Multiplies all [CPU costs](docs/internals/cost-model.md#cpu-costs).
     "scale": parameter(parsed("percentage", formula::factor, show_factor), Parameter::Percent) => OF_CPU, derived("100 %");
     /// Timers fire at multiples of this time, and up to one tick later if the process sleeps.
     "timer": parameter(short_time(), Parameter::Time) => OF_CPU, derived("exact");

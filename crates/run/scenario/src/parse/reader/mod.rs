@@ -2,7 +2,7 @@
 //!
 //! This file has the top-level keys. It reads a document into a [`Scenario`], and writes the resolved scenario. The
 //! module `key` explains a declaration. `variation` applies the declarations to `[swarm]`, and `reference` turns them
-//! into `docs/keys.md`.
+//! into `docs/reference/generated/keys.md`.
 
 pub(crate) mod added;
 mod avro;

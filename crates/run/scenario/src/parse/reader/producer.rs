@@ -22,7 +22,7 @@ keys! {
     static PACE: Load = "Rate and record size", only(|load| load.pace().is_some());
 
     /// Records or echoes per second, for all clients together. A producer's rate can
-    /// [vary](docs/loads.md#rates-that-vary). The load keeps its rate when the cluster does not respond.
+    /// [vary](docs/reference/scenarios.md#rates-that-vary). The load keeps its rate when the cluster does not respond.
     "rate": parsed("rate", parse_rate, show_rate_source) => RATE, derived("required"), swarm_as(Kind::Rate);
     /// Records arrive at equal or at random intervals. For producers, `"burst(500, 2s)"` adds 500 records at once
     /// every 2 s, and needs no `rate`.

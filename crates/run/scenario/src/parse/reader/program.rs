@@ -23,7 +23,7 @@ keys! {
 
     /// The number of processes. They run as the hosts `app-1`, `app-2`, …
     "instances": integer(1..=64) => field!(instances), default(1), always, hint("clients"), hint("replicas");
-    /// The instances are spread over these [racks](docs/zones.md) in turn.
+    /// The instances are spread over these [racks](docs/guides/zones.md) in turn.
     "racks": client_racks() => field!(racks), unset("none"), hint("zone"), hint("zones");
     /// A test suite: the run ends with it, and its exit code counts. Other programs restart 1 s after they exit.
     "once": boolean() => LIFE, default(false);
@@ -36,10 +36,10 @@ keys! {
     "env": custom("table", |fields, _, cx| Some(env(fields, cx)), show_env) => field!(env);
     /// The program's consumer group, so that random faults can target its coordinator.
     "group": string().optional() => field!(group);
-    /// The program's [working folder](docs/testing.md#files-and-databases).
+    /// The program's [working folder](docs/guides/programs.md#files-and-databases).
     "folder" as HAS_OWN_FOLDER<bool>: words(&[("shared", false), ("own", true)]), default("shared");
     /// Whether committed offsets show what the program has processed, or it
-    /// [stores its own](docs/program-checks.md#offsets-that-are-kept-elsewhere).
+    /// [stores its own](docs/reference/program-checks.md#offsets-that-are-kept-elsewhere).
     "offsets": words(&[("kafka", false), ("elsewhere", true)]) => field!(keeps_offsets_elsewhere), default("kafka");
     /// The program writes one record for each record that it reads.
     "copies": nested(&COPIES, read_copies).optional() => field!(copies);

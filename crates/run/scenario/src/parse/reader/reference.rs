@@ -1,4 +1,4 @@
-//! Generates `docs/keys.md` from the declarations.
+//! Generates `docs/reference/generated/keys.md` from the declarations.
 
 use crate::parse::key::declaration::Spec;
 use crate::parse::key::table::Table;
@@ -8,8 +8,8 @@ use crate::parse::reader::{
 
 const INTRODUCTION: &str = "# Scenario keys
 
-[Scenarios](scenarios.md) explains the file and its [units](scenarios.md#units). [Faults](faults.md) has the keys of
-faults. The column \"swarm\" marks the keys that [`[swarm]`](chaos.md#swarm-random-values) can vary. Hardware
+[Scenarios](docs/reference/scenarios.md) explains the file and its [units](docs/reference/scenarios.md#units). [Faults](docs/reference/faults.md) has the keys of
+faults. The column \"swarm\" marks the keys that [`[swarm]`](docs/reference/random-faults.md#swarm-random-values) can vary. Hardware
 defaults are those of the profile `ideal`.
 ";
 
@@ -34,7 +34,7 @@ fn section<T>(table: &Table<T>) -> String {
         format!("## {}\n\n| key | value | default | swarm | meaning |\n|---|---|---|---|---|\n", table.title);
     for Spec { name, help, values, default, properties, swarm, .. } in table.specs() {
         // Links in comments start at the repository root.
-        let mut help = help.trim().replace("](docs/", "](").replace('|', "\\|");
+        let mut help = help.trim().replace('|', "\\|");
         if !properties.is_empty() {
             help += &format!(" In Kafka: `{}`.", Vec::from_iter(properties.iter().map(|it| it.name)).join("`, `"));
         }

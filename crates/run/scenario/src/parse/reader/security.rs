@@ -35,7 +35,7 @@ keys! {
     /// permissions, and each program all permissions on topics, groups and transactional ids.
     "acls": custom("list", read_acls, show_acls) => ACLS, derived("no authorizer"), hint("authorizer");
     /// For one user, or as `default` for each user: `producer_byte_rate`, `consumer_byte_rate`, `request_percentage`
-    /// and `controller_mutation_rate`. Quotas apply [at each broker](docs/security.md#quotas).
+    /// and `controller_mutation_rate`. Quotas apply [at each broker](docs/broker/security.md#quotas).
     "quotas": custom("table of tables", read_quotas, show_quotas) => field!(quotas), dotted;
 }
 

@@ -20,15 +20,15 @@ keys! {
 
     /// The [phases](#phases) run one after the other. The report has a row for each.
     "phases": rows(read_phase, show_phase) => field!(phases), required;
-    /// The [faults](docs/faults.md#faults) that are injected, and when.
+    /// The [faults](docs/reference/faults.md#faults) that are injected, and when.
     "faults": rows(|node, _, cx| fault::read(node, cx.problems, cx.source), |it, _| it.to_toml()) => field!(faults);
     /// How many faults with `within_budget` can be active at a time.
     "max_concurrent": integer(1..=99).optional() => field!(max_concurrent), unset("no limit");
-    /// Whether the final recovery has [two steps](docs/chaos.md#chaos-random-faults).
+    /// Whether the final recovery has [two steps](docs/reference/random-faults.md#chaos-random-faults).
     "core_first": boolean() => field!(core_first), default(false);
     /// Ends the final recovery as soon as every broker serves and all replicas are in sync. `progress` does not see a
     /// later relapse of the idle cluster. Whatever changes during the final read-back is
-    /// [read again](docs/excuses.md#the-end-of-a-run). `simctl shrink` sets this key.
+    /// [read again](docs/internals/checks.md#the-end-of-a-run). `simctl shrink` sets this key.
     "early_end": boolean() => field!(early_end), default(false);
     /// Stops the run at the first crash or violation. Nothing is read back then, and the other checks do not run.
     /// `simctl shrink` sets this key.
@@ -49,15 +49,15 @@ keys! {
     /// These loads continue when the phase begins.
     "resume": load_names() => field!(resume), unset("none");
     /// Ends the phase early. `"lag == 0"` and `"lag < 1000"` wait for the
-    /// [lag](docs/reports.md#lag-and-expired-records). `"rolled"` waits for each `roll` of the phase, and the run is
-    /// inconclusive if one does not finish. `"working"` waits until each [program](docs/testing.md) has joined,
+    /// [lag](docs/reference/reports.md#lag-and-expired-records). `"rolled"` waits for each `roll` of the phase, and the run is
+    /// inconclusive if one does not finish. `"working"` waits until each [program](docs/guides/programs.md) has joined,
     /// written and committed.
     "until": parsed("condition", parse_end, show_end) => UNTIL;
-    /// The [cases](docs/cases.md) to try on a program: the listed ones, `"all"` that fit, or all in `"random"` order.
+    /// The [cases](docs/reference/program-checks.md) to try on a program: the listed ones, `"all"` that fit, or all in `"random"` order.
     /// The phase ends with the last case that begins within `for`.
     "cases": custom("list or word", read_cases, show_cases).optional() => field!(pacing.cases);
     /// The rate of the loads with `rate = "phase"`. It can also be `"70% of capacity"`, `"max"`, `"sustainable"` or a
-    /// [ramp](docs/loads.md#rates-that-vary).
+    /// [ramp](docs/reference/scenarios.md#rates-that-vary).
     "rate": parsed("rate", formula::phase_rate, formula::show_phase_rate).spanned().optional() => field!(pacing.rate),
         unset("the previous rate");
     /// Ends the phase when its ramp saturates the cluster.

@@ -1,4 +1,4 @@
-//! `docs/checks.md`, the checkers and the bugs that can be injected.
+//! `docs/internals/checks.md`, the checkers and the bugs that can be injected.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use probe::PLANTS;
 
 use crate::manual::page::{assert_same, codes, first_column, section, sections};
 
-const PAGE: &str = include_str!("../../../../../../docs/checks.md");
+const PAGE: &str = include_str!("../../../../../../docs/internals/checks.md");
 
 #[test]
 fn every_check_has_its_row() {
@@ -21,7 +21,7 @@ fn every_check_has_its_row() {
 
 #[test]
 fn every_check_of_programs_has_its_row() {
-    let page = sections(include_str!("../../../../../../docs/program-checks.md"));
+    let page = sections(include_str!("../../../../../../docs/reference/program-checks.md"));
     let rows = &section(&page, "The checks").tables[0].rows;
     let listed: Vec<String> = rows.iter().map(|row| format!("{} {}", row[0], codes(&row[1])[0])).collect();
     let known: Vec<String> = scenario::PROGRAM_CHECKS.iter().map(|it| format!("{} {}", it.id, it.slug)).collect();
@@ -30,7 +30,7 @@ fn every_check_of_programs_has_its_row() {
 
 #[test]
 fn the_page_of_histories_names_the_black_box_checks() {
-    let page = sections(include_str!("../../../../../../docs/history.md"));
+    let page = sections(include_str!("../../../../../../docs/reference/history.md"));
     let findings = check::judge(&history::Run::default());
     let listed = first_column(&section(&page, "What is judged").tables[0]);
     assert_same("black-box checks", listed, findings.checks.iter().map(|check| check.slug));

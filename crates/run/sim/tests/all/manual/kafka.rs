@@ -1,4 +1,4 @@
-//! `docs/kafka.md` and what a broker says of itself.
+//! `docs/broker/compatibility.md` and what a broker says of itself.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use broker::release::Release;
 
 use crate::manual::page::{assert_same, first_column, section, sections};
 
-const PAGE: &str = include_str!("../../../../../../docs/kafka.md");
+const PAGE: &str = include_str!("../../../../../../docs/broker/compatibility.md");
 
 #[test]
 fn served_apis_and_their_versions_are_the_releases() {

@@ -12,18 +12,18 @@ use toml::{Table, Value};
 use crate::manual::page::{self, Section, assert_same, codes, first_column, section, sections};
 
 const PAGE: &str = concat!(
-    include_str!("../../../../../../docs/scenarios.md"),
-    include_str!("../../../../../../docs/cluster.md"),
-    include_str!("../../../../../../docs/loads.md"),
-    include_str!("../../../../../../docs/faults.md"),
-    include_str!("../../../../../../docs/chaos.md"),
-    include_str!("../../../../../../docs/scenario-rules.md"),
-    include_str!("../../../../../../docs/fault-details.md"),
-    include_str!("../../../../../../docs/unusual-clients.md"),
-    include_str!("../../../../../../docs/cost-model.md"),
-    include_str!("../../../../../../docs/zones.md"),
-    include_str!("../../../../../../docs/applications.md"),
-    include_str!("../../../../../../docs/queues.md"),
+    include_str!("../../../../../../docs/reference/scenarios.md"),
+    include_str!("../../../../../../docs/reference/scenarios.md"),
+    include_str!("../../../../../../docs/reference/scenarios.md"),
+    include_str!("../../../../../../docs/reference/faults.md"),
+    include_str!("../../../../../../docs/reference/random-faults.md"),
+    include_str!("../../../../../../docs/reference/scenarios.md"),
+    include_str!("../../../../../../docs/reference/faults.md"),
+    include_str!("../../../../../../docs/reference/random-faults.md"),
+    include_str!("../../../../../../docs/internals/cost-model.md"),
+    include_str!("../../../../../../docs/guides/zones.md"),
+    include_str!("../../../../../../docs/guides/consumers.md"),
+    include_str!("../../../../../../docs/guides/consumers.md"),
 );
 
 /// What stands around an example that is a part of a scenario.

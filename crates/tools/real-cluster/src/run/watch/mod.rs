@@ -1,4 +1,4 @@
-//! A run that goes on until the user ends it, and shows what happens meanwhile (docs/watch.md).
+//! A run that goes on until the user ends it, and shows what happens meanwhile (docs/guides/real-clusters.md).
 //!
 //! The `status` turns the generator's intervals into lines and `metrics`. Their series go to the `spool`, so that the
 //! memory does not grow. A second task reads the logs along, and runs the checks on what there is so far.
