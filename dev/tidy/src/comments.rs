@@ -64,7 +64,8 @@ fn plans(line: &str) -> impl Iterator<Item = String> {
 
 #[test]
 fn a_line_gives_its_documents_and_its_plans() {
-    let line = "//! As `docs/internals/simulator.md` says (kafka.md §2), see https://example.com/a.md and *.md: README.md.";
+    let line =
+        "//! As `docs/internals/simulator.md` says (kafka.md §2), see https://example.com/a.md and *.md: README.md.";
     assert_eq!(documents(line).collect::<Vec<_>>(), ["docs/internals/simulator.md", "kafka.md", "README.md"]);
     assert_eq!(plans("comes with issue D; TODO: issues A and B").collect::<Vec<_>>(), ["TODO", "issue D", "issues A"]);
     assert_eq!(plans("a vote is issued. A tissue, an issue").count(), 0);

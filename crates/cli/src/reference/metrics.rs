@@ -57,7 +57,8 @@ pub fn page() -> String {
     }
 
     let statistics = Vec::from_iter(Statistic::WORDS.iter().map(|(word, _)| *word)).join("`, `");
-    let legend = format!("`STAT` is one of `{statistics}`. `WORK` is a [kind of work](docs/internals/cost-model.md#cpu-costs).");
+    let legend =
+        format!("`STAT` is one of `{statistics}`. `WORK` is a [kind of work](docs/internals/cost-model.md#cpu-costs).");
     let head = ["name and aliases", "meaning", "unit", "better", "scope", "time", "compared"];
     [INTRODUCTION, &paragraph(&legend), &table(&head, &rows)].concat()
 }

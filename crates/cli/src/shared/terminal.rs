@@ -21,6 +21,8 @@ pub struct Terminal {
     has_printed: bool,
     /// Whether standard output has events for programs. Results for people then go to standard error.
     json_lines: bool,
+    /// Whether `WAVETANK_VERBOSE` asks for the full tables.
+    wants_full_output: bool,
 }
 
 impl Terminal {
@@ -39,6 +41,7 @@ impl Terminal {
             shown: 0,
             has_printed: false,
             json_lines: false,
+            wants_full_output: std::env::var_os("WAVETANK_VERBOSE").is_some_and(|it| !it.is_empty() && it != "0"),
         }
     }
 
@@ -62,6 +65,11 @@ impl Terminal {
     /// The style of results.
     pub fn style(&self, verbose: bool) -> Style {
         Style { colour: self.colour_out, verbose }
+    }
+
+    /// Whether a command prints only its one-screen answer. `verbose` is the command's option `-v`.
+    pub fn is_brief(&self, verbose: bool) -> bool {
+        !verbose && !self.wants_full_output
     }
 
     /// Whether problems are shown in colours.

@@ -1,10 +1,10 @@
 //! Planted non-determinism in a broker is found by a second run, and the first event that differs is named.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 fn simctl(arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+    let mut command = crate::program::with_full_output();
     command.env("NO_COLOR", "1").args(arguments).output().expect("the program was built")
 }
 

@@ -4,3 +4,4 @@ mod cli;
 mod determinism;
 mod messages;
 mod plants;
+mod program;

@@ -2,7 +2,7 @@
 //! same seed passes. A process can have only one injected bug, so the tests run the program.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use crate::messages::headline;
 
@@ -13,7 +13,7 @@ fn run(scenario: &str, seed: &str, plant: Option<&str>) -> Output {
 /// `sets` are the values of `--set`.
 fn run_with(scenario: &str, seed: &str, plant: Option<&str>, sets: &[&str]) -> Output {
     let out = tempfile::tempdir().expect("a folder");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+    let mut command = crate::program::with_full_output();
     command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).env("NO_COLOR", "1");
     command.args(["run", &format!("scenarios/{scenario}.toml"), "--seed", seed, "--out"]).arg(out.path());
     command.args(plant.iter().flat_map(|plant| ["--plant", *plant]));
@@ -284,7 +284,7 @@ fn a_reassignment_must_wait_for_its_replicas() {
 #[test]
 fn the_swarm_finds_bugs_of_each_part() {
     let out = tempfile::tempdir().expect("a folder");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+    let mut command = crate::program::with_full_output();
     command.args(["hunt", "--seeds", "60", "--finds", "1", "--out"]).arg(out.path());
     command.args(["trunc_to_hw", "commit_before_own_sync", "aborted_list_ends_early"]);
     let output = command.output().expect("the program was built");
@@ -307,7 +307,7 @@ fn a_throttle_exempts_nothing_for_members_of_the_isr() {
 #[test]
 fn the_swarm_finds_bugs_of_permissions_logins_and_quotas() {
     let out = tempfile::tempdir().expect("a folder");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+    let mut command = crate::program::with_full_output();
     command.args(["hunt", "--set", "themes.secure.share=100%", "--seeds", "30", "--finds", "1", "--out"]);
     command.arg(out.path()).args(["envelope_has_all_rights", "session_never_ends", "default_quota_shared"]);
     let output = command.output().expect("the program was built");

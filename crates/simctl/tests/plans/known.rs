@@ -19,6 +19,7 @@ fn the_known_failures_are_well_formed_on_the_last_of_their_days() {
     let day = |entry: &toml::Value| Some(entry.get("until")?.to_string().trim_matches('"').to_owned());
     let last = entries().iter().filter_map(day).max().unwrap_or_else(|| "2000-01-01".to_owned());
     let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+    command.env("WAVETANK_VERBOSE", "1");
     let output = command.arg("check").arg(file()).args(["--today", &last]).output().expect("the program was built");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
@@ -30,6 +31,7 @@ fn the_plan_of_each_known_failure_raises_it() {
         let plan = file().with_file_name(text("plan").expect("a plan"));
         let out = tempfile::tempdir().expect("a folder");
         let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+        command.env("WAVETANK_VERBOSE", "1");
         command.arg("run").arg(&plan).args(["--seed", &entry["seed"].to_string(), "--out"]).arg(out.path());
         let output = command.output().expect("the program was built");
         let report = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);

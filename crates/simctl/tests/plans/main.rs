@@ -51,6 +51,7 @@ impl Plan {
     fn run(&self, seed: u64, plant: Option<&str>) -> Run {
         let out = tempfile::tempdir().expect("a folder");
         let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+        command.env("WAVETANK_VERBOSE", "1");
         command.arg("run").arg(&self.path).arg("--seed").arg(seed.to_string()).arg("--out").arg(out.path());
         if let Some(plant) = plant {
             command.args(["--plant", plant, "--set", "timeline.fail_fast=true"]);

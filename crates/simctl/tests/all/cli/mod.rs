@@ -32,14 +32,14 @@ mod watch;
 mod workloads;
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 fn simctl(arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+    let mut command = crate::program::with_full_output();
     command.current_dir(repository()).env("NO_COLOR", "1").args(arguments);
     command.output().expect("the program was built")
 }
@@ -269,7 +269,7 @@ fn runs_with_other_options_have_other_folders() {
 fn results_are_printed_even_if_standard_output_fails() {
     let out = tempfile::tempdir().unwrap();
     let run = |stdout: std::process::Stdio| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+        let mut command = crate::program::with_full_output();
         command.current_dir(repository()).env("NO_COLOR", "1").args(["run", "scenarios/echo.toml", "--seed", "7"]);
         command.args(["--set", "expect.slo=[\"echo.p99 in steady <= 1us\"]", "--out"]).arg(out.path());
         let child = command.stdout(stdout).stderr(std::process::Stdio::piped()).spawn().unwrap();
@@ -435,7 +435,7 @@ fn help_teaches_by_examples() {
 fn an_interrupted_sweep_exits_with_130() {
     for signal in ["-INT", "-TERM"] {
         let out = tempfile::tempdir().unwrap();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+        let mut command = crate::program::with_full_output();
         command.current_dir(repository()).args(["run", "scenarios/echo.toml", "--seed", "1..100000", "--out"]);
         command.arg(out.path()).stdout(std::process::Stdio::piped()).stderr(std::process::Stdio::piped());
         let child = command.spawn().expect("the program was built");
@@ -458,7 +458,7 @@ fn unwritable_folders_are_reported_before_the_run() {
 
 /// Runs `simctl` in an empty folder, as after `cargo install`.
 fn elsewhere(folder: &Path, arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+    let mut command = crate::program::with_full_output();
     command.current_dir(folder).env("NO_COLOR", "1").args(arguments);
     command.output().expect("the program was built")
 }

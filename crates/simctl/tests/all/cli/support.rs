@@ -38,6 +38,22 @@ impl Workdir {
         text(&output.stdout)
     }
 
+    /// Runs a command with the default output, which must fit into this many lines of 100 columns. Returns the output.
+    #[track_caller]
+    pub fn screen(&self, command: &str, code: i32, max_lines: usize) -> String {
+        let mut simctl = crate::program::with_default_output();
+        let output = simctl.current_dir(self.0.path()).args(command.split_whitespace()).output().unwrap();
+        let screen = text(&output.stdout);
+
+        assert_eq!(output.status.code(), Some(code), "{command}\n{screen}{}", text(&output.stderr));
+        assert!(screen.lines().count() <= max_lines, "{command}\n{screen}");
+        // A command for the user to copy is never wrapped.
+        for line in screen.lines().filter(|line| !line.contains("  simctl ")) {
+            assert!(line.chars().count() <= 100, "{command}\n{line}");
+        }
+        screen
+    }
+
     pub fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }

@@ -1,7 +1,7 @@
 //! `simctl run --on` and `simctl clean`. A broker of `simctl serve` stands for the cluster of others.
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "these tests use real processes")]
 
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use super::ports::free_ports;
 use super::support::{Workdir, send_signal, wait_until, words};
@@ -32,7 +32,7 @@ impl Process {
     }
 
     pub fn printing_to(workdir: &Workdir, command: &str, output: Stdio) -> Self {
-        let mut simctl = Command::new(env!("CARGO_BIN_EXE_simctl"));
+        let mut simctl = crate::program::with_full_output();
         simctl.args(command.split_whitespace()).current_dir(workdir.path("")).stdout(output).stderr(Stdio::null());
         Self(simctl.spawn().unwrap())
     }

@@ -161,8 +161,9 @@ impl Draft<'_> {
             observed.address
         ));
         self.document.write_comment(&format!("{}.", summary(observed)));
-        self.document
-            .write_comment("Correct the values that are marked as assumed. The manual's docs/guides/import.md explains each.");
+        self.document.write_comment(
+            "Correct the values that are marked as assumed. The manual's docs/guides/import.md explains each.",
+        );
         for part in left_out {
             self.document.write_comment(&format!("Left out: {part}"));
         }

@@ -149,7 +149,11 @@ const FAULTS: &[FaultSpec] = &[
         help: "The feature gets this level. [`wavetank.metadata.version`](docs/broker/compatibility.md#properties-of-the-project) lets a \
                cluster begin with a lower one",
         example: r#"upgrade = "metadata.version", level = 30"#,
-        traits: Traits { target: TargetKind::Other("[feature](docs/broker/compatibility.md#features)"), adds_up: false, ..Traits::ADMIN },
+        traits: Traits {
+            target: TargetKind::Other("[feature](docs/broker/compatibility.md#features)"),
+            adds_up: false,
+            ..Traits::ADMIN
+        },
         parse: parse_upgrade,
         impact: |_, _| &[],
         no_effect: NOT_CONFIRMED,

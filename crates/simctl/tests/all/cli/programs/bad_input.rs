@@ -1,6 +1,6 @@
 //! Commands that cannot run, and programs that misbehave.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use super::workdir;
 use crate::cli::support::{Workdir, folder, require, send_signal, wait_until};
@@ -102,7 +102,7 @@ fn no_process_outlives_simctl() {
     for (signal, options, count) in [("-KILL", &[][..], 4), ("-KILL", two_runs, 8), ("-INT", &[], 4)] {
         let workdir = endless("");
         workdir.write("pids", "");
-        let mut simctl = Command::new(env!("CARGO_BIN_EXE_simctl"));
+        let mut simctl = crate::program::with_full_output();
         simctl.current_dir(workdir.path("")).args(["test", "s.toml"]).args(options).args(["--", "sh", "-c", FAMILY]);
         let mut simctl = simctl.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         wait_until(|| workdir.read("pids").lines().count() == count);
