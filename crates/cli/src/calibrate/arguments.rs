@@ -26,9 +26,12 @@ pub struct CalibrateArguments {
     /// A folder on the disk to measure
     #[arg(long, value_name = "DIR", default_value = ".", value_parser = typed())]
     pub dir: PathBuf,
-    /// How long each load runs
+    /// How long each workload runs
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "600ms")]
     pub each: Duration,
+    /// Also print the profile
+    #[arg(short, long)]
+    pub verbose: bool,
     #[command(flatten)]
     pub on: TargetArguments,
 }

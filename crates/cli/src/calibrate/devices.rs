@@ -16,8 +16,12 @@ const PAGE: usize = 4_096;
 /// A usual batch. It ends within a page, which the next sync writes again.
 const BATCH: usize = 16_000;
 const MIB: usize = 1 << 20;
-/// The most samples of one time.
+/// The maximum number of samples of one latency.
 const SAMPLES: usize = 5_000;
+/// With fewer samples, one stall of a busy machine would be taken for the typical latency.
+const MIN_SAMPLES: usize = 100;
+/// How long a measurement may be extended to reach [`MIN_SAMPLES`].
+const MAX_EXTENSION: Duration = Duration::from_secs(30);
 /// How many threads use the disk at a time, to find how much it does side by side.
 const THREADS: usize = 8;
 const PERCENTILES: [f64; 13] = [0.0, 5.0, 10.0, 25.0, 50.0, 75.0, 90.0, 95.0, 98.0, 99.0, 99.5, 99.9, 100.0];
@@ -47,6 +51,17 @@ fn times(most: usize, limit: Duration, step: &mut dyn FnMut(u64) -> io::Result<(
     Ok(all)
 }
 
+/// Repeats a measurement until it has enough samples for a distribution. Returns them sorted.
+fn sample_distribution(measure: &mut dyn FnMut() -> io::Result<Vec<u64>>) -> io::Result<Vec<u64>> {
+    let mut samples = Vec::new();
+    while samples.len() < MIN_SAMPLES && Duration::from_nanos(samples.iter().sum()) < MAX_EXTENSION {
+        samples.extend(measure()?);
+    }
+
+    samples.stable_sort();
+    Ok(samples)
+}
+
 fn per_second(times: &[u64]) -> f64 {
     times.len() as f64 / Duration::from_nanos(times.iter().sum::<u64>().max(1)).as_secs_f64()
 }
@@ -70,7 +85,7 @@ fn uncached(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// Each measurement takes up to twice `limit`.
+/// Each measurement takes up to twice `limit`, unless that gives too few samples.
 pub fn measure(dir: &Path, limit: Duration) -> io::Result<Devices> {
     // A file system may compress, so the bytes look random.
     let mut block: Vec<u8> = (0..16 * MIB as u64 / 8).flat_map(|word| mix64(word).to_le_bytes()).collect();
@@ -78,7 +93,7 @@ pub fn measure(dir: &Path, limit: Duration) -> io::Result<Devices> {
         let mut file = File::create(dir.join(name))?;
         times(most, limit, &mut |_| file.write_all(bytes).and_then(|()| file.sync_data()))
     };
-    let syncs = synced("sync", &block[..PAGE], SAMPLES, 2 * limit)?;
+    let syncs = sample_distribution(&mut || synced("sync", &block[..PAGE], SAMPLES, 2 * limit))?;
     let together = side_by_side(&|thread| synced(&format!("sync-{thread}"), &block[..BATCH], SAMPLES, limit))?;
     let writes = synced("large", &block, 32, limit)?;
     let large = dir.join("large");
@@ -94,7 +109,7 @@ pub fn measure(dir: &Path, limit: Duration) -> io::Result<Devices> {
     })?;
     std::fs::remove_file(large)?;
 
-    let wake_ups = wake_ups(2 * limit)?;
+    let wake_ups = sample_distribution(&mut || wake_ups(2 * limit))?;
     let cpus = machine::read("/proc/cpuinfo");
     let kernel = machine::read("/proc/sys/kernel/osrelease");
     let cpu = cpus
@@ -147,5 +162,22 @@ impl Devices {
             );
         }
         format!("{text}\ncpu.cores = {}\ncpu.wake_up = {}\n", pool::jobs(None), quantiles(wake_ups, wake_ns))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::run_time::{MILLISECOND, SECOND};
+
+    use super::*;
+
+    #[test]
+    fn one_stall_is_not_taken_for_the_typical_latency() {
+        let mut rounds = [vec![SECOND], vec![MILLISECOND; 200]].into_iter();
+        let samples = sample_distribution(&mut || Ok(rounds.next().unwrap())).unwrap();
+        assert!(quantiles(&samples, 0).ends_with("p99.9=1000us, p100=1000000us)\""));
+
+        let always_slow = sample_distribution(&mut || Ok(vec![10 * SECOND])).unwrap();
+        assert_eq!(always_slow.len(), 3);
     }
 }

@@ -4,6 +4,9 @@
 //! [`loads`], and the kernel says how much CPU time they used. The simulator counts the work in the same [`runs`], and
 //! [`fit`] finds the prices that explain that time, and the capacities of some [`ramps`]. No latency goes into the
 //! prices. [`tails`] adds the pauses and stalls that were seen, and how far the finished model is from the real runs.
+//!
+//! The fit uses the CPU time of whole processes, so the broker needs no instrumentation and the kernel's share is
+//! included. It also uses capacities, because CPU times at a moderate rate alone predict far too much throughput.
 
 pub mod arguments;
 mod devices;
@@ -55,7 +58,9 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
         terminal.error(&format!("warning: {warning}"));
     }
 
-    terminal.progress("  the disk");
+    let duration = if *each < TRIAL { "a minute or two" } else { "ten minutes or more" };
+    terminal.error(&format!("calibration takes {duration}; keep this machine otherwise idle"));
+    terminal.progress("  measuring the disk");
     let devices = devices::measure(&scratch.0, *each)
         .map_err(|error| CommandError::Unfit(format!("failed to measure: {error}")))?;
     let real =
@@ -63,7 +68,7 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
     let measured = Measurements::play(loads, *each < TRIAL, &real, terminal)?;
     let spread = median(measured.ramps.iter().map(Measured::spread));
     if spread > STEADY {
-        warnings.push(format!("the machine is unsteady: the capacity of one load varies by {:.0} %", spread * 100.0));
+        warnings.push(format!("the machine is noisy: repeated capacity runs differ by {:.0} %", spread * 100.0));
     }
 
     let steady = loads.steady();
@@ -71,12 +76,12 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
     let mut prices = usual;
     let mut residuals = Vec::new();
     for round in 1..=ROUNDS {
-        terminal.progress(&format!("  the same loads simulated, round {round} of {}", ROUNDS + 1));
+        terminal.progress(&format!("  simulating the workloads, round {round} of {}", ROUNDS + 1));
         // With the usual prices a ramp may be far from its capacity.
         let samples = measured.samples(&profile(&devices, &prices, broker), round > 1)?;
         (prices, residuals) = fit::fit(&usual, &samples, broker);
     }
-    terminal.progress(&format!("  the same loads simulated, round {0} of {0}", ROUNDS + 1));
+    terminal.progress(&format!("  simulating the workloads, round {0} of {0}", ROUNDS + 1));
     let mut model = profile(&devices, &prices, broker);
     model += &stalls(&steady, &measured.steady, &measured.ramps, &model)?;
     let ramps = runs::simulated(measured.ramps.iter().map(Measured::text), &model)?;
@@ -85,14 +90,21 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
 
     let median = residuals[residuals.len() / 2] * 100.0;
     let worst = residuals[residuals.len() - 1] * 100.0;
-    let mut text = format!("{HEAD}, {}.\n# {}\n", machine::now_utc(), devices.about);
-    text.push_str(&format!(
-        "# These costs miss the CPU time of {} loads by {median:.0} % (median), {worst:.0} % (worst).\n",
-        measured.bursts.len() + measured.ramps.len()
-    ));
-    text.extend(warnings.iter().map(|warning| format!("# Warning: {warning}.\n")));
-    text.push_str(&model);
-    terminal.print_result(&text);
+    let workloads = measured.bursts.len() + measured.ramps.len();
+    let mut notes = vec![
+        devices.about,
+        format!(
+            "Error of the predicted CPU time of {workloads} workloads: {median:.0} % (median), {worst:.0} % (worst)."
+        ),
+    ];
+    notes.extend(warnings.iter().map(|warning| format!("Warning: {warning}.")));
+    let text = format!("{HEAD}, {}.\n# {}\n{model}", machine::now_utc(), notes.join("\n# "));
+
+    if terminal.is_brief(arguments.verbose) {
+        terminal.print_result(&format!("CALIBRATED\n{}", notes.join("\n")));
+    } else {
+        terminal.print_result(&text);
+    }
     folder::save(out, text.as_bytes())?;
     let file = report::shell_word(&out.display().to_string());
     let against = if broker == Broker::Kafka { " --on kafka:HOST:PORT" } else { "" };
@@ -101,20 +113,20 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
 }
 
 /// Refuses what would fail later, and makes the folder for the brokers' data.
-fn prepare(CalibrateArguments { out, dir, each, on }: &CalibrateArguments) -> Result<Scratch, CommandError> {
+fn prepare(CalibrateArguments { out, dir, each, on, .. }: &CalibrateArguments) -> Result<Scratch, CommandError> {
     if on.on == Some(On::Sim) {
         return Err(CommandError::Usage(
-            "a calibration measures real brokers: --on is local or kafka:HOST:PORT".to_owned(),
+            "a calibration measures real brokers: --on must be local or kafka:HOST:PORT".to_owned(),
         ));
     }
     if out.exists() && !folder::read(out).is_ok_and(|text| text.starts_with(HEAD)) {
         return Err(CommandError::Usage(format!(
-            "{} exists and is no calibrated profile; name another file with --out",
+            "{} exists and is not a calibrated profile; name another file with --out",
             out.display()
         )));
     }
     if !(Duration::from_millis(100)..=Duration::from_secs(10)).contains(each) {
-        return Err(CommandError::Usage("--each is from 100ms to 10s".to_owned()));
+        return Err(CommandError::Usage("--each must be between 100ms and 10s".to_owned()));
     }
     computer::lock::claim_file(out).map_err(CommandError::usage)?;
     // The first one shows that the profile can be written.
@@ -181,6 +193,14 @@ mod tests {
     use scenario::hardware::{pauses_of, stalls_of};
 
     use super::*;
+
+    #[test]
+    fn a_disk_that_is_too_slow_for_a_cluster_is_an_error() {
+        let loads = Loads { kafka: None, each: Duration::from_millis(20) }.bursts();
+        let replicated = loads.last().map(|load| &load.text);
+        let outcome = runs::simulated(replicated.into_iter(), "disk.fsync = \"1s\"\ndisk.queue = 1\n");
+        assert!(matches!(outcome, Err(CommandError::Unfit(_))));
+    }
 
     #[test]
     fn what_the_runs_show_becomes_a_profile_that_reads_back() {

@@ -86,7 +86,7 @@ impl Real<'_> {
             |at_ns: u64| run.windows.iter().any(|it| it.measured && (it.start_ns..it.end_ns).contains(&at_ns));
         let gaps = run.gaps.iter().filter(|gap| is_measured(gap.start)).map(|gap| gap.end - gap.start).collect();
         if run.cpu_ns[0] == 0 {
-            let why = "the brokers' CPU time is unknown; calibrate on their machine, with an address of its loopback";
+            let why = "cannot read the brokers' CPU time; run `calibrate` on their machine, with a loopback address";
             return Err(CommandError::Unfit(why.to_owned()));
         }
         Ok(Run { cpu_ns: run.cpu_ns, gaps, ..Run::of(&run.measured) })
@@ -101,6 +101,13 @@ pub fn simulated(loads: impl Iterator<Item = impl AsRef<str>>, profile: &str) ->
         runs.push(run);
         true
     })?;
+
+    if runs.iter().any(|run| run.work.is_empty()) {
+        return Err(CommandError::Unfit(format!(
+            "a simulated cluster with the measured hardware did not complete its workload. Calibrate again when the \
+             machine is idle, or name a faster disk with --dir. The measurements were:\n{profile}"
+        )));
+    }
     Ok(runs)
 }
 

@@ -359,7 +359,7 @@ fn named_files_are_part_of_the_resolved_scenario_and_show_their_own_mistakes() {
 #[cfg(target_os = "linux")]
 fn a_calibrated_profile_is_compared_with_real_brokers() {
     let workdir = workdir();
-    workdir.run("calibrate --out small.toml", 2, "is no calibrated profile");
+    workdir.run("calibrate --out small.toml", 2, "is not a calibrated profile");
     workdir.run("calibrate --on sim", 2, "measures real brokers");
     let printed = workdir.run("calibrate --each 100ms", 0, "cpu.append = ");
     assert!(["cpu.pause", "disk.stall", "errors.p99 = "].iter().all(|key| printed.contains(key)), "{printed}");
