@@ -2,6 +2,8 @@
 //!
 //! A run lasts seconds and writes kilobytes, so it would never fill a buffer of a megabyte or see an offset expire. A
 //! world runs on one thread, and its values hold for that thread. On the operating system none is ever set.
+//!
+//! These values are not part of the state machines' configurations, so that a real node cannot be given one.
 
 use std::cell::Cell;
 use std::ops::RangeInclusive;

@@ -1,4 +1,11 @@
 //! Ropes of bytes: short lists of shared pieces, which are never joined.
+//!
+//! Codecs and streams share this type, so that no frame needs a conversion. A Fetch response may also hold a
+//! [`FilePart`], which costs 0.05 s of CPU time per GB instead of 0.3 s. Truncating a file makes its parts unsendable,
+//! so bytes of another leader epoch are never sent in their place.
+//!
+//! A piece keeps its whole buffer alive, so a hundred bytes could pin 256 KiB. On the operating system, the first 32
+//! KiB of a frame are therefore copied, and so are batches below 128 KiB that stay in the tail of a log.
 
 use std::any::Any;
 use std::collections::VecDeque;

@@ -1,6 +1,8 @@
 //! Memory that a thread uses again for the next frame: the rest of a block of bytes, and empty lists of pieces.
 //!
 //! Only the place of bytes depends on it, never their value.
+//!
+//! An allocation per frame costs more than encoding the frame. The drawback is that one retained frame pins 8 KiB.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;

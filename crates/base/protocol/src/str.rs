@@ -1,4 +1,7 @@
 //! Immutable text that shares the buffer it was read from.
+//!
+//! Topic and client names are interned, up to 256 KiB per process. A request clones them about a hundred times, and
+//! each clone of a reference-counted string costs two atomic operations.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;

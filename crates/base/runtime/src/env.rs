@@ -1,4 +1,6 @@
 //! One start of one process.
+//!
+//! Futures are boxed where they enter a runtime, so that the code behind them is compiled once and not per task type.
 
 use std::future::Future;
 use std::io;

@@ -1,4 +1,6 @@
 //! Connections that move lists of byte pieces without copying them.
+//!
+//! A connection consists of two halves from the start, because both ends of the Kafka protocol are pipelined.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;

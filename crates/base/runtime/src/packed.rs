@@ -2,6 +2,8 @@
 //!
 //! Wherever eight bytes are followed by the output of splitmix64 with them as its seed, only the length of that output
 //! is kept. Each byte is compared before it is left out, so packing loses nothing, whatever was written.
+//!
+//! Disks start packing once a run has written 384 MiB.
 
 use std::ops::Range;
 use std::sync::Arc;

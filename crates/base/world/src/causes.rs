@@ -1,4 +1,8 @@
 //! What set each event going, and when: the record from which a wait is followed back. It changes no trace hash.
+//!
+//! A task has one alarm for many deadlines, so the code that sees a timer expire must name it, as in
+//! `SESSION.ran_out(length)`. Otherwise `simctl why` cannot give a cause for that wait. A retry loop is always woken by
+//! its own timer, so there `explain` continues at the last precondition of the successful attempt.
 
 use instrument::Timer;
 use protocol::ApiKey;

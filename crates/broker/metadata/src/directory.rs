@@ -1,4 +1,7 @@
 //! The log directory of a replica, and whether it is online (KIP-858).
+//!
+//! A missing log is marked by a reserved form of its directory's id. The mark survives restarts and snapshots without a
+//! new record type, and Kafka reads it as an offline directory.
 
 use protocol::{NodeId, Uuid};
 

@@ -5,6 +5,9 @@
 //! the run, [`reached`] and [`never_reached`] report which of the [`PROBES`] were hit.
 //!
 //! [`planted!`] and [`sometimes!`] are versions of those macros that check the name at compile time.
+//!
+//! The tables are above the code that uses them, so a new row rebuilds no part of the broker. Rows collected by the
+//! linker could not be constants, and checking a scenario would require linking the broker.
 
 #![doc(hidden)]
 

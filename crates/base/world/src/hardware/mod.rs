@@ -3,6 +3,9 @@
 //! A host has such costs once it is placed on a machine, which it may share with other hosts. Without a machine its CPU
 //! takes no time and its disks have no bandwidth. Every resource is a queue in front of servers ([`station`]), and
 //! keeps an account of its use.
+//!
+//! Threads wait for cores, and tasks wait for threads. Waking a thread costs several times as much as a poll, so a
+//! single task queue for all cores would miss that requests get cheaper under load.
 
 pub(crate) mod cores;
 pub(crate) mod drive;

@@ -2,6 +2,8 @@
 //!
 //! A fetch stays with one of its shards. That shard reads, waits and reads again, and the connection is woken once.
 //! Partitions of other shards send their replies to it.
+//!
+//! The connection encodes the response, because a broker has one shard by default while its connections use all cores.
 
 use protocol::Monotonic;
 use runtime::cause;

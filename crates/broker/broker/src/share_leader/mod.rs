@@ -12,6 +12,8 @@
 //! | `stored` | what is asked of share coordinators, and the first start offset |
 //! | `batches` | the batches in what was read |
 //! | `state`, `message` | the fields that these files work with; requests and their outcomes |
+//!
+//! The task needs the batch headers, so ShareFetch does not use `sendfile`.
 
 mod batches;
 mod fetching;

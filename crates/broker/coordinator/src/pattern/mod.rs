@@ -3,6 +3,8 @@
 //! A client chooses the expression, so nothing here takes long: compiling has limits, and matching stops when its
 //! budget is spent and goes on with the next one. The libraries' own searches cannot be interrupted, so
 //! [`Pattern::matches`] walks the automaton that they build.
+//!
+//! The parser is our own, because the syntax of the crate `regex` differs from RE2/J's in both directions.
 
 mod classes;
 mod error;

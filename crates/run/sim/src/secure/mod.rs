@@ -1,4 +1,7 @@
 //! Gives the processes of a world what `[security]` says: TLS, a user, and its login.
+//!
+//! TLS is modelled, because ring takes entropy that no seed controls, and encrypted frames would be hidden from faults
+//! and checks. The real TLS of a user's program ends in the gateway.
 
 mod tls;
 

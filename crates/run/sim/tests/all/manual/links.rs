@@ -13,7 +13,16 @@ fn root() -> PathBuf {
 #[expect(clippy::disallowed_methods, reason = "the test reads the project's own files; nothing is simulated")]
 fn pages() -> BTreeMap<PathBuf, String> {
     let mut pages = BTreeMap::new();
-    for folder in ["", "docs"] {
+    for folder in [
+        "",
+        "docs",
+        "docs/start",
+        "docs/guides",
+        "docs/broker",
+        "docs/reference",
+        "docs/reference/generated",
+        "docs/internals",
+    ] {
         for entry in std::fs::read_dir(root().join(folder)).expect("a folder of the repository") {
             let path = entry.expect("an entry").path();
             if path.extension().is_some_and(|extension| extension == "md") {
@@ -31,6 +40,19 @@ fn anchor(title: &str) -> String {
     kept.collect::<String>().to_lowercase().replace(' ', "-")
 }
 
+/// The path below the root that a relative link on this page refers to.
+fn resolve(page: &Path, link: &str) -> PathBuf {
+    let mut path = page.with_file_name("");
+    for part in link.split('/') {
+        if part == ".." {
+            path.pop();
+        } else {
+            path.push(part);
+        }
+    }
+    path
+}
+
 #[test]
 fn every_link_leads_somewhere() {
     let pages = pages();
@@ -42,12 +64,7 @@ fn every_link_leads_somewhere() {
         let targets = text.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(target, _)| target);
         for target in targets.filter(|target| !target.starts_with("https://")) {
             let (file, place) = target.split_once('#').unwrap_or((target, ""));
-            let beside = name.parent().unwrap_or(Path::new(""));
-            let file = match file.strip_prefix("../") {
-                _ if file.is_empty() => name.clone(),
-                Some(above) => PathBuf::from(above),
-                None => beside.join(file),
-            };
+            let file = if file.is_empty() { name.clone() } else { resolve(name, file) };
             let has_place = || anchors.get(&file).is_some_and(|known| known.iter().any(|known| known == place));
             if !root().join(&file).exists() || !place.is_empty() && !has_place() {
                 wrong.push(format!("{}: {target}", name.display()));
