@@ -27,7 +27,7 @@ pub struct Program {
     after_help = "Without arguments: one node, broker and controller in one, for clients at 127.0.0.1:9092, with its
 data in ./data. Controllers talk on the port 10,000 above.
 
-Examples, behind `wavetank-broker` or `simctl serve`:
+Examples of options for `wavetank-broker` or `simctl serve`:
   --listen 0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://kafka.example.com:9092
   --brokers 3                            a cluster on this machine: ports 9092 to 9094, data/1 to data/3
   --config server.properties             Kafka's own file, or the same names in TOML (server.toml)
@@ -41,33 +41,33 @@ A configuration file:
   controller.quorum.voters = [\"1@127.0.0.1:19092\"]
   log.dirs = \"data\"
 
-Signals: SIGTERM, SIGINT or SIGHUP (but under nohup) hands leadership over, closes the logs
-and ends; a second one, later than a second after it, ends at once.
-Exit codes: 0 stopped in good order; 1 could not start or go on, or was stopped hard; 2 bad usage."
+Signals: SIGTERM, SIGINT or SIGHUP (except under nohup) hands leadership over, closes the logs
+and exits. Another signal, at least a second later, stops the node immediately.
+Exit codes: 0 clean shutdown; 1 failed to start, failed later or was killed; 2 invalid usage."
 )]
 pub struct Arguments {
     /// Kafka's properties, in TOML (*.toml) or as .properties
     #[arg(long, value_name = "FILE", value_parser = paths::typed())]
     pub config: Option<PathBuf>,
-    /// A Kafka property; wins over the file and over the defaults
+    /// Set a Kafka property; overrides the file
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = setting)]
     pub sets: Vec<String>,
     /// Where clients connect [default: 127.0.0.1:9092]; the short form of `listeners`
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port, conflicts_with = "config")]
     pub listen: Option<Address>,
-    /// Where the data are [default: data]; the short form of `log.dirs`
+    /// The data directory [default: data]; the short form of `log.dirs`
     #[arg(long, value_name = "DIR", value_parser = paths::typed())]
     pub data: Option<PathBuf>,
     /// Run a cluster of N processes on this machine
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=99))]
     pub brokers: Option<u16>,
-    /// What is logged to standard error: off, error, warn, info, debug or trace; also per part: info,broker=debug
+    /// What is logged to standard error: off, error, warn, info, debug or trace; also per module: info,broker=debug
     #[arg(long, value_name = "LEVEL", default_value = "info")]
     pub log: String,
-    /// How it is logged
+    /// The log format
     #[arg(long, value_name = "FORMAT", value_enum, default_value = "text")]
     pub log_format: LogFormat,
-    /// Serve Prometheus metrics here, at /metrics; with --brokers each node one port further
+    /// Serve Prometheus metrics here, at /metrics; with --brokers, the nodes use consecutive ports
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
     pub metrics: Option<Address>,
     /// For `--brokers` itself: this is one of its processes, which ends when its standard input does
@@ -78,7 +78,7 @@ pub struct Arguments {
 #[derive(Args, Clone, Debug)]
 #[non_exhaustive]
 pub struct SecurityArguments {
-    /// TLS, SASL and ACLs with a throw-away authority and a user; prints the client's file
+    /// Enable TLS, SASL and ACLs with a generated test CA and user; prints the path of the client properties
     #[arg(long, conflicts_with = "config")]
     pub secure: bool,
     /// A user of a new cluster: 'SCRAM-SHA-256=[name=NAME,password=WORD]'

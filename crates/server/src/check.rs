@@ -65,7 +65,8 @@ pub fn check_property(
     {
         let title = format!("property `{name}` names a Java class, and Java classes do not run here");
         let problem = problems.error(value_at(), title);
-        problem.label("requests that it refuses would be accepted; leave it out if that is intended");
+        problem
+            .label("requests that the class would refuse would be accepted; remove the property if that is intended");
         problem.notes.extend(secure::acts_on(name).then(|| format!("{AUTHORIZER} is built in")));
         return PropertyUse::Dropped;
     }
@@ -89,12 +90,15 @@ pub fn check_property(
     let name_at = Some(property.name_at.clone());
     match names::of_node(name) {
         Standing::Acted | Standing::Idle => {
-            problems.warning(name_at, format!("property `{name}` is Kafka's, and this version does not act on it"));
+            problems.warning(name_at, format!("property `{name}` exists in Kafka, but has no effect in this version"));
             return PropertyUse::Reported;
         }
         Standing::Removed(removed) => gone(property, removed, given, problems),
         Standing::PlugIn if is_of_image(name) => {
-            problems.warning(name_at, format!("property `{name}` is for an image's start script, and has no effect"));
+            problems.warning(
+                name_at,
+                format!("property `{name}` is for a container image's start script, and has no effect"),
+            );
         }
         Standing::PlugIn => {
             problems.warning(name_at, format!("property `{name}` belongs to a plug-in, and plug-ins do not run here"));
@@ -110,7 +114,7 @@ fn doubt(property: &Property, problems: &mut Problems) {
     if let Some(backslashes) = property.backslashes.as_ref().filter(|it| it.dropped) {
         let title =
             format!("property `{}` is `{}`: a single backslash is dropped, as in Java", property.name, property.value);
-        problems.warning(value_at, title).label(format!("if it is meant: {}", spelt(&backslashes.meant)));
+        problems.warning(value_at, title).label(format!("to keep the backslash, write: {}", spelt(&backslashes.meant)));
     }
 }
 
@@ -141,9 +145,9 @@ fn unknown(property: &Property, given: &SortedMap<String, Property>, problems: &
     problem.notes.extend(look_alike(name));
     match (topic_config(name).map(|topic| topic.broker_name), best) {
         (Some(Some(broker)), _) => {
-            problem.label(format!("this is a topic's key; a broker's default for it is `{broker}`"))
+            problem.label(format!("this is a topic property; its broker-wide default is `{broker}`"))
         }
-        (Some(None), _) => problem.label("this is a topic's key; a broker has no default for it"),
+        (Some(None), _) => problem.label("this is a topic property without a broker-wide default"),
         (None, Some(best)) => problem.label(format!("did you mean `{best}`?")),
         (None, None) => problem.label("neither Kafka 4.3 nor this program has it"),
     };

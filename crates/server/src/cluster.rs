@@ -77,11 +77,11 @@ fn without_effect(sets: &[String]) -> Vec<(&str, &'static str)> {
 enum PlanError {
     #[error("failed to find this program: {0}")]
     NoExecutable(std::io::Error),
-    #[error("{} is the directory of one broker, not of a cluster; another one: --data DIR", data.display())]
+    #[error("{} is the directory of one broker, not of a cluster; choose another with --data DIR", data.display())]
     DirectoryOfBroker { data: PathBuf },
-    #[error("port {port} leaves none for the controllers, {CONTROLLER_PORTS} above")]
+    #[error("port {port} is too high: the controller ports are {CONTROLLER_PORTS} higher")]
     NoControllerPorts { port: u16 },
-    #[error("`advertised.listeners`: port {port} leaves none for the other nodes")]
+    #[error("`advertised.listeners`: port {port} is too high, because the other nodes use the following ports")]
     NoAdvertisedPorts { port: u16 },
     #[error(transparent)]
     Config(#[from] FileError),
@@ -258,7 +258,7 @@ impl Cluster {
                     continue;
                 }
                 Either::Left((_, _)) if self.stopping.is_some() => {
-                    print_error("stopped hard by a second signal: the next start recovers the logs");
+                    print_error("killed by a second signal: the next start recovers the logs");
                     self.failed = true;
                     self.ask(Signal::Kill);
                     continue;
@@ -386,6 +386,6 @@ mod tests {
         let bootstrap = "kafka.example.com:19092,kafka.example.com:19093";
         assert_eq!(reported(&[outside]).expect("a plan"), (expected.map(str::to_owned).to_vec(), bootstrap.to_owned()));
         let last_port = reported(&["advertised.listeners=PLAINTEXT://kafka.example.com:65535"]);
-        assert!(last_port.is_err_and(|why| why.to_string().contains("leaves none for the other nodes")));
+        assert!(last_port.is_err_and(|why| why.to_string().contains("is too high")));
     }
 }

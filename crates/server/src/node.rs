@@ -117,7 +117,7 @@ async fn live(
             tracing::info!(by, "stopping: leadership is handed over, logs are closed; another signal ends at once");
             match select(pin!(ends.requested_again(&env)), pin!(broker.try_stop())).await {
                 Either::Left((by, _)) => {
-                    print_error(&format!("stopped hard by a second signal ({by}): the next start recovers the logs"));
+                    print_error(&format!("killed by a second signal ({by}): the next start recovers the logs"));
                     ExitCode::FAILURE
                 }
                 Either::Right((Err(error), _)) => {
@@ -257,7 +257,8 @@ fn explained(error: &StartError, config: &Config) -> String {
             } else if !config.listeners.iter().any(|it| it.address == *address) {
                 "the metrics'; elsewhere: --metrics HOST:PORT"
             } else {
-                "the controller's; is another broker running? It is 10,000 above the clients' if not in `listeners`"
+                "this is the controller's port; is another broker running? Unless `listeners` sets it, it is the \
+                 client port plus 10,000"
             };
             format!("\n  {flag}")
         }
@@ -302,7 +303,7 @@ impl Ends {
         let Some(parent) = &self.parent else { return signal.await };
         let by = match select(signal, pin!(end_of(parent))).await {
             Either::Left((by, _)) => by,
-            Either::Right(_) => "the end of the process that started it",
+            Either::Right(_) => "the exit of its parent process",
         };
         self.parent = None;
         by

@@ -44,14 +44,14 @@ fn doubt_with(path: &str, variable: &dyn Fn(&str) -> Option<String>) -> Option<D
     let because = |why: &str, meant: Option<String>| Some(Doubt { why: why.to_owned(), meant });
     let path = path.trim();
     if path.contains(char::is_control) {
-        return because("a control character is in it, as from a single backslash before a letter", None);
+        return because("it contains a control character, probably from a single backslash before a letter", None);
     }
     let quotes = [('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('‘', '’'), ('„', '“')];
     if let Some(inner) = quotes.iter().find_map(|(open, close)| path.strip_prefix(*open)?.strip_suffix(*close)) {
         return because("the quotation marks would be part of the name", Some(inner.to_owned()));
     }
     if let Some((before, _)) = path.split_once(" #") {
-        return because("a comment behind a value is part of it", Some(before.trim_end().to_owned()));
+        return because("a comment after a value becomes part of the value", Some(before.trim_end().to_owned()));
     }
     if let Some(rest) = path.strip_prefix('~') {
         let home = variable("HOME").or_else(|| variable("USERPROFILE"));
@@ -66,7 +66,7 @@ fn doubt_with(path: &str, variable: &dyn Fn(&str) -> Option<String>) -> Option<D
     let mut letters = path.chars();
     let drive = letters.next().is_some_and(|letter| letter.is_ascii_alphabetic()) && letters.next() == Some(':');
     if cfg!(unix) && drive && letters.next().is_some_and(|letter| matches!(letter, '/' | '\\')) {
-        return because("this is a path of Windows, and the system here is another one", None);
+        return because("this is a Windows path, but this system is not Windows", None);
     }
     match expanded(path, variable) {
         Some((name, meant)) => because(&format!("`{name}` is not replaced by a variable's value here"), meant),

@@ -346,7 +346,8 @@ impl Settling {
             }
             for dir in property.value.split(',') {
                 let Some(doubt) = paths::doubt(dir) else { continue };
-                let title = |verb| format!("`{name}` {verb} the directory `{}` by this very name", shown(dir.trim()));
+                let title =
+                    |verb| format!("`{name}` {verb} a directory that is literally named `{}`", shown(dir.trim()));
                 let problem = match paths::exists(dir) {
                     true => self.problems.warning(place.clone(), title("is")),
                     false => self.problems.error(place.clone(), title("would be")),
@@ -406,8 +407,9 @@ impl Settling {
                 let Some(first) = first else { return };
                 let Some(port) = first.port.checked_add(CONTROLLER_PORTS) else {
                     let at = self.at("listeners");
-                    let problem =
-                        self.problems.error(at, format!("port {} leaves none for the controller", first.port));
+                    let problem = self
+                        .problems
+                        .error(at, format!("port {} is too high to derive the controller's port", first.port));
                     problem.label(format!("its port is {CONTROLLER_PORTS} above; or name a listener `{own}HOST:PORT`"));
                     return;
                 };
@@ -496,7 +498,7 @@ impl Settling {
                     self.problems.error(place, format!("clients cannot connect to {}", listener.address.host));
                 let name = &listener.name;
                 let port = listener.address.port;
-                problem.label(format!("name what they can: `advertised.listeners={name}://HOST:{port}`"));
+                problem.label(format!("advertise a reachable address: `advertised.listeners={name}://HOST:{port}`"));
             }
         }
     }
@@ -508,12 +510,12 @@ impl Settling {
         let own = config.voters.iter().find(|voter| voter.id == config.node_id);
         let node = config.node_id;
         if config.is_controller && own.is_none() {
-            let title = format!("node {node} is a controller but no voter");
+            let title = format!("node {node} is a controller but not a voter");
             let place = self.at("controller.quorum.voters");
             self.problems.error(place, title).label(format!("add `{node}@host:port`"));
         }
         if !config.is_controller && own.is_some() {
-            let title = format!("node {node} is a voter but no controller");
+            let title = format!("node {node} is a voter but not a controller");
             self.problems.error(self.at("process.roles"), title).label("add `controller` to `process.roles`");
         }
     }

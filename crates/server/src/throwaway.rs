@@ -60,7 +60,7 @@ pub(crate) fn prepare(arguments: &Arguments) -> Result<(Vec<String>, String), Pr
         ("super.users", "User:admin;User:node"),
     ];
     let told =
-        format!("the login of the user admin:\n  --command-config {}\n  kcat -F {}", path(CLIENT), path(LIBRDKAFKA));
+        format!("credentials of the user admin:\n  --command-config {}\n  kcat -F {}", path(CLIENT), path(LIBRDKAFKA));
     Ok((sets.iter().map(|(name, value)| format!("{name}={value}")).collect(), told))
 }
 

@@ -56,7 +56,7 @@ pub enum Error {
         verdict: Verdict,
     },
     /// A run that had failed went another way when it was repeated. Something in it does not follow the seed.
-    #[error("seed {seed} did not fail twice in the same way: something in the run does not follow the seed")]
+    #[error("seed {seed} did not fail twice in the same way: the run is not deterministic")]
     #[non_exhaustive]
     NotRepeatable {
         /// The seed of the run.

@@ -27,7 +27,7 @@ pub(crate) enum Coordinated {
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ClusterError {
     /// No node is known.
-    #[error("no node is known")]
+    #[error("no broker address is known")]
     NoNodes,
     /// The last node asked did not respond.
     #[error(transparent)]

@@ -9,8 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use crate::backoff::Backoff;
 use crate::wake::Wake;
 
-pub(crate) const METADATA_AGE: Timer =
-    Timer::of(TimerKind::Repeat, "metadata.max.age.ms", "the next request for metadata");
+pub(crate) const METADATA_AGE: Timer = Timer::of(TimerKind::Repeat, "metadata.max.age.ms", "the next Metadata request");
 
 /// Decides when to ask again: when a response is wanted, or when the last one is old. There is at most one request at a
 /// time, and a rest after each response.

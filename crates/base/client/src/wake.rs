@@ -6,7 +6,7 @@ use instrument::{Timer, TimerKind};
 use protocol::Monotonic;
 
 pub(crate) const POLL: Timer =
-    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a member that works too long to leave its group");
+    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a member to exceed its maximum poll interval");
 
 /// The end of a wait. A task sleeps until the first of these, and reports its timer if nothing else has woken it.
 #[derive(Clone, Copy, Default, Debug)]

@@ -12,7 +12,7 @@ pub struct Timer {
     pub kind: TimerKind,
     /// What sets it: a property of the node or client that waits, or a key of its load. `None` if it is fixed.
     pub property: Option<&'static str>,
-    /// What is waited for, to follow "waited for": "the session of a silent broker to end".
+    /// What is waited for, to follow "waited for": "the session of an unresponsive broker to expire".
     pub what: &'static str,
 }
 

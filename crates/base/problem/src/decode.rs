@@ -31,11 +31,11 @@ impl Decoded {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum DecodeError {
-    #[error("all its {bytes} bytes are 0, as a power failure or a full disk leaves a file")]
+    #[error("all its {bytes} bytes are 0, which can happen after a power failure or on a full disk")]
     Zeros { bytes: usize },
-    #[error("this is no text: line {line} has the control character {code}")]
+    #[error("this is not a text file: line {line} has the control character {code}")]
     ControlCharacter { line: usize, code: u8 },
-    #[error("this is no text: it begins as UTF-16 and is none")]
+    #[error("this is not a text file: it has a UTF-16 byte order mark but is not valid UTF-16")]
     BrokenUtf16,
 }
 
@@ -114,12 +114,14 @@ fn latin1(byte: u8) -> char {
 pub fn look_alike(text: &str) -> Option<String> {
     text.chars().find_map(|letter| {
         let looks = match letter {
-            '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{3000}' => "is not the plain blank that it looks like",
+            '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{3000}' => {
+                "looks like a space but is a different character"
+            }
             '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' => "cannot be seen",
             '‘' | '’' | '‚' | '′' => "is a typographic quotation mark, not '",
             '“' | '”' | '„' | '″' | '«' | '»' => "is a typographic quotation mark, not \"",
-            '\u{2010}'..='\u{2015}' | '\u{2212}' => "is not the - that it looks like",
-            '\u{ff01}'..='\u{ff5e}' => "is the wide form of another character",
+            '\u{2010}'..='\u{2015}' | '\u{2212}' => "looks like - but is a different character",
+            '\u{ff01}'..='\u{ff5e}' => "is the full-width form of an ASCII character",
             _ => return None,
         };
         let code = format!("U+{:04X}", u32::from(letter));
@@ -143,8 +145,7 @@ pub fn toml_hint(text: &str, at: usize) -> Option<String> {
     let at = (0..=at.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
     let start = text[..at].rfind('\n').map_or(0, |end| end + 1);
     let line = text[start..].lines().next().unwrap_or_default();
-    let backslash =
-        || line.contains('\\').then(|| "a backslash stays itself between single quotes: 'C:\\data'".to_owned());
+    let backslash = || line.contains('\\').then(|| "use single quotes to keep a backslash: 'C:\\data'".to_owned());
     look_alike(line.split('#').next().unwrap_or_default()).or_else(backslash)
 }
 
@@ -164,7 +165,7 @@ mod tests {
 
     #[test]
     fn a_look_alike_is_the_error_where_the_parser_stopped_and_a_note_elsewhere() {
-        let cause = "U+00A0 is not the plain blank that it looks like";
+        let cause = "U+00A0 looks like a space but is a different character";
         assert_eq!(toml_error("a =\u{a0}1", 3, "missing opening quote").0, format!("not TOML: {cause}"));
         assert_eq!(toml_error("a =\u{a0}1", 0, "twice"), ("not TOML: twice".to_owned(), Some(cause.to_owned())));
     }
@@ -208,8 +209,8 @@ mod tests {
             (&[0; 64][..], "all its 64 bytes are 0"),
             (b"\x7fELF\x02\x01\x01\x00", "line 1 has the control character 2"),
             (b"name=a\nb=\x00\x00\x00", "line 2 has the control character 0"),
-            (b"\xff\xfea", "begins as UTF-16"),
-            (b"\xff\xfe\x00\x01binary", "begins as UTF-16"),
+            (b"\xff\xfea", "not valid UTF-16"),
+            (b"\xff\xfe\x00\x01binary", "not valid UTF-16"),
         ] {
             let reported = decode_text(bytes).expect_err(why).to_string();
             assert!(reported.contains(why), "{reported}");

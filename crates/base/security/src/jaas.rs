@@ -44,7 +44,7 @@ pub enum ErrorKind {
 }
 
 /// The end of the message for a placeholder without a value.
-pub const UNFILLED: &str = "has a placeholder `${NAME}` that no `-DNAME=VALUE` in KAFKA_OPTS fills";
+pub const UNFILLED: &str = "has a placeholder `${NAME}`, but KAFKA_OPTS has no matching `-DNAME=VALUE`";
 
 impl fmt::Display for ParseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -52,7 +52,7 @@ impl fmt::Display for ParseError {
         match self.kind {
             ErrorKind::Expected(what) => write!(f, "{what} is expected {at}"),
             ErrorKind::NoEqualsSign => write!(f, "`=` is expected {at}, or `;` before that word"),
-            ErrorKind::RepeatedSection => write!(f, "the section {at} has the name of an earlier one"),
+            ErrorKind::RepeatedSection => write!(f, "the section {at} has the same name as an earlier section"),
             ErrorKind::UnfilledPlaceholder => write!(f, "the value {at} {UNFILLED}"),
         }
     }

@@ -38,9 +38,9 @@ pub enum RulesError {
 pub enum RuleError {
     #[error("is neither DEFAULT nor begins with `RULE:`")]
     UnknownKind,
-    #[error("has no slash behind its pattern")]
+    #[error("has no slash after its pattern")]
     UnterminatedPattern,
-    #[error("has no slash behind its replacement")]
+    #[error("has no slash after its replacement")]
     UnterminatedReplacement,
     #[error("has a pattern that cannot be used: {0}")]
     Pattern(PatternError),
@@ -62,7 +62,7 @@ pub enum MappingError {
 pub enum ReplaceError {
     #[error(transparent)]
     TooCostly(#[from] TooCostly),
-    #[error(r"a `$` in its replacement names no group of its pattern; the sign itself is `\$`")]
+    #[error(r"a `$` in its replacement names no group of its pattern; for a literal dollar sign, write `\$`")]
     NoSuchGroup,
 }
 

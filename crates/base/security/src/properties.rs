@@ -129,7 +129,8 @@ impl<'a> Scope<'a> {
     }
 
     pub fn number<T: FromStr>(&self, name: &str, default: T) -> Result<T, Mistake> {
-        let wrong = |_| self.mistake(name, "it is not a number that fits", "write a whole number from 0 on");
+        let wrong =
+            |_| self.mistake(name, "it is not a number within the allowed range", "write a non-negative integer");
         self.given(name).map_or(Ok(default), |text| text.parse().map_err(wrong))
     }
 

@@ -8,7 +8,7 @@ use x509_parser::prelude::X509Certificate;
 
 use crate::certificate::subject;
 
-pub const KEYS: &str = "issue it anew for RSA with 2048 to 4096 bits, P-256, P-384, P-521 or Ed25519";
+pub const KEYS: &str = "issue it again for RSA with 2048 to 4096 bits, P-256, P-384, P-521 or Ed25519";
 pub const SIGNATURES: &str = "sign it with Ed25519, or with RSA or ECDSA and SHA-256, SHA-384 or SHA-512";
 
 /// The cause and the fix of a refusal for which rustls has no name.
@@ -37,7 +37,7 @@ pub fn explained(error: &Error) -> io::Error {
             return io::Error::new(io::ErrorKind::InvalidData, format!("TLS: {}", refusal.0));
         }
         Error::InvalidCertificate(Bad::UnknownIssuer) => {
-            "its authority is not in the trust store, or its chain lacks an intermediate one"
+            "its CA is not in the trust store, or its chain lacks an intermediate CA"
         }
         Error::InvalidCertificate(Bad::Expired) => "renew it",
         Error::InvalidCertificate(Bad::NotValidYet) => "compare the clocks",
@@ -48,16 +48,16 @@ pub fn explained(error: &Error) -> io::Error {
             "its extendedKeyUsage needs clientAuth for a client, and for a node serverAuth too"
         }
         Error::InvalidCertificate(Bad::BadSignature) => {
-            "another authority of the same name has signed it, or the peer does not have its key"
+            "another CA of the same name has signed it, or the peer does not have its key"
         }
-        Error::InvalidCertificate(_) => "it is no valid certificate: issue it anew",
+        Error::InvalidCertificate(_) => "it is not a valid certificate: issue it again",
         Error::NoCertificatesPresented => {
-            "ssl.client.auth is `required`, so the client needs a key store of a trusted authority"
+            "ssl.client.auth is `required`, so the client needs a certificate from a trusted CA"
         }
-        Error::InvalidMessage(_) => "the peer does not speak TLS: compare security.protocol",
+        Error::InvalidMessage(_) => "the peer does not speak TLS: check security.protocol",
         Error::PeerIncompatible(_) => {
-            "there are TLS 1.2 and 1.3, with ECDHE and AES-GCM or ChaCha20, within ssl.enabled.protocols and \
-             ssl.cipher.suites"
+            "check ssl.enabled.protocols and ssl.cipher.suites; TLS 1.2 and 1.3 are supported, with ECDHE and AES-GCM \
+             or ChaCha20"
         }
         Error::AlertReceived(_) => "the peer has ended the handshake, and its log says why",
         _ => "the connection is closed",

@@ -48,7 +48,7 @@ impl Endpoint {
             scope.mistake(
                 SUITES,
                 "none of them is supported for these versions of TLS",
-                "name one of TLS 1.3, or one with ECDHE and GCM or CHACHA20",
+                "choose a TLS 1.3 cipher suite, or one with ECDHE and GCM or CHACHA20",
             )
         };
         let mut kept = None;
@@ -56,8 +56,8 @@ impl Endpoint {
             let empty = || {
                 scope.mistake(
                     "ssl.truststore.location",
-                    "no authority is trusted",
-                    "name a store with the certificate of the peers' authority",
+                    "no CA is trusted",
+                    "set a trust store that contains the certificate of the peers' CA",
                 )
             };
             kept = trusted.map(Arc::new);
@@ -80,7 +80,7 @@ impl Endpoint {
         } else {
             if keys.0.is_empty() {
                 let cause = "a listener with TLS needs a key store";
-                return Err(scope.mistake("ssl.keystore.location", cause, "name one, or try `--secure`"));
+                return Err(scope.mistake("ssl.keystore.location", cause, "set a key store, or try `--secure`"));
             }
             let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
                 .with_protocol_versions(&versions)

@@ -52,7 +52,10 @@ pub fn keys(scope: &Scope<'_>) -> Result<Keys, Mistake> {
     };
     let mistake = |cause, fix| scope.mistake(&property, cause, fix);
     if content.keys.is_empty() {
-        return Err(mistake("it has no private key", "a key store has a key and its certificate, in PEM too"));
+        return Err(mistake(
+            "it has no private key",
+            "a key store, even in PEM format, must contain a private key and its certificate",
+        ));
     }
     let usable = Vec::from_iter(content.keys.iter().filter_map(signing_key));
     if usable.is_empty() {
@@ -66,7 +69,10 @@ pub fn keys(scope: &Scope<'_>) -> Result<Keys, Mistake> {
         }
     }
     if keys.0.is_empty() {
-        return Err(mistake("it has no certificate of its key", "add the certificate that was issued for this key"));
+        return Err(mistake(
+            "it has no certificate for its private key",
+            "add the certificate that was issued for this key",
+        ));
     }
     Ok(keys)
 }
@@ -137,7 +143,7 @@ fn open(
             (texts.iter().filter_map(|name| scope.text(name)).collect::<String>().into(), texts[0].to_owned())
         }
         (None, Some(path)) => {
-            let fix = "a relative path begins in the working directory";
+            let fix = "relative paths are resolved from the working directory";
             (read(path).map_err(|why| scope.mistake(&location, format!("it cannot be read: {why}"), fix))?, location)
         }
         (None, None) => return Ok(None),
@@ -156,7 +162,7 @@ fn open(
         }
         Unreadable::KeyPassword => scope.mistake(KEY_PASSWORD, "it does not open the key", "give the key's password"),
         Unreadable::Damaged => {
-            scope.mistake(&property, "it is not a whole JKS, PKCS12 or PEM", "copy it again, as a binary file")
+            scope.mistake(&property, "it is not a complete JKS, PKCS12 or PEM file", "copy it again, as a binary file")
         }
         Unreadable::Unsupported(what, fix) => scope.mistake(&property, format!("it has {what}"), fix),
     })?;

@@ -44,7 +44,7 @@ pub async fn handshake(
             break;
         }
         if received.is_empty() && reader.read(&mut received, RECORD_MAX).await? == 0 {
-            let why = "the peer has closed the connection in the handshake of TLS: compare security.protocol";
+            let why = "the peer closed the connection during the TLS handshake: check security.protocol";
             return Err(io::Error::new(ErrorKind::UnexpectedEof, why));
         }
         outcome = feed(&mut session, &mut received);

@@ -108,11 +108,11 @@ fn a_server_shows_the_key_for_the_host_that_is_asked_for() {
 #[test]
 fn a_refusal_names_its_fix() {
     for (keys, trusted, host, fix) in [
-        ("", "authority.pem", "localhost", "needs a key store"),
+        ("", "authority.pem", "localhost", "needs a certificate"),
         ("expired.pem", "authority.pem", "localhost", "renew it"),
         ("namesake.pem", "authority.pem", "localhost", "TLS: invalid peer certificate"),
-        ("aes.pem", "namesake.pem", "localhost", "authority"),
-        ("aes.pem", "other.pem", "localhost", "needs a key store of a trusted authority"),
+        ("aes.pem", "namesake.pem", "localhost", "CA"),
+        ("aes.pem", "other.pem", "localhost", "needs a certificate from a trusted CA"),
         ("aes.pem", "authority.pem", "another", "subjectAltName"),
     ] {
         let outcome = handshake(keys, trusted, host);

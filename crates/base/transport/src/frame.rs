@@ -25,7 +25,7 @@ pub enum FrameError {
     #[error("frame of {0} bytes")]
     Size(i32),
     /// The size is above the limit.
-    #[error("frame of {size} bytes, at most {max} are taken")]
+    #[error("frame of {size} bytes exceeds the limit of {max}")]
     TooLarge {
         /// The size that the sender states.
         size: i32,

@@ -34,7 +34,7 @@ pub enum HeaderError {
     #[error("unknown api key {0}")]
     UnknownApi(i16),
     /// The client id is longer than the frame, or is not UTF-8.
-    #[error("client id is no text")]
+    #[error("client id is not valid UTF-8")]
     ClientId,
     /// The tagged fields are malformed.
     #[error("tagged fields of the header are malformed")]

@@ -4,7 +4,7 @@ use std::io;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-pub(crate) const NO_FILES: &str = "this node has no access to stores and keys";
+pub(crate) const NO_FILES: &str = "this node cannot read key stores or trust stores";
 
 /// Why a file cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -12,7 +12,7 @@ pub(crate) const NO_FILES: &str = "this node has no access to stores and keys";
 pub enum ReadError {
     #[error("{NO_FILES}")]
     Unsupported,
-    #[error("it is no regular file")]
+    #[error("it is not a regular file")]
     NotRegular,
     #[error("it is larger than 4 MiB")]
     TooLarge,

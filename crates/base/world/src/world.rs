@@ -50,7 +50,7 @@ pub struct Config {
 
 /// There are no more events, and the run has not ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("no event left at {at}s: {tasks} tasks wait for what will never come")]
+#[error("deadlock at {at}s: {tasks} tasks are waiting, but no event is left")]
 pub struct Stalled {
     /// The time at which it stalled.
     pub at: Time,

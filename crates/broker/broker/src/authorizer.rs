@@ -99,8 +99,9 @@ impl Rights {
             let name = format!("{name:.300}");
             tracing::info!(principal = &**principal, host = %peer.host, %api, ?operation, ?resource, name, "denied");
             if operation == Operation::ClusterAction {
-                let fix = "a node must be in super.users, and without SASL it needs ssl.client.auth for its name";
-                tracing::warn!(principal = &**principal, "denied what only nodes may do: {fix}");
+                let fix = "a node must be in super.users; without SASL, set ssl.client.auth so that its certificate \
+                     identifies it";
+                tracing::warn!(principal = &**principal, "denied an inter-node request: {fix}");
             }
         }
         Err(resource.refusal())

@@ -241,18 +241,19 @@ impl Config {
         }
         if numbers.transaction_version > 2 {
             let level = numbers.transaction_version.to_string();
-            errors.push(invalid("wavetank.transaction.version", &level, "there are the levels 0, 1 and 2"));
+            errors.push(invalid("wavetank.transaction.version", &level, "the supported levels are 0, 1 and 2"));
         }
         if numbers.elr_version > 1 {
             let name = "wavetank.eligible.leader.replicas.version";
             let level = numbers.elr_version.to_string();
-            errors.push(invalid(name, &level, "there are the levels 0 and 1"));
+            errors.push(invalid(name, &level, "the supported levels are 0 and 1"));
         }
         let version = i16::try_from(numbers.metadata_version).ok().and_then(MetadataVersion::from_level);
         if version.is_none() {
             let oldest = MetadataVersion::OLDEST;
             let newest = MetadataVersion::NEWEST;
-            let levels = format!("there are the levels {} ({oldest}) to {} ({newest})", oldest.level(), newest.level());
+            let levels =
+                format!("the supported levels are {} ({oldest}) to {} ({newest})", oldest.level(), newest.level());
             errors.push(invalid("wavetank.metadata.version", &numbers.metadata_version.to_string(), &levels));
         }
         let is_plain = |name: &&&str| {

@@ -47,7 +47,7 @@ pub(crate) fn problems(texts: &SortedMap<&str, &str>) -> Vec<ConfigError> {
     for name in NAMES {
         let Some(value) = texts.get(name) else { continue };
         match number(name, value) {
-            Ok(2..) if *name == LEVEL_OF_NEW => problems.push(invalid(name, value, "there are the levels 0 and 1")),
+            Ok(2..) if *name == LEVEL_OF_NEW => problems.push(invalid(name, value, "the supported levels are 0 and 1")),
             Ok(_) => {}
             Err(problem) => problems.push(invalid(name, value, &problem.to_string())),
         }

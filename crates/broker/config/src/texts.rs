@@ -61,7 +61,7 @@ impl<'a> Texts<'a> {
         let text = self.text(name)?;
         let number = text.parse::<i32>().ok().filter(|number| *number >= 0);
         if number.is_none() {
-            self.reject(name, text, "not a whole number from 0 on");
+            self.reject(name, text, "not a non-negative integer");
         }
         number
     }
@@ -175,14 +175,15 @@ impl<'a> Texts<'a> {
         let property = "inter.broker.listener.name";
         match (self.text(property).filter(|name| !name.is_empty()), &*names) {
             (Some(name), _) if !names.contains(&name) => {
-                self.reject(property, name, "no listener that brokers are told of has this name");
+                self.reject(property, name, "no advertised broker listener has this name");
                 String::new()
             }
             (Some(name), _) | (None, &[name]) => name.to_owned(),
             (None, []) => String::new(),
             (None, _) => {
                 if !names.contains(&"PLAINTEXT") {
-                    let problem = "one of several must be the brokers' own: name it by `inter.broker.listener.name`";
+                    let problem =
+                        "with several listeners, choose one for replication with `inter.broker.listener.name`";
                     self.reject("listeners", &names.join(","), problem);
                 }
                 "PLAINTEXT".to_owned()

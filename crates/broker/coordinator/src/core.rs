@@ -23,7 +23,7 @@ use crate::share_groups::tables::Tables;
 use crate::state::{NO_PRODUCER, State};
 
 const COMMIT: Timer =
-    Timer::of(TimerKind::Timeout, "offsets.commit.timeout.ms", "a group's coordinator to give up a write");
+    Timer::of(TimerKind::Timeout, "offsets.commit.timeout.ms", "a write of the group coordinator to time out");
 
 /// See the module's documentation.
 #[derive(Debug)]

@@ -23,12 +23,12 @@ const fn harmful(name: &'static str, instead: &'static str, unless: &'static str
     Removed { name, instead, unless: Some(unless) }
 }
 
-const ZOOKEEPER: &str = "controllers keep the metadata now; nothing takes its place";
-const ONE_REQUEST: &str = "a broker that stops asks the controller until it may";
+const ZOOKEEPER: &str = "KRaft controllers manage the metadata; there is no replacement";
+const ONE_REQUEST: &str = "a stopping broker retries its controlled shutdown automatically";
 const OF_TOPICS: &str = "a topic has its own value: `kafka-configs --alter --entity-type topics`";
 const QUOTAS: &str = "`kafka-configs --alter --entity-type users --entity-default`";
-const SECRETS: &str = "nothing takes its place";
-const FEATURE: &str = "a feature of the cluster says so: `kafka-features upgrade`";
+const SECRETS: &str = "nothing; remove the property";
+const FEATURE: &str = "this is now a cluster feature: see `kafka-features upgrade`";
 
 /// All removed properties, in the order of their names.
 const REMOVED: &[Removed] = &[
@@ -39,20 +39,20 @@ const REMOVED: &[Removed] = &[
     idle("control.plane.listener.name", "`controller.listener.names`"),
     idle("controlled.shutdown.max.retries", ONE_REQUEST),
     idle("controlled.shutdown.retry.backoff.ms", ONE_REQUEST),
-    idle("controller.message.queue.size", "nothing takes its place"),
+    idle("controller.message.queue.size", "nothing; remove the property"),
     idle("delegation.token.master.key", "`delegation.token.secret.key`"),
     idle("eligible.leader.replicas.enable", FEATURE),
     idle("group.coordinator.new.enable", FEATURE),
     idle("group.share.enable", FEATURE),
-    idle("group.share.max.groups", "nothing takes its place"),
+    idle("group.share.max.groups", "nothing; remove the property"),
     harmful("host.name", "`listeners=PLAINTEXT://{}:9092`", "listeners"),
-    idle("inter.broker.protocol.version", "the cluster's metadata.version says so: `kafka-features upgrade`"),
-    idle("leader.imbalance.per.broker.percentage", "leadership goes back whatever the share is"),
+    idle("inter.broker.protocol.version", "replaced by metadata.version: see `kafka-features upgrade`"),
+    idle("leader.imbalance.per.broker.percentage", "preferred leaders are restored regardless of the imbalance"),
     idle("log.cleanup.interval.mins", "`log.retention.check.interval.ms`"),
     idle("log.default.flush.scheduler.interval.ms", "`log.flush.scheduler.interval.ms`"),
     idle("log.delete.delay.ms", "`log.segment.delete.delay.ms`"),
     idle("log.flush.interval.ms.per.topic", OF_TOPICS),
-    idle("log.message.downconversion.enable", "clients are answered in the format that they know"),
+    idle("log.message.downconversion.enable", "responses use the client's protocol version"),
     idle("log.message.format.version", "records are kept in the newest format"),
     idle(
         "log.message.timestamp.difference.max.ms",
@@ -62,13 +62,13 @@ const REMOVED: &[Removed] = &[
     harmful("log.retention.hours.per.topic", OF_TOPICS, ""),
     idle("log.roll.hours.per.topic", OF_TOPICS),
     idle("log.segment.bytes.per.topic", OF_TOPICS),
-    idle("message.downconversion.enable", "clients are answered in the format that they know"),
+    idle("message.downconversion.enable", "responses use the client's protocol version"),
     idle("message.format.version", "records are kept in the newest format"),
     idle(
         "message.timestamp.difference.max.ms",
         "`message.timestamp.before.max.ms` and `message.timestamp.after.max.ms`",
     ),
-    idle("offsets.commit.required.acks", "all replicas in sync acknowledge a commit"),
+    idle("offsets.commit.required.acks", "offset commits are always acknowledged by all in-sync replicas"),
     idle("offsets.topic.retention.minutes", "`offsets.retention.minutes`"),
     idle("password.encoder.cipher.algorithm", SECRETS),
     idle("password.encoder.iterations", SECRETS),
@@ -83,8 +83,8 @@ const REMOVED: &[Removed] = &[
     idle("reserved.broker.max.id", "`node.id` names the node"),
     harmful(
         "zookeeper.connect",
-        "controllers keep the metadata now: `process.roles` says what this node is, `controller.quorum.voters` where \
-         they are; a cluster that ZooKeeper still keeps is migrated by Kafka 3.9",
+        "KRaft replaces ZooKeeper: set `process.roles` and `controller.quorum.voters`; to migrate a ZooKeeper \
+         cluster, use Kafka 3.9",
         "process.roles",
     ),
 ];

@@ -8,8 +8,11 @@ use protocol::Monotonic;
 use crate::quorum::Quorum;
 use crate::role::Role;
 
-const FETCH: Timer =
-    Timer::of(TimerKind::Silence, "controller.quorum.fetch.timeout.ms", "a voter to give up its silent leader");
+const FETCH: Timer = Timer::of(
+    TimerKind::Silence,
+    "controller.quorum.fetch.timeout.ms",
+    "a voter to detect that the quorum leader is unresponsive",
+);
 const CHECK_QUORUM: Timer =
     Timer::of(TimerKind::Silence, "controller.quorum.fetch.timeout.ms", "a controller without a majority to resign");
 const BEGIN_AGAIN: Timer = Timer::of(
@@ -28,7 +31,7 @@ const SUCCESSION: Timer = Timer::of(
 );
 const LINGER: Timer =
     Timer::of(TimerKind::Delay, "controller.quorum.append.linger.ms", "more metadata records to append together");
-const LONG_POLL: Timer = Timer::fixed(TimerKind::Repeat, "the end of a fetch of metadata without news");
+const LONG_POLL: Timer = Timer::fixed(TimerKind::Repeat, "a metadata Fetch to reach its maximum wait time");
 
 impl Quorum {
     /// Reports the deadlines that have passed since the last step.

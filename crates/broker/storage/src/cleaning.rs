@@ -483,7 +483,7 @@ impl Cleaning {
 
     fn summary(&self, filter: &Filter) -> CleaningSummary {
         if let Some((offset, error)) = filter.unreadable() {
-            tracing::warn!(dir = &*self.plan.dir, %offset, %error, "batch not readable: it stays, and so do later tombstones");
+            tracing::warn!(dir = &*self.plan.dir, %offset, %error, "cannot read a batch; compaction keeps it and all later tombstones");
         }
         CleaningSummary {
             from: self.plan.from,

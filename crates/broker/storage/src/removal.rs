@@ -15,7 +15,7 @@ pub fn remove_files(env: &Env, disk: &Disk, files: Vec<String>, delay: Duration)
         for file in files {
             match disk.remove(&file).await {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    tracing::warn!(%file, %error, "a file that is out of use was not removed");
+                    tracing::warn!(%file, %error, "failed to delete an obsolete file");
                 }
                 _ => {}
             }

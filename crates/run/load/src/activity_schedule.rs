@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::Env;
 use scenario::LoadOptions;
 
-const SILENCE: Timer = Timer::of(TimerKind::Delay, "silence", "the end of a silence of the load");
+const SILENCE: Timer = Timer::of(TimerKind::Delay, "silence", "the end of the workload's idle period");
 
 /// How often a silent client looks whether it must go on.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

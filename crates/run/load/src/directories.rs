@@ -40,7 +40,7 @@ impl Moves {
                 let codes = response.results.iter().flat_map(|topic| &topic.partitions).map(|it| it.error_code);
                 return match codes.min_by_key(|code| *code != 0) {
                     Some(0) => Ok(()),
-                    Some(code) => refused(ErrorCode::from_code(code), "the broker moves no replica"),
+                    Some(code) => refused(ErrorCode::from_code(code), "the broker has no replica move in progress"),
                     None => refused(ErrorCode::ReplicaNotAvailable, "the broker has no replica that could move"),
                 };
             }

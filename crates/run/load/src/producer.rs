@@ -17,7 +17,7 @@ use crate::record::Recorder;
 use crate::records::{Records, code};
 use crate::schedule::Schedule;
 
-const ROOM: Timer = Timer::fixed(TimerKind::Repeat, "the next look for room in the producer's buffer");
+const ROOM: Timer = Timer::fixed(TimerKind::Repeat, "the next check for space in the producer's buffer");
 const ROOM_CHECK: Duration = Duration::from_millis(1);
 
 /// The producers of a run, which are asked for their counters at the end.

@@ -14,8 +14,8 @@ use crate::curve::Curve;
 use crate::poisson::{RATE_PERIOD_NS, exponential, mean_ns};
 use crate::record::Recorder;
 
-const NEXT_RECORD: Timer = Timer::fixed(TimerKind::Repeat, "the next record of the load");
-pub(crate) const PAUSED: Timer = Timer::fixed(TimerKind::Delay, "the end of a pause or rest of the load");
+const NEXT_RECORD: Timer = Timer::fixed(TimerKind::Repeat, "the workload's next record");
+pub(crate) const PAUSED: Timer = Timer::fixed(TimerKind::Delay, "the end of the workload's pause");
 
 /// How often a paused load examines whether it may go on.
 const PAUSE_CHECK: Duration = Duration::from_millis(10);

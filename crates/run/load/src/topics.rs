@@ -9,7 +9,7 @@ use crate::config::config;
 
 /// A topic that the cluster has not created.
 #[derive(Debug, thiserror::Error)]
-#[error("topic {topic} cannot be made: {error}")]
+#[error("cannot create the topic {topic}: {error}")]
 #[non_exhaustive]
 pub struct CreateError {
     pub topic: Str,

@@ -26,7 +26,7 @@ use crate::renaming::Renaming;
 use crate::schedule::Schedule;
 
 const FILLING: Timer = Timer::of(TimerKind::Delay, "transaction", "the other records of a transaction");
-const NEXT_PRODUCER: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to make a transactional producer");
+const NEXT_PRODUCER: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to initialize a transactional producer");
 
 /// The pause after a producer could not be made.
 const PAUSE: Duration = Duration::from_millis(500);

@@ -14,8 +14,8 @@ use scenario::{Handling, Shape, SlowRecord};
 use crate::autoscaler::Replicas;
 use crate::record::Recorder;
 
-const WORK: Timer = Timer::of(TimerKind::Delay, "process", "the work on records");
-const SLOW_WORK: Timer = Timer::of(TimerKind::Delay, "slow_record", "the work on a slow record");
+const WORK: Timer = Timer::of(TimerKind::Delay, "process", "record processing");
+const SLOW_WORK: Timer = Timer::of(TimerKind::Delay, "slow_record", "the processing of a slow record");
 
 /// Kafka's default of `max.poll.records`.
 pub(crate) const POLL_RECORDS: u64 = 500;

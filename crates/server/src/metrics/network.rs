@@ -70,7 +70,7 @@ pub fn connections(out: &mut Lines, vitals: &Vitals) {
         Metric {
             name: "wavetank_network_connections_refused_total",
             kind: "counter",
-            help: "Connections closed for what their peer sent",
+            help: "Connections closed because of invalid input",
             part: Counters::connections_refused,
         },
     ];
@@ -106,7 +106,7 @@ pub fn requests(out: &mut Lines, vitals: &Vitals, windows: &mut Windows) {
     }
 
     let name = "kafka_network_requestmetrics_totaltimems";
-    out.head(name, "summary", "From a request's arrival to its response, milliseconds; waiting on purpose included");
+    out.head(name, "summary", "Total request time in milliseconds, including time in purgatory");
     for (listener, request, _, all) in &kinds {
         let labels = [("listener", listener.as_str()), ("request", request)];
         let recent = windows.0.entry(((*listener).clone(), request.clone())).or_default().recent(vitals.now, all);
@@ -119,7 +119,7 @@ pub fn requests(out: &mut Lines, vitals: &Vitals, windows: &mut Windows) {
 
     // One family cannot have both quantiles and buckets, so the buckets are a family of their own.
     let name = format!("{name}_bucket");
-    out.head(&name, "untyped", "The same since the start, as the buckets of a histogram");
+    out.head(&name, "untyped", "Histogram of the total request time since startup");
     for (listener, request, _, all) in &kinds {
         let mut below = 0;
         for (bucket, count) in all.buckets().into_iter().enumerate() {

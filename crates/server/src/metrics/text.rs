@@ -84,8 +84,12 @@ fn cleaner(out: &mut Lines, vitals: &Vitals) {
     let percent = |share: f64| (share * 100.0) as u64;
     let prefix = "kafka_log_logcleaner";
     for (name, help, value) in [
-        ("_cleaner_recopy_percent", "The bytes that stayed in the last cleaning", percent(cleaner.last_recopied)),
-        ("_max_buffer_utilization_percent", "The filled memory for keys", percent(cleaner.last_utilization)),
+        ("_cleaner_recopy_percent", "Bytes retained by the last compaction", percent(cleaner.last_recopied)),
+        (
+            "_max_buffer_utilization_percent",
+            "Utilization of the cleaner's deduplication buffer",
+            percent(cleaner.last_utilization),
+        ),
         ("_max_clean_time_secs", "How long the last cleaning took", cleaner.last_took.as_secs()),
         ("manager_max_dirty_percent", "The dirty share of the dirtiest log", percent(cleaner.max_dirty_ratio)),
         (
@@ -183,9 +187,21 @@ fn replicas(out: &mut Lines, vitals: &Vitals) {
     for (name, help, value) in [
         ("partitioncount", "Partitions with a replica here", partitions(vitals).count()),
         ("leadercount", "Partitions led here", led(|_| true)),
-        ("underreplicatedpartitions", "Led here with fewer in sync than replicas", led(|it| it.isr < it.replicas)),
-        ("underminisrpartitioncount", "Led here with fewer in sync than acks=all needs", led(|it| it.isr < it.min_isr)),
-        ("atminisrpartitioncount", "Led here with just as many as acks=all needs", led(|it| it.isr == it.min_isr)),
+        (
+            "underreplicatedpartitions",
+            "Leader partitions whose ISR is smaller than the replica set",
+            led(|it| it.isr < it.replicas),
+        ),
+        (
+            "underminisrpartitioncount",
+            "Leader partitions whose ISR is below min.insync.replicas",
+            led(|it| it.isr < it.min_isr),
+        ),
+        (
+            "atminisrpartitioncount",
+            "Leader partitions whose ISR is exactly min.insync.replicas",
+            led(|it| it.isr == it.min_isr),
+        ),
         ("offlinereplicacount", "Replicas here whose log has failed", offline),
     ] {
         out.gauge(&format!("{prefix}_{name}"), help, value);
@@ -218,12 +234,7 @@ fn topics(out: &mut Lines, vitals: &Vitals) {
     let meters = [
         Meter { name: "messagesin", help: "Records of producers", by_topic: true, part: |it| it.messages_in },
         Meter { name: "bytesin", help: "Bytes of producers' batches", by_topic: true, part: |it| it.bytes_in },
-        Meter {
-            name: "bytesout",
-            help: "Bytes of batches given to consumers",
-            by_topic: true,
-            part: |it| it.bytes_out,
-        },
+        Meter { name: "bytesout", help: "Record bytes sent to consumers", by_topic: true, part: |it| it.bytes_out },
         Meter {
             name: "replicationbytesin",
             help: "Bytes of batches copied from leaders",
@@ -232,7 +243,7 @@ fn topics(out: &mut Lines, vitals: &Vitals) {
         },
         Meter {
             name: "replicationbytesout",
-            help: "Bytes of batches given to followers",
+            help: "Record bytes sent to followers",
             by_topic: false,
             part: |it| it.replication_bytes_out,
         },
@@ -288,17 +299,17 @@ fn logs(out: &mut Lines, vitals: &Vitals) {
         },
         Gauge {
             name: "kafka_cluster_partition_underreplicated",
-            help: "1 if some are not in sync",
+            help: "1 if the partition is under-replicated",
             part: |it| i64::from(it.isr < it.replicas),
         },
         Gauge {
             name: "kafka_cluster_partition_underminisr",
-            help: "1 if too few for acks=all",
+            help: "1 if the ISR is below min.insync.replicas",
             part: |it| i64::from(it.isr < it.min_isr),
         },
         Gauge {
             name: "kafka_cluster_partition_atminisr",
-            help: "1 if just enough for acks=all",
+            help: "1 if the ISR is exactly min.insync.replicas",
             part: |it| i64::from(it.isr == it.min_isr),
         },
     ];

@@ -52,7 +52,7 @@ pub fn read(text: &str, source: usize, problems: &mut Problems) -> Vec<Property>
                 true => "write it twice".to_owned(),
                 false => spelt(&meant(&written[value_at.start - begin..])),
             };
-            let problem = problems.error(Some(place), "a `\\u` without four hexadecimal digits behind it");
+            let problem = problems.error(Some(place), "`\\u` must be followed by four hexadecimal digits");
             problem.label(format!("if the backslash is meant: {meant}"));
             continue;
         }
@@ -71,7 +71,7 @@ pub fn read(text: &str, source: usize, problems: &mut Problems) -> Vec<Property>
         }
         if let Some(known) = list.iter().position(|known| known.name == found.name) {
             let title = format!("property `{}` is given twice", found.name);
-            problems.warning(Some(found.name_at.clone()), title).label("this one counts, as in Kafka");
+            problems.warning(Some(found.name_at.clone()), title).label("this later value is used, as in Kafka");
             list.remove(known);
         }
         list.push(found);
@@ -113,13 +113,13 @@ fn doubt(property: &Property, problems: &mut Problems) {
     let quoted =
         ['"', '\''].iter().any(|quote| value.len() > 1 && value.starts_with(*quote) && value.ends_with(*quote));
     let title = match value.split_once(" #") {
-        _ if quoted => "quotation marks are part of a value in this form of file",
+        _ if quoted => "quotation marks are part of a value in a properties file",
         Some((_, comment)) if !comment.starts_with(char::is_alphanumeric) => {
             "a comment needs a line of its own: this is part of the value"
         }
         _ => return,
     };
-    problems.warning(Some(property.value_at.clone()), title).label("Java reads it so too");
+    problems.warning(Some(property.value_at.clone()), title).label("Kafka reads the file in the same way");
 }
 
 /// What Java does with a backslash that may have been meant literally.

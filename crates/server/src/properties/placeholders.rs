@@ -199,7 +199,7 @@ fn in_file(path: &Path, key: &str) -> Result<String, Unresolved> {
 
 fn in_directory(path: &Path, key: &str) -> Result<String, Unresolved> {
     if Path::new(key).file_name().is_none_or(|name| name != key) {
-        return Err(unresolved(format!("the placeholder's key `{key}` is no name of a file"), "name a file in it"));
+        return Err(unresolved(format!("the placeholder's key `{key}` is not a file name"), "name a file in it"));
     }
     text_of(&path.join(key))
 }
@@ -208,10 +208,10 @@ fn in_directory(path: &Path, key: &str) -> Result<String, Unresolved> {
 fn text_of(path: &Path) -> Result<String, Unresolved> {
     let unreadable = |why: &dyn std::fmt::Display| {
         let cause = format!("the placeholder's file `{}` cannot be read: {why}", path.display());
-        unresolved(cause, "make it readable; a relative path begins in the working directory")
+        unresolved(cause, "make it readable; relative paths are resolved from the working directory")
     };
     let bytes = match path.metadata() {
-        Ok(known) if !known.is_file() => return Err(unreadable(&"it is no regular file")),
+        Ok(known) if !known.is_file() => return Err(unreadable(&"it is not a regular file")),
         Ok(known) if known.len() > BYTES_MAX => return Err(unreadable(&"it is larger than 1 MiB")),
         _ => std::fs::read(path).map_err(|error| unreadable(&error))?,
     };

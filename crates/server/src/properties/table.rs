@@ -32,7 +32,7 @@ fn flatten(prefix: &str, table: DeTable<'_>, source: usize, list: &mut Vec<Prope
             value => match text(value) {
                 Some(value) => list.push(property(source, (name, key_at), (value, value_at))),
                 None => {
-                    let title = format!("`{name}` has a value of a type that no property has");
+                    let title = format!("`{name}` has a value of an unsupported type");
                     let place = Place::at(source, value_at);
                     problems.error(Some(place), title).label("a string, a number, true or false, or a list of these");
                 }

@@ -170,7 +170,7 @@ fn nodes_take_over_a_stopped_kafka_cluster_with_all_its_records() {
         for node in running {
             let (status, errors) = node.program.end();
             assert!(status.success(), "{case}: {errors}");
-            let warnings = errors.matches("features that this version does not act on").count();
+            let warnings = errors.matches("features that this version does not implement").count();
             // Before level 4.0 there are no such features.
             assert_eq!(warnings, usize::from(case != "level39"), "{case}: {errors}");
         }
@@ -346,7 +346,7 @@ fn damage_is_reported_and_the_records_are_served() {
     let end = undamaged.last().expect("records")["offset"].as_i64().expect("an offset") + 1;
     for (case, reported) in [
         ("hole", "are missing before segment"),
-        ("clean-no-partition-metadata", "partition.metadata is written anew"),
+        ("clean-no-partition-metadata", "partition.metadata from the cluster metadata"),
         ("bad-hw-checkpoint", "replication-offset-checkpoint: "),
     ] {
         let root = tempfile::tempdir().expect("a temporary directory");

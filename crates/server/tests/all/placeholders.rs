@@ -55,9 +55,9 @@ fn a_placeholder_without_a_value_is_told_by_its_cause_unless_it_is_replaced() {
         ("${vars:PATH:3}", "has no path and no default"),
         ("${secrets:DIR/../values:isr}", "the provider may not read"),
         ("${secrets:DIR/absent:isr}", "absent` cannot be read"),
-        ("${secrets:DIR:isr}", "it is no regular file"),
+        ("${secrets:DIR:isr}", "it is not a regular file"),
         ("${secrets:DIR/values:other}", "has no key `other`"),
-        ("${dir:DIR:./partitions}", "is no name of a file"),
+        ("${dir:DIR:./partitions}", "is not a file name"),
         ("${secrets:DIR/values:word}", "cannot be `[hidden]`"),
     ] {
         let text = format!("{text}num.partitions={}", placeholder.replace("DIR", dir.path().to_str().unwrap()));

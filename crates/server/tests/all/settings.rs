@@ -188,10 +188,10 @@ listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT
     let config = good(file("server.properties", text), "inter.broker.listener.name=OUTSIDE");
     assert_eq!((config.broker_listener_name.as_str(), config.client_listeners().count()), ("OUTSIDE", 2));
     for (property, why) in [
-        ("", "name it by `inter.broker.listener.name`"),
-        ("inter.broker.listener.name=ELSEWHERE", "no listener that brokers are told of has this name"),
-        ("inter.broker.listener.name=CONTROLLER", "no listener that brokers are told of has this name"),
-        ("advertised.listeners=OUTSIDE://b1:9094\ninter.broker.listener.name=INSIDE", "brokers are told of"),
+        ("", "with `inter.broker.listener.name`"),
+        ("inter.broker.listener.name=ELSEWHERE", "no advertised broker listener has this name"),
+        ("inter.broker.listener.name=CONTROLLER", "no advertised broker listener has this name"),
+        ("advertised.listeners=OUTSIDE://b1:9094\ninter.broker.listener.name=INSIDE", "no advertised broker listener"),
         ("listeners=OUTSIDE://b1:9092,OUTSIDE://b1:9094", "each listener needs a name of its own"),
     ] {
         let said = said("server.properties", text, property);
@@ -227,7 +227,7 @@ fn second_names_of_properties_are_accepted() {
 #[test]
 fn single_backslashes_in_paths_are_refused() {
     for (dir, line) in [
-        (r"C:\users\kafka", "a `\\u` without four hexadecimal digits behind it"),
+        (r"C:\users\kafka", "`\\u` must be followed by four hexadecimal digits"),
         (r"C:\kafka\data", "`log.dirs` would be the directory `C:kafkadata`"),
         (r"C:\temp\new", r"`log.dirs` would be the directory `C:\temp\new`"),
     ] {
@@ -245,10 +245,10 @@ fn unexpanded_directories_are_refused() {
         ["~/kafka-logs", "$HOME/kafka-logs", "${HOME}/kafka-logs", "\"/var/lib/kafka\"", "/data # the large disk"]
     {
         let said = said("server.properties", &format!("node.id=1\nlog.dirs={dir}\n"), "");
-        assert!(said.contains("by this very name") && said.contains("server.properties:2:10"), "{dir}: {said}");
+        assert!(said.contains("literally named") && said.contains("server.properties:2:10"), "{dir}: {said}");
     }
     let said = said("server.toml", "log.dirs = '~/kafka-logs'\n", "");
-    assert!(said.contains("by this very name"), "{said}");
+    assert!(said.contains("literally named"), "{said}");
 }
 
 #[test]

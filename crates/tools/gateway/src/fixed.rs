@@ -11,9 +11,9 @@ use crate::port::Port;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ListenError {
-    #[error("{host} is no address of this machine: {error}")]
+    #[error("{host} is not an address of this machine: {error}")]
     Host { host: String, error: io::Error },
-    #[error("the brokers tell this address to their clients, so it must be one that those reach, like 127.0.0.1")]
+    #[error("the brokers advertise this address, so clients must be able to reach it; try 127.0.0.1")]
     Unspecified,
     #[error("each broker takes the next port, so the first one must be from 1 to {most}")]
     Range { most: usize },

@@ -23,9 +23,9 @@ pub enum GatewayError {
          ({{instance}} in `env`)"
     )]
     AddressInUse { host: String },
-    #[error("the programs have sent and claimed more than {}: let it write less, or raise --memory", show_size(*most))]
+    #[error("the programs' requests and reported effects exceed {}: write less data, or raise --memory", show_size(*most))]
     TooMuchInput { most: u64 },
-    #[error("the run takes more than {}: let it write less, or raise --memory", show_size(*most))]
+    #[error("the run takes more than {} of memory: write less data, or raise --memory", show_size(*most))]
     TooMuchMemory { most: u64 },
     #[error(
         "{host} opens a connection beyond the limit of {CONNECTIONS_MAX} for all instances: does it close its clients?"

@@ -14,6 +14,6 @@ pub enum AdminError {
         message: String,
     },
     /// There was no successful response within `default.api.timeout.ms`. The text says how the last attempt failed.
-    #[error("no response in time; last: {0}")]
+    #[error("the request timed out; last error: {0}")]
     TimedOut(String),
 }

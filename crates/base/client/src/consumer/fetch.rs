@@ -282,7 +282,7 @@ fn read(bytes: protocol::Chunks, from: Offset, epoch: LeaderEpoch, mut aborted: 
         }
     }
     if given > 0 && batches.position() == 0 {
-        out.problem = Some("not one whole batch".into());
+        out.problem = Some("the response contains no complete record batch".into());
     }
     out
 }

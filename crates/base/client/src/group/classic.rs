@@ -23,7 +23,7 @@ use crate::refresh::METADATA_AGE;
 use crate::wake::Wake;
 
 const HEARTBEAT: Timer = Timer::of(TimerKind::Repeat, "heartbeat.interval.ms", "a member's next heartbeat");
-const JOIN: Timer = Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a response to JoinGroup that does not come");
+const JOIN: Timer = Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a JoinGroup request to time out");
 
 /// The protocol type of consumers. Kafka Connect has its own.
 const CONSUMER: &str = "consumer";

@@ -19,7 +19,7 @@ use crate::wake::Wake;
 const HEARTBEAT: Timer =
     Timer::of(TimerKind::Repeat, "group.consumer.heartbeat.interval.ms", "a member's next heartbeat");
 const TOPICS: Timer =
-    Timer::of(TimerKind::Repeat, "retry.backoff.max.ms", "the next look for the names of assigned topics");
+    Timer::of(TimerKind::Repeat, "retry.backoff.max.ms", "the next metadata lookup of the assigned topics");
 
 /// The epoch with which a member joins.
 const JOINS: i32 = 0;

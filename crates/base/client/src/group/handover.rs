@@ -12,7 +12,7 @@ use crate::config::GroupProtocol;
 use crate::wake::Wake;
 
 const LAST_COMMIT: Timer =
-    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "the last commit before partitions are given up");
+    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "the final offset commit before partitions are revoked");
 
 impl GroupConsumer {
     /// Goes on as far as that is possible now. Returns when to look again.

@@ -21,7 +21,7 @@ use crate::metadata::TopicMetadata;
 use crate::murmur2::partition_of_key;
 use crate::wake::Wake;
 
-const BLOCKING: Timer = Timer::of(TimerKind::Timeout, "max.block.ms", "room in the producer's buffer");
+const BLOCKING: Timer = Timer::of(TimerKind::Timeout, "max.block.ms", "space in the producer's buffer");
 
 /// `max.block.ms`: how long a record waits for room in the buffer of a producer that is like Java's.
 pub const MAX_BLOCK: Duration = Duration::from_secs(60);

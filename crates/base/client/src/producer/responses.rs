@@ -17,7 +17,7 @@ use super::sender::{InFlight, Produced, Sender, Sent};
 use crate::metadata::address;
 use crate::wake::Wake;
 
-const THROTTLE: Timer = Timer::fixed(TimerKind::Delay, "the throttle of a quota");
+const THROTTLE: Timer = Timer::fixed(TimerKind::Delay, "quota throttling");
 
 impl Sender {
     /// Handles the outcome of a request.

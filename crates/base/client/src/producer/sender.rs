@@ -26,7 +26,7 @@ use crate::refresh::Refresh;
 use crate::wake::Wake;
 
 pub(super) const DELIVERY: Timer =
-    Timer::of(TimerKind::Timeout, "delivery.timeout.ms", "the producer to give up a record");
+    Timer::of(TimerKind::Timeout, "delivery.timeout.ms", "the producer's delivery timeout");
 
 /// What wakes the sender.
 pub(super) enum Event {

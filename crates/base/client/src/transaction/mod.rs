@@ -32,7 +32,7 @@ pub enum TransactionError {
     Abortable(SendError),
     /// The producer cannot go on: it is fenced, or does not know how its transaction ended. A new producer with the
     /// same transactional id ends what is open.
-    #[error("the producer cannot go on: {0}")]
+    #[error("the producer has a fatal error: {0}")]
     Fatal(SendError),
 }
 

@@ -149,7 +149,7 @@ pub fn read_part(part: &FilePart, max: usize) -> BoxFuture<io::Result<Chunks>> {
 }
 
 fn was_cut() -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, "the file was cut before all of a response was sent")
+    io::Error::new(ErrorKind::InvalidData, "the segment was truncated while a response was being sent from it")
 }
 
 fn os_file(file: &OpenFile) -> Arc<OsFile> {

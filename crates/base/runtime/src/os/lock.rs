@@ -19,7 +19,7 @@ pub enum LockError {
     #[error("{} is in use by another process: it holds a lock on {}/.lock", .0.display(), .0.display())]
     InUse(PathBuf),
     /// The directory cannot be made.
-    #[error("failed to make the directory {}: {error}", path.display())]
+    #[error("failed to create the directory {}: {error}", path.display())]
     Make {
         /// The directory.
         path: PathBuf,

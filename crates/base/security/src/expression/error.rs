@@ -13,13 +13,13 @@ pub enum PatternError {
     /// A name or a repetition has no end.
     #[error("it lacks a `{end}`")]
     Unterminated { end: char },
-    #[error(r"it has a `{{` that begins no repetition; the sign itself is `\{{`")]
+    #[error(r"it has a `{{` that does not start a repetition; for a literal brace, write `\{{`")]
     NoRepetition,
     #[error("the flag `{flag}` is not supported; i, s, u, x and U are")]
     UnsupportedFlag { flag: char },
     #[error("its classes are nested too deeply")]
     NestedTooDeeply,
-    #[error("a range in a class does not end with a later letter")]
+    #[error("a character range ends before it begins")]
     WrongRange,
     #[error("it ends with a backslash")]
     TrailingBackslash,
@@ -39,6 +39,6 @@ pub enum PatternError {
 
 /// A search was given up.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("its pattern needs more than a million steps back for this text")]
+#[error("its pattern needs more than a million backtracking steps for this text")]
 #[non_exhaustive]
 pub struct TooCostly;

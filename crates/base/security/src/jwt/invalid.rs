@@ -16,7 +16,7 @@ pub enum InvalidToken {
     UnknownKey,
     #[error("the token's signature is not valid, or its key has fewer than 2048 bits")]
     WrongSignature,
-    #[error("a time in the token is no number of seconds since 1970")]
+    #[error("a time claim of the token is not a number of seconds since 1970")]
     MalformedTime,
     #[error("the token has no `exp`")]
     NoExpiry,
@@ -26,19 +26,19 @@ pub enum InvalidToken {
     Expired,
     #[error("the token is not valid yet")]
     NotYetValid,
-    #[error("the token ends before its `iat` or `nbf`")]
+    #[error("the token expires before its `iat` or `nbf`")]
     EndsBeforeItBegins,
-    #[error("the token's `iss`, `sub` or `jti` is no text")]
+    #[error("the token's `iss`, `sub` or `jti` is not a string")]
     ClaimIsNoText,
-    #[error("the token is of another issuer")]
+    #[error("the token is from another issuer")]
     OtherIssuer,
-    #[error("the token's `aud` is neither a text nor a list of texts")]
+    #[error("the token's `aud` is neither a string nor a list of strings")]
     MalformedAudience,
     #[error("the token names an audience, and sasl.oauthbearer.expected.audience is not set")]
     UnexpectedAudience,
     #[error("the token's `aud` has none of sasl.oauthbearer.expected.audience")]
     OtherAudience,
-    #[error("a scope of the token is empty, repeated, or no text")]
+    #[error("a scope of the token is empty, repeated, or not a string")]
     MalformedScope,
     #[error("the token lacks a scope of unsecuredValidatorRequiredScope")]
     MissingScope,

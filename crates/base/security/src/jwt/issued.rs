@@ -16,11 +16,11 @@ pub struct Issued {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum IssuedError {
-    #[error("it gives no text")]
+    #[error("its output is not text")]
     NotText,
     #[error("its JSON has no `access_token`")]
     NoAccessToken,
-    #[error("it gives no token: that is one word in ASCII, or JSON with `access_token`")]
+    #[error("it returned no token; expected one ASCII word, or JSON with `access_token`")]
     NotAToken,
 }
 

@@ -19,9 +19,9 @@ pub enum AuthenticationError {
     MalformedName,
     #[error("there are no delegation tokens here")]
     DelegationToken,
-    #[error("its session has ended, and it has not authenticated again")]
+    #[error("its SASL session expired without re-authentication")]
     SessionEnded,
-    #[error("it has sent a request before its login: its security.protocol needs SASL")]
+    #[error("it sent a request before authenticating: its security.protocol needs SASL")]
     RequestBeforeLogin,
     #[error("its SaslHandshake cannot be read")]
     UnreadableHandshake,
@@ -35,7 +35,7 @@ pub enum AuthenticationError {
     ChangedUser,
     #[error("its request cannot be read")]
     UnreadableRequest,
-    #[error("it has sent a request in the middle of its login")]
+    #[error("it sent a request during SASL authentication")]
     RequestDuringLogin,
     #[error(transparent)]
     Token(InvalidToken),

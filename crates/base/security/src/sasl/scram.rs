@@ -100,7 +100,7 @@ pub enum UserError {
     NoEqualsSign,
     #[error("has a field that is not base64")]
     NotBase64,
-    #[error("has another field than name, password, iterations, salt, and saltedpassword with salt")]
+    #[error("has an unknown field; expected name, password, iterations, salt, or saltedpassword with salt")]
     UnknownField,
     #[error("needs a name and one password")]
     Incomplete,

@@ -84,7 +84,7 @@ fn attempt(agent: &Agent, download: &Download<'_>) -> Result<Vec<u8>, DownloadEr
         why = why.replace(grant.client_secret.expose(), secret::HIDDEN);
     }
     if status.is_redirection() {
-        why += "; a client's secret follows no redirect, so name the URL that it leads to";
+        why += "; redirects are not followed with a client secret, so configure the final URL";
     }
     Err(DownloadError::Status { status: status.as_u16(), message: secret::hide(&why) })
 }
@@ -127,8 +127,10 @@ fn classify(error: Error) -> DownloadError {
     if let Error::Io(error) = &error
         && let Some(of_tls) = error.get_ref().and_then(|inner| inner.downcast_ref())
     {
-        let why =
-            format!("{}. For the issuer only the JAAS options count, like ssl.truststore.location", explained(of_tls));
+        let why = format!(
+            "{}. The connection to the issuer uses only JAAS options, such as ssl.truststore.location",
+            explained(of_tls)
+        );
         return DownloadError::Tls { message: secret::hide(&why) };
     }
     let message = secret::hide(&error.to_string());

@@ -64,7 +64,7 @@ fn check_names(subtrees: &Subtrees, path: &[&X509Certificate<'_>], common: Commo
             continue;
         }
         if !list_names(issued, common)?.iter().all(|name| subtrees.allows(name)) {
-            let cause = "has a name that the name constraints of an authority above it do not allow";
+            let cause = "has a name that the name constraints of a CA in its chain do not allow";
             let fix = "issue it with allowed names; without a host in a valid subjectAltName, its CN counts as one";
             return Err(refusal(issued, cause, fix));
         }

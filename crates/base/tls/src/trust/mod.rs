@@ -69,7 +69,7 @@ impl Trust {
     pub fn judge(&self, leaf: &Der<'_>, chain: &[Der<'_>], purpose: Purpose, now: UnixTime) -> Result<(), Error> {
         let parsed = parse(leaf)?;
         if chain.len() >= SENT_MAX {
-            let fix = "leave out those that it does not need";
+            let fix = "remove unnecessary certificates from the chain";
             return Err(refusal(&parsed, "comes in a chain of more than 10", fix).into());
         }
 

@@ -141,8 +141,12 @@ pub fn check_reference(anchor: &X509Certificate<'_>, issued: &X509Certificate<'_
             _ => false,
         };
         if is_other {
-            let cause = "names another certificate of its authority than that in the trust store";
-            return Err(refusal(issued, cause, "trust the one of its authorityKeyIdentifier, or issue it anew"));
+            let cause = "refers to a different certificate of its CA than the one in the trust store";
+            return Err(refusal(
+                issued,
+                cause,
+                "trust the certificate that its authorityKeyIdentifier names, or issue it again",
+            ));
         }
         fields = rest;
     }
@@ -169,12 +173,12 @@ pub fn check_intermediate(
     check_mappings(authority)?;
     let length_max = check_authority(authority)?;
     if check_dates(authority, now).is_err() {
-        return Err(refusal(authority, "of an authority has expired, or is not valid yet", "renew it in the chain"));
+        return Err(refusal(authority, "of a CA has expired, or is not valid yet", "renew it in the chain"));
     }
     let length = below.iter().filter(|it| !is_self_issued(it)).count();
     if length_max.is_some_and(|most| length > most as usize) {
-        let cause = "has more authorities below it than its pathlen allows";
-        return Err(refusal(authority, cause, "let a higher authority issue the certificate"));
+        let cause = "has more intermediate CAs below it than its pathlen allows";
+        return Err(refusal(authority, cause, "issue the certificate from a CA higher in the chain"));
     }
     Ok(())
 }
@@ -198,10 +202,10 @@ fn check_authority(issuer: &X509Certificate<'_>) -> Result<Option<u32>, Certific
         syntax::check_extension(issuer, extension)?;
     }
 
-    let fix = "let an authority issue the certificate, or put the certificate itself into the trust store";
+    let fix = "issue the certificate from a CA, or put the certificate itself into the trust store";
     let length_max = match issuer.basic_constraints() {
         Ok(Some(constraints)) if constraints.value.ca => constraints.value.path_len_constraint,
-        _ => return Err(refusal(issuer, "has signed another, but is no authority: it lacks CA:TRUE", fix)),
+        _ => return Err(refusal(issuer, "has signed another certificate, but is not a CA: it lacks CA:TRUE", fix)),
     };
     match issuer.key_usage() {
         Ok(None) => Ok(length_max),

@@ -26,7 +26,7 @@ pub fn check(certificate: &X509Certificate<'_>) -> Result<(), CertificateError> 
     for extension in certificate.extensions() {
         if !seen.insert(extension.oid.as_bytes()) {
             let cause = format!("has the extension {} twice", extension.oid);
-            return Err(refusal(certificate, &cause, "issue it with one of them"));
+            return Err(refusal(certificate, &cause, "issue it again without the duplicate"));
         }
         if extension.critical {
             check_extension(certificate, extension)?;

@@ -22,7 +22,7 @@ use super::timers::Patience;
 use crate::frame::{FrameDecoder, take};
 use crate::header::{RequestHeader, response_is_flexible, take_response_tags};
 
-const THROTTLE: Timer = Timer::fixed(TimerKind::Delay, "the throttle of a quota");
+const THROTTLE: Timer = Timer::fixed(TimerKind::Delay, "quota throttling");
 
 /// The most bytes in one read.
 const READ_MAX: usize = 256 * 1024;

@@ -25,7 +25,7 @@ pub enum RpcError {
     #[error("connection ended before the response: {0}")]
     Lost(Reason),
     /// The two ends have no common version of the API.
-    #[error("no common version of {api:?}: {ours:?} here, {theirs:?} there")]
+    #[error("no common version of {api:?}: this client supports {ours:?}, the broker {theirs:?}")]
     UnsupportedVersion {
         api: ApiKey,
         /// The range of this end, or the one version that was asked for.
@@ -93,10 +93,10 @@ pub enum Reason {
         got: i32,
     },
     /// A response came while no request was in flight.
-    #[error("a response that nobody asked for")]
+    #[error("received a response without a pending request")]
     Unasked,
     /// The other end's response to ApiVersions is not usable.
-    #[error("versions could not be agreed on")]
+    #[error("API version negotiation failed")]
     Negotiation,
 }
 

@@ -27,7 +27,7 @@ pub(super) enum LoginError {
     Request { api: ApiKey, error: RpcError },
     #[error("the listener lacks {mechanism}; it has {}", offered.join(", "))]
     UnsupportedMechanism { mechanism: &'static str, offered: Vec<Str> },
-    #[error("the listener takes no login ({code}): compare security.protocol")]
+    #[error("the listener does not use SASL ({code}): check security.protocol")]
     NoSasl { code: ErrorName },
     #[error("{code}: {}", message.escape_debug())]
     Refused { code: ErrorName, message: Str },

@@ -23,9 +23,9 @@ impl ChannelTimers {
         connect: Timer::of(
             TimerKind::Timeout,
             "socket.connection.setup.timeout.ms",
-            "a connection that is not accepted",
+            "a connection attempt to time out",
         ),
-        request: Timer::of(TimerKind::Timeout, "request.timeout.ms", "a response that does not come"),
+        request: Timer::of(TimerKind::Timeout, "request.timeout.ms", "a request to time out"),
         backoff: Timer::of(TimerKind::Repeat, "reconnect.backoff.ms", "the next attempt to connect"),
         backoff_max: Timer::of(TimerKind::Repeat, "reconnect.backoff.max.ms", "the next attempt to connect"),
     };
@@ -33,7 +33,7 @@ impl ChannelTimers {
     /// Those of a node that sets only the timeout of its requests.
     pub const fn of_node(request: Timer) -> Self {
         let backoff = Timer::fixed(TimerKind::Repeat, "a node's next attempt to connect");
-        let connect = Timer::fixed(TimerKind::Timeout, "a connection between nodes that is not accepted");
+        let connect = Timer::fixed(TimerKind::Timeout, "a connection attempt between nodes to time out");
         Self { connect, request, backoff, backoff_max: backoff }
     }
 }

@@ -23,7 +23,7 @@ use super::service::{ConnectionId, Feedback, Reply, RequestContext, RequestFrame
 use super::shared::Shared;
 use crate::header::RequestHeader;
 
-const MUTE: Timer = Timer::fixed(TimerKind::Delay, "the throttle of a quota");
+const MUTE: Timer = Timer::fixed(TimerKind::Delay, "quota throttling");
 
 /// While this much is waiting to be written, no request is taken, and further responses stay in their futures.
 const WRITE_MAX: usize = 1 << 20;
@@ -96,7 +96,7 @@ enum End {
     Memory(&'static str),
 }
 
-const STALLED: &str = "its request is unfinished or waits, and others need the memory (queued.max.request.bytes)";
+const STALLED: &str = "its request has stalled, and other connections need the memory (queued.max.request.bytes)";
 const UNREAD: &str = "it does not read its responses, and others need the memory (wavetank.queued.max.response.bytes)";
 
 impl From<io::Error> for End {

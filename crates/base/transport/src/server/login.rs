@@ -170,7 +170,7 @@ impl<'a> Login<'a> {
         }
         let frame = RequestFrame::new(frame, body_at, Arc::clone(&config.quota.budget), false, Arc::default());
         if Weight::of(api, version, frame.body(), ENTRIES_MAX).entries > ENTRIES_MAX {
-            return Err("it has sent a large request before its login".into());
+            return Err("it sent a large request before authenticating".into());
         }
         let context = self.shared.context(self.id, header, RequestContext::ANONYMOUS, &self.to.peer);
         let (reply, failure) = match session.request(env.now(), api, version, || frame.body()) {

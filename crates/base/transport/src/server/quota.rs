@@ -34,10 +34,10 @@ struct Open {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum TooMany {
     /// `max.connections`, or the number of available descriptors.
-    #[error("{0} are open, and no more may be")]
+    #[error("the limit of {0} connections is reached")]
     Connections(usize),
     /// `max.connections.per.ip`.
-    #[error("its host has {0}, and no more may be")]
+    #[error("its host has reached the limit of {0} connections")]
     OfOneHost(usize),
 }
 

@@ -13,8 +13,8 @@ const OPENING_LEN: usize = 8;
 
 const HTTP: &str =
     "this is an HTTP request, and the port speaks Kafka's protocol (metrics have an address of their own)";
-const PROXY: &str = "this is the PROXY protocol of a load balancer, which must send the client's bytes alone";
-const ZOOKEEPER: &str = "this is a ZooKeeper client, and there is none since Kafka 4: tools take --bootstrap-server";
+const PROXY: &str = "this is the PROXY protocol; turn it off in the load balancer";
+const ZOOKEEPER: &str = "this is a ZooKeeper client, but Kafka 4 has no ZooKeeper: use --bootstrap-server";
 
 /// The first bytes of other protocols. No Kafka connection begins with any of them: as the size of a first request they
 /// are far too large, or the bytes behind them are not a request that is served.
@@ -39,8 +39,8 @@ const OPENINGS: &[(&[u8], &str)] = &[
     (b"srvr", ZOOKEEPER),
     (b"mntr", ZOOKEEPER),
     (b"stat", ZOOKEEPER),
-    (b"AMQP", "this is an AMQP client, as RabbitMQ has them"),
-    (b"JRMI", "this is a JMX client, and no Java runs here: metrics are served over HTTP"),
+    (b"AMQP", "this is an AMQP client, such as one for RabbitMQ"),
+    (b"JRMI", "this is a JMX client, but JMX is not supported: metrics are served over HTTP"),
     (b"\0\0\0\x08\x04\xd2\x16\x2f", "this is a PostgreSQL client"),
     (b"*1\r\n", "this is a Redis client"),
 ];

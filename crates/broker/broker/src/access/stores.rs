@@ -27,9 +27,9 @@ pub fn subscriber(node: NodeId, security: Arc<NodeSecurity>) -> Subscriber {
                     for (place, new) in ends {
                         place.replace(new);
                     }
-                    tracing::info!(listener, "read the key store and the trust store again");
+                    tracing::info!(listener, "reloaded the key store and the trust store");
                 }
-                Err(mistake) => tracing::warn!(listener, "the former certificates stay: {mistake}"),
+                Err(mistake) => tracing::warn!(listener, "keeping the previous certificates: {mistake}"),
             }
         }
     })

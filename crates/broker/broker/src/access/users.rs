@@ -50,7 +50,7 @@ async fn refresh_keys(env: Env, bearer: Arc<Bearer>) {
             let bearer = Arc::clone(&bearer);
             match env.in_background(async move { bearer.read_keys() }).await {
                 Ok(()) => read = env.mono(),
-                Err(why) => tracing::warn!("the keys of the tokens' issuer stay as they were: {why}"),
+                Err(why) => tracing::warn!("cannot refresh the token issuer's keys; keeping the previous ones: {why}"),
             }
         }
     }

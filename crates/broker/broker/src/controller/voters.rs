@@ -26,7 +26,7 @@ use crate::quorum::{self, Change, ChangeError, ChangeOrder, Entry};
 
 const CHANGE: Timer = Timer::of(TimerKind::Timeout, "controller.quorum.request.timeout.ms", "a change of the voters");
 
-const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "the next look for a leader of the quorum");
+const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to find the quorum leader");
 const LEADER_LOOK: Duration = Duration::from_millis(50);
 
 type Outcome = Result<(), ChangeError>;

@@ -77,7 +77,7 @@ impl Sender {
                 Err(error) => error.to_string(),
             };
             if warning.allows(env.mono()) {
-                tracing::warn!(%problem, "the controller has not taken the directories of replicas yet");
+                tracing::warn!(%problem, "the controller has not yet accepted the assignment of replicas to log directories");
             }
             env.sleep(RETRY).await;
         }

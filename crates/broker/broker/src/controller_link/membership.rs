@@ -12,7 +12,7 @@ use super::channel::{Attempt, ControllerChannel, ControllerOptions};
 use crate::quorum::{self, OwnEntry};
 
 const NEXT_LOOK: Timer =
-    Timer::of(TimerKind::Repeat, "controller.quorum.fetch.timeout.ms", "a controller's next look at the voters");
+    Timer::of(TimerKind::Repeat, "controller.quorum.fetch.timeout.ms", "a controller's next check of the voter set");
 
 pub fn start(env: &Env, config: &Config, quorum: quorum::Handle) {
     let member = Member {

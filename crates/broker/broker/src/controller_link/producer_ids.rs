@@ -104,7 +104,7 @@ pub async fn run(
             }
             Ok(response) => {
                 let code = ErrorCode::from_code(response.error_code);
-                tracing::warn!(%code, "the controller gives no producer ids");
+                tracing::warn!(%code, "cannot get a block of producer ids from the controller");
                 None
             }
             Err(error) => {

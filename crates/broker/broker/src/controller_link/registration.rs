@@ -236,7 +236,7 @@ impl Life {
                                 why += &format!("; {sentence}");
                             }
                         }
-                        tracing::error!(%why, "the broker gives up");
+                        tracing::error!(%why, "the broker is exiting");
                         (self.on_fatal)(why);
                         return false;
                     }
@@ -248,7 +248,7 @@ impl Life {
             tracing::info!(%problem, "not registered yet");
             if self.env.mono() >= give_up {
                 let why = format!("{RegistrationTimedOut} {:?}: {problem}", self.registration_timeout);
-                tracing::error!(%why, "the broker gives up");
+                tracing::error!(%why, "the broker is exiting");
                 (self.on_fatal)(why);
                 return false;
             }
@@ -300,10 +300,10 @@ impl Life {
             Ok(response) if response.error_code == 0 => self.amends = false,
             Ok(response) => {
                 let code = ErrorCode::from_code(response.error_code);
-                tracing::warn!(%code, "the registration cannot be repeated");
+                tracing::warn!(%code, "cannot register with the controller again");
                 self.amends = false;
             }
-            Err(error) => tracing::info!(%error, "the registration is not repeated yet"),
+            Err(error) => tracing::info!(%error, "the broker has not yet registered again"),
         }
     }
 

@@ -113,7 +113,7 @@ pub async fn open(
         // No other node relies on this node's vote, and the log contains the epoch.
         Err(storage::OpenError::Malformed { path, why }) if !votes_with_others(config) => {
             let why = why.lines().next().unwrap_or_default();
-            tracing::warn!(%path, why, "made anew from the metadata log");
+            tracing::warn!(%path, why, "rebuilt from the metadata log");
             None
         }
         read => read?,

@@ -44,7 +44,7 @@ async fn give_up<T>(files: &SnapshotFiles, id: SnapshotId, error: DiskError) -> 
         return Err(error);
     }
     instrument::sometimes!("quorum_snapshot_full");
-    tracing::warn!(%id, %error, "there is no room for a snapshot");
+    tracing::warn!(%id, %error, "not enough disk space for a snapshot");
     files.abandon(id).await.map(|()| None)
 }
 
@@ -232,7 +232,7 @@ pub async fn founders(files: &SnapshotFiles) -> Result<Option<VotersRecord>, Dis
             tracing::warn!(
                 path = files.path(id),
                 why = why.to_string(),
-                "the quorum's first voters cannot be read, and do not count"
+                "ignoring the initial voter set, which cannot be read"
             );
             Ok(None)
         }

@@ -128,7 +128,7 @@ impl Admission {
     pub fn postpone(&mut self, now: Monotonic, id: TopicIdPartition, name: TopicPartition, why: impl Display) {
         if self.warning.allows(now) {
             let others = self.postponed.len();
-            tracing::error!(partition = %name, others, "offline until there is room, the other partitions are served: {why}");
+            tracing::error!(partition = %name, others, "this partition is offline until resources are free; the others are served: {why}");
         }
         self.postponed.push_back((id, name));
         self.retry_at = self.retry_at.min(now + RETRY);

@@ -369,10 +369,10 @@ impl Shard {
                 None if instrument::planted!(unassigned_log_stays) => {}
                 _ => {
                     let why = match assigned {
-                        Some(_) => "it lacks the id of today's topic",
+                        Some(_) => "it does not have the current topic id",
                         None => "the metadata does not assign it to this broker",
                     };
-                    tracing::warn!(partition = %found.partition, "log set aside as a stray: {why}");
+                    tracing::warn!(partition = %found.partition, "log renamed as a stray: {why}");
                     self.take_out(found.partition.clone(), true);
                 }
             }
@@ -404,20 +404,20 @@ impl Shard {
         let Some(registration) = image.partition(id) else { return };
         let PartitionRegistration { isr, elr, last_known_elr, .. } = &**registration;
         if isr.iter().chain(elr).chain(last_known_elr).any(|node| *node == self.ctx.node) {
-            tracing::warn!(%topic_id, "{dir}/partition.metadata is written anew, as the metadata has it: {why}");
+            tracing::warn!(%topic_id, "rewrote {dir}/partition.metadata from the cluster metadata: {why}");
             self.named.insert(name.clone());
         } else if !isr.is_empty() || !elr.is_empty() {
             tracing::warn!(
                 partition = %name,
-                "log set aside as a stray and copied anew: {dir}/partition.metadata does not say of which topic it is: {why}"
+                "log renamed as a stray and replicated again: {dir}/partition.metadata has no valid topic id: {why}"
             );
             self.take_out(name.clone(), true);
         } else {
             tracing::error!(
                 partition = %name,
-                "offline, the other partitions are served: {dir}/partition.metadata does not say of which topic its records are: {why}\n  \
-                 if of today's, write it with the lines `version: 0` and `topic_id: {topic_id}`, and start again; else move the \
-                 directory away"
+                "offline, the other partitions are served: {dir}/partition.metadata has no valid topic id: {why}\n \
+                 if the log belongs to the current topic, write the lines `version: 0` and `topic_id: {topic_id}` to \
+                 that file and restart; otherwise move the directory away"
             );
             self.give_up(id, name);
         }

@@ -214,7 +214,7 @@ impl Writer {
         }
         match self.storage.dir.write_checksums(&self.checksums).await {
             Ok(()) => self.has_new_checksums = false,
-            Err(error) if error.is_full() => tracing::warn!(%error, "checksums of indexes not written"),
+            Err(error) if error.is_full() => tracing::warn!(%error, "failed to write the index checksums"),
             Err(error) => (self.directories.fatal)(format!("checkpoint: {error}")),
         }
     }

@@ -170,7 +170,7 @@ pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duratio
     env.sleep(delay).await;
     let _turn = allowance.removals.acquire().await;
     if let Err(error) = log_dir.remove(&dir).await {
-        tracing::warn!(%dir, %error, "a directory that is out of service was not removed");
+        tracing::warn!(%dir, %error, "failed to delete an obsolete partition directory");
     }
 }
 

@@ -160,7 +160,7 @@ impl Shard {
             if kind != CopyKind::Current {
                 self.discard(name.clone(), directory, dir, futures);
             } else if !is_at_place || self.placement.promotions.contains_key(name) {
-                tracing::warn!(partition = %name, "log set aside as a stray: another directory has the replica");
+                tracing::warn!(partition = %name, "log renamed as a stray: another directory has the replica");
                 self.admission.taken_over(name, directory);
                 self.discard(name.clone(), directory, partition_dir(name), Disposal::Stray);
             }

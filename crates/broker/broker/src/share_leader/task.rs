@@ -14,7 +14,7 @@ use super::state::{Fetch, Leader, Pending, Subject};
 use crate::authorizer::Rights;
 
 const FETCH_WAIT: Timer =
-    Timer::of(TimerKind::Repeat, "fetch.max.wait.ms", "the end of a share consumer's fetch without enough records");
+    Timer::of(TimerKind::Repeat, "fetch.max.wait.ms", "a ShareFetch to reach its maximum wait time");
 
 impl Leader {
     pub async fn run(mut self, mut inbox: Inbox<Message>) {

@@ -371,11 +371,11 @@ impl Keeper {
         let was_drawn = self.state.is_drawn.swap(is_drawn, Relaxed);
         self.restore_at = if is_drawn { self.env.mono() + RESTORE } else { Monotonic::NEVER };
         match made {
-            Ok(()) if was_drawn => tracing::info!(directory = self.directory, "the disk has room again"),
+            Ok(()) if was_drawn => tracing::info!(directory = self.directory, "the disk has free space again"),
             Ok(()) => {}
             Err(_) if is_drawn => self.warn(),
             Err(error) => {
-                tracing::warn!(directory = self.directory, %error, "the reserve for a full disk cannot be written")
+                tracing::warn!(directory = self.directory, %error, "cannot allocate the reserved disk space")
             }
         }
     }
@@ -401,8 +401,8 @@ impl Keeper {
             tracing::warn!(
                 directory = self.directory,
                 reserve_bytes_left = self.held.len() as u64 * self.piece,
-                "the disk is full: reads go on, records and new partitions are refused; delete a topic, shorten \
-                 retention, or make room on the disk"
+                "the disk is full: reads continue, but writes and new partitions are refused; delete a topic, shorten \
+                 retention, or free disk space"
             );
         }
     }

@@ -54,7 +54,7 @@ pub fn names_idle_features(node: NodeId, release: Arc<Release>) -> image::Subscr
             .map(|(name, level)| format!("{name}={level} (`{}` lowers it)", downgrade_command(name, 0)))
             .collect();
         if !idle.is_empty() && !std::mem::replace(&mut reported, true) {
-            tracing::warn!(%node, features = idle.join(" "), "the cluster has features that this version does not act on");
+            tracing::warn!(%node, features = idle.join(" "), "the cluster has enabled features that this version does not implement");
         }
     })
 }

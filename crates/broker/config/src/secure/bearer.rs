@@ -54,8 +54,8 @@ impl Bearer {
         rules.skew_ms = i64::from(scope.number("sasl.oauthbearer.clock.skew.seconds", 30_u32)?) * 1_000;
         if issuer.is_none() {
             if !scope.flag("wavetank.oauthbearer.unsigned.enable")? {
-                let fix = "name the issuer's keys; or for a test, set wavetank.oauthbearer.unsigned.enable=true";
-                return Err(scope.mistake(KEYS_URL, "without it, anybody could write a token", fix));
+                let fix = "set the issuer's JWKS URL; or for a test, set wavetank.oauthbearer.unsigned.enable=true";
+                return Err(scope.mistake(KEYS_URL, "without it, anybody could forge a token", fix));
             }
             read_unsigned(&options.common(), &mut rules)?;
         }
@@ -76,11 +76,11 @@ impl Bearer {
     pub(super) fn warnings(&self, scope: &Scope<'_>) -> Vec<Mistake> {
         let mut warnings = Vec::new();
         if self.issuer.is_some() && self.rules.audiences.is_empty() {
-            let cause = "it is not set, so a token with `aud` is refused, and any without it is taken";
+            let cause = "it is not set, so tokens with `aud` are refused and tokens without `aud` are accepted";
             warnings.push(scope.mistake(AUDIENCE, cause, "name the audience that tokens for this cluster have"));
         }
         if self.issuer.is_some() && self.rules.issuer.is_none() {
-            let cause = "it is not set, so tokens of any issuer that signs with these keys are taken";
+            let cause = "it is not set, so tokens of any issuer that signs with these keys are accepted";
             warnings.push(scope.mistake(ISSUER, cause, "name the `iss` that tokens for this cluster have"));
         }
         warnings

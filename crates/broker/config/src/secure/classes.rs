@@ -45,7 +45,8 @@ pub fn refuse_classes(scope: &Scope<'_>) -> Result<(), Mistake> {
         }
         let gets_tokens =
             property == RETRIEVER || property.starts_with("sasl.login.") || property.starts_with("sasl.client.");
-        let fix = if gets_tokens { OTHER_TOKENS } else { "leave it out if Kafka's own conduct will do" };
+        let fix =
+            if gets_tokens { OTHER_TOKENS } else { "remove the property if Kafka's default behaviour is sufficient" };
         return Err(scope.mistake(property, "it names a Java class, and Java classes do not run here", fix));
     }
     match &*scope.text(TRUST_MANAGER).unwrap_or("PKIX").to_uppercase() {
@@ -53,7 +54,7 @@ pub fn refuse_classes(scope: &Scope<'_>) -> Result<(), Mistake> {
         _ => Err(scope.mistake(
             TRUST_MANAGER,
             "it names a provider in Java, and those do not run here",
-            "leave it out if the trust store alone may decide",
+            "remove the property if validation against the trust store is sufficient",
         )),
     }
 }

@@ -69,7 +69,7 @@ fn logins(
         let tokens = Arc::new(Tokens::new(scope, options, listener.is_none(), platform)?);
         return Ok(LoginSource::Tokens(tokens));
     }
-    let missing = || scope.own().mistake(JAAS, "it has no login", "add the options `username` and `password`");
+    let missing = || scope.own().mistake(JAAS, "it has no credentials", "add the options `username` and `password`");
     let (user, password) = options.get("username").zip(options.get("password")).ok_or_else(missing)?;
     let login = Arc::new(Login::new(mechanism, user.expose(), password.clone()));
     Ok(LoginSource::Fixed(sasl_login(login)))

@@ -50,8 +50,7 @@ pub fn entry(
     }
     let Some(file) = scope.text(JAAS_FILE).map(str::to_owned).or_else(|| platform.java_property(JAAS_FILE)) else {
         let is_elsewhere = scope.text(JAAS).is_some();
-        let cause =
-            if is_elsewhere { "it is missing, and counts only with this whole prefix" } else { "it is missing" };
+        let cause = if is_elsewhere { "it is missing; the property needs this full prefix" } else { "it is missing" };
         return Ok(Entry::Missing(own.mistake(JAAS, cause, fix)));
     };
     let mistake = |cause| scope.mistake(JAAS_FILE, cause, &fix);

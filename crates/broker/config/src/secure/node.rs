@@ -136,7 +136,7 @@ impl NodeSecurity {
         if !config.version_of_new().has_scram() {
             return Err(scope.mistake(
                 FIRST_USERS,
-                "SCRAM needs the metadata of 3.5-IV2",
+                "SCRAM needs metadata.version 3.5-IV2 or later",
                 "raise wavetank.metadata.version",
             ));
         }

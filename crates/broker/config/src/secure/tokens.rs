@@ -100,7 +100,7 @@ impl Tokens {
                 }
                 Err(why) => {
                     if state.error.is_none() && state.usable(now).is_some() {
-                        tracing::warn!("no new token, so the last one is used until it ends: {why}");
+                        tracing::warn!("cannot refresh the token, so the current one is used until it expires: {why}");
                     }
                     state.error = Some(Arc::new(why));
                     state.fetch_at = now.0 + AFTER_ERROR_MS;

@@ -10,11 +10,11 @@ use crate::alarms::Alarm;
 use crate::core::Core;
 use crate::request::{Response, join_error, sync_error};
 
-const SESSION: Timer = Timer::of(TimerKind::Silence, "session.timeout.ms", "the session of a silent member to end");
-const NEWCOMER: Timer = Timer::fixed(TimerKind::Timeout, "the end of the first JoinGroup of a member");
-const JOINS: Timer = Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "members that do not join again");
-const SYNCS: Timer =
-    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "members that do not ask for their assignment");
+const SESSION: Timer =
+    Timer::of(TimerKind::Silence, "session.timeout.ms", "the session of an unresponsive member to expire");
+const NEWCOMER: Timer = Timer::fixed(TimerKind::Timeout, "the first JoinGroup of a new member to time out");
+const JOINS: Timer = Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "members that have not rejoined");
+const SYNCS: Timer = Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "members that have not sent SyncGroup");
 const FIRST_JOINS: Timer =
     Timer::of(TimerKind::Delay, "group.initial.rebalance.delay.ms", "more members of a new group");
 

@@ -21,12 +21,15 @@ use crate::core::Core;
 use crate::event::{GroupChange, GroupState};
 use crate::record::{MemberKey, Record, RegexKey};
 
-const SESSION: Timer =
-    Timer::of(TimerKind::Silence, "group.consumer.session.timeout.ms", "the session of a silent member to end");
+const SESSION: Timer = Timer::of(
+    TimerKind::Silence,
+    "group.consumer.session.timeout.ms",
+    "the session of an unresponsive member to expire",
+);
 const CLASSIC_SESSION: Timer =
-    Timer::of(TimerKind::Silence, "session.timeout.ms", "the session of a silent member to end");
+    Timer::of(TimerKind::Silence, "session.timeout.ms", "the session of an unresponsive member to expire");
 const REBALANCE: Timer =
-    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a member that does not follow a rebalance");
+    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a member that has not completed its rebalance");
 
 /// The epoch of a group and of its target assignment before the first record.
 pub const FIRST_EPOCH: i32 = 1;

@@ -20,7 +20,7 @@ use crate::record::MemberKey;
 use crate::request::Caller;
 
 const SESSION: Timer =
-    Timer::of(TimerKind::Silence, "group.share.session.timeout.ms", "the session of a silent member to end");
+    Timer::of(TimerKind::Silence, "group.share.session.timeout.ms", "the session of an unresponsive member to expire");
 
 /// The epoch with which a member joins.
 pub const JOINS: i32 = 0;

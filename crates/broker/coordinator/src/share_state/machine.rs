@@ -19,7 +19,7 @@ use crate::load::LoadError;
 use crate::state::set;
 
 const WRITE: Timer =
-    Timer::of(TimerKind::Timeout, "share.coordinator.write.timeout.ms", "a share coordinator to give up a write");
+    Timer::of(TimerKind::Timeout, "share.coordinator.write.timeout.ms", "a write of the share coordinator to time out");
 
 /// See the module's documentation.
 #[derive(Debug)]

@@ -17,7 +17,7 @@ use crate::event::Token;
 use crate::journal::{Journal, Limits, Oversized};
 
 const COMMIT: Timer =
-    Timer::of(TimerKind::Timeout, "request.timeout.ms", "a transaction's coordinator to give up a write");
+    Timer::of(TimerKind::Timeout, "request.timeout.ms", "a write of the transaction coordinator to time out");
 
 /// See the module's documentation.
 #[derive(Debug)]

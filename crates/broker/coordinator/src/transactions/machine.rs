@@ -23,7 +23,7 @@ use crate::journal::Oversized;
 const HOLD: Timer = Timer::of(
     TimerKind::Timeout,
     "add.partitions.to.txn.retry.backoff.max.ms",
-    "the former transaction of a producer to end",
+    "a producer's previous transaction to complete",
 );
 
 /// The coordinator of the transactional ids whose records are in one partition of `__transaction_state`. See the

@@ -4,38 +4,40 @@
 pub fn topic_doc(name: &str) -> Option<&'static str> {
     Some(match name {
         "cleanup.policy" => {
-            "What becomes of old segments: delete drops them by age and size, compact keeps the newest record of each key, \
-             both do both, nothing keeps all."
+            "How old data is removed: delete drops segments by age and size, and compact keeps the newest record of \
+             each key. An empty list keeps everything."
         }
-        "compression.gzip.level" => {
-            "How hard gzip works where the broker compresses: 1 to 9, -1 for gzip's own choice."
-        }
-        "compression.lz4.level" => "How hard lz4 works where the broker compresses.",
+        "compression.gzip.level" => "The gzip level when the broker compresses: 1 to 9, or -1 for gzip's default.",
+        "compression.lz4.level" => "The lz4 level when the broker compresses.",
         "compression.type" => {
-            "The codec in which batches are kept. With producer they stay as they were sent, with another they are \
-             compressed anew where they differ."
+            "The codec of stored batches. The value producer keeps the producer's codec; other values recompress \
+             batches if necessary."
         }
-        "compression.zstd.level" => "How hard zstd works where the broker compresses.",
+        "compression.zstd.level" => "The zstd level when the broker compresses.",
         "delete.retention.ms" => {
             "How long, in milliseconds, tombstones stay in a compacted log, so that slow readers see them."
         }
-        "file.delete.delay.ms" => "How long, in milliseconds, files that are out of service stay on disk.",
+        "file.delete.delay.ms" => "How long, in milliseconds, deleted segment files stay on disk.",
         "flush.messages" => {
             "After how many unflushed records an append is made durable before it is acknowledged; 1 flushes each."
         }
-        "flush.ms" => "After how many milliseconds records are made durable at the latest.",
+        "flush.ms" => "The maximum time, in milliseconds, before appended records are flushed to disk.",
         "follower.replication.throttled.replicas" => {
             "Replicas whose copying is throttled at followers: partition:broker pairs, or * for all."
         }
         "index.interval.bytes" => "How many bytes go into a segment between two entries of its offset index.",
-        "internal.segment.bytes" => "The size of a segment without its lower bound; for tests.",
+        "internal.segment.bytes" => "Like segment.bytes, but without a minimum; for tests.",
         "leader.replication.throttled.replicas" => {
             "Replicas whose copying is throttled at leaders: partition:broker pairs, or * for all."
         }
         "local.retention.bytes" => "With tiered storage, how many bytes stay on local disks; -2 for retention.bytes.",
         "local.retention.ms" => "With tiered storage, how long records stay on local disks; -2 for retention.ms.",
-        "max.compaction.lag.ms" => "After how many milliseconds a record may be compacted at the latest.",
-        "max.message.bytes" => "The largest batch, header included, that is taken. Larger ones are MESSAGE_TOO_LARGE.",
+        "max.compaction.lag.ms" => {
+            "The maximum time, in milliseconds, before a record becomes eligible for compaction."
+        }
+        "max.message.bytes" => {
+            "The largest accepted batch, including its header. Larger batches get MESSAGE_TOO_LARGE."
+        }
         "message.timestamp.after.max.ms" => {
             "How far ahead of the broker's clock a record's timestamp may be, in milliseconds. Ignored with LogAppendTime."
         }
@@ -60,7 +62,7 @@ pub fn topic_doc(name: &str) -> Option<&'static str> {
         "segment.bytes" => "The size at which a segment is closed and the next begun.",
         "segment.index.bytes" => "The size of an offset index at which its segment is closed.",
         "segment.jitter.ms" => {
-            "A random time up to this is taken off segment.ms, so that not all segments close at once."
+            "The maximum random time that is subtracted from segment.ms, so that segments do not all roll at once."
         }
         "segment.ms" => "After which time, by its records' timestamps, a segment is closed though it is not full.",
         "unclean.leader.election.enable" => {

@@ -68,7 +68,8 @@ impl Work<'_> {
                     let mut changes: Changes =
                         present.iter().flat_map(|configs| configs.keys()).map(|name| (name.clone(), None)).collect();
                     for config in &requested.configs {
-                        let null = || (ErrorCode::InvalidConfig, format!("null is no value of {}", config.name));
+                        let null =
+                            || (ErrorCode::InvalidConfig, format!("the value of {} cannot be null", config.name));
                         changes.insert(config.name.clone(), Some(config.value.clone().ok_or_else(null)?));
                     }
                     self.alter(&resource, changes, request.validate_only)
@@ -121,7 +122,10 @@ impl Work<'_> {
             _ => configs::is_broker_list(key),
         };
         if !is_list {
-            return Err((ErrorCode::InvalidConfig, format!("{key} is not a list: nothing can be added or taken away")));
+            return Err((
+                ErrorCode::InvalidConfig,
+                format!("{key} is not a list, so it does not support APPEND or SUBTRACT"),
+            ));
         }
         let own = self.state.configs.get(resource).and_then(|configs| configs.get(key)).map(Str::as_str);
         let inherited = self.config.topic_defaults.get(key).map(Str::as_str);
@@ -152,7 +156,7 @@ impl Work<'_> {
         match resource.kind {
             ResourceKind::Topic => self.check_topic(resource, &whole)?,
             ResourceKind::Group if resource.name.is_empty() => {
-                return Err((ErrorCode::InvalidRequest, "there is no configuration of all groups".to_owned()));
+                return Err((ErrorCode::InvalidRequest, "group configurations need a group id".to_owned()));
             }
             ResourceKind::Group => validate_group(&whole).map_err(|why| (ErrorCode::InvalidConfig, why.to_string()))?,
             _ => self.check_broker(resource)?,
@@ -212,7 +216,7 @@ impl Work<'_> {
 
     fn check_topic(&self, resource: &ConfigResource, whole: &Configs) -> Result<(), ApiError> {
         if resource.name.is_empty() {
-            return Err((ErrorCode::InvalidRequest, "there is no configuration of all topics".to_owned()));
+            return Err((ErrorCode::InvalidRequest, "topic configurations need a topic name".to_owned()));
         }
         check_topic_name(&resource.name).map_err(|why| (ErrorCode::InvalidTopicException, why.to_string()))?;
         let set: Vec<_> = whole.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
@@ -234,7 +238,7 @@ impl Work<'_> {
                 true => Ok(()),
                 false => Err((ErrorCode::BrokerIdNotRegistered, format!("broker {id} is not registered"))),
             },
-            _ => Err((ErrorCode::InvalidRequest, format!("'{}' is no id of a broker", resource.name))),
+            _ => Err((ErrorCode::InvalidRequest, format!("'{}' is not a broker id", resource.name))),
         }
     }
 }

@@ -36,7 +36,7 @@ use crate::broker::{FENCE, UNFENCE};
 use crate::feature::METADATA_VERSION;
 
 const SESSION: Timer =
-    Timer::of(TimerKind::Silence, "broker.session.timeout.ms", "the session of a silent broker to end");
+    Timer::of(TimerKind::Silence, "broker.session.timeout.ms", "the session of an unresponsive broker to expire");
 /// It only says when the old session ended. What kept the broker from asking earlier is not known here.
 const NEXT_ATTEMPT: Timer = Timer::fixed(TimerKind::Repeat, "a broker's next attempt to register");
 

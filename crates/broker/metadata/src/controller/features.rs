@@ -45,7 +45,7 @@ enum LevelError {
     UnknownLevel,
     #[error("this version has the levels {least} to {greatest}")]
     OutOfRange { least: i16, greatest: i16 },
-    #[error("this version has not the function that it is for")]
+    #[error("this version does not implement the feature")]
     NotImplemented,
     #[error("{role} {id} does not know this level")]
     UnknownToNode { role: &'static str, id: NodeId },

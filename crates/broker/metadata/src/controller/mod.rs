@@ -82,7 +82,7 @@ const IDLE: Timer =
 const BALANCE: Timer =
     Timer::of(TimerKind::Repeat, "leader.imbalance.check.interval.seconds", "the next election of preferred leaders");
 const UNCLEAN: Timer =
-    Timer::of(TimerKind::Repeat, "wavetank.world.unclean.election.ms", "the next look for partitions without a leader");
+    Timer::of(TimerKind::Repeat, "wavetank.world.unclean.election.ms", "the next check for leaderless partitions");
 
 /// The number of ids in a block of producer ids (KIP-730).
 pub const PRODUCER_IDS_BLOCK: i32 = 1000;
@@ -259,7 +259,7 @@ impl Controller {
         });
         let mut work = self.work(now).expect("active since just now");
         if work.state.in_transaction() {
-            let reason = Some(Str::from_static("the controller that began it is gone"));
+            let reason = Some(Str::from_static("the active controller changed during the request"));
             work.push(AbortTransactionRecord { reason, ..Default::default() }.into());
         }
         if !work.state.features.contains_key(METADATA_VERSION) {

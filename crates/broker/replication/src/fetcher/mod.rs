@@ -34,7 +34,7 @@ use session::Session;
 
 const BACKOFF: Timer =
     Timer::of(TimerKind::Repeat, "replica.fetch.backoff.ms", "a follower's next fetch after an error");
-const THROTTLE: Timer = Timer::fixed(TimerKind::Delay, "the throttle of replication");
+const THROTTLE: Timer = Timer::fixed(TimerKind::Delay, "replication throttling");
 
 /// The configuration of a fetcher.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

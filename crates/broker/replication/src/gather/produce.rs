@@ -7,7 +7,7 @@ use protocol::{ErrorCode, Monotonic, Now, Offset};
 use smallvec::{SmallVec, smallvec};
 
 const REPLICATION: Timer =
-    Timer::of(TimerKind::Timeout, "request.timeout.ms", "a leader to give up the replication of a batch");
+    Timer::of(TimerKind::Timeout, "request.timeout.ms", "a Produce request to time out at the leader");
 
 /// The outcome for one partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -12,7 +12,8 @@ use super::effect::{AlterPartition, Effect, Effects, Fired};
 use super::event::{AlterResponse, FollowerFetch, Token, WatchKind};
 use super::replica::{PendingAppend, Replica};
 
-const LAG: Timer = Timer::of(TimerKind::Silence, "replica.lag.time.max.ms", "a follower that lags to leave the ISR");
+const LAG: Timer =
+    Timer::of(TimerKind::Silence, "replica.lag.time.max.ms", "a lagging follower to be removed from the ISR");
 const ISR_CHECK: Timer = Timer::of(TimerKind::Repeat, "replica.lag.time.max.ms", "the next check of the ISR");
 const ALTER_AGAIN: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to change the ISR");
 

@@ -23,7 +23,7 @@ impl Loader<'_> {
         };
         self.stored_epochs = LeaderEpochCache::parse(&text).ok();
         if instrument::planted!(no_fsync_epoch_file) && self.stored_epochs.is_none() {
-            return Err(OpenError::Malformed { path, why: "the leader epochs cannot be read".to_owned() });
+            return Err(OpenError::Malformed { path, why: "cannot read `leader-epoch-checkpoint`".to_owned() });
         }
         Ok(Some(text))
     }

@@ -53,17 +53,18 @@ impl Recovery {
     pub fn warnings(&self) -> Vec<String> {
         let mut reported = Vec::new();
         if let Some(CutAt { segment, position, bytes, why }) = &self.cut {
-            reported.push(format!("{bytes} bytes cut from position {position} of segment {segment} on: {why}"));
+            reported.push(format!("truncated {bytes} bytes at position {position} of segment {segment}: {why}"));
         }
         if !self.dropped.is_empty() {
             let why = if self.emptied { "the log ended below its start" } else { "the log ends before them" };
-            reported.push(format!("segments {} taken out of the log: {why}", list(&self.dropped)));
+            reported.push(format!("removed the segments {} from the log: {why}", list(&self.dropped)));
         }
         if !self.kept.is_empty() {
-            reported.push(format!("what was cut is kept in {} until retention passes it", self.kept.join(", ")));
+            reported
+                .push(format!("the truncated data is kept in {} until its retention expires", self.kept.join(", ")));
         }
         if let Some(why) = &self.not_kept {
-            reported.push(format!("what was cut could not be kept: {why}"));
+            reported.push(format!("failed to keep a copy of the truncated data: {why}"));
         }
         for (from, to) in &self.missing {
             reported.push(format!(

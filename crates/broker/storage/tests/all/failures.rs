@@ -155,7 +155,7 @@ fn a_repair_that_fails_is_done_by_the_next_start() {
         disk.put(&last, &[disk.get(&last).expect("it is flushed"), vec![7; 30]].concat());
         disk.fail(&failures);
         match Driver::try_open(&disk, random, &config(), OpenHow::UNKNOWN) {
-            Ok(opened) => without_copy += opened.recovery.warnings().concat().matches("could not be kept").count(),
+            Ok(opened) => without_copy += opened.recovery.warnings().concat().matches("failed to keep a copy").count(),
             Err(OpenError::Disk(_)) => refused += 1,
             Err(error) => panic!("{failures:?}: {error}"),
         }

@@ -25,7 +25,7 @@ use crate::transactor::{InputEnd, Transactor};
 use crate::worker::Worker;
 
 const NEXT_COPY: Timer = Timer::of(TimerKind::Repeat, "commit", "a pipeline's next transaction");
-const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "a member to look whether it is to join or leave");
+const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "a member's next check whether it should join or leave");
 
 /// How often a client that is no member looks whether it is to join.
 pub(crate) const ABSENT_POLL_INTERVAL: Duration = Duration::from_millis(10);

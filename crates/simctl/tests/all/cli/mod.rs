@@ -321,7 +321,7 @@ fn invalid_scenarios_and_arguments_exit_with_2() {
     let misspelt = folder.path().join("misspelt.toml");
     std::fs::write(&misspelt, "schema = 1\nname = \"x\"\nabuot = \"y\"\n").unwrap();
     let files = ["nosuch.toml", "scenarios", binary.to_str().unwrap(), misspelt.to_str().unwrap()];
-    let words = ["there is no such file", "this is a folder", "this is no text", "did you mean `about`?"];
+    let words = ["there is no such file", "this is a folder", "this is not a text file", "did you mean `about`?"];
     for (file, words) in files.iter().zip(words) {
         let run = simctl(&["run", file]);
         let printed = text(&run.stderr);

@@ -39,7 +39,7 @@ pub struct VerdictWaiter {
 enum AccessError {
     #[error("the header Host must name this port on 127.0.0.1 or localhost")]
     Host,
-    #[error("pages from elsewhere may not use this port")]
+    #[error("cross-origin requests are not allowed on this port")]
     Origin,
     #[error("the path must begin with the token: use the whole URL that simctl has given")]
     Token,

@@ -42,7 +42,7 @@ pub enum RouteError {
     WrongMethod { path: String, methods: &'static str, method: String },
     #[error("{path} takes no query")]
     UnexpectedQuery { path: String },
-    #[error("the query is like `since=17`, with the number of an event")]
+    #[error("expected a query such as `since=17`, with an event number")]
     BadQuery,
     #[error("the body must be a JSON object like {example}: {error}")]
     BadBody { example: &'static str, error: serde_json::Error },
@@ -58,7 +58,7 @@ pub enum RouteError {
     LongTimeout,
     #[error("`timeout`: {}; a time is like 30s", error.title)]
     BadTimeout { error: units::ParseError },
-    #[error("no key of a fault takes null: leave it out")]
+    #[error("a fault's key cannot be null: leave it out")]
     Null,
 }
 

@@ -26,7 +26,7 @@ const UNWEIGHED_BYTES: usize = 32;
 pub(crate) enum TooLarge {
     #[error("{0} request with more than {1} entries (topics, partitions, keys): ask for fewer at a time")]
     Entries(ApiKey, usize),
-    #[error("{0} request with {1} bytes that are not records, at most {OTHER_BYTES_MAX} are taken")]
+    #[error("{0} request has {1} bytes besides its records; the limit is {OTHER_BYTES_MAX}")]
     Bytes(ApiKey, usize),
 }
 

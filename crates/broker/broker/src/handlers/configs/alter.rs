@@ -269,7 +269,10 @@ fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_
     let Some(operation) = change.operation else { return invalid("unknown operation on a key".to_owned()) };
     let name = change.name;
     if matches!(operation, Operation::Append | Operation::Subtract) && !is_broker_list(name) {
-        return Err((ErrorCode::InvalidConfig, format!("{name} is not a list: nothing can be added or taken away")));
+        return Err((
+            ErrorCode::InvalidConfig,
+            format!("{name} is not a list, so it does not support APPEND or SUBTRACT"),
+        ));
     }
     let is_security = ["ssl.", "sasl."].iter().any(|start| without_prefix(name).starts_with(start));
     if is_security && operation != Operation::Delete && !Protocol::is_all_plain(values.config) {
@@ -293,7 +296,7 @@ fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_
     match known.update {
         _ if operation == Operation::Delete => Ok(()),
         UpdateMode::ReadOnly => invalid(format!("{name} cannot be changed while a broker runs")),
-        UpdateMode::PerBroker if for_all => invalid(format!("{name} is a broker's own: its id must be given")),
+        UpdateMode::PerBroker if for_all => invalid(format!("{name} is a per-broker property: specify a broker id")),
         _ => {
             let refuse = |why: &dyn std::fmt::Display| invalid(format!("invalid value {value} for {name}: {why}"));
             if let Err(why) = known.validate(value) {
@@ -315,7 +318,7 @@ enum UpdateError {
     JavaClass,
     #[error("no client could connect to change it again")]
     NoConnections,
-    #[error("is {present} now, and may be halved or doubled at once")]
+    #[error("is {present} now, and one change can at most halve or double it")]
     StepTooLarge { present: i64 },
 }
 

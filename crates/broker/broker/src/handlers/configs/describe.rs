@@ -83,7 +83,7 @@ impl Describe<'_> {
             // Log levels are set at the start of the process and cannot be changed by request.
             BROKER_LOGGER => own_id(name, self.config).map(|()| Vec::new()),
             GROUP if name.is_empty() => {
-                Err((ErrorCode::InvalidRequest, "there is no configuration of all groups".to_owned()))
+                Err((ErrorCode::InvalidRequest, "group configurations need a group id".to_owned()))
             }
             GROUP => Ok(self.group(name, &wanted)),
             _ => Err((ErrorCode::InvalidRequest, NOT_HERE.to_owned())),

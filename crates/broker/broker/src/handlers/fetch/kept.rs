@@ -15,9 +15,9 @@ use super::hold::KeptHold;
 use crate::shard::requests::fetch::{Fetch, FetchEvent, FetchReply, FetchTicket, KeptFetch, PartData, Reads, ReplyTo};
 
 const CONSUMER_WAIT: Timer =
-    Timer::of(TimerKind::Repeat, "fetch.max.wait.ms", "the end of a consumer's fetch without enough records");
+    Timer::of(TimerKind::Repeat, "fetch.max.wait.ms", "a consumer's Fetch to reach its maximum wait time");
 const FOLLOWER_WAIT: Timer =
-    Timer::of(TimerKind::Repeat, "replica.fetch.wait.max.ms", "the end of a follower's fetch without enough records");
+    Timer::of(TimerKind::Repeat, "replica.fetch.wait.max.ms", "a follower's Fetch to reach its maximum wait time");
 
 struct PendingFetch {
     fetching: Box<Fetching>,

@@ -24,7 +24,7 @@ use crate::shard::requests::produce::ProduceReply;
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
 
 const REPLICATION: Timer =
-    Timer::of(TimerKind::Timeout, "request.timeout.ms", "a leader to give up the replication of a marker");
+    Timer::of(TimerKind::Timeout, "request.timeout.ms", "the replication of a transaction marker to time out");
 
 /// From this level of `transaction.version` on, a producer gets an epoch for each transaction (KIP-890).
 const EPOCH_EACH_FROM: i8 = 2;

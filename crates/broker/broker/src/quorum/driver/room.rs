@@ -18,11 +18,8 @@ use crate::exit_cause::ExitCause::{DiskFull, Metadata};
 use crate::quorum::handle::Ended;
 use crate::quorum::message::Message;
 
-const DISK: Timer = Timer::of(
-    TimerKind::Silence,
-    "controller.quorum.fetch.timeout.ms",
-    "a controller whose disk does not respond to resign",
-);
+const DISK: Timer =
+    Timer::of(TimerKind::Silence, "controller.quorum.fetch.timeout.ms", "a controller with a stalled disk to resign");
 
 /// The time between two attempts to write to a full disk.
 pub const RETRY: Duration = Duration::from_millis(250);
@@ -109,7 +106,7 @@ impl Driver {
     pub async fn wait_for_room(&mut self) {
         let expects_room = std::mem::take(&mut self.expects_room);
         if !expects_room {
-            tracing::warn!("the disk of the metadata log is full: this node waits for room");
+            tracing::warn!("the disk of the metadata log is full: this node waits for free space");
             let view = self.machine.view();
             if view.role == RoleName::Leader {
                 self.step(Event::Resign { epoch: view.epoch }).await;
@@ -148,7 +145,7 @@ impl Driver {
                 Ok(()) => return,
                 Err(error) if error.is_full() => {
                     instrument::sometimes!("quorum_disk_full");
-                    tracing::warn!(%error, "this node waits for room to vote");
+                    tracing::warn!(%error, "this node cannot vote until its disk has free space");
                     self.rest(RETRY).await;
                 }
                 Err(error) => self.fail(format!("quorum-state cannot be written: {error}")),

@@ -104,7 +104,7 @@ impl Driver {
         let files = self.snapshots.files.clone();
         self.env.spawn_detached("remove-snapshots", async move {
             if let Err(error) = files.remove_below(start.end).await {
-                tracing::warn!(%error, "a snapshot that is out of use was not removed");
+                tracing::warn!(%error, "failed to delete an obsolete snapshot");
             }
         });
     }

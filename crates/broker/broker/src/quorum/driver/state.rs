@@ -130,7 +130,7 @@ impl Driver {
     }
 
     pub fn fail(&mut self, why: String) {
-        tracing::error!(why, "the quorum gives up");
+        tracing::error!(why, "the quorum driver is exiting");
         self.env.observe(Observation::Fatal { why: why.clone() });
         self.ended = Some(Ended::Failed { why });
     }

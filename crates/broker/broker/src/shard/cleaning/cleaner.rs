@@ -241,7 +241,7 @@ impl Cleaner {
         let kept = filtered.kept;
         let records = filtered.records;
         let seconds = took.as_secs_f64();
-        tracing::info!(%partition, %from, %to, bytes_read, bytes_written, seconds, "log cleaned: {kept} of {records} records stay");
+        tracing::info!(%partition, %from, %to, bytes_read, bytes_written, seconds, "log cleaned: {kept} of {records} records retained");
         if filtered.unkeyed > 0 {
             tracing::warn!(%partition, "{} records without a key removed", filtered.unkeyed);
         }

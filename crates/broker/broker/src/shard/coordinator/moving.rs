@@ -44,7 +44,7 @@ impl Shard {
                 (group, offsets, leader.filter(|leader| !leader.is_none()))
             });
             let leaders: Vec<_> = leaders.collect();
-            tracing::info!(partition = %hosted.name, groups = leaders.len(), "groups move to the partitions where clients look for them");
+            tracing::info!(partition = %hosted.name, groups = leaders.len(), "migrating groups to their correct partitions of __consumer_offsets");
             let mut groups = Vec::new();
             for (group, offsets, leader) in leaders {
                 let channel = leader.and_then(|leader| self.coordinator_channel(leader));

@@ -95,7 +95,8 @@ impl HostedPartition {
                 if diverging.end == Offset::ZERO && self.machine.is_outdated(&part.from) {
                     tracing::info!(
                         partition = %self.name, follower = %part.from.replica, %offset,
-                        "a follower copies the log again, since markers or tombstones behind its end may be gone"
+                        "a follower must replicate the whole log again, because compaction may have removed markers \
+                         or tombstones that it lacks"
                     );
                 } else {
                     ctx.env.observe(Observation::EpochEnd {
