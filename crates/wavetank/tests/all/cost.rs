@@ -1,4 +1,4 @@
-//! The run whose CPU time docs/guides/rust.md states.
+//! A run for measuring the CPU time of a `Test`.
 
 use std::time::Duration;
 

@@ -3,6 +3,32 @@
 //! `stream` has the arrivals, `pacing` decides when they become a batch, and `writer` makes and sends it. `reader` and
 //! `read_back` verify the `values`. All of them count in the `tally`. Times count from the origin of the loads.
 //! A watch takes each `interval` with its `series` out of the tally.
+//!
+//! # Sending
+//!
+//! Producers and consumers each get one thread per four cores. A batch is due when it is full or `linger` has passed. A
+//! partial batch also waits while its partition has `in_flight` unfinished batches, and every batch waits while
+//! `buffer.memory` is full. With `rate = "max"`, a full batch is scheduled whenever the buffer has room.
+//!
+//! # Measuring
+//!
+//! - Latency counts from the scheduled times, which are spread evenly within a batch. A record fails after the delivery
+//!   timeout. Records still unsent 500 ms after the end are unresolved and count with their age.
+//! - Expired and lost records count in end-to-end latency with their age at the end, to within 250 ms. Lost records
+//!   leave the lag when a new leader acknowledges a lower offset.
+//! - Histograms have three significant digits per phase or step, and two per second. With several consumers of a topic,
+//!   a phase reports the end-to-end latency of the one with the highest p99.
+//! - A consumer has caught up after a stall when its lag is at most what was acknowledged since the stall.
+//! - The generator's lateness is the time from when a batch was due and had room until it was built. The generator
+//!   counts as the bottleneck if p99 lateness exceeds both 50 ms and half the p99 latency. It also counts as the
+//!   bottleneck if a producer thread used 95 % of a core, and the rate was `"max"` or less than 97 % was acknowledged.
+//!
+//! # Checking
+//!
+//! Consecutive records of one producer are stored as a range, so memory grows at most with the number of batches. Log
+//! start offsets are polled every 100 ms. One batch per 100 ms supplies the age and uncompressed size that decide
+//! whether retention was allowed to delete a record. Records with `acks=0` are not checked for order, and count as lost
+//! if the final read does not find them. Consistency checks that need individual records are skipped.
 
 mod clients;
 mod interval;

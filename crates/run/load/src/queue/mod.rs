@@ -1,4 +1,11 @@
 //! Loads whose clients are members of a share group.
+//!
+//! The run polls the coordinator twice a second. An archived record leaves the lag when the group's start offset has
+//! passed it, and counts in the phase in which it was produced. Deliveries and acknowledgements are counted from the
+//! warm-up until the workloads stop, and are stored in each reader's `queue` in `result.json`.
+//!
+//! After the final read of the logs, members accept every record immediately until the coordinator reports no lag. This
+//! drain counts in no metric; the checks need it to verify that no record is stuck.
 
 pub(crate) mod member;
 pub(crate) mod observer;

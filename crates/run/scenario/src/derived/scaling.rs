@@ -3,6 +3,23 @@
 //! It has fewer records, and each takes its consumer as long as those that it stands for. Its records are also larger,
 //! so that the headers of batches and requests keep their small share of the bytes. What is counted in records or in
 //! bytes shrinks with them, so queues fill and drain in their real times.
+//!
+//! With `records = N`, rates and `max.poll.records` are divided by N, and `process` is multiplied by N. Records grow
+//! towards 8 KiB, so one simulated byte represents B real bytes, where B is at most N. Batch and fetch sizes,
+//! `buffer.memory`, `retention.bytes`, quotas, and the bandwidths of links and of broker disks and NICs are divided by
+//! B. Broker CPU costs per record and per KiB are multiplied by N and B. `usage.scale` in `result.json` has the
+//! factors.
+//!
+//! docs/guides/import.md lists the main effects on accuracy. The smaller effects are:
+//!
+//! - Client machines are not scaled. Request headers and empty fetches count B times in network traffic.
+//! - `poison` works only with `at`. Each attempt takes N times `process`, and a dead letter counts N times.
+//! - An autoscaler sees the real lag, in steps of N records.
+//! - `threads` divide `process` as if they were always busy. With `order = "partition"` they are too slow.
+//! - Socket buffers are divided by B but hold at least one simulated record. With B above 7, they therefore allow too
+//!   much throughput over a long link.
+//! - Counts of requests, fsyncs, samples and checked items are not converted to real units.
+//! - `survive` uses its own light workload and ignores `records`.
 
 use world::Quantiles;
 

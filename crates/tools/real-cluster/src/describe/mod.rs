@@ -3,6 +3,14 @@
 //! `watch` asks the `brokers` for their `layout`, `logs` and `groups`, and perhaps for a `sample` of records. All that
 //! follows is pure. Of what was `observed`, `traffic` and `pace` make rates, sizes and times; `hosts` and `selection`
 //! decide what fits into a simulation; `draft` and `loads` write that into a `document`.
+//!
+//! A topic's rate is the growth of its end offsets, excluding transaction markers. Its record size is the log growth
+//! per record, minus the batch headers that the Java producer would write at that rate. A partition is hot if it
+//! gets 1.5 times the mean and chance does not explain that. An idle topic that a group consumes is given one record
+//! per second.
+//!
+//! A group that keeps up shows only an upper bound for `process`, so half of that bound is assumed, up to 10 ms.
+//! Members commit between polls, so with long polls `commit` is the poll duration and is marked as assumed.
 
 mod brokers;
 mod document;

@@ -3,6 +3,13 @@
 //! `play` has the stages. The clients are those of simulated runs. `observer` asks the cluster for what simulated
 //! nodes would report, and `fault_mechanism` says who carries out a fault: the `Machines`, the `Proxy`, the clients
 //! themselves, or an administrator (`changes`).
+//!
+//! Leaders, ISRs and the controller are as one broker reports them, and rebalances are as the members saw them. After
+//! the faults end, the brokers get a minute to serve again, and the recovery deadline counts from when they all do. A
+//! deleted topic exempts its records only if the run itself requested the deletion.
+//!
+//! A run without faults has acknowledged too little if, after its first quarter, less than 95 % of the records are
+//! acknowledged and more than 500 ms of traffic is missing.
 
 mod arrivals;
 mod budget;
