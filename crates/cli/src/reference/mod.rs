@@ -1,5 +1,7 @@
 //! Generates the reference pages of the manual from the code, and fails if those in `docs/` are stale.
 
+mod cases;
+mod checks;
 mod commands;
 mod errors;
 mod markdown;
@@ -54,6 +56,21 @@ fn the_page_of_metrics_is_current() {
 #[test]
 fn the_page_of_scenario_keys_is_current() {
     assert_current("keys.md", &scenario::key_reference());
+}
+
+#[test]
+fn the_page_of_faults_is_current() {
+    assert_current("faults.md", &scenario::fault_reference());
+}
+
+#[test]
+fn the_page_of_checks_is_current() {
+    assert_current("checks.md", &checks::page());
+}
+
+#[test]
+fn the_page_of_cases_is_current() {
+    assert_current("cases.md", &cases::page());
 }
 
 #[test]

@@ -35,6 +35,7 @@ pub use derived::requirements::Requirement;
 pub use derived::scaling::Factors;
 pub use derived::scope::Scope;
 pub use derived::{buffers, hardware, node, offered, queues, setup, timers};
+pub use fault::catalog::reference::fault_reference;
 pub use fault::catalog::spec::FaultSpec;
 pub use fault::origin::FaultOrigin;
 pub use fault::{

@@ -158,12 +158,13 @@ fn an_exported_scenario_reads_back_with_its_faults() {
     });
 }
 
-/// The keys of the manual's faults that follow no event.
+/// The keys of the manual's faults that follow no event, starting with those of the fault catalog.
 fn examples() -> Vec<&'static str> {
     let examples =
         include_str!("../../../../../docs/reference/faults.md").lines().filter(|line| !line.contains(" on = "));
     let examples = examples.filter_map(|line| line.strip_prefix("  { at = ")?.split_once(',')?.1.strip_suffix("},"));
-    examples.map(str::trim).collect()
+    let catalog = scenario::FaultKind::ALL.iter().map(|kind| kind.spec().example);
+    catalog.chain(examples.map(str::trim)).collect()
 }
 
 #[test]

@@ -1,11 +1,11 @@
-//! Compares the table in `docs/internals/simulator.md` with the tests, and counts the behaviours in which both sides agree.
+//! Compares the table in `README.md` with the tests, and counts the behaviours in which both sides agree.
 
 use std::collections::BTreeSet;
 use std::io::Write;
 
 use crate::conformance::wire::{self, Need};
 
-const DOC: &str = include_str!("../../../../../../docs/internals/simulator.md");
+const DOC: &str = include_str!("README.md");
 
 /// The sources of this suite by module.
 const SUITE: &[(&str, &str)] = &[

@@ -10,6 +10,7 @@ mod heal;
 mod message;
 mod network;
 mod process;
+pub(crate) mod reference;
 mod security;
 pub(crate) mod spec;
 #[cfg(test)]
@@ -20,19 +21,20 @@ mod voters;
 use crate::model::{Cluster, Scenario};
 use spec::*;
 
+/// In the order of the manual.
 const FAMILIES: &[Family] = &[
-    client::FAMILY,
-    clock::FAMILY,
-    directory::FAMILY,
-    disk::FAMILY,
-    forced::FAMILY,
-    heal::FAMILY,
-    message::FAMILY,
-    network::FAMILY,
     process::FAMILY,
-    security::FAMILY,
+    network::FAMILY,
+    disk::FAMILY,
+    directory::FAMILY,
+    clock::FAMILY,
     topic::FAMILY,
     voters::FAMILY,
+    client::FAMILY,
+    security::FAMILY,
+    message::FAMILY,
+    forced::FAMILY,
+    heal::FAMILY,
 ];
 
 impl FaultKind {

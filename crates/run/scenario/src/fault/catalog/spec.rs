@@ -17,7 +17,7 @@ pub(super) use crate::syntax::units::{self, ParseError, show_duration, show_shar
 #[non_exhaustive]
 pub struct FaultSpec {
     pub kind: FaultKind,
-    /// What happens, for the table in `docs/reference/faults.md`.
+    /// What happens, for the table in `docs/reference/generated/faults.md`.
     pub help: &'static str,
     /// A line of `faults` without `at`. The manual shows it, and tests run it.
     pub example: &'static str,
@@ -46,8 +46,7 @@ pub(crate) enum Random {
 
 /// Related faults, which share a file here and a section of the manual.
 pub(super) struct Family {
-    /// The heading in `docs/reference/faults.md`.
-    #[cfg_attr(not(test), expect(dead_code, reason = "a test generates the manual"))]
+    /// The heading in `docs/reference/generated/faults.md`.
     pub title: &'static str,
     pub faults: &'static [FaultSpec],
     /// Writes the keys that the `parse` of these faults reads, except for the target.

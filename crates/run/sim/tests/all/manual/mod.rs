@@ -1,8 +1,5 @@
-//! The manual and the code say the same: tables of `docs/` are compared with the code in both directions, examples are
-//! run.
-//!
-//! Whatever names a key, a fault, a check or an API here fails until its page has a row for it, and a row without such
-//! a thing fails, too.
+//! Keeps the written manual consistent with the code: its tables are compared with the code in both directions, and
+//! its examples are parsed or run. The generated pages are tested in `crates/cli/src/reference`.
 
 mod checks;
 mod kafka;

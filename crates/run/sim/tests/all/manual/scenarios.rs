@@ -9,20 +9,14 @@ use scenario::{
 use sim::{Extras, Options, run};
 use toml::{Table, Value};
 
-use crate::manual::page::{self, Section, assert_same, codes, first_column, section, sections};
+use crate::manual::page::{Section, assert_same, codes, first_column, section, sections};
 
 const PAGE: &str = concat!(
-    include_str!("../../../../../../docs/reference/scenarios.md"),
-    include_str!("../../../../../../docs/reference/scenarios.md"),
-    include_str!("../../../../../../docs/reference/scenarios.md"),
-    include_str!("../../../../../../docs/reference/faults.md"),
-    include_str!("../../../../../../docs/reference/random-faults.md"),
     include_str!("../../../../../../docs/reference/scenarios.md"),
     include_str!("../../../../../../docs/reference/faults.md"),
     include_str!("../../../../../../docs/reference/random-faults.md"),
     include_str!("../../../../../../docs/internals/cost-model.md"),
     include_str!("../../../../../../docs/guides/zones.md"),
-    include_str!("../../../../../../docs/guides/consumers.md"),
     include_str!("../../../../../../docs/guides/consumers.md"),
 );
 
@@ -52,9 +46,6 @@ phases = [{ name = "steady", for = "30s" }, { name = "after", for = "5s" }]
 
 /// Keys that every fault takes.
 const OF_EVERY_FAULT: &[&str] = &["at", "label", "within_budget", "generated", "on", "skip", "times", "wait"];
-
-/// Headings with a table of keys of faults.
-const KEYS_OF_FAULTS: &[&str] = &["Faults", "Faults that follow an event", "Keys of faults"];
 
 const IMPOSSIBLE: &str = "no_such_thing";
 
@@ -142,9 +133,13 @@ fn examples(page: &[Section]) -> Vec<Table> {
     page.iter().flat_map(|section| &section.examples).map(|text| toml(text)).collect()
 }
 
-/// Every fault line of the examples.
+/// Every fault line of the examples, starting with those of the fault catalog.
 fn fault_lines(page: &[Section]) -> Vec<Table> {
     let mut lines = Vec::new();
+    for kind in FaultKind::ALL {
+        let line = toml(&format!("fault = {{ at = \"steady\", {} }}", kind.spec().example));
+        lines.extend(line["fault"].as_table().cloned());
+    }
     for example in examples(page) {
         let faults = example.get("timeline").and_then(|timeline| timeline.get("faults")).and_then(Value::as_array);
         lines.extend(faults.into_iter().flatten().filter_map(Value::as_table).cloned());
@@ -184,9 +179,9 @@ struct KeyRow<'a> {
     default: &'a str,
 }
 
-fn key_rows<'a>(page: &'a [Section], title: &str) -> Vec<KeyRow<'a>> {
-    let table = section(page, title).tables.iter().find(|table| table.head == ["key", "value", "default", "meaning"]);
-    let table = table.unwrap_or_else(|| panic!("no table of keys below `{title}`"));
+fn key_rows(page: &[Section]) -> Vec<KeyRow<'_>> {
+    let table = &section(page, "Fault keys").tables[0];
+    assert_eq!(table.head, ["key", "value", "default", "meaning"]);
     table.rows.iter().map(|row| KeyRow { keys: codes(&row[0]), values: &row[1], default: &row[2] }).collect()
 }
 
@@ -248,7 +243,7 @@ fn whole_examples_run_and_pass() {
 fn words_and_defaults_of_keys_are_the_readers() {
     let page = sections(PAGE);
     let lines = fault_lines(&page);
-    for KeyRow { keys, values, default } in KEYS_OF_FAULTS.iter().flat_map(|title| key_rows(&page, title)) {
+    for KeyRow { keys, values, default } in key_rows(&page) {
         for key in keys {
             let has_key = |line: &&Table| line.contains_key(key) && word_of(line) != key;
             let line = lines.iter().find(has_key).unwrap_or_else(|| panic!("no example with `{key}`"));
@@ -260,22 +255,11 @@ fn words_and_defaults_of_keys_are_the_readers() {
 #[test]
 fn every_key_of_a_fault_is_explained() {
     let page = sections(PAGE);
-    let of_faults = |table: &&page::Table| table.head == ["fault", "of", "keys", "what happens"];
-    let rows: Vec<&Vec<String>> =
-        page.iter().flat_map(|section| &section.tables).filter(of_faults).flat_map(|table| &table.rows).collect();
-    let of_some = rows.iter().flat_map(|row| codes(&row[2]));
-    let explained = KEYS_OF_FAULTS.iter().flat_map(|title| key_rows(&page, title));
-    let explained: Vec<&str> = explained.flat_map(|row| row.keys).collect();
+    let catalog = sections(&scenario::fault_reference());
+    let tables = catalog.iter().flat_map(|section| &section.tables).filter(|table| table.head[0] == "fault");
+    let of_some = tables.flat_map(|table| &table.rows).flat_map(|row| codes(&row[2]));
+    let explained = key_rows(&page).into_iter().flat_map(|row| row.keys);
     assert_same("keys of faults", explained, of_some.chain(OF_EVERY_FAULT.iter().copied()));
-}
-
-#[test]
-fn effects_are_those_of_the_machines() {
-    let page = sections(PAGE);
-    let table = &section(&page, "Effects for `crash_at`").tables[0];
-    let listed: Vec<(&str, &str)> = table.rows.iter().map(|row| (codes(&row[0])[0], row[1].as_str())).collect();
-    let known: Vec<(&str, &str)> = runtime::effect::EFFECTS.iter().map(|effect| (effect.name, effect.about)).collect();
-    assert_eq!(listed, known);
 }
 
 #[test]
@@ -325,11 +309,4 @@ fn events_are_the_readers() {
     let page = sections(PAGE);
     let events = first_column(&section(&page, "Events to reach").tables[0]);
     assert_same("events", events, ReachKind::ALL.iter().map(|(word, _)| *word));
-}
-
-#[test]
-fn what_seeds_draw_has_its_rows() {
-    let page = sections(PAGE);
-    let drawn = first_column(&section(&page, "What each fault draws").tables[0]);
-    assert_same("drawn faults", drawn, FaultKind::random().map(FaultKind::word));
 }

@@ -1,0 +1,97 @@
+//! The page that describes each case of `simctl test`.
+
+use protocol::ErrorCode;
+use scenario::{Incident, ProgramState, RequestFault};
+
+use super::markdown::{paragraph, table};
+
+const INTRODUCTION: &str = "`simctl test` injects these [cases](docs/reference/program-checks.md#cases) into a run of \
+    your program. Select cases by name with `--case`.";
+
+const REQUESTS: &str = "These cases affect one API. A name consists of the API, a fault and an optional state, as in \
+    `Produce-lost` or `OffsetFetch-NOT_COORDINATOR-at-rejoin`.";
+
+pub fn page() -> String {
+    let row = |name: &str, description: &str| {
+        let name = if name.is_empty() { "none".to_owned() } else { format!("`{name}`") };
+        vec![name, description.to_owned()]
+    };
+    let incidents = Incident::WORDS.iter().map(|(name, incident)| row(name, describe_incident(*incident)));
+    let faults = RequestFault::WITHOUT_ERROR.into_iter().chain([RequestFault::Error(ErrorCode::NotCoordinator)]);
+    let faults = faults.map(|fault| row(fault.word(), describe_fault(fault)));
+    let states = ProgramState::ALL.map(|state| row(state.suffix(), describe_state(state)));
+
+    format!(
+        "# Case catalog\n\n{}## Incidents\n\n{}## Requests\n\n{}{}{}",
+        paragraph(INTRODUCTION),
+        table(&["case", "what happens"], &Vec::from_iter(incidents)),
+        paragraph(REQUESTS),
+        table(&["fault", "what happens"], &Vec::from_iter(faults)),
+        table(&["state", "when the request is sent"], &states)
+    )
+}
+
+const fn describe_incident(incident: Incident) -> &'static str {
+    match incident {
+        Incident::LostResponse => "The broker stores a batch, but the Produce response is lost.",
+        Incident::KilledAfterCommit => "The program is killed just after a commit.",
+        Incident::LostLeader => "A leader accepts records while it is cut off from its followers, and is then killed.",
+        Incident::WritesFailThenKilled => "Only the program's writes fail, and then the program is killed.",
+        Incident::Killed => "The program is killed and restarted.",
+        Incident::Restarted => "The program receives SIGTERM and is restarted.",
+        Incident::LostCommit => "A transaction ends, but the EndTxn response is lost.",
+        Incident::KilledSource => "A broker that the program consumes from is killed and stays down.",
+        Incident::KilledDestination => "A broker that the program produces to is killed and stays down.",
+        Incident::KilledCoordinator => "The group coordinator is killed and stays down.",
+        Incident::KilledTransactionCoordinator => "The transaction coordinator is killed and stays down.",
+        Incident::RollingRestart => "The brokers restart one after another.",
+        Incident::NetworkOutage => "The program loses its network, and its connections are reset.",
+        Incident::LeadersChangeTwice => "Leaders change twice while the program receives nothing.",
+        Incident::LeadersReturn => "A leader restarts and takes its partitions back.",
+        Incident::HalfOpen => "The program's requests arrive but get no responses. Then its connections are reset.",
+        Incident::RetryRefused => "Several in-flight Produce requests are lost, and their retry is rejected.",
+        Incident::ResponsesLost => "All Produce responses are lost for 8 s.",
+        Incident::CoordinatorMoves => "The coordinators restart, and the new coordinators take 4 s to load.",
+        Incident::LeadersFlap => "A leader changes again while the program is still handling the first change.",
+        Incident::RestartAtFailover => {
+            "Leaders change while the program is down, and again while it reads its backlog."
+        }
+        Incident::SlowNetwork => "The program's network is slow, and some of its in-flight requests fail.",
+        Incident::RebalanceAtFailover => "The group coordinator is killed while a second instance joins.",
+        Incident::ClusterRestart => "All brokers are killed and restarted.",
+        Incident::AbortedInputs => {
+            "The inputs are written in transactions, and some are aborted. Output for an aborted input is a failure \
+             only with `read_committed` or the guarantee `exactly-once`."
+        }
+        Incident::SecondInstance => "A second instance is killed and restarted.",
+        Incident::Rebalances => "A second instance leaves and rejoins three times.",
+        Incident::LongPause => "The program is paused for longer than its session timeout.",
+        Incident::Zombie => "The program is paused while a second instance takes over its partitions.",
+        Incident::SilentBroker => "A broker is isolated, but its connections stay open.",
+        Incident::WritesFail => "The program's writes fail for 40 s.",
+        Incident::LongOutage => {
+            "All brokers are down for half of `--budget` (at most 310 s), or until the program exits. The default \
+             outlasts Java's `delivery.timeout.ms`. For librdkafka, use `--budget 11m`."
+        }
+    }
+}
+
+const fn describe_fault(fault: RequestFault) -> &'static str {
+    match fault {
+        RequestFault::Lost => "The response is lost, and the connection is reset.",
+        RequestFault::Late => "The response is delayed by 2 s.",
+        RequestFault::Timeout => "The response is delayed by 35 s.",
+        RequestFault::KillBefore => "The program is killed after sending the request, and the request never arrives.",
+        RequestFault::KillAfter => "The program is killed after the request has taken effect.",
+        RequestFault::Error(_) => "The request gets the named error code. A retriable error is returned twice.",
+    }
+}
+
+const fn describe_state(state: ProgramState) -> &'static str {
+    match state {
+        ProgramState::Steady => "During normal operation, for requests that the program sends regularly.",
+        ProgramState::Start => "After SIGTERM and a restart of the program.",
+        ProgramState::Rejoin => "After a heartbeat response tells the program to rejoin its group.",
+        ProgramState::Failover => "After a restart of the leader or coordinator.",
+    }
+}
