@@ -4,14 +4,15 @@ use std::path::PathBuf;
 
 use check::Findings;
 use clap::{Args, ValueEnum};
-use computer::folder::marked;
+use collections::StableSort;
+use computer::folder::{self, marked};
 use pages::plot;
 use pages::sheet::{Cell, Sheet, Table};
 use real_cluster::local;
 use real_cluster::measure::{MeasureError, brokers, check_measurable, measure, measure_and_check};
 use report::measure::RampRow;
 use report::metrics::{self, Amount, Amounts, Kind, Ranking, Unit};
-use report::{CheckedHistory, Usage, Verdict};
+use report::{CheckedHistory, Style, Usage, Verdict};
 use runtime::Address;
 use scenario::metric::View;
 use scenario::{Reading, Scenario};
@@ -21,6 +22,9 @@ use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::target::{On, TargetArguments};
 use crate::arguments::values::{set, size};
 use crate::shared::answers::batch::{self, BatchArguments, CommandError};
+use crate::shared::answers::pairs::is_harm;
+use crate::shared::answers::screen::{Screen, visible_rows};
+use crate::shared::estimate;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 
@@ -36,9 +40,9 @@ pub enum Target {
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl bench ramp --profile cloud-ssd                     the capacity on simulated hardware
-  simctl bench ramp --target local                          that of real brokers on this machine
+  simctl bench ramp --target local                          the capacity of real local brokers
   simctl bench FILE --target both --profile hardware.toml   how well a profile predicts them
-  simctl bench FILE --on kafka:localhost:9092 --profile kafka.toml   the same for a cluster of Kafka
+  simctl bench FILE --on kafka:localhost:9092 --profile kafka.toml   the same for a Kafka cluster
 
 Real brokers listen on 127.0.0.1. Their data are in a folder below --out while they run.
 The exit code is 6 if they cannot be run.")]
@@ -52,15 +56,15 @@ pub struct BenchArguments {
     /// The number of runs on each target, with seeds from 1 on
     #[arg(long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u64).range(1..=1_000))]
     pub repeat: u64,
-    /// Do not read real runs back, and do not judge them
+    /// Do not read back and check the records of real runs
     #[arg(long)]
     pub unchecked: bool,
-    /// Use so much free memory before each local run
+    /// Touch this much free memory before each local run, to warm it up
     #[arg(long, value_name = "SIZE", value_parser = size, default_value = "4GiB")]
     pub warm: u64,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property of all nodes, or a value of the scenario by its path
+    /// Set a broker property, or a scenario key by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     #[command(flatten)]
@@ -104,7 +108,7 @@ fn read(
     {
         let real_ones = history::counted(real, "broker");
         return Err(CommandError::Usage(format!(
-            "the cluster has {real_ones}, and the scenario {}; --brokers {real} makes them comparable",
+            "the cluster has {real_ones}, but the scenario has {}; --brokers {real} makes them comparable",
             reading.scenario.cluster.brokers
         )));
     }
@@ -125,6 +129,14 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
         }
     }
     let out = batch::folder_of(&batch.out.join(&scenario.name), &marked("bench", &sets, None))?;
+
+    let simulated_s = simulated_runs as f64 * estimate::seconds_per_run(&scenario);
+    if real_runs == 0 {
+        batch.announce(simulated_runs as usize, simulated_s, terminal);
+    } else {
+        let real_s = real_runs as f64 * estimate::real_seconds_per_run(&scenario);
+        estimate::announce(&history::counted(real_runs + simulated_runs, "run"), real_s + simulated_s, 1, terminal);
+    }
 
     let mut real = Vec::new();
     let mut ramp = None;
@@ -152,7 +164,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     }
     let children: Vec<_> =
         (1..=simulated_runs).map(|seed| batch.child(&out.join("scenario.toml"), &scenario, seed)).collect();
-    let runs = batch.run(&children, terminal)?;
+    let runs = batch.run("simulation", &children, terminal)?;
     let simulated: Vec<Amounts> = runs.iter().map(|run| run.line.amounts()).collect();
 
     let mut sheet = Sheet {
@@ -161,15 +173,17 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
         tone: "good",
         ..Sheet::default()
     };
+    let mut footer = Screen::default();
     if let Some(first) = runs.first() {
+        footer.add_text("model", &batch::describe_model(&scenario));
         sheet.notes.push(format!("simulated: {}", batch::conditions(&scenario)));
-        sheet.answer.push(format!("The first simulated run, with its whole report: {}", first.keep()?));
+        sheet.answer.push(format!("For the full report of the first simulated run: {}", first.keep()?));
     }
     if !real.is_empty() {
         let checks = match (has_ramp, unchecked) {
-            (true, _) => "a ramp is not judged",
-            (_, true) => "the runs are not judged",
-            _ => "the black-box checks judge each run",
+            (true, _) => "invariants are not checked in a ramp",
+            (_, true) => "invariants are not checked (--unchecked)",
+            _ => "client-visible invariants are checked in each run",
         };
         let place = match &on.on {
             Some(cluster) if on.foreign().is_some() => cluster.to_string(),
@@ -177,26 +191,74 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
         };
         sheet.notes.push(format!("real: {place}; {checks}"));
         sheet.notes.extend(local::slow_build());
+        footer.add_text("real", &format!("{place}; {checks}"));
+        footer.add_sentences(local::slow_build().as_slice());
     }
     if real.iter().chain(&simulated).flat_map(Amounts::values).any(|amount| amount.is_lower_bound) {
-        sheet.notes.push("> marks a lower bound: the run or its ramp ended before the figure was known".to_owned());
+        sheet
+            .notes
+            .push("> marks a lower bound: the run or its ramp ended before the final value was known".to_owned());
     }
     let expected = expected(&Usage::of(&scenario), &simulated);
-    add_table(&mut sheet, &[("real", real), ("simulated", simulated)]);
+    let sides = [("real", real), ("simulated", simulated)];
+    add_table(&mut sheet, &sides);
+    let metrics = screen(&sides, &sheet.tables[0], expected.as_ref());
     sheet.tables.extend(expected);
     if let Some(ramp) = &ramp {
         add_ramp(&mut sheet, ramp);
     }
-    let Some((seed, worst)) = checked.iter().max_by_key(|(_, checked)| checked.verdict) else {
-        return batch::publish(sheet, &runs, &out, terminal);
-    };
-    terminal.print_result(&worst.text(&format!("real brokers, run {seed}"), terminal.style(false)));
-    if worst.verdict != Verdict::Pass {
-        sheet.set_verdict(worst.verdict.word(), "bad");
-        sheet.answer.insert(0, format!("Real brokers, run {seed}: {}", worst.why));
+
+    let mut body = Screen::default();
+    let mut real_code = 0;
+    if let Some((seed, worst)) = checked.iter().max_by_key(|(_, checked)| checked.verdict) {
+        let title = format!("real brokers, run {seed}");
+        if !terminal.is_brief(batch.verbose) {
+            terminal.print_result(&worst.text(&title, terminal.style(false)));
+        }
+        let file = out.join("checks.txt");
+        folder::save(&file, worst.text(&title, Style { colour: false, verbose: false }).as_bytes())?;
+        if worst.verdict != Verdict::Pass {
+            sheet.set_verdict(worst.verdict.word(), "bad");
+            sheet.answer.insert(0, format!("Real brokers, run {seed}: {}", worst.why));
+            body.add_sentences(&sheet.answer[..1]);
+            footer.add_path("checks", &file);
+        }
+        real_code = worst.verdict.exit_code();
     }
-    let code = batch::publish(sheet, &runs, &out, terminal)?;
-    Ok(if code == 0 { worst.verdict.exit_code() } else { code })
+
+    body.append(metrics);
+    body.append(footer);
+    if let Some(first) = runs.first() {
+        body.add_command("next", &first.keep()?);
+    }
+    let code = batch.publish(sheet, body, &runs, &out, terminal)?;
+    Ok(if code == 0 { real_code } else { code })
+}
+
+/// The metrics of the default output: a line for each target, and the table.
+fn screen(sides: &[(&str, Vec<Amounts>)], table: &Table, expected: Option<&Table>) -> Screen {
+    let mut screen = Screen::default();
+    for (name, runs) in sides.iter().filter(|(_, runs)| !runs.is_empty()) {
+        let mut medians = Vec::new();
+        for kind in ["capacity", "throughput", "p50", "p99"].into_iter().filter_map(Kind::parse) {
+            if let Some(median) = ranking(runs, &kind.key).median() {
+                medians.push(format!("{} {}", kind.key, kind.unit.show_amount(median)));
+            }
+        }
+        let count = history::counted(runs.len(), "run");
+        screen.add_sentences(&[format!("{name}, median of {count}: {}", medians.join(", "))]);
+    }
+
+    // Harm comes first and single workloads last, because the end of the table may be cut off.
+    let mut rows = visible_rows(table);
+    rows[0][0] = "metric".to_owned();
+    rows[1..].stable_sort_by_key(|row| Kind::parse(&row[0]).map(|kind| (!is_harm(&kind), kind.is_of_load())));
+    screen.add_rows(rows, table.texts);
+
+    let ranges = expected.into_iter().flat_map(|table| &table.rows);
+    let ranges = Vec::from_iter(ranges.map(|row| format!("{} {} to {}", row[0].text, row[1].text, row[2].text)));
+    screen.add_names("range", "expected on real brokers", &ranges);
+    screen
 }
 
 /// The findings of the checks that a scenario asks for, and does not allow to break.
@@ -213,18 +275,18 @@ fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Amounts>)]) {
             "bench",
             &format!("Runs on each target: {}", sides[0].1.len()),
             1,
-            &[("figure", "In the measured phases")],
+            &[("figure", "The metric, over the measured phases")],
         )
     };
     for (name, _) in &sides {
-        let columns = [("", "The median of the runs"), (" min", "The least"), (" max", "The largest")];
+        let columns = [("", "The median of the runs"), (" min", "The minimum"), (" max", "The maximum")];
         table.columns.extend(columns.map(|(what, meaning)| (format!("{name}{what}"), meaning.to_owned())));
     }
     if sides.len() == 2 {
-        let meaning = "Of the simulated median against the real one, in percent";
+        let meaning = "How far the simulated median is from the real median, in percent";
         table.columns.push(("error".to_owned(), meaning.to_owned()));
     }
-    table.columns.push(("unit".to_owned(), "Of the figures".to_owned()));
+    table.columns.push(("unit".to_owned(), "The unit of the metric".to_owned()));
     for kind in metrics::distinct_in(&Vec::from_iter(sides.iter().flat_map(|(_, runs)| runs))) {
         if kind.is_of_slo() || !kind.metric.is_in(View::Bench) {
             continue;
@@ -256,9 +318,9 @@ fn ranking(runs: &[Amounts], key: &str) -> Ranking {
 /// The ranges that the profile's errors make of the simulated medians. They say nothing of runs with faults.
 fn expected(usage: &Usage, simulated: &[Amounts]) -> Option<Table> {
     let columns = [
-        ("figure", "In the measured phases"),
-        ("from", "The simulated median with the lower error of the profile"),
-        ("to", "The same with the upper error"),
+        ("figure", "The metric, over the measured phases"),
+        ("from", "The simulated median adjusted by the lower error bound of the hardware profile"),
+        ("to", "The simulated median adjusted by the upper error bound"),
     ];
     let mut table = Table::new("expected", "What to expect of real brokers", 1, &columns);
     let has = |key| ranking(simulated, key).median().is_some();
@@ -277,10 +339,10 @@ fn expected(usage: &Usage, simulated: &[Amounts]) -> Option<Table> {
 fn add_ramp(sheet: &mut Sheet, ramp: &RampRow) {
     let columns = [
         ("offered", "The rate of the step"),
-        ("acked", "Records a second that were acknowledged within it"),
-        ("p50", "Of its records; in us in the CSV file"),
-        ("p99", "The same"),
-        ("saturated", "Why the step was too much; two such steps in a row decide"),
+        ("acked", "Records per second acknowledged during the step"),
+        ("p50", "The median produce latency; microseconds in the CSV file"),
+        ("p99", "The p99 produce latency; microseconds in the CSV file"),
+        ("saturated", "Why the step overloaded the cluster; two such steps in a row mark the capacity"),
     ];
     let mut table = Table::new("ramp", "The ramp of the last real run", 0, &columns);
     for step in &ramp.steps {

@@ -19,7 +19,7 @@ use crate::sweep::conclusion::{Conclusion, claim_files};
 /// What `simctl report` does.
 #[derive(Subcommand, Debug)]
 pub enum ReportCommand {
-    /// Join sweeps or their shards, and group their failures together
+    /// Merge sweeps or their shards, and group their failures together
     Merge(MergeArguments),
 }
 
@@ -28,24 +28,24 @@ pub enum ReportCommand {
 #[command(after_help = "Examples:
   simctl report merge shard-1 shard-2 --out night    the tables and the page of the whole sweep
   simctl report merge s1 s2 s3                       the shards of `simctl run --on kafka:`
-  simctl report merge artefacts --shrink 2m          also a small scenario for each group
-  simctl report merge shards --known my.known.toml   fail only for what is new
+  simctl report merge artefacts --shrink 2m          also shrink each distinct failure
+  simctl report merge shards --known my.known.toml   fail only on new failures
 
 The exit code is that of the whole sweep. If every run passed, it is 4 if a shard or a scenario
 is missing, and 124 if a shard did not run all of its seeds.")]
 pub struct MergeArguments {
-    /// Folders that sweeps wrote with --out, a folder that has those, or journals
+    /// The --out folders of sweeps, their parent folder, or sweep.jsonl files
     #[arg(required = true, value_name = "DIR", value_parser = typed())]
     pub folders: Vec<PathBuf>,
-    /// The folder for the joined report
+    /// The folder for the merged report
     #[arg(short, long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
     pub out: PathBuf,
-    /// Shrink one run of each group of failures, with this CPU time each
+    /// Shrink one run per distinct failure, with this CPU time each
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub shrink: Option<Duration>,
     #[command(flatten)]
     pub night: NightlyOptions,
-    /// Also show faults and branches that never occurred
+    /// Print the full tables, and the coverage gaps
     #[arg(short, long)]
     pub verbose: bool,
 }
@@ -83,9 +83,9 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
         let why = if missing.is_empty() {
             "a sweep ended early".to_owned()
         } else {
-            format!("no journal of shard {}", missing.join(", "))
+            format!("no results from shard {}", missing.join(", "))
         };
-        ending.notes.push(format!("only {done} of {planned} runs are there: {why}"));
+        ending.notes.push(format!("only {done} of {planned} runs were found: {why}"));
     }
     ending.absent = absent_scenarios(&sources);
     if !ending.absent.is_empty() {

@@ -29,27 +29,27 @@ pub struct HuntArguments {
     /// A scenario file, or a name that `simctl list` shows
     #[arg(long, value_name = "FILE", default_value = "swarm", value_parser = typed())]
     pub scenario: PathBuf,
-    /// The largest number of seeds for a bug, or the seeds
+    /// The most seeds to try per bug, or a seed range
     #[arg(long, value_name = "N|A..B", default_value = "2000", value_parser = Seeds::read_many)]
     pub seeds: Seeds,
-    /// Go on to the next bug after this many finds
+    /// Move to the next bug once this many seeds have found it
     #[arg(long, value_name = "N", default_value = "10", value_parser = at_least_one)]
     pub finds: usize,
-    /// Go on to the next bug after its runs have taken this CPU time
+    /// The CPU time limit per bug
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub cpu: Option<Duration>,
-    /// Only finds of black-box checks count for --finds
+    /// For --finds, count only violations that clients can observe
     #[arg(long)]
     pub black_box: bool,
-    /// Do not run a seed that fails again without the bug
+    /// Skip the control run of a failing seed without the bug
     #[arg(long)]
     pub no_control: bool,
-    /// How many runs are active at a time; by default one for each core
+    /// The number of parallel runs; by default one per core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property of all nodes, or a value of the scenario by its path
+    /// Set a broker property, or a scenario key by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The folder for the table and the plot
@@ -58,4 +58,7 @@ pub struct HuntArguments {
     /// The CPU time limit of each run (wall time: 5x)
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
     pub timeout: Duration,
+    /// Print the full table, a row as each bug is done
+    #[arg(short, long)]
+    pub verbose: bool,
 }

@@ -14,10 +14,12 @@ use std::sync::OnceLock;
 use computer::exit::{INTERRUPTED, USAGE};
 use computer::{folder, interrupt, lock, pool};
 use probe::{PLANTS, Plant};
-use scenario::closest;
+use scenario::{Scenario, closest};
 use search::child::{ChildOutcome, ChildRun};
 
 use crate::check::read_all;
+use crate::shared::answers::screen::MAX_LINES;
+use crate::shared::estimate;
 use crate::shared::terminal::Terminal;
 use arguments::HuntArguments;
 use tally::{Tally, Trial};
@@ -41,32 +43,49 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
     let hunter = Hunter { arguments, fails_anyway: seeds.iter().map(|_| OnceLock::new()).collect(), seeds };
     let width = plants.iter().map(|plant| plant.name.len()).max().unwrap_or(0).max("bug".len());
     let or_cpu = arguments.cpu.map_or(String::new(), |cpu| format!(" or {} of CPU time", output::seconds(cpu)));
-    terminal.print_result(&format!("hunt {name}  seeds {}  until {} finds{or_cpu}", arguments.seeds, arguments.finds));
-    terminal.print_result(&output::head(width));
+    hunter.announce(&readings[0].scenario, plants.len(), terminal);
+
+    let is_brief = terminal.is_brief(arguments.verbose);
+    let mut full_text = String::new();
+    let mut log = |line: &str, terminal: &mut Terminal| {
+        full_text.push_str(&format!("{line}\n"));
+        if !is_brief {
+            terminal.print_result(line);
+        }
+    };
+    log(&format!("hunt {name}  {}  until {} finds{or_cpu}", arguments.seeds.describe(), arguments.finds), terminal);
+    log(&output::head(width), terminal);
+
     let mut tallies = Vec::new();
-    for plant in plants {
+    for (index, plant) in plants.iter().enumerate() {
         if interrupt::is_requested() {
             break;
         }
-        let tally = hunter.measure(plant, terminal)?;
-        terminal.print_result(&output::row(&tally, width));
+        let tally = hunter.measure(plant, &format!("bug {} of {}", index + 1, plants.len()), terminal)?;
+        log(&output::row(&tally, width), terminal);
         tallies.push(tally);
         folder::save(&table, output::csv(name, &tallies).as_bytes())?;
         folder::save(&table.with_extension("svg"), plot::plot(name, &tallies).as_bytes())?;
     }
-    terminal.print_result(&output::totals(&tallies));
-    let mut has_failed_control = false;
+    log(&output::totals(&tallies), terminal);
+
+    let mut failed_controls = Vec::new();
     for (seed, fails) in hunter.seeds.iter().zip(&hunter.fails_anyway) {
         if fails.get() == Some(&true) {
-            has_failed_control = true;
             let command = hunter.child(*seed).command();
-            terminal.print_result(&format!("FAIL   without an injected bug, not counted: {command}"));
+            log(&format!("FAIL   without an injected bug, not counted: {command}"), terminal);
+            failed_controls.push(command);
         }
     }
+    folder::save(&table.with_extension("txt"), full_text.as_bytes())?;
+    if is_brief {
+        terminal.print_result(&output::screen(&tallies, &failed_controls).render(MAX_LINES - 1));
+    }
     terminal.print_result(&format!("table  {}\nplot   {}", table.display(), table.with_extension("svg").display()));
+
     let code = if interrupt::is_requested() {
         INTERRUPTED
-    } else if has_failed_control {
+    } else if !failed_controls.is_empty() {
         1
     } else if tallies.iter().any(|tally| tally.finds.is_empty()) {
         4
@@ -83,7 +102,7 @@ fn is_nondeterministic(plant: &Plant) -> bool {
 
 /// No injected bug has this name.
 #[derive(Debug, thiserror::Error)]
-#[error("unknown bug `{name}`; {}`simctl list --plants` names all", suggestion(name))]
+#[error("unknown bug `{name}`; {}`simctl list --plants` lists all injectable bugs", suggestion(name))]
 struct UnknownPlant {
     name: String,
 }
@@ -122,12 +141,25 @@ impl Hunter<'_> {
         ChildRun { sets: sets.clone(), ..ChildRun::new(scenario, seed, *timeout) }
     }
 
-    fn measure(&self, plant: &'static Plant, terminal: &mut Terminal) -> io::Result<Tally> {
+    /// Prints the cost of the worst case, in which no bug is found.
+    fn announce(&self, scenario: &Scenario, bugs: usize, terminal: &mut Terminal) {
+        let budget_s = self.arguments.cpu.map_or(f64::INFINITY, |cpu| cpu.as_secs_f64());
+        let seconds_per_bug = budget_s.min(self.seeds.len() as f64 * estimate::seconds_per_run(scenario));
+        let runs = format!("up to {} runs if no bug is found", bugs * self.seeds.len());
+        estimate::announce(&runs, bugs as f64 * seconds_per_bug, pool::jobs(self.arguments.jobs), terminal);
+    }
+
+    fn measure(&self, plant: &'static Plant, step: &str, terminal: &mut Terminal) -> io::Result<Tally> {
         let mut tally = Tally::new(plant);
         let work = |index: usize| self.try_seed(plant, index);
         pool::in_order(self.seeds.len(), pool::jobs(self.arguments.jobs), &work, &mut |index, trial| {
             tally.add(self.seeds[index], trial);
-            terminal.progress(&format!("  {}  {} of {} seeds", plant.name, tally.finds.len(), tally.seeds));
+            terminal.progress(&format!(
+                "  {step}, {}: found by {} of {} seeds",
+                plant.name,
+                tally.finds.len(),
+                tally.seeds
+            ));
             let finds = if self.arguments.black_box { tally.black_box() } else { tally.all() }.finds;
             let has_time = self.arguments.cpu.is_none_or(|budget| tally.cpu < budget);
             finds < self.arguments.finds && has_time && !interrupt::is_requested()

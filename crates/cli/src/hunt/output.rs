@@ -6,6 +6,7 @@ use collections::StableSort;
 use report::csv_line;
 
 use super::tally::{Rate, Tally, Yield};
+use crate::shared::answers::screen::Screen;
 
 fn line(width: usize, [plant, found, rate, median, p90, black_box, cpu, speed, first]: [&str; 9]) -> String {
     let of_seeds = format!("{found:>8} {rate:>17} {median:>6} {p90:>5} {black_box:>9}");
@@ -68,6 +69,33 @@ pub fn totals(tallies: &[Tally]) -> String {
         history::counted(total.finds, "find"),
         speed(total, "-")
     )
+}
+
+/// The default output: the totals, and the bugs that were hardest to find. `failed_controls` has the commands of the
+/// seeds that fail without an injected bug.
+pub fn screen(tallies: &[Tally], failed_controls: &[String]) -> Screen {
+    let mut screen = Screen::default();
+    if let Some(command) = failed_controls.first() {
+        let seeds = history::counted(failed_controls.len(), "seed");
+        screen.add_verdict("FAIL", &format!("{seeds} failed even without an injected bug, and did not count"));
+        screen.add_command("repro", command);
+    }
+    screen.add_lines(totals(tallies).lines().map(str::to_owned).collect());
+
+    let mut sorted = Vec::from_iter(tallies);
+    sorted.stable_sort_by(|one, other| one.all().share().total_cmp(&other.all().share()));
+    let mut rows = vec![["bug", "found by", "seeds", "first seed"].map(str::to_owned).to_vec()];
+    for tally in sorted {
+        let first = tally.finds.first();
+        rows.push(vec![
+            tally.plant.name.to_owned(),
+            first.map_or("NOT FOUND", |find| &find.checks[0]).to_owned(),
+            format!("{} of {}", tally.finds.len(), tally.seeds),
+            first.map_or(String::new(), |find| find.seed.to_string()),
+        ]);
+    }
+    screen.add_rows(rows, 2);
+    screen
 }
 
 pub fn csv(scenario: &str, tallies: &[Tally]) -> String {

@@ -16,7 +16,7 @@ const LEFT: i32 = 300;
 const WIDTH: i32 = 640;
 
 pub fn plot(scenario: &str, tallies: &[Tally]) -> String {
-    let title = format!("Seeds of {scenario} that find an injected bug: median and 95 % interval");
+    let title = format!("Seeds of {scenario} needed to find an injected bug: median and 95 % interval");
     let height = TOP + ROW * (tallies.len() as i32 + 2);
     svg::render(WIDTH, height, &title, &|canvas| draw(canvas, tallies, height - ROW))
 }

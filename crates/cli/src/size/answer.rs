@@ -25,7 +25,9 @@ pub fn add(
 ) -> io::Result<u8> {
     if let Some(broken) = trials.iter().find(|trial| trial.outcome() == Outcome::Unsafe) {
         let size = subject.show(broken.size);
-        sheet.answer.push(format!("That was with {size}. It does not mean too few, so the search has no answer."));
+        sheet.answer.push(format!(
+            "The violation occurred with {size}. It says nothing about capacity, so the search stopped."
+        ));
         return Ok(Verdict::Safety.exit_code());
     }
     if let Some(obstacle) = obstacle
@@ -61,7 +63,7 @@ pub fn add(
     if below.is_empty()
         && let Some(why) = why_no_fewer
     {
-        sheet.answer.push(format!("Fewer cannot be run: {}.", why.replace('`', "")));
+        sheet.answer.push(format!("A smaller number is not valid: {}.", why.replace('`', "")));
     }
     sheet.answer.extend(partitions(subject, below, enough));
     if enough.is_none() && !is_open {
@@ -79,9 +81,10 @@ pub fn add_real_brokers(sheet: &mut Sheet, trials: &[Trial], each: u64) {
     {
         let count = enough.size.count;
         let real = u64::from(count) * each;
-        sheet
-            .answer
-            .insert(0, format!("Each broker of the scenario stands for {each}, so {count} are {real} real brokers."));
+        sheet.answer.insert(
+            0,
+            format!("Each simulated broker represents {each} real brokers, so you need {real} real brokers."),
+        );
     }
 }
 
@@ -99,7 +102,7 @@ fn sentence(subject: &Subject, slos: &[Slo], trial: &Trial) -> io::Result<String
             let down = if has_down { ", also while one broker is down" } else { "" };
             let pace = match slowest(&trial.surges) {
                 Some(surge) => pace(surge)?,
-                None => "Whether it keeps up was not judged: no load writes at a lasting rate.".to_owned(),
+                None => "Sustained throughput was not checked, because no producer has a steady rate.".to_owned(),
             };
             format!("With {size} every SLO is met in {runs}{down}. {pace}")
         }
@@ -111,13 +114,13 @@ fn sentence(subject: &Subject, slos: &[Slo], trial: &Trial) -> io::Result<String
                 if let Some(worst) = Worst::of(&trial.runs, index, slo)
                     && worst.slo.is_missed
                 {
-                    missed.push(format!("{} (one has {})", worst.slo.text, worst.shown()));
+                    missed.push(format!("{} (worst run: {})", worst.slo.text, worst.shown()));
                 }
             }
             format!("With {size} an SLO is missed in {runs}{down}: {}.", missed.join("; "))
         }
         _ => format!(
-            "With {size} the result is inconclusive in {runs}, which does not mean too few: {}. See {}",
+            "With {size} the result is inconclusive in {runs}, so this number may still be enough: {}. See {}",
             run.line.why,
             run.keep()?
         ),
@@ -132,28 +135,33 @@ fn sentence(subject: &Subject, slos: &[Slo], trial: &Trial) -> io::Result<String
 /// What the slowest surge of a size has shown.
 fn pace(surge: &SurgeRun) -> io::Result<String> {
     let Some(it) = surge.measurement else {
-        return Ok(format!("Whether it keeps up could not be measured. See {}", surge.finished.keep()?));
+        return Ok(format!("Sustained throughput could not be measured. See {}", surge.finished.keep()?));
     };
     let down = if surge.is_down { " while one broker is down" } else { "" };
     let length = duration(nanos(it.length));
-    let took = format!("the records of {length} take {}{down}", it.all.show());
+    let took = format!("{length} of traffic is processed in {}{down}", it.all.show());
     let mut text = match it.pace() {
-        Pace::KeepsUp => return Ok(format!("It keeps up: {took}.")),
-        Pace::TooClose => format!("But {took}, which is too close to tell whether it keeps up, so it is not accepted."),
+        Pace::KeepsUp => return Ok(format!("The lag stays bounded: {took}.")),
+        Pace::TooClose => {
+            format!("But {took}, which is too close to tell whether the lag stays bounded, so this number is rejected.")
+        }
         Pace::Sheds => format!(
-            "But it is not accepted: in a surge of its load {} failed or expired{down}, so it is not known to keep up.",
+            "But this number is rejected: {} failed or expired{down} in a test at 1.5 times the produce rate.",
             counted(it.shed, "record")
         ),
-        Pace::ReadersBehind => format!("But the lag grows without end: {took}."),
+        Pace::ReadersBehind => format!("But the lag keeps growing: {took}."),
         Pace::WritersBehind => {
-            format!("But the writers fall behind: the records of {length} take {} to write{down}.", it.writers.show())
+            format!("But the producers fall behind: {length} of traffic takes {} to produce{down}.", it.writers.show())
         }
     };
     if let Some(throttled) = &surge.throttled {
         text.push_str(&format!(" A quota has throttled the user {}.", throttled.user));
     }
     if it.evictions > 0 {
-        text.push_str(&format!(" That run has {} by max.poll.interval.ms.", counted(it.evictions, "eviction")));
+        text.push_str(&format!(
+            " That run had {} for exceeding max.poll.interval.ms.",
+            counted(it.evictions, "eviction")
+        ));
     }
     Ok(text)
 }
@@ -169,15 +177,15 @@ pub fn add_other_readers(sheet: &mut Sheet, surge: &SurgeRun) -> io::Result<()> 
             let names = &surge.readers_behind;
             let quota = surge.throttled.as_ref().map(|it| format!(", and a quota has throttled the user {}", it.user));
             format!(
-                "But the lag of {} grows without end: with all readers the records of {} take {}{}. Size their \
+                "But the lag of {} keeps growing: with all consumers, {} of traffic takes {} to process{}. Size their \
                  consumers too, with --load. See {command}",
-                if names.is_empty() { "other readers".to_owned() } else { names.join(", ") },
+                if names.is_empty() { "other consumers".to_owned() } else { names.join(", ") },
                 duration(nanos(it.length)),
                 it.all.show(),
                 quota.unwrap_or_default()
             )
         }
-        _ => format!("Whether the other readers keep up could not be told. See {command}"),
+        _ => format!("It is unclear whether the other consumers keep up. See {command}"),
     };
     sheet.tone = "warn";
     sheet.answer.insert(sheet.answer.len().min(1), text);
@@ -191,8 +199,9 @@ fn other_readers(subject: &Subject) -> Option<String> {
         return None;
     }
     Some(format!(
-        "Lag and e2e are those of the slowest reader, which may be another load: {}. Give it enough consumers first, \
-         with --set load.NAME.clients=N, or name the load in the SLO: lag({load}).",
+        "Lag and e2e latency reflect the slowest consumer, which may be in another workload: {}. Give it \
+         enough consumers first, \
+         with --set load.NAME.clients=N, or name the workload in the SLO: lag({load}).",
         others.join(", ")
     ))
 }
@@ -201,10 +210,13 @@ fn other_readers(subject: &Subject) -> Option<String> {
 fn partitions(subject: &Subject, below: &[Trial], enough: Option<&Trial>) -> Option<String> {
     let Subject::Consumers { topic, partitions, queue_room, .. } = subject else { return None };
     if queue_room.is_some() {
-        let rule =
-            format!("Members of a share group share partitions, so more can work than the {partitions} of {topic}.");
-        let limit = "A member takes whole batches unless share.acquire.mode is record_limit, and a partition has at most \
-                     share.partition.max.record.locks records under way.";
+        let rule = format!(
+            "Members of a share group share partitions, so their number can exceed the partition count of \
+             {topic} ({partitions})."
+        );
+        let limit = "A member takes whole batches unless share.acquire.mode is record_limit, and a \
+         partition has at most \
+                     share.partition.max.record.locks records in flight.";
         return Some(format!("{rule} {limit}"));
     }
     let is_spare = |trial: &&Trial| !trial.size.adds_partitions && trial.size.count > *partitions;
@@ -219,7 +231,7 @@ fn partitions(subject: &Subject, below: &[Trial], enough: Option<&Trial>) -> Opt
     }
     match enough {
         Some(it) if it.size.adds_partitions => {
-            text.push_str(&format!(" What helps is to give {topic} {} partitions.", it.size.count));
+            text.push_str(&format!(" Increase {topic} to {} partitions.", it.size.count));
         }
         Some(_) => text.push_str(" To go beyond that, add partitions."),
         None => {}
@@ -231,15 +243,15 @@ fn partitions(subject: &Subject, below: &[Trial], enough: Option<&Trial>) -> Opt
 const fn what_else(subject: &Subject) -> &'static str {
     match subject {
         Subject::Consumers { .. } => {
-            "If the figures still improve in the table, raise --max. Otherwise the limit is elsewhere: a hot key, the \
-             time for one record, a rebalance or a fault in a measured phase, or the brokers (--of brokers)."
+            "If the metrics still improve in the table, raise --max. Otherwise the limit is elsewhere: a hot key, the \
+             processing time, a rebalance or a fault in a measured phase, or the brokers (--of brokers)."
         }
         Subject::Partitions { .. } => {
-            "If the figures still improve in the table, raise --max. Otherwise the limit is elsewhere: a hot key, the \
+            "If the metrics still improve in the table, raise --max. Otherwise the limit is elsewhere: a hot key, the \
              consumers (--of consumers), or the brokers (--of brokers)."
         }
         Subject::Brokers => {
-            "If the figures still improve in the table, raise --max. Otherwise the limit is elsewhere: more brokers \
+            "If the metrics still improve in the table, raise --max. Otherwise the limit is elsewhere: more brokers \
              help only with enough partitions to spread over them (--of partitions), and do not help slow consumers."
         }
     }
@@ -248,16 +260,18 @@ const fn what_else(subject: &Subject) -> &'static str {
 /// The numbers between these trials that were not run.
 fn skipped(subject: &Subject, trials: &[Trial]) -> Option<String> {
     let mut gaps = Vec::new();
-    for pair in trials.windows(2) {
-        let from = pair[0].size.count + 1;
-        let to = pair[1].size.count - 1;
+    // Only the search for consumers can start above the smallest valid number.
+    let mut from = if subject.load().is_some() { 1 } else { trials.first()?.size.count };
+    for trial in trials {
+        let to = trial.size.count - 1;
         if from <= to {
             gaps.push(if from == to { from.to_string() } else { format!("{from} to {to}") });
         }
+        from = trial.size.count + 1;
     }
     if gaps.is_empty() {
         return None;
     }
     let noun = subject.noun();
-    Some(format!("Not run: {} {noun}s. The search assumes that more {noun}s never do worse.", gaps.join(", ")))
+    Some(format!("Counts not tried: {}. The search assumes that more {noun}s never do worse.", gaps.join(", ")))
 }

@@ -21,10 +21,10 @@ pub enum Resource {
 /// `simctl size`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  simctl size mine.toml                                the consumers of its only consuming load
-  simctl size mine.toml --load scorers                 those of this group or pipeline
+  simctl size mine.toml                                the consumers, if one workload consumes
+  simctl size mine.toml --load scorers                 the consumers of [load.scorers]
   simctl size mine.toml --of partitions --topic clicks
-  simctl size mine.toml --of brokers --broker-down     also while any one of them is down
+  simctl size mine.toml --of brokers --broker-down     also while any one broker is down
 
 A size is enough if every run meets the SLOs in `slo` of [expect], and the lag does not grow.
 Exit codes: 0 a size is enough, 1 an invariant was violated, 3 none is enough, 4 inconclusive.")]
@@ -35,7 +35,7 @@ pub struct SizeArguments {
     /// What to size: consumers (the default), partitions or brokers
     #[arg(long, value_name = "WORD", hide_possible_values = true)]
     pub of: Option<Resource>,
-    /// The load whose consumers are sized, if several consume
+    /// The workload whose consumers are sized, if several consume
     #[arg(long, value_name = "NAME")]
     pub load: Option<String>,
     /// The topic whose partitions are sized, if there are several
@@ -52,7 +52,7 @@ pub struct SizeArguments {
     pub seeds: Seeds,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property of all nodes, or a value of the scenario by its path
+    /// Set a broker property, or a scenario key by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     #[command(flatten)]

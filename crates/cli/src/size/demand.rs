@@ -50,6 +50,14 @@ pub fn per_second(step: RateStep) -> f64 {
     step.rate as f64 / 1e3
 }
 
+/// How many consumers of a load are busy on average: the record rate times the processing time, rounded up.
+pub fn busy_consumers(scenario: &Scenario, load: &Load) -> u32 {
+    let producers = scenario.loads.iter().filter(|it| it.written().is_some_and(|topic| load.consumes(&topic.value)));
+    let rate: f64 = producers.map(|producer| per_second(lasting_rate(scenario, producer))).sum();
+    let threads = load.options.shape.handling.threads.map_or(1, |threads| threads.count);
+    (rate * HandlingTime::of(load).mean.as_secs_f64() / f64::from(threads)).ceil() as u32
+}
+
 /// Whether a load works in a measured phase.
 pub fn is_measured(scenario: &Scenario, load: &Load) -> bool {
     scenario.phases.iter().any(|phase| phase.measure && !scenario.pauses(&load.name.value, &phase.name.value))

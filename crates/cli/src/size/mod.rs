@@ -19,11 +19,14 @@ use std::ops::RangeInclusive;
 
 use collections::StableSort;
 use computer::folder::marked;
+use computer::pool;
 use pages::sheet::Sheet;
 use scenario::{Scenario, Severity};
 
 use crate::shared::answers::batch::{self, CommandError, FinishedRun};
-use crate::shared::answers::cluster::describe;
+use crate::shared::answers::cluster::{describe, describe_briefly};
+use crate::shared::answers::screen::{Screen, visible_rows};
+use crate::shared::estimate;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 use arguments::SizeArguments;
@@ -50,6 +53,12 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
     let planner = Planner { arguments, subject: &subject, scenario: &scenario, out: out.clone() };
     let most = max.unwrap_or(subject.most(own));
     let (least, why_no_fewer) = least_possible(&planner, most.min(own.max(VOTERS)))?;
+
+    // Each run that meets the SLOs is followed by a surge.
+    let count = 2 * planner.plan(Size::of(least))?.len();
+    let seconds = count as f64 * estimate::seconds_per_run(&scenario);
+    let jobs = pool::jobs(batch.jobs).min(count / 2);
+    estimate::announce(&format!("about {count} runs for each {} count", subject.noun()), seconds, jobs, terminal);
 
     let mut search =
         Search { planner, terminal, most, trials: Vec::new(), has_tried_instant: false, further: Vec::new() };
@@ -85,24 +94,35 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
         }
     }
     table::add(&mut sheet, &subject, &scenario.expect.slo, &trials)?;
+
+    let mut body = Screen::default();
+    body.add_sentences(&sheet.answer);
+    body.add_rows(visible_rows(&sheet.tables[0]), sheet.tables[0].texts);
+    body.add_text("setup", &describe_briefly(&scenario));
+    body.add_text("model", &batch::describe_model(&scenario));
+    if let Some(trial) = trials.iter().find(|trial| trial.outcome() == Outcome::Met).or(trials.last()) {
+        body.add_command("next", &trial::deciding(&trial.runs).keep()?);
+    }
+
     let mut runs = further;
     runs.extend(of_all.map(|surge| surge.finished));
     for trial in trials {
         runs.extend(trial.runs.into_iter().map(|run| run.finished));
         runs.extend(trial.surges.into_iter().map(|run| run.finished));
     }
-    batch::publish(sheet, &runs, &out, terminal).map(|broken| if broken == 0 { code } else { broken })
+    batch.publish(sheet, body, &runs, &out, terminal).map(|broken| if broken == 0 { code } else { broken })
 }
 
 /// Refuses a scenario that no size can fail, or whose size is not its own.
 fn refuse_unfit(scenario: &Scenario) -> Result<(), CommandError> {
     let why = if scenario.expect.slo.is_empty() {
         "this scenario has no SLOs, so any size would do\n  \
-         say what is enough in [expect], like: slo = [\"e2e.p99 <= 1s\", \"lag <= 1000\"]"
+         add SLOs to [expect], for example: slo = [\"e2e.p99 <= 1s\", \"lag <= 1000\"]"
     } else if scenario.allows("slo") {
-        "this scenario allows its SLOs to be missed, so any size would do\n  take `slo` out of `allow`"
+        "this scenario allows its SLOs to be missed, so any size would do\n  remove `slo` from `allow`"
     } else if !scenario.swarm.is_empty() {
-        "each seed of this scenario draws another cluster\n  `simctl explain FILE --seed N -o plan.toml` writes one"
+        "each seed of this scenario generates a different cluster\n  `simctl explain FILE --seed N -o \
+         plan.toml` saves one of them as a fixed scenario"
     } else {
         return Ok(());
     };
@@ -182,7 +202,10 @@ impl Search<'_> {
 
     /// Searches these numbers, and returns whether one is enough.
     fn finds(&mut self, counts: RangeInclusive<u32>, adds_partitions: bool) -> Result<bool, Stop> {
-        search::least(counts, |count| self.passes(Size { adds_partitions, count })).map(|found| found.is_some())
+        let Planner { scenario, subject, .. } = self.planner;
+        let sized = scenario.loads.iter().find(|load| Some(load.name.value.as_str()) == subject.load());
+        let guess = sized.map_or(0, |load| demand::busy_consumers(scenario, load));
+        search::least(counts, guess, |count| self.passes(Size { adds_partitions, count })).map(|found| found.is_some())
     }
 
     fn passes(&mut self, size: Size) -> Result<bool, Stop> {

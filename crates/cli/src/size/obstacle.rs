@@ -41,34 +41,34 @@ impl Obstacle {
     pub fn sentence(&self) -> String {
         match self {
             Self::RecordTime { slo, load, takes } => {
-                format!("{slo} cannot be met: {load} takes {} for one record.", duration(nanos(*takes)))
+                format!("{slo} cannot be met: {load} takes {} to process one record.", duration(nanos(*takes)))
             }
             Self::TooFewConsumers { load, working, can_do, offered, lacks_partitions } => format!(
-                "The limit is {load}: {} can do {}, and {} come. Size its {} first.",
-                counted(*working, "working consumer"),
+                "The bottleneck is {load}: {} can process {}, but {} are produced. Size its {} first.",
+                counted(*working, "active consumer"),
                 rate(*can_do),
                 rate(*offered),
                 if *lacks_partitions { "partitions (--of partitions)" } else { "consumers (--of consumers)" }
             ),
             Self::Writers => {
-                "Consumers do not make writers faster. Try --of brokers, or the settings of the writers.".to_owned()
+                "More consumers cannot help slow producers. Try --of brokers, or tune the producers.".to_owned()
             }
             Self::Quota { user, load, length, took, command } => format!(
-                "The limit is the quota of the user {user}, which throttles {load}: the records of {} take {}, even if \
-                 readers take no time. A quota holds for each broker, and all clients of a user share it. Raise it, \
+                "The limit is the quota of the user {user}, which throttles {load}: {} of traffic takes {}, even if \
+                 processing takes no time. A quota applies per broker, and all clients of a user share it. Raise it, \
                  or spread the records over more brokers. See {command}",
                 duration(nanos(*length)),
                 took.show()
             ),
             Self::Outage { slo, smaller, outages: [before, now], command } => format!(
-                "{slo} is missed with an outage that is longer than this limit: {before} with {smaller}, and \
+                "{slo} is missed during an outage that is longer than this limit: {before} with {smaller}, and \
                  {now} with the larger size. So no further size was tried. See {command}"
             ),
             Self::Instant { consumers, slo, shown, seed, outage, command } => {
                 let outage = outage.map_or(String::new(), |it| format!(", and an outage of {}", duration(nanos(it))));
                 format!(
-                    "{slo} is missed even with {}, more than there are partitions, that take no time for a \
-                     record: seed {seed} has {shown}{outage}. See {command}",
+                    "{slo} is missed even with {} (more than there are partitions) and no processing time per \
+                     record: seed {seed} measured {shown}{outage}. See {command}",
                     counted(*consumers, "consumer")
                 )
             }
@@ -322,7 +322,10 @@ mod tests {
     fn neither_partitions_nor_brokers_make_up_for_consumers() {
         let partitions = Subject::Partitions { topic: "jobs".to_owned() };
         let two = sentence(&partitions, &["load.reader.clients=2"]).expect("20 are fewer than 30");
-        assert!(two.contains("2 working consumers can do 20/s, and 30/s come. Size its consumers"), "{two}");
+        assert!(
+            two.contains("2 active consumers can process 20/s, but 30/s are produced. Size its consumers"),
+            "{two}"
+        );
         let idle = ["load.reader.clients=4", "topics.jobs.partitions=2"];
         assert_eq!(sentence(&partitions, &idle), None);
         assert!(sentence(&Subject::Brokers, &idle).is_some_and(|it| it.contains("Size its partitions")));
@@ -331,6 +334,6 @@ mod tests {
     #[test]
     fn no_size_makes_one_record_faster() {
         let slow = sentence(&Subject::Brokers, &["load.reader.process=2s"]);
-        assert_eq!(slow.as_deref(), Some("e2e.p99 <= 1s cannot be met: reader takes 2.00s for one record."));
+        assert_eq!(slow.as_deref(), Some("e2e.p99 <= 1s cannot be met: reader takes 2.00s to process one record."));
     }
 }

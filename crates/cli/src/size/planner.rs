@@ -107,7 +107,7 @@ impl Planner<'_> {
 
     pub fn run(&self, planned: &[PlannedRun], terminal: &mut Terminal) -> Result<Vec<Run>, CommandError> {
         let children: Vec<ChildRun> = planned.iter().map(|run| run.child.clone()).collect();
-        self.stored().run(&children, terminal, Run::of)
+        self.stored(planned).run(&children, terminal, Run::of)
     }
 
     /// Runs the shortest surge of each run, and then longer ones of those that are too close to tell, until one does
@@ -149,7 +149,7 @@ impl Planner<'_> {
             let plan = self.surge_of(run).expect("all runs have the same writers").plan(length)?;
             children.push(self.child(&format!("{}-surge-{}s", run.stem, length.as_secs()), &plan, run.child.seed));
         }
-        let mut runs = self.stored().run(&children, terminal, |finished, result| {
+        let mut runs = self.stored(planned).run(&children, terminal, |finished, result| {
             let measurement = Measurement::of(surge, length, result);
             SurgeRun {
                 finished,
@@ -169,8 +169,9 @@ impl Planner<'_> {
         self.arguments.batch.child(&self.out.join(format!("{stem}.toml")), plan, seed)
     }
 
-    fn stored(&self) -> StoredRuns<'_> {
-        StoredRuns { batch: &self.arguments.batch, scenario: &self.scenario.name, out: &self.out }
+    fn stored<'a>(&'a self, planned: &'a [PlannedRun]) -> StoredRuns<'a> {
+        let step = planned.first().map_or("", |run| &run.stem);
+        StoredRuns { batch: &self.arguments.batch, scenario: &self.scenario.name, out: &self.out, step }
     }
 }
 

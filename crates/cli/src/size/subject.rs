@@ -45,13 +45,13 @@ impl Size {
 fn choose<'a>(what: &str, option: &str, name: Option<&str>, known: &[&'a str]) -> Result<&'a str, CommandError> {
     let list = known.join(", ");
     let why = match (name, known) {
-        (_, []) => format!("this scenario has no {what}; --of names what else to size"),
+        (_, []) => format!("this scenario has no {what}; use --of to size something else"),
         (None, [only]) => return Ok(only),
         (None, _) => format!("this scenario has more than one {what}; say which with {option} NAME: {list}"),
         (Some(name), _) => match (known.iter().find(|known| **known == name), closest(name, known)) {
             (Some(found), _) => return Ok(found),
-            (None, Some(best)) => format!("`{name}` is no {what}; did you mean `{best}`?"),
-            (None, None) => format!("`{name}` is no {what}; there are: {list}"),
+            (None, Some(best)) => format!("unknown {what} `{name}`; did you mean `{best}`?"),
+            (None, None) => format!("unknown {what} `{name}`; choose from: {list}"),
         },
     };
     Err(CommandError::Usage(why))
@@ -72,14 +72,15 @@ impl Subject {
             (Resource::Consumers, name, None) => {
                 let consuming: Vec<_> = scenario.loads.iter().filter_map(|it| Some((it, it.consumed()?))).collect();
                 let names: Vec<&str> = consuming.iter().map(|(load, _)| load.name.value.as_str()).collect();
-                let name = choose("consuming load", "--load", name, &names)?;
+                let name = choose("consumer workload", "--load", name, &names)?;
                 let (load, topic) = consuming.iter().find(|(it, _)| it.name.value == name).expect("it was chosen");
                 if !load.options.shape.handling.members.is_empty() {
-                    let why = format!("`members` changes the number of `{name}` over time; take it out to size them");
+                    let why =
+                        format!("`members` changes the number of consumers in `{name}` over time; remove it first");
                     return Err(CommandError::Usage(why));
                 }
                 if load.options.shape.handling.autoscale.is_some() {
-                    let why = format!("`autoscale` decides the number of `{name}`; take it out to size them");
+                    let why = format!("`autoscale` sets the number of consumers in `{name}`; remove it first");
                     return Err(CommandError::Usage(why));
                 }
                 // `range` shares out each topic by itself, and so does a load without a group.

@@ -26,21 +26,21 @@ pub fn add(sheet: &mut Sheet, subject: &Subject, slos: &[Slo], trials: &[Trial])
     let head = format!("{}s", subject.noun());
     let mut columns = vec![(head.as_str(), "The number that was tried")];
     if matches!(subject, Subject::Consumers { .. }) {
-        columns.push(("partitions", "Of the consumers' topic"));
+        columns.push(("partitions", "The partition count of the consumed topic"));
     }
     columns.push(("cluster", "Whether all brokers are up, or one is down"));
-    columns.push(("result", "Of the worst run; a click shows its command"));
-    columns.push(("passed", "The runs that met every SLO, of all"));
+    columns.push(("result", "The result of the worst run; click for its command"));
+    columns.push(("passed", "The runs that met every SLO"));
     let texts = columns.len();
     for slo in slos {
         let text = slo.text.value.as_str();
         columns.push((text.split(['<', '>', '=']).next().unwrap_or(text).trim(), text));
     }
-    columns.push(("command", "Repeats the worst run"));
-    columns.push(("lower bounds", "The SLOs whose figure is only a lower bound"));
+    columns.push(("command", "Reproduces the worst run"));
+    columns.push(("lower bounds", "The SLOs whose measured value is only a lower bound"));
     columns.push(("not recovered", "The runs that did not recover from a fault"));
     let mut table =
-        Table { hidden: 3, ..Table::new("sizes", "What was tried, with the worst run's figures", texts, &columns) };
+        Table { hidden: 3, ..Table::new("sizes", "Sizes tried, with the metrics of the worst run", texts, &columns) };
     for trial in trials {
         for ((cluster, runs), is_down) in halves(trial).into_iter().zip([false, true]) {
             if runs.is_empty() {
@@ -85,15 +85,14 @@ fn label(trial: &Trial) -> String {
 fn surges(head: &str, trials: &[Trial]) -> io::Result<Table> {
     let columns = [
         (head, "The number that was tried; * with as many partitions"),
-        ("result", "Whether it keeps up; a click shows the command"),
-        ("records of", "The records of this much time were offered in two thirds of it; in us in the CSV file"),
-        ("took", "Until all of them were written and read; in us in the CSV file"),
-        ("margin", "By how much chance may change that time; in us in the CSV file"),
+        ("result", "Whether this size sustains the traffic; click for the command"),
+        ("records of", "This much traffic was sent at 1.5 times the normal rate; microseconds in the CSV file"),
+        ("took", "The time until all records were produced and consumed; microseconds in the CSV file"),
+        ("margin", "The random variation of that time; microseconds in the CSV file"),
         ("lower bound", "Whether work was left when the run ended"),
-        ("command", "Repeats the run"),
+        ("command", "Reproduces the run"),
     ];
-    let mut table =
-        Table { hidden: 2, ..Table::new("surges", "Whether they keep up, by the slowest run", 2, &columns) };
+    let mut table = Table { hidden: 2, ..Table::new("surges", "Sustained throughput test, slowest run", 2, &columns) };
     let time = |time: Duration| Cell::number(Some(time.as_micros() as f64), Unit::Micros);
     for trial in trials {
         let Some(surge) = slowest(&trial.surges) else { continue };

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use collections::StableSort;
 use history::counted;
 use pages::sheet::{Cell, Sheet, Table};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -9,6 +10,10 @@ use report::metrics::Unit;
 use scenario::Scenario;
 
 use crate::shared::answers::batch::FinishedRun;
+use crate::shared::answers::screen::{Screen, visible_rows};
+
+/// A longer list of stopped topics is replaced by their number.
+const MAX_TOPICS_WIDTH: usize = 24;
 
 /// The topics of coordinators, each with what stops without it.
 const COORDINATED: [(&str, &str); 2] = [(OFFSETS_TOPIC, "groups"), (TRANSACTIONS_TOPIC, "transactions")];
@@ -16,20 +21,22 @@ const COORDINATED: [(&str, &str); 2] = [(OFFSETS_TOPIC, "groups"), (TRANSACTIONS
 /// The columns with which every table begins.
 const COLUMNS: [(&str, &str); 4] = [
     ("fails", "The hosts, or the rack"),
-    ("writes", "Whether all partitions take records after the failover; a click shows the command"),
+    ("writes", "Whether all partitions accept writes after the failover; click for the command"),
     ("quorum", "Without a majority of the controllers no leader can be replaced"),
     (
         "stopped partitions",
-        "Of each topic: those that take no records until the hosts are back. Also whether some groups or transactions \
+        "Partitions that accept no writes until the hosts return, and whether some groups or transactions \
          have no coordinator",
     ),
 ];
-const NOT_RECOVERED: (&str, &str) = ("not recovered", "The runs in which something stayed stopped, of all");
+const NOT_RECOVERED: (&str, &str) = ("not recovered", "Runs in which a partition or coordinator stayed unavailable");
 
 /// The loss of some hosts.
 pub struct Case<'a> {
     pub kind: &'static str,
     pub name: &'a str,
+    /// Whether this is one of the many combinations of two hosts.
+    pub is_pair: bool,
     pub has_quorum: bool,
     /// One for each way to fail.
     pub attempts: Vec<Attempt<'a>>,
@@ -110,11 +117,11 @@ pub fn add(sheet: &mut Sheet, scenario: &Scenario, cases: &[Case<'_>]) -> io::Re
     let mut survived = Vec::new();
     for of_kind in &kinds {
         sheet.answer.push(sentence(scenario, of_kind));
-        sheet.tables.push(overview(scenario, of_kind)?);
+        sheet.tables.push(overview(scenario, &Vec::from_iter(*of_kind))?);
         survived.push(of_kind.iter().all(Case::is_survived));
     }
     if scenario.cluster.racks().is_empty() {
-        sheet.answer.push("The cluster has no racks; the key racks of [cluster] names them.".to_owned());
+        sheet.answer.push("Rack failures were not tested: set racks in [cluster] to define them.".to_owned());
     }
     let only_coordinators = format!("ONE HOST CAN STOP {}", coordinated(scenario, kinds[0]).to_uppercase());
     let (verdict, tone) = match survived[..] {
@@ -128,22 +135,39 @@ pub fn add(sheet: &mut Sheet, scenario: &Scenario, cases: &[Case<'_>]) -> io::Re
     Ok(())
 }
 
+/// The sentences and one table for the default output. Hosts and racks that the cluster cannot lose come first.
+pub fn screen(sheet: &Sheet, scenario: &Scenario, cases: &[Case<'_>]) -> io::Result<Screen> {
+    let mut sorted = Vec::from_iter(cases);
+    sorted.stable_sort_by_key(|case| (case.is_pair, case.is_survived()));
+    let table = Table { hidden: 1, ..overview(scenario, &sorted)? };
+
+    let mut screen = Screen::default();
+    screen.add_sentences(&sheet.answer);
+    screen.add_rows(visible_rows(&table), table.texts);
+    Ok(screen)
+}
+
+/// The command that reproduces the worst failure of one host or rack.
+pub fn worst_command(cases: &[Case<'_>]) -> io::Result<String> {
+    worst(cases.iter().filter(|case| !case.is_pair).flat_map(Case::runs)).keep()
+}
+
 /// `groups or transactions`: what stops in the cases in which writes and quorum go on.
 fn coordinated(scenario: &Scenario, cases: &[Case<'_>]) -> String {
     let going = cases.iter().filter(|case| case.writes_and_quorum_go_on());
     let unserved: Vec<String> = going.flat_map(Case::runs).flat_map(|run| run.line.unserved.clone()).collect();
-    stopped(scenario, &unserved).join(" or ")
+    stopped(scenario, &unserved, usize::MAX).join(" or ")
 }
 
 fn sentence(scenario: &Scenario, cases: &[Case<'_>]) -> String {
     let going: Vec<&Case<'_>> = cases.iter().filter(|case| case.writes_and_quorum_go_on()).collect();
     let all = counted(cases.len(), "case");
-    let mut text = format!("{}: writes and quorum go on in {} of {all}", cases[0].kind, going.len());
+    let mut text = format!("{}: writes and the controller quorum survive in {} of {all}", cases[0].kind, going.len());
     let mut outages = Vec::new();
     for (index, attempt) in cases[0].attempts.iter().enumerate() {
         let runs = going.iter().flat_map(|case| case.attempts[index].runs);
         if let Some(longest) = runs.filter_map(outage_us).reduce(f64::max) {
-            outages.push(format!("{} by {}", Unit::Micros.show(longest), attempt.fault));
+            outages.push(format!("{} ({})", Unit::Micros.show(longest), attempt.fault));
         }
     }
     if !outages.is_empty() {
@@ -157,8 +181,8 @@ fn sentence(scenario: &Scenario, cases: &[Case<'_>]) -> String {
     text
 }
 
-/// The topics of these partitions, in words.
-fn stopped(scenario: &Scenario, unserved: &[String]) -> Vec<String> {
+/// The topics of these partitions, in words. Topics that take more than `max_width` columns are only counted.
+fn stopped(scenario: &Scenario, unserved: &[String], max_width: usize) -> Vec<String> {
     let count = |topic: &str| unserved.iter().filter(|it| topic_of(it) == topic).count();
     let mut stopped = Vec::new();
     for topic in &scenario.topics {
@@ -167,6 +191,11 @@ fn stopped(scenario: &Scenario, unserved: &[String]) -> Vec<String> {
             stopped.push(format!("{name} {} of {}", count(name), topic.partitions));
         }
     }
+    if stopped.join(", ").len() > max_width {
+        let partitions: usize = scenario.topics.iter().map(|topic| count(&topic.name.value)).sum();
+        stopped = vec![format!("{partitions} in {}", counted(stopped.len(), "topic"))];
+    }
+
     for (topic, word) in COORDINATED {
         if count(topic) > 0 {
             stopped.push(word.to_owned());
@@ -195,14 +224,14 @@ fn not_recovered<'a>(runs: impl Iterator<Item = &'a FinishedRun>) -> Cell {
 }
 
 /// The cells of [`COLUMNS`], by this run.
-fn first_cells(scenario: &Scenario, case: &Case<'_>, run: &FinishedRun) -> io::Result<Vec<Cell>> {
+fn first_cells(scenario: &Scenario, case: &Case<'_>, run: &FinishedRun, max_width: usize) -> io::Result<Vec<Cell>> {
     let writes = match Harm::of(run) {
         Harm::None | Harm::Coordinators => Cell::text("go on").toned("good"),
         Harm::Writes => Cell::text("STOP").toned("bad"),
         Harm::Unsafe => Cell::text("UNSAFE").toned("bad"),
     };
     let quorum = if case.has_quorum { Cell::text("holds") } else { Cell::text("LOST").toned("bad") };
-    let stopped = Cell::text(stopped(scenario, &run.line.unserved).join(", ")).toned("bad");
+    let stopped = Cell::text(stopped(scenario, &run.line.unserved, max_width).join(", ")).toned("bad");
     Ok(vec![Cell::text(case.name), writes.of_run(&run.keep()?), quorum, stopped])
 }
 
@@ -211,24 +240,24 @@ fn table_name(kind: &str) -> String {
 }
 
 /// The table of one kind of failure that is shown. It has the ways to fail side by side, and one command.
-fn overview(scenario: &Scenario, cases: &[Case<'_>]) -> io::Result<Table> {
+fn overview(scenario: &Scenario, cases: &[&Case<'_>]) -> io::Result<Table> {
     let heads: Vec<String> = cases[0].attempts.iter().map(|attempt| format!("outage by {}", attempt.fault)).collect();
     let mut columns = COLUMNS.to_vec();
     for head in &heads {
-        columns.push((head, "The longest wait of a partition; with > it had not ended. In us in the CSV file"));
+        columns.push((head, "The longest partition outage; > if it had not ended; microseconds in the CSV file"));
     }
     columns.push(NOT_RECOVERED);
     let kind = cases[0].kind;
     let mut table = Table::new(&format!("{}-overview", table_name(kind)), kind, COLUMNS.len(), &columns);
     for case in cases {
-        let mut row = first_cells(scenario, case, worst(case.runs()))?;
+        let mut row = first_cells(scenario, case, worst(case.runs()), MAX_TOPICS_WIDTH)?;
         for attempt in &case.attempts {
             row.push(outage(attempt.runs).of_run(&worst(attempt.runs).keep()?));
         }
         row.push(not_recovered(case.runs()));
         table.rows.push(row);
     }
-    table.below.push(format!("the worst: {}", worst(cases.iter().flat_map(Case::runs)).keep()?));
+    table.below.push(format!("the worst: {}", worst(cases.iter().copied().flat_map(Case::runs)).keep()?));
     Ok(table)
 }
 
@@ -236,11 +265,11 @@ fn overview(scenario: &Scenario, cases: &[Case<'_>]) -> io::Result<Table> {
 fn table_of_fault(scenario: &Scenario, cases: &[Case<'_>], index: usize) -> io::Result<Table> {
     let mut columns = COLUMNS.to_vec();
     columns.extend([
-        ("outage", "The longest wait of a partition if all go on; in us in the CSV file"),
+        ("outage", "The longest partition outage if writes resume; microseconds in the CSV file"),
         ("seed", "The worst seed"),
-        ("command", "Repeats the run"),
+        ("command", "Reproduces the run"),
         ("fault", "How the hosts fail"),
-        ("outage above", "If writes stop: how long they had waited when the run ended; in us in the CSV file"),
+        ("outage above", "If writes stop: the outage until the run ended; microseconds in the CSV file"),
         NOT_RECOVERED,
     ]);
     let kind = cases[0].kind;
@@ -252,7 +281,7 @@ fn table_of_fault(scenario: &Scenario, cases: &[Case<'_>], index: usize) -> io::
         let run = worst(runs);
         let harm = Harm::of(run);
         let longest = runs.iter().filter_map(outage_us).reduce(f64::max);
-        let mut row = first_cells(scenario, case, run)?;
+        let mut row = first_cells(scenario, case, run, usize::MAX)?;
         row.extend([
             Cell::number(if harm < Harm::Writes { longest } else { None }, Unit::Micros),
             Cell::text(run.child.seed),
@@ -264,4 +293,20 @@ fn table_of_fault(scenario: &Scenario, cases: &[Case<'_>], index: usize) -> io::
         table.rows.push(row);
     }
     Ok(table)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shared::load::load;
+
+    #[test]
+    fn many_stopped_topics_are_counted() {
+        let sets = Vec::from_iter((0..8).map(|topic| format!("topics.t{topic}={{ partitions = 1, replicas = 3 }}")));
+        let scenario = load("leader-failover".as_ref(), &sets).expect("a valid scenario").scenario;
+        let unserved = Vec::from_iter((0..8).map(|topic| format!("t{topic}/0")));
+
+        assert_eq!(stopped(&scenario, &unserved, MAX_TOPICS_WIDTH), ["8 in 8 topics"]);
+        assert_eq!(stopped(&scenario, &unserved[..1], MAX_TOPICS_WIDTH), ["t0 1 of 1"]);
+    }
 }

@@ -13,23 +13,24 @@ use search::seeds::Seeds;
 
 use crate::arguments::values::set;
 use crate::shared::answers::batch::{self, BatchArguments, CommandError};
-use crate::shared::answers::cluster::{ClusterArguments, describe, refuse_staged, staged};
+use crate::shared::answers::cluster::{ClusterArguments, describe, describe_briefly, refuse_staged, staged};
 use crate::shared::answers::racks;
+use crate::shared::estimate;
 use crate::shared::terminal::Terminal;
 use answer::{Attempt, Case};
 
 /// `simctl survive`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  simctl survive mine.toml                                each host, each two hosts, each rack
-  simctl survive --config server.properties --brokers 5   with the file's defaults for a topic
-  simctl survive mine.toml --fault isolate                only this way to fail
+  simctl survive mine.toml                                every host, pair of hosts and rack
+  simctl survive --config server.properties --brokers 5   one topic with the file's defaults
+  simctl survive mine.toml --fault isolate                test only network isolation
 
-The exit code is 1 if an invariant was violated. A cluster that stops serving violates none.")]
+The exit code is 1 if an invariant was violated. An outage alone is not a violation.")]
 pub struct SurviveArguments {
     #[command(flatten)]
     pub cluster: ClusterArguments,
-    /// Replace a property of all nodes, or a value of the scenario
+    /// Set a broker property, or a scenario key by its path
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// How hosts fail: kill and power_off by default, or stop or isolate
@@ -187,14 +188,14 @@ fn try_whole(
     terminal: &mut Terminal,
 ) -> Result<(), CommandError> {
     let plan = plan(scenario, &Failure { file: "no-host".to_owned(), ..Failure::default() }, "kill")?;
-    let run = batch.run(&[batch.child(&out.join("no-host.toml"), &plan, 1)], terminal)?.remove(0);
+    let run = batch.run("without failures", &[batch.child(&out.join("no-host.toml"), &plan, 1)], terminal)?.remove(0);
     let why = match run.line.unserved.first() {
-        Some(partition) => format!("{partition} takes no records"),
+        Some(partition) => format!("{partition} accepts no writes"),
         None if run.is_unsafe() => run.line.why.clone(),
         None => return Ok(()),
     };
     Err(CommandError::Usage(format!(
-        "this cluster does not serve even if no host fails: {why}\n  check its properties; this run shows more: {}",
+        "this cluster does not work even if no host fails: {why}\n  check its properties; for details, run: {}",
         run.keep()?
     )))
 }
@@ -206,7 +207,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
     let scenario = batch::warned(cluster.read(sets)?, terminal);
     if scenario.cluster.hosts().len() > HOSTS_MAX {
         return Err(CommandError::Usage(format!(
-            "this takes at most {HOSTS_MAX} hosts; ask about a smaller cluster with the same racks"
+            "`survive` supports at most {HOSTS_MAX} hosts; use a smaller cluster with the same racks"
         )));
     }
     let failures = failures(&scenario);
@@ -216,21 +217,27 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
         &batch.out,
         &marked(&format!("survive-{}-{}", scenario.name, faults.join("-")), &[scenario.resolved()], None),
     )?;
-    try_whole(&scenario, batch, &out, terminal)?;
+
+    let mut seconds = 0.0;
     let mut children = Vec::new();
     for failure in &failures {
         for (index, fault) in faults.iter().enumerate() {
             let plan = plan(&scenario, failure, fault)?;
             let file = out.join(format!("{}.toml", answer::file_name(&failure.file, index, fault)));
+            seconds += estimate::seconds_per_run(&plan) * each as f64;
             children.extend(seeds.iter().map(|seed| batch.child(&file, &plan, seed)));
         }
     }
-    let runs = batch.run(&children, terminal)?;
+    batch.announce(children.len(), seconds, terminal);
+    try_whole(&scenario, batch, &out, terminal)?;
+    let runs = batch.run("host failures", &children, terminal)?;
+
     let voters = scenario.cluster.controller_hosts();
     let mut cases = Vec::new();
     for (failure, runs) in failures.iter().zip(runs.chunks(faults.len() * each)) {
         cases.push(Case {
             kind: failure.kind,
+            is_pair: failure.kind == KINDS[1],
             name: &failure.name,
             has_quorum: 2 * voters.iter().filter(|voter| !failure.hosts.contains(voter)).count() > voters.len(),
             attempts: faults.iter().zip(runs.chunks(each)).map(|(fault, runs)| Attempt { fault, runs }).collect(),
@@ -246,7 +253,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
     let mut notes = vec![
         describe(&scenario),
         batch::conditions(&unscaled),
-        format!("hosts fail {how} and stay away; every partition is written to"),
+        format!("hosts fail {how} and stay down; every partition is written to"),
     ];
     if let Some(options) = racks::lost_rack(&scenario) {
         notes.push(format!(
@@ -255,7 +262,13 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
     }
     let mut sheet = Sheet { title: format!("what {} survives", scenario.name), notes, ..Sheet::default() };
     answer::add(&mut sheet, &scenario, &cases)?;
-    batch::publish(sheet, &runs, &out, terminal)
+
+    let mut body = answer::screen(&sheet, &scenario, &cases)?;
+    body.add_text("setup", &describe_briefly(&scenario));
+    body.add_text("limit", "tested with light traffic to every partition; failed hosts stay down, and clients stay up");
+    body.add_text("model", &batch::describe_model(&unscaled));
+    body.add_command("next", &answer::worst_command(&cases)?);
+    batch.publish(sheet, body, &runs, &out, terminal)
 }
 
 #[cfg(test)]

@@ -16,35 +16,35 @@ use crate::arguments::values::{AtMost, at_least_one, at_most, metric, set, share
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl sweep scenarios/swarm.toml --seeds 3000             three thousand seeds, on all cores
-  simctl sweep scenarios/*.toml --seeds 1..51 --max-fail all fifty of each, whatever fails
+  simctl sweep scenarios/*.toml --seeds 1..51 --max-fail all fifty seeds each, despite failures
   simctl sweep FILE --seeds 1..201 --double-run 100%         is it deterministic?
   simctl sweep FILE --seeds 1..51 --plant trunc_to_hw        how many seeds find an injected bug?
-  simctl sweep FILE --seeds 10000 --shard 2/8 --budget 30m   a part; `simctl report merge` joins
-  simctl sweep FILE --seeds 10000 --resume --shrink 2m       go on, and shrink what fails
-  simctl sweep FILE --seeds 10000 --known FILE.known.toml    fail only for what is new
+  simctl sweep FILE --seeds 10000 --shard 2/8 --budget 30m   one shard, for `simctl report merge`
+  simctl sweep FILE --seeds 10000 --resume --shrink 2m       continue, and shrink the failures
+  simctl sweep FILE --seeds 10000 --known FILE.known.toml    fail only on new failures
   simctl sweep FILE --set load.writers.rate=1k/s,2k/s,4k/s   a table and a plot over the values
 
-Each seed that does not pass is printed at once, with the command that repeats it. Its report is in
+Each distinct failure is printed with a command that reproduces it. A failed run's report is in
 results/runs/SCENARIO/SEED/. All seeds are rows of results/runs/SCENARIO/sweep.csv, and also in
-sweep.json and junit.xml beside it. The summary and report.html show the failures grouped by
+sweep.json and junit.xml beside it. summary.txt and report.html show the failures grouped by
 their cause, the faults that had an effect, and the rare code paths that were never reached.")]
 pub struct SweepArguments {
-    /// Scenario files, or names of those that `simctl list` shows
+    /// Scenario files, or built-in scenarios from `simctl list`
     #[arg(required = true, value_name = "FILE", value_parser = typed())]
     pub files: Vec<PathBuf>,
-    /// The number of seeds, from 1 on; or the seeds: 1..101, or 5,9,12..20
+    /// A seed count, a range like 1..101 (end excluded), or a list: 5,9,12
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many)]
     pub seeds: Option<Seeds>,
-    /// How many runs are active at a time; by default one for each core
+    /// The number of parallel runs; by default one per core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
     /// The folder for reports and tables
     #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
     pub out: PathBuf,
-    /// Start no more runs after this many that did not pass
+    /// Stop after this many runs have not passed
     #[arg(long, value_name = "N|all", value_parser = at_most, default_value = "20")]
     pub max_fail: AtMost,
-    /// The share of seeds that run twice, to compare traces
+    /// The percentage of seeds that run twice, to check determinism
     #[arg(long, value_name = "SHARE", value_parser = share, default_value = "0%")]
     pub double_run: u32,
     /// Inject a bug into the broker; `simctl list --plants` names them
@@ -52,7 +52,7 @@ pub struct SweepArguments {
     pub plant: Option<String>,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property or a value of the scenario; A,B,C sweeps over these
+    /// Set a broker property or scenario key; A,B,C tries each value
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// Also show and plot these metrics, like rebalances,dip
@@ -67,30 +67,30 @@ pub struct SweepArguments {
     /// Start no more runs after this wall time; exit code 124
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub budget: Option<Duration>,
-    /// Keep the runs that an earlier sweep into the same folder has made
+    /// Skip the seeds that an earlier sweep in the same folder completed
     #[arg(long)]
     pub resume: bool,
-    /// Shrink one run of each group of failures, with this CPU time each
+    /// Shrink one run per distinct failure, with this CPU time each
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub shrink: Option<Duration>,
-    /// Keep plans that reach something new here; half the seeds vary them
+    /// Save scenarios that add coverage in DIR; half the seeds mutate them
     #[arg(long, value_name = "DIR", value_parser = typed(), conflicts_with_all = ["known", "sets", "config", "brokers", "profile"])]
     pub corpus: Option<PathBuf>,
     #[command(flatten)]
     pub night: NightlyOptions,
-    /// Leave time and memory out of the files, to compare them
+    /// Omit CPU time and memory use, so that result files can be diffed
     #[arg(long)]
     pub no_cost: bool,
     /// `json-lines`: events on standard output, text on standard error
     #[arg(long, value_name = "FORM", default_value = "human", hide_default_value = true, hide_possible_values = true)]
     pub message_format: MessageFormat,
-    /// Also write the folders of runs that pass
+    /// Also write the reports of runs that pass
     #[arg(long)]
     pub keep: bool,
-    /// Also show seeds that pass, and what never occurred
+    /// Print every seed, the full tables, and the coverage gaps
     #[arg(short, long, conflicts_with = "quiet")]
     pub verbose: bool,
-    /// Show no head line
+    /// Do not print the header line and the cost estimate
     #[arg(short, long)]
     pub quiet: bool,
 }

@@ -20,14 +20,20 @@ use search::sweep::table;
 use search::sweep::totals::{SweepCost, Totals, WIDTH, verdict_line, verdict_word};
 use serde_json::{Value, json};
 
+use super::plots;
+use super::screen::SweepResult;
 use crate::arguments::commands::CommandArguments;
 use crate::arguments::nightly::NightlyFiles;
+use crate::shared::answers::screen::Screen;
 use crate::shared::subject::SubjectArguments;
 use crate::shared::terminal::Terminal;
 use crate::shrink::{self, ShrinkArguments};
 
 /// The most failures of a nightly sweep that are shrunk, so that a build that breaks many rules still gets its report.
 const SHRUNK_MAX: usize = 20;
+
+/// The file with the full tables.
+const SUMMARY: &str = "summary.txt";
 
 /// What to do with the runs.
 pub struct Conclusion<'a> {
@@ -67,7 +73,12 @@ impl Conclusion<'_> {
         let mut nightly =
             self.night.map(|files| NightlySweep::of(&files.known, parts, lacks_parts, files.trend.clone()));
         let mut errors = Vec::new();
+        let mut plots = Vec::new();
         for part in parts {
+            match plots::write(self.out, part) {
+                Ok(paths) => plots.extend(paths),
+                Err(error) => errors.push(error),
+            }
             errors.extend(table::finish(self.out, part, &overview.groups, &ending.absent, nightly.as_ref()).err());
         }
         if let Some(nightly) = &mut nightly {
@@ -104,41 +115,45 @@ impl Conclusion<'_> {
                 None
             }
         };
+        let tables = |out: &Path, all: bool| {
+            let mode = Part::whose(parts).map(|mode| wrap("  mode     ", &words_of(&mode), " ", WIDTH));
+            [totals.verdicts(), mode.unwrap_or_default(), failures(out, all), totals.details(all)].concat()
+        };
+        let summary = format!("{}\n{}\n", tables(Path::new(""), true).join("\n"), verdict_line(shown));
+        errors.extend(folder::save_as(&page_path(self.out, parts, SUMMARY), SUMMARY, summary.as_bytes()).err());
         for error in &errors {
             terminal.error(&format!("error: {error}"));
         }
         let code = if errors.is_empty() || code == INTERRUPTED { code } else { BUG };
         let shown = if code == BUG { BUG } else { shown };
 
-        let mut lines = totals.verdicts();
-        if let Some(whose) = Part::whose(parts) {
-            lines.extend(wrap("  mode     ", &words_of(&whose), " ", WIDTH));
+        let mut footer = Screen::default();
+        footer.add_list(plots.iter().map(|plot| vec![format!("plot   {}", plot.display())]).collect());
+        if let Some(page) = &page {
+            footer.add_path("page", page);
         }
-        lines.extend(failures(self.out, self.verbose));
-        lines.extend(totals.details(self.verbose));
-        lines.extend(ending.cost.as_ref().map(SweepCost::line));
-        lines.push(match &nightly {
-            Some(nightly) => format!("{}   the night is {}", verdict_line(shown), nightly.headline()),
-            None => verdict_line(shown),
-        });
-        lines.extend(ending.notes.iter().chain(&ending.absent).cloned());
-        let name = |plain: &str| parts[0].head.order.file_name(plain);
-        let others = if parts.len() > 1 { format!("; the same for {} more", parts.len() - 1) } else { String::new() };
-        lines.push(format!("table  {}", parts[0].path(self.out, "sweep.csv").display()));
-        lines.push(format!("       and beside it {} and {}{others}", name("sweep.json"), name("junit.xml")));
-        lines.extend(page.as_ref().map(|page| format!("page   {}", page.display())));
-        let next = nightly.as_ref().map_or_else(|| overview.next(self.out), |nightly| nightly.next(self.out));
-        lines.extend(next.map(|command| format!("next   {command}")));
-        for mut command in overview.commands() {
-            if let Some(files) = self.night {
-                // The commands of programs come last.
-                command.insert_str(command.find(" --seeds ").unwrap_or(command.len()), &files.options);
-            }
-            lines.push(format!("again  {command}"));
-        }
+        self.add_commands(&mut footer, &overview, nightly.as_ref());
+
+        let text = if terminal.is_brief(self.verbose) {
+            let nightly = nightly.as_ref();
+            SweepResult { parts, totals: &totals, overview: &overview, nightly, ending, code: shown, out: self.out }
+                .render(footer)
+        } else {
+            let mut lines = tables(self.out, self.verbose);
+            lines.extend(ending.cost.as_ref().map(SweepCost::line));
+            lines.push(match &nightly {
+                Some(nightly) => format!("{}   the night is {}", verdict_line(shown), nightly.headline()),
+                None => verdict_line(shown),
+            });
+            lines.extend(ending.notes.iter().chain(&ending.absent).cloned());
+            lines.extend(self.table_lines(parts));
+            lines.push(footer.render(usize::MAX));
+            lines.join("\n")
+        };
         // A reader that has taken the first line may close the pipe.
-        terminal.print_result(&lines[0]);
-        terminal.print_result(&lines[1..].join("\n"));
+        for piece in text.splitn(2, '\n') {
+            terminal.print_result(piece);
+        }
 
         for group in data["groups"].as_array().expect("an overview has a list of groups") {
             terminal.event("group", group.clone());
@@ -157,6 +172,32 @@ impl Conclusion<'_> {
         code
     }
 
+    fn table_lines(&self, parts: &[Part]) -> [String; 2] {
+        let name = |plain: &str| parts[0].head.order.file_name(plain);
+        let others = if parts.len() > 1 { format!("; the same for {} more", parts.len() - 1) } else { String::new() };
+        [
+            format!("table  {}", parts[0].path(self.out, "sweep.csv").display()),
+            format!("       and beside it {} and {}{others}", name("sweep.json"), name("junit.xml")),
+        ]
+    }
+
+    /// Adds the lines `next` and `again`.
+    fn add_commands(&self, footer: &mut Screen, overview: &Overview<'_>, nightly: Option<&NightlySweep<'_>>) {
+        if let Some(next) = nightly.map_or_else(|| overview.next(self.out), |nightly| nightly.next(self.out)) {
+            footer.add_command("next", &next);
+        }
+
+        let mut lines = Vec::new();
+        for mut command in overview.commands() {
+            if let Some(files) = self.night {
+                // The commands of programs come last.
+                command.insert_str(command.find(" --seeds ").unwrap_or(command.len()), &files.options);
+            }
+            lines.push(vec![format!("again  {command}")]);
+        }
+        footer.add_list(lines);
+    }
+
     /// Shrinks a run of each failure that makes the nightly sweep red: first one of each cause.
     fn shrink_failures(&self, nightly: &mut NightlySweep<'_>, errors: &mut Vec<io::Error>, terminal: &mut Terminal) {
         let failures = &mut nightly.alarms;
@@ -166,7 +207,7 @@ impl Conclusion<'_> {
             index > 0 && failures[index].cause > 0 && failures[index - 1].cause == failures[index].cause
         });
         if self.shrink.is_some() && order.len() > SHRUNK_MAX {
-            terminal.error(&format!("note: only {SHRUNK_MAX} of {} alarms are shrunk", order.len()));
+            terminal.error(&format!("note: only {SHRUNK_MAX} of {} failures will be shrunk", order.len()));
         }
         for index in order.into_iter().take(SHRUNK_MAX) {
             failures[index].shrunk = failures[index].to_shrink().and_then(|run| self.shrunk(run, errors, terminal));
@@ -182,7 +223,9 @@ impl Conclusion<'_> {
         let arguments =
             ShrinkArguments { subject, output: None, budget, jobs: self.jobs, commands: CommandArguments::default() };
         let shrunk = shrink::smallest(&arguments, terminal);
-        terminal.print_result("");
+        if !terminal.is_brief(self.verbose) {
+            terminal.print_result("");
+        }
         match shrunk {
             Ok(shrunk) => shrunk.ok(),
             Err(error) => {

@@ -1,7 +1,7 @@
 //! The order of a sweep's values from easy to hard, and the value at which latency bends.
 
 use collections::StableSort;
-use report::metrics::MetricValues;
+use report::metrics::{MetricValues, Unit};
 use scenario::units;
 
 /// With a lower p99, records that a short phase lacks are only on their way.
@@ -81,6 +81,17 @@ pub fn knee(points: &[MetricValues]) -> Knee {
         }
     }
     Knee::NotReached
+}
+
+/// Why a point lies beyond the knee.
+pub fn describe_cause(point: &MetricValues) -> String {
+    if is_overloaded(point) {
+        let [offered, acked] =
+            ["offered", "throughput"].map(|key| Unit::PerSecond.show(point.get(key).copied().unwrap_or(0.0)));
+        format!("the cluster acknowledges only {acked} of the offered {offered}")
+    } else {
+        format!("the p99 produce latency is {}, more than twice its best value", Unit::Micros.show(p99(point)))
+    }
 }
 
 #[cfg(test)]

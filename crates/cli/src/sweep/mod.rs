@@ -7,13 +7,16 @@
 pub mod arguments;
 pub mod conclusion;
 mod knee;
+mod plots;
 pub mod programs;
 mod progress;
+mod screen;
 mod start;
 pub mod values;
 
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 use computer::exit::{BUG, INTERRUPTED, USAGE};
 use computer::{interrupt, pool};
@@ -23,17 +26,21 @@ use search::child::{ChildRun, Report};
 use search::seeds::Seeds;
 use search::sweep::corpus::{Corpus, CorpusError};
 use search::sweep::engine::Engine;
+use search::sweep::overview::Overview;
 use search::sweep::part::{Order, Part};
 use search::sweep::totals::{SweepCost, Totals, verdict_line};
 use serde_json::json;
 
 use crate::check::{plant, read_all};
 use crate::run::arguments::RunArguments;
+use crate::shared::answers::screen::Screen;
+use crate::shared::estimate;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 use arguments::{MessageFormat, SweepArguments};
 use conclusion::{Conclusion, claim_files};
 use progress::Printer;
+use screen::SweepResult;
 
 /// Runs `simctl sweep`.
 pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<u8> {
@@ -83,7 +90,10 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         Err(error) => return Ok(terminal.refuse(&error.to_string())),
     };
     let at_once = pool::jobs(jobs);
-    announce(&parts, at_once, arguments.quiet, terminal);
+    if !arguments.quiet {
+        announce_cost(&parts, &readings, at_once, budget, terminal);
+    }
+    announce(&parts, at_once, arguments.quiet || terminal.is_brief(verbose), terminal);
     let child = |file: usize, seed: u64| ChildRun {
         sets: sets.clone(),
         plant: arguments.plant.clone(),
@@ -103,6 +113,26 @@ fn read_plan(file: &Path) -> Option<Scenario> {
     load(file, &[]).ok().map(|reading| reading.scenario)
 }
 
+/// Prints the expected cost of the runs that are still to be made.
+fn announce_cost(parts: &[Part], readings: &[Reading], jobs: usize, budget: Option<Duration>, terminal: &mut Terminal) {
+    let mut count = 0;
+    let mut seconds = 0.0;
+    for (part, reading) in parts.iter().zip(readings) {
+        let remaining = part.planned().saturating_sub(part.records.len());
+        let runs_per_seed = 1.0 + f64::from(part.head.order.double_run) / 1e6;
+        count += remaining;
+        seconds += remaining as f64 * runs_per_seed * estimate::seconds_per_run(&reading.scenario);
+    }
+
+    let jobs = jobs.min(count);
+    let mut runs = history::counted(count, "run");
+    if let Some(budget) = budget {
+        runs.insert_str(0, "up to ");
+        seconds = seconds.min(budget.as_secs_f64() * jobs as f64);
+    }
+    estimate::announce(&runs, seconds, jobs, terminal);
+}
+
 /// Prints what is going to run.
 fn announce(parts: &[Part], at_once: usize, quiet: bool, terminal: &mut Terminal) {
     let head = &parts[0].head;
@@ -112,7 +142,7 @@ fn announce(parts: &[Part], at_once: usize, quiet: bool, terminal: &mut Terminal
     let event = json!({ "command": order.command(), "build": head.build, "planned": planned, "resumed": resumed, "canary": head.canary });
     terminal.event("started", event);
     let what = if parts.len() == 1 { head.scenario.clone() } else { format!("{} scenarios", parts.len()) };
-    let mut text = format!("sweep {what}  seeds {}  {at_once} at a time", order.seeds);
+    let mut text = format!("sweep {what}  {}  {at_once} at a time", order.seeds.describe());
     if let Some(shard) = order.shard {
         text.push_str(&format!("  shard {shard}"));
     }
@@ -120,7 +150,7 @@ fn announce(parts: &[Part], at_once: usize, quiet: bool, terminal: &mut Terminal
         text.push_str(&format!("  {} of the seeds twice", show_share(order.double_run)));
     }
     if resumed > 0 {
-        text.push_str(&format!("  {resumed} of {planned} done before"));
+        text.push_str(&format!("  {resumed} of {planned} already done"));
     }
     if !quiet {
         drop(terminal.print(&text));
@@ -140,6 +170,9 @@ pub fn several(
         ..Order::new(&arguments.files, seeds, &arguments.sets)
     };
     let mut parts = parts(&order, readings, terminal);
+    if !arguments.quiet {
+        announce_cost(&parts, readings, pool::jobs(None), None, terminal);
+    }
     let engine = Engine {
         child: &|file, seed| arguments.child(&arguments.files[file], seed),
         room: pool::jobs(None).into(),
@@ -151,12 +184,26 @@ pub fn several(
     };
     let ending = engine.run(&mut parts, &mut [], &mut Printer::new(terminal, arguments.verbose))?;
     let totals = Totals::of(&parts);
+    let code = if totals.worst() == 0 || ending.code == BUG { ending.code } else { totals.worst() };
+    let again = format!("simctl run {} --seed {seeds}{}", order.file_words(), order.options());
+
+    if terminal.is_brief(arguments.verbose) {
+        let mut footer = Screen::default();
+        footer.add_command("again", &again);
+        let overview = &Overview::of(&parts);
+        let out = &arguments.out;
+        let result =
+            SweepResult { parts: &parts, totals: &totals, overview, nightly: None, ending: &ending, code, out };
+        terminal.print_result(&result.render(footer));
+        return Ok(ending.exit_code(totals.worst()));
+    }
+
     let mut lines = totals.verdicts();
     lines.extend(totals.unavailable());
     lines.extend(ending.cost.as_ref().map(SweepCost::line));
-    lines.push(verdict_line(if totals.worst() == 0 || ending.code == BUG { ending.code } else { totals.worst() }));
+    lines.push(verdict_line(code));
     lines.extend(ending.notes.iter().cloned());
-    lines.push(format!("again  simctl run {} --seed {seeds}{}", order.file_words(), order.options()));
+    lines.push(format!("again  {again}"));
     terminal.print_result(&lines.join("\n"));
     Ok(ending.exit_code(totals.worst()))
 }
@@ -169,7 +216,7 @@ fn parts(order: &Order, readings: &[Reading], terminal: &mut Terminal) -> Vec<Pa
             let one = &order.files[before];
             let other = &order.files[index];
             terminal.error(&format!(
-                "warning: {one} and {other} are both called `{name}`: the report of the one replaces that of the other"
+                "warning: {one} and {other} are both called `{name}`: their reports overwrite each other"
             ));
         }
     }

@@ -15,6 +15,7 @@ use search::sweep::verdict::SweepVerdict;
 use super::conclusion::{Conclusion, claim_files};
 use super::progress::Printer;
 use crate::arguments::nightly::NightlyFiles;
+use crate::shared::estimate;
 use crate::shared::terminal::Terminal;
 
 /// Makes runs like `child` with each seed, `repeat` times if that is given.
@@ -36,11 +37,13 @@ pub fn of_programs(
     }
     let mut appenders = [Appender::begin(out, &parts[0])?];
     let planned = parts[0].planned();
-    terminal.print_result(&format!(
-        "test {}  {planned} runs, up to {} at a time",
-        scenario.name,
-        room.most.min(planned)
-    ));
+    let jobs = room.most.min(planned);
+    let seconds = planned as f64 * estimate::real_seconds_per_run(scenario);
+    estimate::announce(&history::counted(planned, "run"), seconds, jobs, terminal);
+    if !terminal.is_brief(verbose) {
+        terminal.print_result(&format!("test {}  {planned} runs, up to {jobs} at a time", scenario.name));
+    }
+
     let engine = Engine {
         corpora: &[],
         child: &|_, seed| ChildRun { seed, ..child.clone() },
@@ -54,6 +57,8 @@ pub fn of_programs(
     let mut ending = engine.run(&mut parts, &mut appenders, &mut printer)?;
     let records = &parts[0].records;
     let failed = records.iter().filter(|record| record.verdict == SweepVerdict::Fail).count();
-    ending.notes.insert(0, format!("failed {failed} of {}", records.len()));
+    if !terminal.is_brief(verbose) {
+        ending.notes.insert(0, format!("failed {failed} of {}", records.len()));
+    }
     Ok(Conclusion { out, shrink: None, jobs: None, verbose, night }.draw(&parts, &ending, terminal))
 }

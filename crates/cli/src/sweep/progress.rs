@@ -1,7 +1,6 @@
 //! Prints the runs of a sweep as they end, and how many are left.
 
 use std::io;
-use std::time::Duration;
 
 use report::times::clock;
 use search::sweep::engine::{Observer, Progress};
@@ -13,16 +12,16 @@ use crate::shared::terminal::Terminal;
 
 pub struct Printer<'a> {
     terminal: &'a mut Terminal,
-    show_passing: bool,
+    verbose: bool,
     /// Whether to print a command for each run that did not pass.
     commands: bool,
-    /// When the progress was last written to a log.
-    reported: Duration,
+    /// The seed of the first run that did not pass.
+    first_failure: Option<u64>,
 }
 
 impl<'a> Printer<'a> {
-    pub const fn new(terminal: &'a mut Terminal, show_passing: bool) -> Self {
-        Self { terminal, show_passing, commands: false, reported: Duration::ZERO }
+    pub const fn new(terminal: &'a mut Terminal, verbose: bool) -> Self {
+        Self { terminal, verbose, commands: false, first_failure: None }
     }
 
     pub const fn with_commands(mut self, commands: bool) -> Self {
@@ -47,7 +46,10 @@ impl<'a> Printer<'a> {
         });
         self.terminal.event("run", event);
         let has_passed = *verdict == SweepVerdict::Pass;
-        if has_passed && !self.show_passing {
+        if !has_passed {
+            self.first_failure.get_or_insert(*seed);
+        }
+        if self.terminal.is_brief(self.verbose) || has_passed && !self.verbose {
             return Ok(());
         }
         let trace = match trace {
@@ -77,12 +79,8 @@ impl Observer for Printer<'_> {
     }
 
     fn progress(&mut self, progress: Progress) {
-        if self.terminal.is_live() {
-            self.terminal.progress(&line(progress));
-        } else if progress.elapsed - self.reported >= Duration::from_secs(10) {
-            self.reported = progress.elapsed;
-            self.terminal.error(&line(progress));
-        }
+        let first = self.first_failure.map_or(String::new(), |seed| format!("  (first failure: seed {seed})"));
+        self.terminal.progress(&format!("{}{first}", line(progress)));
     }
 }
 
@@ -93,5 +91,5 @@ fn line(Progress { ended, not_passed, total, elapsed }: Progress) -> String {
     let rate = ended as f64 / elapsed.as_secs_f64().max(1e-9);
     let passed = ended - not_passed;
     let rest = clock(elapsed.mul_f64((total - ended) as f64 / ended as f64));
-    format!("  {ended} of {total}  {rate:.1}/s  {passed} passed, {not_passed} not  {rest} to go")
+    format!("  {ended} of {total}  {rate:.1}/s  {passed} passed, {not_passed} did not  {rest} left")
 }

@@ -9,7 +9,7 @@ use search::sweep::journal::{self, JournalError};
 use search::sweep::part::{Difference, Part};
 use search::sweep::table::Appender;
 
-const ANEW: &str = "without --resume the sweep begins anew";
+const RESTART_HINT: &str = "omit --resume to start over";
 
 /// Why a sweep cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -19,9 +19,10 @@ pub(super) enum StartError {
     Unwritable { cause: io::Error },
     #[error(transparent)]
     Journal(#[from] JournalError),
-    #[error("cannot resume {}: {difference}; {ANEW}", journal.display())]
+    #[error("cannot resume {}: {difference}; {RESTART_HINT}", journal.display())]
     Different { journal: PathBuf, difference: Difference },
-    #[error("cannot resume {}: it has the seeds {seeds}, which --seeds must include; {ANEW}", journal.display())]
+    #[error("cannot resume {}: the earlier sweep used the seeds {seeds}, which --seeds must include; \
+     {RESTART_HINT}", journal.display())]
     OtherSeeds { journal: PathBuf, seeds: Seeds },
     #[error("failed to start a run: {cause}")]
     Canary { cause: io::Error },

@@ -3,7 +3,7 @@
 use computer::folder::marked;
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
-use report::metrics::{self, Amount, Amounts, MetricValues, NotRecovered, Ranking, Unit};
+use report::metrics::{self, Amount, Amounts, Kind, MetricValues, NotRecovered, Ranking, Unit};
 use report::svg::SERIES;
 use scenario::metric::{Metric, View};
 use search::child::{ChildRun, Report};
@@ -12,6 +12,9 @@ use super::arguments::{MessageFormat, SweepArguments};
 use super::knee::{self, Knee, knee};
 use crate::arguments::nightly::NightlyOptions;
 use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
+use crate::shared::answers::pairs::is_harm;
+use crate::shared::answers::screen::{Screen, paragraph, visible_rows};
+use crate::shared::estimate;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 
@@ -75,13 +78,16 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     } = arguments
     else {
         return Err(CommandError::Usage(
-            "a sweep over values takes no --shard, --budget, --resume, --shrink, --known or --double-run".to_owned(),
+            "a sweep over values does not support --shard, --budget, --resume, --shrink, --corpus, --known \
+             or --double-run"
+                .to_owned(),
         ));
     };
     let lists = lists(sets);
     let ([file], [List { index, key, values }]) = (&files[..], &lists[..]) else {
         return Err(CommandError::Usage(
-            "a sweep over values takes one scenario and one list; put other commas in quotation marks".to_owned(),
+            "a sweep over values takes one scenario and one --set KEY=A,B,C; quote other values that contain commas"
+                .to_owned(),
         ));
     };
     if values.len() > VALUES_MAX {
@@ -97,6 +103,8 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     batch::limit(seeds.len() * values.len())?;
     let mut children = Vec::new();
     let mut notes = Vec::new();
+    let mut models = Vec::new();
+    let mut seconds = 0.0;
     let mut name = String::new();
     for value in values {
         let mut sets = sets.clone();
@@ -104,6 +112,8 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
         let reading = load(file, &sets)?;
         let scenario = if children.is_empty() { batch::warned(reading, terminal) } else { reading.scenario };
         notes.push(batch::conditions(&scenario));
+        models.push(batch::describe_model(&scenario));
+        seconds += seeds.len() as f64 * estimate::seconds_per_run(&scenario);
         name = scenario.name;
         let report = if arguments.keep { Report::Always } else { Report::Never };
         let child = ChildRun {
@@ -117,12 +127,45 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     }
     notes.dedup();
     let out = batch::folder_of(&arguments.out.join(&name), &marked("values", sets, plant.as_deref()))?;
-    let runs = BatchArguments { out: out.clone(), jobs: arguments.jobs, timeout: arguments.timeout }
-        .run(&children, terminal)?;
+    let &SweepArguments { jobs, timeout, verbose, .. } = arguments;
+    let batch = BatchArguments { out: out.clone(), jobs, timeout, verbose };
+    if !arguments.quiet {
+        batch.announce(children.len(), seconds, terminal);
+    }
+    let runs = batch.run("sweep", &children, terminal)?;
 
     let mut sheet = Sheet { title: format!("{name} over {key}"), notes, ..Sheet::default() };
-    fill(&mut sheet, key, values, &runs.chunks(seeds.len()).collect::<Vec<_>>(), &arguments.metrics);
-    batch::publish(sheet, &runs, &out, terminal)
+    let runs_by_value = Vec::from_iter(runs.chunks(seeds.len()));
+    fill(&mut sheet, key, values, &runs_by_value, &arguments.metrics);
+
+    let table = &sheet.tables[0];
+    let amounts = Vec::from_iter(runs.iter().map(|run| run.line.amounts()));
+    let mut body = Screen::default();
+    body.add_sentences(&sheet.answer);
+    body.add_rows(visible_rows(table), table.texts);
+    body.add_sentences(&metrics::explain_missing(&arguments.metrics, &Vec::from_iter(&amounts)));
+    body.add_names("harm", "in the worst run", &worst_harm(values, &runs_by_value));
+    body.add_text("seeds", &table.title.to_lowercase());
+    models.dedup();
+    body.add_list(models.iter().map(|model| paragraph("model  ", model)).collect());
+    batch.publish(sheet, body, &runs, &out, terminal)
+}
+
+/// The largest amount of each kind of harm, with the value at which it occurred. Medians would hide it.
+fn worst_harm(values: &[&str], runs: &[&[FinishedRun]]) -> Vec<String> {
+    let mut harms = Vec::new();
+    for kind in Metric::all().into_iter().map(Kind::of).filter(is_harm) {
+        let mut amounts = Vec::new();
+        for (value, own) in values.iter().zip(runs) {
+            amounts.extend(own.iter().filter_map(|run| Some((value, run.line.amount(&kind.key)?))));
+        }
+        if let Some((value, worst)) = amounts.into_iter().max_by(|(_, a), (_, b)| a.value.total_cmp(&b.value))
+            && worst.value > 0.0
+        {
+            harms.push(format!("{} {} at {value}", kind.key, kind.unit.show_amount(worst)));
+        }
+    }
+    harms
 }
 
 /// `runs` has those of each value.
@@ -136,15 +179,16 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]], 
     let (verdict, answer) = match knee {
         Knee::At(at) => (
             format!("KNEE AT {}", values[at]),
-            format!("At {} p99 has doubled, or less than 97 % of the load is acknowledged.", values[at + 1]),
+            format!("At {}, {}.", values[at + 1], knee::describe_cause(&points[at + 1])),
         ),
         Knee::NotReached => (
             "NO KNEE".to_owned(),
-            "The cluster keeps up at every value, and p99 does not double on the way.".to_owned(),
+            "The cluster keeps up at every value, and the p99 produce latency never doubles.".to_owned(),
         ),
-        Knee::BeforeFirst => {
-            ("NO KNEE".to_owned(), format!("The cluster does not keep up at {}; add an easier value.", values[0]))
-        }
+        Knee::BeforeFirst => (
+            "NO KNEE".to_owned(),
+            format!("The cluster is already overloaded at {}; add a less demanding value.", values[0]),
+        ),
     };
     sheet.set_verdict(&verdict, "warn");
     sheet.answer = vec![answer];
@@ -153,12 +197,12 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]], 
     sheet.notes.extend(metrics::explain_missing(requested, &Vec::from_iter(&amounts)));
     let all = metrics::distinct_in(&Vec::from_iter(&amounts));
     let kinds = Vec::from_iter(all.iter().filter(|kind| kind.is_of_run() && kind.is_shown(View::Column, requested)));
-    let mut columns = vec![("value", "A click shows the command of its first seed")];
+    let mut columns = vec![("value", "The value of the swept key; click for the command of its first seed")];
     columns.extend(kinds.iter().map(|kind| (kind.key.as_str(), kind.meaning.as_str())));
     columns.extend([
         ("passed", "Seeds that met all expectations"),
-        ("knee", "The last value before the bend"),
-        ("command", "Of the first seed"),
+        ("knee", "The last value before p99 doubles or the cluster is overloaded"),
+        ("command", "Reproduces the first seed"),
     ]);
     let title = if let [only] = runs[0] {
         format!("Seed {}", only.child.seed)
@@ -235,14 +279,14 @@ fn add_further(sheet: &mut Sheet, values: &[&str], runs: &[&[FinishedRun]]) {
     let amounts: Vec<Vec<Amounts>> =
         runs.iter().map(|own| own.iter().map(|run| run.line.amounts()).collect()).collect();
     let columns = [
-        ("figure", "Of the run, of a load or group, or of an SLO"),
-        ("value", "Of the key"),
-        ("median", "Of its seeds; > marks a lower bound"),
-        ("worst", "Of its seeds"),
-        ("seeds", "Those that have the figure"),
-        ("unit", "Of the median and the worst"),
+        ("figure", "A metric of the whole run, a workload, a group or an SLO"),
+        ("value", "The value of the swept key"),
+        ("median", "The median over the seeds; > marks a lower bound"),
+        ("worst", "The worst result of any seed"),
+        ("seeds", "The number of seeds that measured the metric"),
+        ("unit", "The unit of the median and the worst result"),
     ];
-    let mut table = Table { hidden: 1, is_grouped: true, ..Table::new("figures", "Further figures", 2, &columns) };
+    let mut table = Table { hidden: 1, is_grouped: true, ..Table::new("figures", "Other metrics", 2, &columns) };
     for kind in metrics::distinct_in(&Vec::from_iter(amounts.iter().flatten())) {
         let is_further =
             if kind.metric.is_in(View::Column) { !kind.is_of_run() } else { kind.is_shown(View::Key, &[]) };

@@ -129,7 +129,7 @@ impl Divergence {
     pub fn short(&self) -> String {
         match self {
             Self::Gone { pairs } => {
-                format!("two runs differed; the place was not found with {pairs} more pairs of runs")
+                format!("two runs of one seed differed, but {pairs} more pairs of runs did not show where")
             }
             Self::Ended { last_line } => format!("the second of two runs did not end: {last_line}"),
             Self::At { both, within: true, .. } => {

@@ -8,15 +8,15 @@ use serde::{Deserialize, Serialize};
 /// The most seeds at a time. More would take years.
 const MAX_SEEDS: u64 = 10_000_000;
 
-const FORMS: &str = "`1..101` (without the 101), or a list like `5,9,12..20`";
+const FORMS: &str = "a range like `1..101` (end excluded), or a list like `5,9,12..20`";
 
 /// Why a text names no seeds.
 #[derive(PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SeedsError {
-    #[error("`{text}` is no seed: a whole number from 0 on, {FORMS}")]
+    #[error("`{text}` is not a seed: expected a non-negative integer, {FORMS}")]
     NoSeed { text: String },
-    #[error("the range is empty: A..B is from A up to, and without, B")]
+    #[error("the range is empty: A..B excludes B, so B must be greater than A")]
     EmptyRange,
     #[error("{count} seeds are too many; one command runs at most {MAX_SEEDS}")]
     TooMany { count: u64 },
@@ -82,6 +82,15 @@ impl Seeds {
             [range] if range.end == range.start + 1 => Some(range.start),
             _ => None,
         }
+    }
+
+    /// The seeds in words, with inclusive ranges: `seeds 1 to 6`.
+    pub fn describe(&self) -> String {
+        let mut ranges = Vec::new();
+        for &Range { start, end } in &self.0 {
+            ranges.push(if end == start + 1 { start.to_string() } else { format!("{start} to {}", end - 1) });
+        }
+        format!("{} {}", if self.only().is_some() { "seed" } else { "seeds" }, ranges.join(", "))
     }
 
     pub fn contains(&self, seed: u64) -> bool {
@@ -195,8 +204,8 @@ mod tests {
         for (text, why) in [
             ("5..5", "empty"),
             ("9..2", "empty"),
-            ("x", "`x` is no seed"),
-            ("1,,2", "`` is no seed"),
+            ("x", "`x` is not a seed"),
+            ("1,,2", "`` is not a seed"),
             ("1-5", "1..101"),
         ] {
             assert!(Seeds::read(text).unwrap_err().to_string().contains(why), "{text}");
@@ -208,6 +217,7 @@ mod tests {
     #[test]
     fn a_single_number_can_be_a_count() {
         assert_eq!(Seeds::read_many("100"), Seeds::read("1..101"));
+        assert_eq!(Seeds::read_many("6").unwrap().describe(), "seeds 1 to 6");
         assert_eq!(Seeds::read_many("7..8").unwrap().only(), Some(7));
         assert_eq!(Seeds::read_many("5,7").unwrap().iter().collect::<Vec<_>>(), [5, 7]);
         assert!(Seeds::read_many("0").is_err() && Seeds::read_many("-5").is_err());

@@ -20,13 +20,13 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'
 pub enum TokenError {
     #[error("the token is damaged at `{part}`; copy it again from token.txt or report.html")]
     Damaged { part: String },
-    #[error("the token is cut short; its form is {PREFIX}SCENARIO:SEED:PLAN:BUILD:TRACE:OPTIONS")]
+    #[error("the replay token is truncated; expected {PREFIX}SCENARIO:SEED:PLAN:BUILD:TRACE:OPTIONS")]
     CutShort,
-    #[error("the token's trace, `{trace}`, does not have eight digits")]
+    #[error("the token's trace hash, `{trace}`, does not have eight digits")]
     InvalidTrace { trace: String },
-    #[error("the token's seed, `{seed}`, is no number")]
+    #[error("the token's seed, `{seed}`, is not a number")]
     InvalidSeed { seed: String },
-    #[error("the options differ from those of the run: the token's end was cut or changed")]
+    #[error("the token's options differ from those of the original run: its end was truncated or edited")]
     OtherOptions,
 }
 

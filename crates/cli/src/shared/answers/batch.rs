@@ -9,13 +9,15 @@ use computer::exit::{INTERRUPTED, UNFIT};
 use computer::{folder, interrupt, pool};
 use pages::sheet::Sheet;
 use real_cluster::order::OrderError;
-use report::{Usage, Verdict};
-use scenario::{Reading, Rejection, Scenario};
+use report::{SimulationMode, Usage, Verdict};
+use scenario::{Conduct, Reading, Rejection, Scenario};
 use search::child::ChildRun;
 use search::run_summary::RunSummary;
 use server::paths::typed;
 
+use super::screen::{MAX_FAILURE_LINES, MAX_LINES, Screen};
 use crate::arguments::values::{at_least_one, time};
+use crate::shared::estimate;
 use crate::shared::terminal::Terminal;
 
 /// How the runs of a command are made.
@@ -24,12 +26,15 @@ pub struct BatchArguments {
     /// The folder for reports
     #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
     pub out: PathBuf,
-    /// How many runs are active at a time; by default one for each core
+    /// The number of parallel runs; by default one per core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
     /// The CPU time limit of each run (wall time: 5x)
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
     pub timeout: Duration,
+    /// Print the full tables
+    #[arg(short, long)]
+    pub verbose: bool,
 }
 
 /// The most runs of one command. Their results are kept in memory.
@@ -117,29 +122,10 @@ impl FinishedRun {
     }
 }
 
-/// Publishes the sheet of these runs, and returns the exit code. A violated guarantee replaces its verdict.
-pub fn publish(
-    mut sheet: Sheet,
-    runs: &[FinishedRun],
-    out: &Path,
-    terminal: &mut Terminal,
-) -> Result<u8, CommandError> {
-    let broken: Vec<&FinishedRun> = runs.iter().filter(|run| run.is_unsafe()).collect();
-    if let Some(first) = broken.first() {
-        let count = broken.len();
-        let why = &first.line.why;
-        let command = first.keep()?;
-        sheet.set_verdict("FAIL", "bad");
-        sheet.answer.insert(0, format!("An invariant was violated in {count} of the runs, first {why}: {command}"));
-    }
-    publish_sheet(&sheet, out, terminal)?;
-    Ok(if broken.is_empty() { 0 } else { Verdict::Safety.exit_code() })
-}
-
 /// Refuses a command with too many runs, before they are planned.
 pub fn limit(runs: usize) -> Result<(), CommandError> {
     if runs > RUNS_MAX {
-        Err(CommandError::Usage(format!("these are {runs} runs; take fewer seeds, for at most {RUNS_MAX}")))
+        Err(CommandError::Usage(format!("this would take {runs} runs, but the limit is {RUNS_MAX}; use fewer seeds")))
     } else {
         Ok(())
     }
@@ -163,20 +149,93 @@ pub fn conditions(scenario: &Scenario) -> String {
     let timers = scenario.cluster.timers.word();
     let hardware = scenario.hardware.costs.title();
     let usage = Usage::of(scenario);
-    let whose = report::SimulationMode::of(scenario)
-        .map_or(String::new(), |whose| format!("compatibility mode: {}; ", whose.sentence));
+    let whose =
+        SimulationMode::of(scenario).map_or(String::new(), |whose| format!("compatibility mode: {}; ", whose.sentence));
     let scale = report::Scale::of(scenario).sentence().map_or(String::new(), |scale| format!("; {scale}"));
     format!("{whose}timeouts {timers}, hardware {hardware}; {}{scale}", usage.trust)
 }
 
+/// The compatibility mode and the timeouts, for the default output.
+pub fn describe_mode(mode: &SimulationMode, timers: &str) -> String {
+    let is_kafka = mode.conduct == Conduct::Kafka.word();
+    let behaviour = if is_kafka { "Kafka compatibility mode" } else { "Wavetank's broker behaviour" };
+    format!("{behaviour}, {timers} timeouts")
+}
+
+/// The short form of [`conditions`], for the default output.
+pub fn describe_model(scenario: &Scenario) -> String {
+    let costs = &scenario.hardware.costs;
+    let mut text = format!("hardware {}", costs.title());
+    if let Some(mode) = SimulationMode::of(scenario) {
+        text = format!("{}, {text}", describe_mode(&mode, scenario.cluster.timers.word()));
+    }
+    if costs.preset.is_some() && !costs.are_kafkas && !costs.are_none() {
+        text.push_str(" with Wavetank's CPU costs");
+    }
+
+    let mut clauses = vec![text, Usage::of(scenario).trust];
+    clauses.extend(report::Scale::of(scenario).sentence());
+    clauses.join("; ")
+}
+
 impl BatchArguments {
+    /// Prints the answer, writes its files, and returns the exit code. A violated invariant replaces the verdict.
+    ///
+    /// `body` is what the default output shows below the verdict.
+    pub fn publish(
+        &self,
+        mut sheet: Sheet,
+        body: Screen,
+        runs: &[FinishedRun],
+        out: &Path,
+        terminal: &mut Terminal,
+    ) -> Result<u8, CommandError> {
+        let mut screen = Screen::default();
+        let mut code = 0;
+        let broken: Vec<&FinishedRun> = runs.iter().filter(|run| run.is_unsafe()).collect();
+        if let Some(first) = broken.first() {
+            let count = broken.len();
+            let violation =
+                format!("An invariant was violated in {count} of the runs. First violation: {}", first.line.why);
+            let command = first.keep()?;
+            code = Verdict::Safety.exit_code();
+            sheet.set_verdict("FAIL", "bad");
+            sheet.answer.insert(0, format!("{violation}. Reproduce it with {command}"));
+
+            screen.add_verdict(&sheet.verdict, &sheet.title);
+            screen.add_sentences(&[violation]);
+            screen.add_command("repro", &command);
+        } else {
+            screen.add_verdict(&sheet.verdict, &sheet.title);
+        }
+
+        screen.append(body);
+        let text = if terminal.is_brief(self.verbose) {
+            screen.render(if code == 0 { MAX_LINES } else { MAX_FAILURE_LINES })
+        } else {
+            sheet.text()
+        };
+        print_and_write(&sheet, &text, out, terminal)?;
+        Ok(code)
+    }
+
+    /// Prints the expected cost of `count` runs that take `seconds` of CPU time together.
+    pub fn announce(&self, count: usize, seconds: f64, terminal: &mut Terminal) {
+        estimate::announce(&history::counted(count, "run"), seconds, pool::jobs(self.jobs).min(count), terminal);
+    }
+
     /// The run of a scenario that is in no file. [`FinishedRun::keep`] writes it to `file`.
     pub fn child(&self, file: &Path, plan: &Scenario, seed: u64) -> ChildRun {
         ChildRun { text: Some(plan.resolved()), ..ChildRun::new(file, seed, self.timeout) }
     }
 
-    /// Makes all runs, and returns them in their order.
-    pub fn run(&self, children: &[ChildRun], terminal: &mut Terminal) -> Result<Vec<FinishedRun>, CommandError> {
+    /// Makes all runs, and returns them in their order. `step` names them in the progress line.
+    pub fn run(
+        &self,
+        step: &str,
+        children: &[ChildRun],
+        terminal: &mut Terminal,
+    ) -> Result<Vec<FinishedRun>, CommandError> {
         let mut runs = Vec::new();
         let mut why = String::new();
         pool::in_order(
@@ -184,7 +243,7 @@ impl BatchArguments {
             pool::jobs(self.jobs),
             &|index| children[index].run(),
             &mut |index, outcome| {
-                terminal.progress(&format!("  {} of {} runs", index + 1, children.len()));
+                terminal.progress(&format!("  {step}: {} of {} runs", index + 1, children.len()));
                 why = if outcome.hung { "it took longer than --timeout".to_owned() } else { outcome.last_line };
                 let mut line = outcome.line;
                 // Metrics that fail a consistency check are no result.
@@ -216,7 +275,11 @@ impl BatchArguments {
 
 /// Prints a sheet, and writes its files into a folder.
 pub fn publish_sheet(sheet: &Sheet, out: &Path, terminal: &mut Terminal) -> io::Result<()> {
-    terminal.print_result(&sheet.text());
+    print_and_write(sheet, &sheet.text(), out, terminal)
+}
+
+fn print_and_write(sheet: &Sheet, text: &str, out: &Path, terminal: &mut Terminal) -> io::Result<()> {
+    terminal.print_result(text);
     terminal.event("report", sheet.json());
     sheet.write(out)?;
     terminal.print_result(&format!("page   {}", out.join("report.html").display()));

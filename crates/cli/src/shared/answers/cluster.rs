@@ -14,7 +14,7 @@ use crate::shared::load;
 /// The cluster that `whatif` and `survive` test.
 #[derive(Args, Debug)]
 pub struct ClusterArguments {
-    /// A scenario with the cluster, its topics and loads; by default three brokers
+    /// A scenario with the cluster, topics and workloads; by default three brokers
     #[arg(value_name = "FILE", value_parser = typed())]
     pub file: Option<PathBuf>,
     #[command(flatten)]
@@ -76,7 +76,7 @@ pub fn refuse_staged(sets: &[String], also: impl Fn(&str) -> bool) -> Result<(),
     let key = sets.iter().filter_map(|set| Some(set.split_once('=')?.0.trim())).find(is_staged);
     key.map_or(Ok(()), |key| {
         Err(CommandError::Usage(format!(
-            "`--set {key}` would have no effect: this command sets that itself; `simctl run` takes it"
+            "`--set {key}` would have no effect: this command overrides that key; use `simctl run` to try it"
         )))
     })
 }
@@ -94,7 +94,10 @@ impl ClusterArguments {
             reading = read(&[sets, vec!["cluster.conduct=kafka".to_owned()]].concat())?;
         }
         if !reading.scenario.swarm.is_empty() || reading.scenario.topics.is_empty() {
-            return Err(CommandError::Usage("this takes a scenario with topics and without [swarm]".to_owned()));
+            return Err(CommandError::Usage(
+                "this command needs a fixed cluster: a scenario with at least one topic and no [swarm] table"
+                    .to_owned(),
+            ));
         }
         Ok(reading)
     }
@@ -102,8 +105,17 @@ impl ClusterArguments {
 
 /// The hosts and topics in a sentence.
 pub fn describe(scenario: &Scenario) -> String {
+    describe_with_topics(scenario, 5)
+}
+
+/// The short form of [`describe`], for the default output.
+pub fn describe_briefly(scenario: &Scenario) -> String {
+    describe_with_topics(scenario, 1)
+}
+
+fn describe_with_topics(scenario: &Scenario, max_topics: usize) -> String {
     let cluster = &scenario.cluster;
-    let topics = scenario.topics.iter().take(5);
+    let topics = scenario.topics.iter().take(max_topics);
     let effective = Effective::of(scenario);
     let topics = topics.map(|topic| {
         let name = &topic.name.value;
@@ -112,12 +124,16 @@ pub fn describe(scenario: &Scenario) -> String {
         format!("; {name}: {partitions}, {}, min.insync.replicas {least}", counted(topic.replicas.value, "replica"))
     });
     let controllers = match cluster.controllers {
-        0 => "which are the controllers".to_owned(),
-        own => counted(own, "controller"),
+        0 => " (also controllers)".to_owned(),
+        own => format!(", {}", counted(own, "controller")),
     };
     let protocol =
         scenario.security.as_ref().map_or(String::new(), |security| format!("; {}", security.protocol.name()));
-    format!("{}, {controllers}{protocol}{}", counted(cluster.brokers, "broker"), topics.collect::<String>())
+    let more = match scenario.topics.len().saturating_sub(max_topics) {
+        0 => String::new(),
+        more => format!("; and {}", counted(more, "more topic")),
+    };
+    format!("{}{controllers}{protocol}{}{more}", counted(cluster.brokers, "broker"), topics.collect::<String>())
 }
 
 /// The cluster, topics and loads of a scenario with another timeline: a warm-up, and a phase `hurt` of `length_ms` with

@@ -6,6 +6,7 @@ pub mod cluster;
 pub mod overview;
 pub mod pairs;
 pub mod racks;
+pub mod screen;
 pub mod stored;
 
 use std::io;

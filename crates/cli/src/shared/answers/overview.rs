@@ -29,7 +29,7 @@ pub struct Words {
 }
 
 impl ComparedCase {
-    fn lost(&self) -> Option<&Difference> {
+    pub fn lost(&self) -> Option<&Difference> {
         self.differences.iter().find(|it| it.is_loss_of_records())
     }
 }
@@ -64,7 +64,7 @@ pub fn add(sheet: &mut Sheet, all: &[ComparedCase], words: &Words) {
     }
     sheet.answer.extend(losses);
     sheet.answer.extend(all.iter().filter_map(|it| not_recovered_sentence(&it.name, it.not_recovered, words.when)));
-    let unknown = "Unknown, since runs ended with only lower bounds";
+    let unknown = "Unknown, because runs ended before the metric had its final value";
     for (call, word) in [(Call::Worse, "Worse"), (Call::Better, "Better"), (Call::Unknown, unknown)] {
         let mut called = Vec::new();
         for ComparedCase { name, differences, .. } in all {
@@ -79,7 +79,9 @@ pub fn add(sheet: &mut Sheet, all: &[ComparedCase], words: &Words) {
         }
     }
     if has(all, Call::Inconclusive) {
-        sheet.answer.push("Chance may explain an inconclusive figure; more seeds may decide it.".to_owned());
+        sheet
+            .answer
+            .push("An inconclusive change may be random variation between seeds; more seeds may decide it.".to_owned());
     }
     let table = table(sheet, all, words);
     sheet.tables.push(table);
@@ -93,30 +95,31 @@ fn loss(name: &str, lost: &Difference, words: &Words) -> String {
         format!("{amount} {}", words.when[side])
     });
     let whose = if lost.means.contains(&Amount::exact(0.0)) { "" } else { " on both sides" };
-    let mean = if lost.seeds > 1 { format!(", in the mean of {} seeds", lost.seeds) } else { String::new() };
+    let mean = if lost.seeds > 1 { format!(", averaged over {} seeds", lost.seeds) } else { String::new() };
     format!("Acknowledged records are lost{whose} in \"{name}\": {a} and {b}{mean}.")
 }
 
 fn table(sheet: &mut Sheet, all: &[ComparedCase], words: &Words) -> Table {
     let [a, b] = words.sides;
     let columns = [
-        (words.subject, "Those that lose records come first"),
-        ("figure", "What is compared, in the measured phases"),
+        (words.subject, "Rows with lost records come first"),
+        ("figure", "The metric, over the measured phases"),
         (a, "The mean of all seeds before the change"),
-        (b, "The mean of all seeds after it"),
-        ("change", "Of the mean, in percent"),
+        (b, "The mean of all seeds after the change"),
+        ("change", "The change of the mean, in percent"),
         ("interval", INTERVAL),
-        ("seeds", "Those in which it got better or worse by more than is allowed, as the mean did, of all"),
+        ("seeds", "Seeds in which the metric moved beyond the tolerance in the same direction as the mean"),
         (
             "verdict",
-            "Better or worse if all seeds agree, their mean is beyond chance, or a loss begins; a click shows the worst run",
+            "Better or worse if all seeds agree, the change is significant, or records are newly lost; \
+             click for the worst run",
         ),
         ("interval from", "The lower end of the interval"),
-        ("interval to", "Its upper end"),
-        ("unit", "Of the means and the interval"),
-        ("command", "Repeats the worst seed after the change"),
+        ("interval to", "The upper end of the interval"),
+        ("unit", "The unit of the means and the interval"),
+        ("command", "Reproduces the worst seed after the change"),
     ];
-    let title = format!("Each {} by figure", words.subject);
+    let title = format!("Metrics of each {}", words.subject);
     let mut table = Table { hidden: 4, is_grouped: true, ..Table::new("all.figures", &title, 2, &columns) };
     let mut all: Vec<&ComparedCase> = all.iter().collect();
     all.stable_sort_by_key(|it| it.lost().is_none());
@@ -137,7 +140,7 @@ fn table(sheet: &mut Sheet, all: &[ComparedCase], words: &Words) -> Table {
 }
 
 const INTERVAL: &str =
-    "Of the mean difference, with 99.9 % confidence; with two to four seeds, from their least to their largest";
+    "The 99.9 % confidence interval of the mean difference; with two to four seeds, the range of the differences";
 
 /// The interval of a change, with signs.
 pub fn interval_cell(interval: Option<[f64; 2]>, unit: Unit) -> Cell {

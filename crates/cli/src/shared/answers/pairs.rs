@@ -71,6 +71,11 @@ pub struct Difference {
 /// The metrics that count records which did not reach their readers.
 pub const LOSSES: [Metric; 3] = [Metric::Lost, Metric::Expired, Metric::Errors];
 
+/// Whether any value above zero means that clients were harmed.
+pub fn is_harm(kind: &Kind) -> bool {
+    kind.is_of_run() && LOSSES.contains(&kind.metric)
+}
+
 /// The two-sided 99.9 % quantile of Student's t. It is so high because a comparison looks at dozens of metrics. The
 /// mean of fewer than five values decides nothing.
 fn t(values: usize) -> f64 {
@@ -204,25 +209,25 @@ pub fn title(name: &str, seeds: usize, first: u64) -> String {
 /// An empty table of the differences of one case or scenario, for the JSON and CSV files.
 pub fn table(name: &str, title: &str, [a, b]: [&str; 2]) -> Table {
     let columns = [
-        ("figure", "What is compared, in the measured phases"),
+        ("figure", "The metric, over the measured phases"),
         (a, "The mean of all seeds before the change"),
-        (b, "The mean of all seeds after it"),
-        ("change", "Of the mean, in percent"),
-        ("better in", "Seeds in which it got better by more than is allowed"),
-        ("worse in", "Seeds in which it got worse by more than is allowed"),
-        ("verdict", "Better or worse if all seeds agree, or their mean is beyond chance (99.9 %), or a loss begins"),
-        ("worst seed", "The seed in which it got worst; a click shows its command"),
-        ("unit", "Of both means"),
-        ("command", "Repeats the worst seed after the change"),
+        (b, "The mean of all seeds after the change"),
+        ("change", "The change of the mean, in percent"),
+        ("better in", "Seeds in which the metric improved by more than the tolerance"),
+        ("worse in", "Seeds in which the metric got worse by more than the tolerance"),
+        ("verdict", "Better or worse if all seeds agree, the change is significant, or records are newly lost"),
+        ("worst seed", "The seed with the largest regression; click for its command"),
+        ("unit", "The unit of both means"),
+        ("command", "Reproduces the worst seed after the change"),
     ];
     Table { hidden: 2, is_hidden: true, ..Table::new(name, title, 1, &columns) }
 }
 
 #[cfg(test)]
-mod tests {
+pub mod tests {
     use super::*;
 
-    fn difference(key: &str, before: &[f64], after: &[f64], allowed: f64) -> Difference {
+    pub fn difference(key: &str, before: &[f64], after: &[f64], allowed: f64) -> Difference {
         let exact = |values: &[f64]| Vec::from_iter(values.iter().copied().map(Amount::exact));
         of_amounts(key, &exact(before), &exact(after), allowed)
     }

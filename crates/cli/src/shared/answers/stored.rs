@@ -20,6 +20,8 @@ pub struct StoredRuns<'a> {
     pub scenario: &'a str,
     /// The folder of the command's report.
     pub out: &'a Path,
+    /// The name of the runs in the progress line.
+    pub step: &'a str,
 }
 
 impl StoredRuns<'_> {
@@ -53,7 +55,7 @@ impl StoredRuns<'_> {
             kept.push(ChildRun { report: Report::Always, out: scratch.join(index.to_string()), ..child.clone() });
         }
         let mut digests = Vec::new();
-        for run in self.batch.run(&kept, terminal)? {
+        for run in self.batch.run(self.step, &kept, terminal)? {
             let name = folder::run_name(run.child.seed, None, &run.child.sets, None);
             let file = run.child.out.join(self.scenario).join(name).join("result.json");
             let text = folder::read(&file).map_err(io::Error::other)?;

@@ -16,6 +16,7 @@ use scenario::units::{show_duration, show_size};
 use scenario::{Load, Reading, Rejection, Scenario, Spanned, Work, code};
 
 use crate::arguments::limits::Limits;
+use crate::shared::terminal::Terminal;
 
 const GIB: f64 = (1u64 << 30) as f64;
 
@@ -47,6 +48,9 @@ const PACKED_FROM: f64 = 400e6;
 
 /// A shorter run is not worth the time of a measurement.
 const MEASURED_FROM_S: f64 = 3.0;
+
+/// A command that is expected to end sooner does not announce its cost.
+const ANNOUNCED_FROM_S: f64 = 5.0;
 
 /// The limits of this process. Without any, every scenario is taken.
 static LIMITS: OnceLock<Limits> = OnceLock::new();
@@ -157,6 +161,33 @@ impl Estimate {
     }
 }
 
+/// The expected CPU seconds of one run. For random clusters it is the mean of the first seeds.
+pub fn seconds_per_run(scenario: &Scenario) -> f64 {
+    const SAMPLES: u32 = 8;
+
+    let seconds = |estimate: Estimate| estimate.cpu_s + estimate.extra_s;
+    if scenario.swarm.is_empty() {
+        return seconds(Estimate::of(scenario));
+    }
+    (1..=SAMPLES).map(|seed| seconds(Estimate::of(&scenario.derive(seed.into())))).sum::<f64>() / f64::from(SAMPLES)
+}
+
+/// The seconds that the phases of a scenario take at most in real time.
+pub fn real_seconds_per_run(scenario: &Scenario) -> f64 {
+    Schedule::new(&scenario.derive(1), Course::Longest).length().as_secs_f64()
+}
+
+/// Prints the expected cost of a long command on standard error. `seconds` is the sum over all runs.
+pub fn announce(runs: &str, seconds: f64, jobs: usize, terminal: &mut Terminal) {
+    let time = match seconds / jobs.max(1) as f64 {
+        ..ANNOUNCED_FROM_S => return,
+        wall @ ..100.0 => format!("{wall:.0} seconds"),
+        wall @ ..6_000.0 => format!("{:.0} minutes", wall / 60.0),
+        wall => format!("{:.0} hours", wall / 3_600.0),
+    };
+    terminal.error(&format!("expect {runs}, {jobs} at a time: roughly {time}"));
+}
+
 /// The loads that read a topic.
 fn readers<'a>(plan: &'a Scenario, name: Option<&'a str>) -> impl Iterator<Item = &'a Load> {
     plan.loads.iter().filter(move |load| name.is_some_and(|name| load.consumes(name)))
@@ -243,7 +274,7 @@ pub fn within_limits(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
                 reading.problems.warning(code::OUT_OF_RANGE, largest.span, title)
             }
         };
-        problem.label(format!("{} has the largest part", largest.value));
+        problem.label(format!("{} contributes most to the cost", largest.value));
         let memory = show_size(limits.max_run_memory);
         let cpu = show_duration(nanos(limits.max_run_cpu));
         problem.note(format!("make it smaller, or raise {option}; the limits are {memory} and {cpu}"));

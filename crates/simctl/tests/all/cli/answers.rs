@@ -91,7 +91,9 @@ expect = { slo = ["e2e.p99 <= 1m"] }"#;
     let run = workdir.json("a/small/sweep.json")["runs"][0].take();
     assert!(run["recover_s"].is_null() && run["recover_after_s"].is_number() && run["not_recovered"] == 1, "{run}");
     workdir.run("compare a a --gate", 0, "EQUAL");
-    workdir.run("sweep late.toml --seeds 1 --out b --set hardware.cpu.scale=102%", 0, "");
+    let screen = workdir.screen("sweep late.toml --seeds 1 --out b --set hardware.cpu.scale=102% --metric p50", 0, 30);
+    assert!(screen.starts_with("PASS   small, seed 1\n") && screen.contains("did not recover"), "{screen}");
+    assert!(workdir.read("b/small/p50.svg").contains("p50 in 1 run of small"));
     let printed = workdir.run("compare a b --gate --no-event --allow 900%", 4, "INCOMPLETE");
     assert_eq!(row(&workdir, &printed, "small", "recovered")[VERDICT], "unknown");
     workdir.run("compare a b --gate --no-event --allow 900%,recovered=any", 0, "1 of 1 in A and 1 of 1 in B");
@@ -136,6 +138,14 @@ expect = {}"#;
         assert!(workdir.read(&format!("{}/own-faults-1-{side}.toml", folder(&printed))).contains("readers-1"));
     }
     workdir.run("whatif --own-faults --set min.insync.replicas=2", 2, "FILE");
+}
+
+#[test]
+fn whatif_stops_a_decided_case_unless_seeds_are_given() {
+    let workdir = low_rate_workdir();
+    let command = "whatif small.toml --own-faults --set log.retention.hours=100";
+    workdir.run(command, 0, "seeds: 8 per case; decided cases stopped early");
+    workdir.run(&format!("{command} --seeds 9"), 0, "seeds: 9 per case\n");
 }
 
 #[test]
@@ -203,7 +213,7 @@ fn whatif_says_if_no_case_made_a_setting_act() {
     low_rate_workdir().run(
         "whatif small.toml --set log.retention.hours=100 --seeds 1",
         0,
-        "No case made this setting act",
+        "The change had no effect in any case",
     );
 }
 
@@ -220,7 +230,8 @@ fn whatif_shows_how_long_a_stuck_follower_stops_writes() {
 #[test]
 fn whatif_shows_both_sides_of_unclean_elections_with_two_replicas_in_sync() {
     let workdir = low_rate_workdir();
-    let printed = workdir.run("whatif small.toml --set unclean.leader.election.enable=true --seeds 1", 0, "");
+    let printed = workdir.screen("whatif small.toml --set unclean.leader.election.enable=true --seeds 1", 0, 30);
+    assert!(printed.starts_with("BETTER AND WORSE") && words(&printed).contains("WORSE lost 0 -> "), "{printed}");
     let [lost, outage] = ["lost", "outage"].map(|metric| row(&workdir, &printed, "unclean election possible", metric));
     assert_eq!([&lost[0], &lost[VERDICT], &outage[VERDICT]], ["0", "WORSE", "better"], "{printed}");
 }
@@ -239,7 +250,8 @@ fn survive_tells_hosts_from_racks_and_its_report_repeats() {
     let page = file("report.html");
     assert!(!page.contains("<b>") && file("a-rack.csv").contains("\n'=<b>,STOP"));
     assert!(file("a-rack.csv").contains(",kill,") && file("a-rack-power_off.csv").contains(",power_off,"));
-    workdir.run("survive small.toml --jobs 1", 0, "");
+    let screen = workdir.screen("survive small.toml --jobs 1", 0, 30);
+    assert!(screen.starts_with("SURVIVES THE LOSS") && words(&screen).contains("power_off =<b> STOP"), "{screen}");
     assert_eq!(page, file("report.html"));
     let printed = workdir.run(
         "survive small.toml --fault kill --set topics.orders.replicas=2",
@@ -266,7 +278,7 @@ fn survive_refuses_a_cluster_that_does_not_serve_without_a_failure() {
         (r#"topics.orders.config."max.message.bytes"=50"#, "`max.message.bytes` is 50"),
         ("message.max.bytes=50", "`message.max.bytes` is 50"),
         ("offsets.topic.replication.factor=5", "`offsets.topic.replication.factor` is 5"),
-        ("log.message.timestamp.before.max.ms=0", "even if no host fails: orders/0 takes no records"),
+        ("log.message.timestamp.before.max.ms=0", "even if no host fails: orders/0 accepts no writes"),
     ] {
         workdir().run(&format!("survive small.toml --set {set}"), 2, what);
     }
@@ -305,7 +317,7 @@ fn a_ramp_ends_where_its_client_falls_behind() {
             .replace(r#"for = "2s""#, &format!(r#"for = "3s", rate = {ramp}"#))
             .replace("measure =", r#"rate = "1k/s", measure ="#),
     );
-    let printed = workdir.run(&format!("bench small.toml --target sim --repeat 1 {sets}"), 0, "");
+    let printed = workdir.screen(&format!("bench small.toml --target sim --repeat 1 {sets}"), 0, 30);
     assert!(words(&printed).contains("capacity 9.5k/s"), "one record takes 100 µs\n{printed}");
     let printed = words(&workdir.run(&format!("run small.toml --seed 1 {sets}"), 0, ""));
     assert!(printed.contains("capacity between 9.5k/s and 11.0k/s (0.15 to 0.18 MB/s)"), "{printed}");
@@ -319,11 +331,12 @@ fn a_ramp_ends_where_its_client_falls_behind() {
 #[test]
 fn a_sweep_over_values_marks_the_knee() {
     let workdir = workdir();
-    let printed = workdir.run(
+    let printed = workdir.screen(
         "sweep small.toml --set hardware.cpu.append=2ms/record --set load.writers.rate=2k/s,100/s,200/s",
         0,
-        "KNEE AT 200/s",
+        30,
     );
+    assert!(printed.starts_with("KNEE AT 200/s") && printed.contains("acknowledges only"), "{printed}");
     assert!(workdir.read(&format!("{}/latency.svg", folder(&printed))).contains("knee: 200/s"));
     workdir.run(
         "sweep small.toml --seeds 1 --set topics.orders.config.\"cleanup.policy\"=compact,delete",

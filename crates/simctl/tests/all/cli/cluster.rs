@@ -79,6 +79,6 @@ fn questions_refuse_what_they_cannot_answer() {
     );
     let late = "--set log.message.timestamp.after.max.ms=0 --set load.writers.time_spread=1h";
     workdir.run(&format!("whatif {late} --seeds 1"), 2, "nothing is acknowledged after the change");
-    workdir.run("whatif --set expect.keep=nothing", 2, "this command sets that itself");
-    workdir.run("survive --set load.writers.rate=1k/s", 2, "this command sets that itself");
+    workdir.run("whatif --set expect.keep=nothing", 2, "this command overrides that key");
+    workdir.run("survive --set load.writers.rate=1k/s", 2, "this command overrides that key");
 }

@@ -73,7 +73,7 @@ fn slurm_never_passes_on_the_results_of_an_earlier_job() {
     script(&workdir, sweep, 2, "the sweep has not run");
     assert!(!workdir.path("night/report/echo/junit.xml").exists());
     workdir.write("tasks", "1");
-    script(&workdir, sweep, 4, "no journal of shard 2/2");
+    script(&workdir, sweep, 4, "no results from shard 2/2");
 }
 
 #[test]

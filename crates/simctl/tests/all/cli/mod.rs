@@ -132,7 +132,7 @@ fn a_sweep_sums_up_its_runs() {
     let printed = text(&run.stdout);
     assert_eq!(run.status.code(), Some(0), "{printed}{}", text(&run.stderr));
     assert!(
-        printed.starts_with("sweep echo  seeds 1..5  2 at a time  50% of the seeds twice\n4 runs: 4 passed"),
+        printed.starts_with("sweep echo  seeds 1 to 4  2 at a time  50% of the seeds twice\n4 runs: 4 passed"),
         "{printed}"
     );
     for words in ["(2 run twice)", "kill 4", "never began: ", "seeds per core-minute", "\nPASS\n"] {
@@ -175,7 +175,7 @@ fn a_failed_seed_has_a_command_and_a_report() {
     assert_eq!(run.status.code(), Some(3), "{printed}{}", text(&run.stderr));
     assert!(printed.contains("\n    repro  simctl run scenarios/echo.toml --seed 1 --set "), "{printed}");
     // Runs that were active when the first one failed are finished.
-    assert!(printed.contains("that did not pass (--max-fail); "), "{printed}");
+    assert!(printed.contains("did not pass (--max-fail); "), "{printed}");
     assert!(!printed.contains("8 of 8 done"), "{printed}");
     assert!(out.path().join("echo/1/summary.txt").exists(), "{printed}");
     let other = tempfile::tempdir().unwrap();

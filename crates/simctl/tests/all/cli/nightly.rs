@@ -28,9 +28,10 @@ fn a_pasted_entry_makes_the_nightly_sweep_green_until_its_last_day() {
 
     let one = format!("{} --nights nights.jsonl --today 2030-01-03", SLOW.replace("--seeds 2", "--seeds 1"));
     let printed = workdir.run(&one, 0, "PASS   the night is GREEN: 0 new, 1 known, 0 gone");
-    assert!(words(&printed).contains("runs in the last nights: 1 2 1"), "{printed}");
+    assert!(words(&printed).contains("failed runs in recent sweeps: 1 2 1"), "{printed}");
     assert!(workdir.read("o/canary/junit.xml").contains("skipped=\"1\" failures=\"0\" errors=\"0\""));
-    workdir.run("report merge o --out m --known a.known.toml --today 2030-01-16", 3, "1 expired");
+    let screen = workdir.screen("report merge o --out m --known a.known.toml --today 2030-01-16", 3, 50);
+    assert!(screen.contains("1 expired") && screen.contains("repro  simctl run "), "{screen}");
 }
 
 #[test]
@@ -46,4 +47,6 @@ fn a_lost_record_is_new_in_every_file_and_gets_no_entry() {
         assert!(text.contains(fingerprint) && !text.contains("[[known]]"), "{text}");
     }
     workdir.run("run a.known.toml", 2, "--known a.known.toml");
+    workdir.write("b.known.TOML", "");
+    workdir.run("check b.known.TOML", 0, "");
 }

@@ -32,7 +32,8 @@ expect.slo = ["lag <= 1000"]
 #[test]
 fn three_consumers_take_240_records_a_second_at_10_ms_each() {
     let workdir = workdir();
-    let printed = workdir.run("size clicks.toml --seeds 2", 0, "\n3 CONSUMERS\n");
+    let printed = workdir.screen("size clicks.toml --seeds 2", 0, 30);
+    assert!(printed.starts_with("3 CONSUMERS   "), "{printed}");
     for claim in [
         "With 3 consumers every SLO is met in 2 of 2 runs.",
         "With 2 consumers an SLO is missed in 2 of 2 runs: e2e.p99 <= 500ms",
@@ -42,6 +43,7 @@ fn three_consumers_take_240_records_a_second_at_10_ms_each() {
     }
     let file = |name: &str| workdir.read(&format!("{}/{name}", folder(&printed)));
     assert!(file("sizes.csv").contains("\n3,6,all up,met,2 of 2,") && file("objective-1.svg").contains("enough: 3"));
+    assert_eq!(file("sizes.csv").lines().count(), 3, "only 3 and 2 consumers are tried");
 }
 
 #[test]
@@ -74,14 +76,14 @@ fn a_broker_that_is_down_takes_one_more() {
                    --set load.dashboard.process=10us";
     let printed = words(&workdir().run(&format!("{command} --broker-down"), 0, "\n3 BROKERS\n"));
     assert!(printed.contains("2 of 3 runs, only while one broker is down"), "{printed}");
-    workdir().run(command, 0, "Fewer cannot be run: topic clicks has 2 replicas");
+    workdir().run(command, 0, "A smaller number is not valid: topic clicks has 2 replicas");
 }
 
 #[test]
 fn a_size_that_meets_the_slos_must_also_keep_up() {
     let workdir = workdir();
     workdir.run("size jobs.toml --seeds 1", 0, "\n1 CONSUMER\n");
-    for (rate, why) in [("10/s", "too close to tell"), ("10.1/s", "the lag grows without end")] {
+    for (rate, why) in [("10/s", "too close to tell"), ("10.1/s", "the lag keeps growing")] {
         let printed =
             workdir.run(&format!("size jobs.toml --seeds 1 --set load.source.rate={rate}"), 0, "\n2 CONSUMERS\n");
         assert!(words(&printed).contains(why), "{printed}");
@@ -92,7 +94,7 @@ fn a_size_that_meets_the_slos_must_also_keep_up() {
 fn writers_that_fall_behind_end_the_search() {
     let command = "size jobs.toml --seeds 1 --set hardware.cpu.check=200ms/record --set hardware.cpu.cores=1";
     let printed = words(&workdir().run(command, 3, "NO NUMBER OF CONSUMERS IS ENOUGH"));
-    assert!(printed.contains("the writers fall behind") && !printed.contains("2 consumers"), "{printed}");
+    assert!(printed.contains("the producers fall behind") && !printed.contains("2 consumers"), "{printed}");
 }
 
 #[test]
@@ -127,7 +129,7 @@ fn a_quota_that_holds_the_readers_back_ends_the_search() {
 fn another_reader_that_falls_behind_is_named() {
     let command = r#"size jobs.toml --seeds 1 --load workers --set load.archive={consume="jobs",process="400ms"}"#;
     let printed = words(&workdir().run(command, 0, "\n1 CONSUMER\n"));
-    assert!(printed.contains("But the lag of archive grows without end"), "{printed}");
+    assert!(printed.contains("But the lag of archive keeps growing"), "{printed}");
 }
 
 #[test]
@@ -135,7 +137,7 @@ fn a_latency_of_records_that_never_arrived_is_a_lower_bound() {
     let workdir = workdir();
     let command = r#"size jobs.toml --seeds 1 --max 1 --set load.source.rate=100/s --set expect.slo=["e2e.max<=1s"]"#;
     let printed = workdir.run(command, 3, "");
-    assert!(words(&printed).contains("(one has > "), "{printed}");
+    assert!(words(&printed).contains("(worst run: > "), "{printed}");
     assert!(workdir.read(&format!("{}/sizes.csv", folder(&printed))).ends_with(",e2e.max<=1s,0\r\n"));
 }
 
@@ -143,7 +145,7 @@ fn a_latency_of_records_that_never_arrived_is_a_lower_bound() {
 fn an_inconclusive_run_is_not_taken_for_too_few() {
     let command = r#"size clicks.toml --seeds 1 --max 2 --set load.web.rate=50/s --set expect.reach=["fenced"]"#;
     let printed = words(&workdir().run(command, 4, "INCONCLUSIVE"));
-    assert!(printed.contains("does not mean too few") && !printed.contains("MISSED"), "{printed}");
+    assert!(printed.contains("may still be enough") && !printed.contains("MISSED"), "{printed}");
 }
 
 #[test]

@@ -21,10 +21,12 @@ fn merged_shards_and_a_resumed_sweep_equal_the_whole() {
     let sweep = format!("sweep canary --seeds 3 --plant {PLANT} --double-run 40% --no-cost --jobs 1");
     workdir.run(&format!("{sweep} --out whole"), 1, "self-test passed");
     workdir.run(&format!("{sweep} --shard 1/2 --out one --budget 1ns"), 1, "out of time after 1 of 2");
-    workdir.run(&format!("{sweep} --shard 1/2 --out one --resume"), 1, "1 of 2 done before");
-    workdir.run("report merge one --out half", 1, "only 2 of 3 runs are there: no journal of shard 2/2");
+    workdir.run(&format!("{sweep} --shard 1/2 --out one --resume"), 1, "1 of 2 already done");
+    workdir.run("report merge one --out half", 1, "only 2 of 3 runs were found: no results from shard 2/2");
     workdir.run(&format!("{sweep} --shard 2/2 --out two"), 1, "\n1 runs");
     workdir.run("report merge two one one --out merged", 1, "#1    3x");
+    let screen = workdir.screen("report merge one two --out brief", 1, 50);
+    assert!(screen.starts_with("FAIL ") && screen.matches("repro  simctl run ").count() == 1, "{screen}");
     let whole = files(&workdir, "whole/canary");
     assert!(whole.iter().any(|(name, _)| name == "report.html"));
     assert!(whole == files(&workdir, "merged/canary"));
@@ -45,10 +47,14 @@ fn a_sweep_that_lacks_runs_or_its_canary_does_not_pass() {
     let kinds: Vec<Value> =
         lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["type"].take()).collect();
     assert_eq!(kinds, ["started", "run", "finished"]);
-    assert!(workdir.read("a/canary/junit.xml").contains("message=\"1 of 2 seeds of canary were not run, first 3\""));
+    assert!(
+        workdir
+            .read("a/canary/junit.xml")
+            .contains("message=\"1 of 2 seeds of canary were not run, starting with seed 3\"")
+    );
     workdir.run("report merge a --out b", 4, "shard 2/2");
     assert!(workdir.read("b/canary/junit.xml").contains("tests=\"2\" skipped=\"0\" failures=\"0\" errors=\"1\""));
-    workdir.run("compare a a --gate", 4, "In A, 3 of 4 seeds of canary were not run, first 2.");
+    workdir.run("compare a a --gate", 4, "In A, 3 of 4 seeds of canary were not run, starting with seed 2.");
 
     let journal = workdir.read("a/canary/sweep-1of2.jsonl");
     workdir.write(
@@ -72,18 +78,30 @@ fn a_merge_that_lacks_a_scenario_does_not_pass() {
     workdir.run("sweep canary echo --seeds 1 --out a", 0, "PASS");
     workdir.run("report merge a/echo/sweep.jsonl a/canary --out whole", 0, "PASS");
     assert!(workdir.read("whole/echo/junit.xml").contains("tests=\"1\" skipped=\"0\" failures=\"0\" errors=\"0\""));
-    workdir.run("report merge a/echo --out half", 4, "there is no journal of canary");
-    workdir.run("compare half half --gate", 4, "In A, there is no journal of canary.");
+    workdir.run("report merge a/echo --out half", 4, "there are no results for canary");
+    workdir.run("compare half half --gate", 4, "In A, there are no results for canary.");
     workdir.run("compare a/echo whole/echo --gate", 0, "EQUAL");
     let junit = workdir.read("half/echo/junit.xml");
     assert!(junit.lines().any(|line| line.contains("<error ") && line.contains("type=\"incomplete\"")), "{junit}");
 }
 
 #[test]
+fn a_passing_sweep_of_random_clusters_keeps_its_metrics_off_the_screen() {
+    let workdir = Workdir::new();
+    let screen = workdir.screen("sweep swarm --seeds 1 --out a", 0, 6);
+    assert!(screen.starts_with("PASS   swarm, seed 1\n1 run: 1 passed\n") && !screen.contains("median"), "{screen}");
+    assert!(workdir.read("a/swarm/summary.txt").contains("median"));
+}
+
+#[test]
 fn a_hunt_counts_only_seeds_that_pass_without_the_bug() {
     let workdir = Workdir::new();
     let hunt = format!("hunt --scenario canary --finds 1 --jobs 1 --out . {PLANT}");
-    workdir.run(&format!("{hunt} zombie_commit --seeds 2"), 4, "found  1 of 2 bugs, 1 by black-box checks");
+    let screen = workdir.screen(&format!("{hunt} zombie_commit --seeds 2"), 4, 30);
+    assert!(
+        screen.starts_with("found  1 of 2 bugs, 1 by black-box checks") && screen.contains("NOT FOUND"),
+        "{screen}"
+    );
     assert!(workdir.read("canary/hunt.csv").contains(",canary,2,0,0.00000,"));
     workdir.run(&format!("{hunt} --seeds 1 --set expect.slo=['p99<=7ms']"), 1, "found  0 of 1 bugs");
     workdir.run("hunt zombie_commit --scenario canary --jobs 1 --out . --cpu 1ms", 4, " 0/1 ");

@@ -19,7 +19,8 @@ pub(super) const DAYS_MAX: u64 = 30;
 /// Whether a path is named like a file of known failures, `NAME.known.toml`, or like the folder of its plans,
 /// `NAME.known`.
 pub fn is_known_path(path: &Path) -> bool {
-    path.file_name().is_some_and(|name| name.to_string_lossy().trim_end_matches(".toml").ends_with(".known"))
+    path.file_name()
+        .is_some_and(|name| name.to_string_lossy().to_lowercase().trim_end_matches(".toml").ends_with(".known"))
 }
 
 /// What an entry is for.
@@ -138,11 +139,11 @@ impl<'a> Allowance<'a> {
 pub(super) fn why_never_known(fingerprint: &Fingerprint) -> Option<&'static str> {
     // Stored fingerprints use `CHECK/unnamed` for any rule that their release could not identify.
     match NamedRule::find(&fingerprint.rule).filter(|rule| !rule.name.ends_with("/unnamed")) {
-        None => Some("a failure of a rule without a name"),
+        None => Some("a violation of an unnamed rule"),
         Some(rule) if rule.name == rules::PANIC.name => Some("a panic"),
-        Some(rule) if rule.check() == "run" => Some("a run without a result that can be trusted"),
+        Some(rule) if rule.check() == "run" => Some("a run without a reliable result"),
         Some(rule) if rule.has_tag(Tag::DataLoss) && fingerprint.mark != Some(Mark::LossEvent) => {
-            Some("a lost, changed or invented record outside a border")
+            Some("a lost, changed or invented record without a permitted data-loss event")
         }
         Some(_) => None,
     }

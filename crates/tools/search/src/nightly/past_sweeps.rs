@@ -224,7 +224,7 @@ impl<'a> NightlySweep<'a> {
     /// A sentence for each entry that is past its last day.
     pub fn expired(&self) -> Vec<String> {
         let expired = self.known.entries.iter().filter(|entry| self.known.has_expired(entry));
-        expired.map(|entry| format!("the entry of {} ended on {}", entry.scope, entry.until)).collect()
+        expired.map(|entry| format!("the known-failure entry for {} expired on {}", entry.scope, entry.until)).collect()
     }
 }
 

@@ -41,10 +41,10 @@ pub fn read(file: &Path, today: NaiveDate) -> Reading {
     let title = match input::read(file, input::SETTINGS_MAX).map(|bytes| problem::decode_text(&bytes)) {
         Ok(Ok(decoded)) => return parse(file, decoded.text, today),
         Ok(Err(error)) => error.to_string(),
-        Err(error) => format!("failed to read the known alarms: {error}"),
+        Err(error) => format!("failed to read the known failures: {error}"),
     };
     let mut problem = Problem::new((), Severity::Error, Some(Place::whole(0)), title);
-    problem.label("an empty file has no known alarms");
+    problem.label("if there are no known failures yet, create an empty file");
     Reading { known: None, text: String::new(), problems: vec![problem] }
 }
 
@@ -81,13 +81,16 @@ impl Reader {
     fn file(&mut self, table: &DeTable<'_>) {
         for (key, value) in table {
             let (true, DeValue::Array(list)) = (key.get_ref() == "known", value.get_ref()) else {
-                self.error(key.span(), format!("`{}` is no list of known alarms", key.get_ref()))
-                    .label("this file has only entries, and each begins with the line `[[known]]`");
+                self.error(key.span(), format!("`{}` is not a list of known failures", key.get_ref()))
+                    .label("this file may contain only entries that begin with the line `[[known]]`");
                 continue;
             };
             if let Some(first_too_many) = list.get(ENTRIES_MAX) {
-                self.error(first_too_many.span(), format!("a file has at most {ENTRIES_MAX} entries"))
-                    .label("mend the cause of one of them");
+                self.error(
+                    first_too_many.span(),
+                    format!("a known-failures file may have at most {ENTRIES_MAX} entries"),
+                )
+                .label("fix one of the failures and remove its entry");
             }
             for item in list {
                 let entry = self.entry(item);
@@ -98,30 +101,32 @@ impl Reader {
 
     fn entry(&mut self, item: &Value<'_>) -> Option<Entry> {
         let DeValue::Table(table) = item.get_ref() else {
-            self.error(item.span(), "an entry is a table").label("begin it with the line `[[known]]`");
+            self.error(item.span(), "a known-failure entry must be a table")
+                .label("begin it with the line `[[known]]`");
             return None;
         };
         for key in table.keys().filter(|key| !KEYS.contains(&&**key.get_ref())) {
-            let advice = meant(key.get_ref(), KEYS).unwrap_or_else(|| format!("there are {}", KEYS.join(", ")));
-            self.error(key.span(), format!("an entry has no key `{}`", key.get_ref())).label(advice);
+            let advice =
+                meant(key.get_ref(), KEYS).unwrap_or_else(|| format!("the valid keys are {}", KEYS.join(", ")));
+            self.error(key.span(), format!("unknown key `{}` in a [[known]] entry", key.get_ref())).label(advice);
         }
         let scope = match (table.get("fingerprint"), table.get("check")) {
             (Some(value), None) => self.fingerprint(value),
             (None, Some(value)) => self.check(value),
             _ => {
-                self.error(item.span(), "an entry has either a `fingerprint` or a `check`");
+                self.error(item.span(), "a [[known]] entry needs exactly one of `fingerprint` and `check`");
                 None
             }
         };
         if let Some(scope) = &scope
             && self.known.entries.iter().any(|entry| entry.scope == *scope)
         {
-            self.error(item.span(), format!("`{scope}` has an entry already"));
+            self.error(item.span(), format!("duplicate entry for `{scope}`"));
         }
         let missing: Vec<&str> = KEYS[2..].iter().copied().filter(|key| !table.contains_key(*key)).collect();
         if !missing.is_empty() {
             self.error(item.span(), format!("this entry lacks `{}`", missing.join("`, `")))
-                .label("a sweep with --known prints a whole entry for each new alarm");
+                .label("`simctl sweep --known FILE -v` prints a complete entry for each new failure");
         }
         let plan = table.get("plan").and_then(|value| self.plan(value));
         let seed = table.get("seed").and_then(|value| self.seed(value));
@@ -134,7 +139,7 @@ impl Reader {
     fn text<'a>(&mut self, value: &'a Value<'_>) -> Option<&'a str> {
         let text = value.get_ref().as_str();
         if text.is_none() {
-            self.error(value.span(), "this must be a text in quotation marks");
+            self.error(value.span(), "expected a quoted string");
         }
         text
     }
@@ -144,23 +149,23 @@ impl Reader {
         let name = fingerprint.rule.as_str();
         let Some(rule) = NamedRule::find(name) else {
             let advice = if name.contains('+') {
-                format!("the marks are +{}", Mark::ALL.map(Mark::word).join(", +"))
+                format!("the valid suffixes are +{}", Mark::ALL.map(Mark::word).join(", +"))
             } else if broad_checks().any(|slug| slug == name) {
                 format!("for the whole check write `check = \"{name}\"`")
             } else {
                 let names = NamedRule::all().iter().map(|rule| rule.name.as_str());
-                meant(name, names).unwrap_or_else(|| "`simctl list --rules` shows them".to_owned())
+                meant(name, names).unwrap_or_else(|| "`simctl list --rules` lists all rules".to_owned())
             };
             self.error(value.span(), format!("there is no rule `{name}`")).label(advice);
             return None;
         };
         if let Some(what) = why_never_known(&fingerprint) {
-            self.error(value.span(), format!("no entry may cover {what}")).label("mend its cause");
+            self.error(value.span(), format!("{what} cannot be accepted as a known failure")).label("fix its cause");
             return None;
         }
         if rule.has_detail() == fingerprint.detail.is_empty() || (rule.has_detail() && fingerprint.mark.is_some()) {
             let form = if rule.has_detail() { format!("`{name}: TEXT`") } else { format!("`{name}` or `{name}+MARK`") };
-            self.error(value.span(), "no run has such a fingerprint").label(format!("its form is {form}"));
+            self.error(value.span(), "invalid fingerprint for this rule").label(format!("expected {form}"));
             return None;
         }
         Some(Scope::Fingerprint(fingerprint))
@@ -172,9 +177,9 @@ impl Reader {
             return Some(Scope::Check(slug.to_owned()));
         }
         let advice = meant(slug, broad_checks()).unwrap_or_else(|| "give the `fingerprint` of one rule".to_owned());
-        self.error(value.span(), format!("`{slug}` is no check that may be known as a whole"))
+        self.error(value.span(), format!("`{slug}` is not a check whose failures can all be accepted by one entry"))
             .label(advice)
-            .note(format!("these may: {}", Vec::from_iter(broad_checks()).join(", ")));
+            .note(format!("`check` accepts: {}", Vec::from_iter(broad_checks()).join(", ")));
         None
     }
 
@@ -182,7 +187,7 @@ impl Reader {
         let path = self.known.file.with_file_name("").join(self.text(value)?);
         if !path.is_file() {
             self.error(value.span(), format!("there is no file {}", path.display()))
-                .label("the scenario that raises the alarm; its path begins at the folder of this file");
+                .label("expected the scenario that reproduces the failure, relative to this file");
             return None;
         }
         Some(path)
@@ -191,7 +196,8 @@ impl Reader {
     fn seed(&mut self, value: &Value<'_>) -> Option<u64> {
         let seed = value.get_ref().as_integer().and_then(|it| u64::from_str_radix(it.as_str(), it.radix()).ok());
         if seed.is_none() {
-            self.error(value.span(), "this is no seed").label("the number with which the plan raises the alarm");
+            self.error(value.span(), "invalid seed")
+                .label("expected the seed with which `plan` reproduces the failure");
         }
         seed
     }
@@ -199,7 +205,7 @@ impl Reader {
     fn about(&mut self, value: &Value<'_>) -> Option<String> {
         let words: Vec<&str> = self.text(value)?.split_whitespace().collect();
         if words.is_empty() {
-            self.error(value.span(), "`about` is empty").label("say what is known of the alarm");
+            self.error(value.span(), "`about` is empty").label("describe the failure");
             return None;
         }
         Some(words.join(" "))
@@ -207,13 +213,17 @@ impl Reader {
 
     fn ceiling(&mut self, value: &Value<'_>, scope: Option<&Scope>) -> Option<MaxFailureRate> {
         let Some(ceiling) = value.get_ref().as_str().and_then(MaxFailureRate::read) else {
-            self.error(value.span(), "this is no ceiling").label("write from 1 to 100 runs in so many: \"2 in 10000\"");
+            self.error(value.span(), "invalid ceiling")
+                .label("expected a maximum failure rate with 1 to 100 failures, like \"2 in 10000\"");
             return None;
         };
         let highest = highest_ceiling(scope?);
         if ceiling.is_above(highest) {
-            self.error(value.span(), format!("the ceiling of this alarm is at most {highest}"))
-                .label("mend an alarm that comes more often");
+            self.error(
+                value.span(),
+                format!("the ceiling (maximum failure rate) of this entry may be at most {highest}"),
+            )
+            .label("a more frequent failure must be fixed");
             return None;
         }
         Some(ceiling)
@@ -227,15 +237,15 @@ impl Reader {
         let today = self.known.today;
         let latest = today.checked_add_days(Days::new(DAYS_MAX)).unwrap_or(today);
         let Some(day) = day else {
-            self.error(value.span(), "this is no day").label(format!("write it like {latest}"));
+            self.error(value.span(), "invalid date").label(format!("write it like {latest}"));
             return None;
         };
         if day > latest {
-            self.error(value.span(), format!("the last day is more than {DAYS_MAX} days ahead"))
+            self.error(value.span(), format!("`until` is more than {DAYS_MAX} days ahead"))
                 .label(format!("today is {today}, so the latest is {latest}"));
         } else if day < today {
-            self.error(value.span(), "this entry is past its last day, so each sweep with it fails")
-                .label("remove it, or explain three of its new runs and give it another day")
+            self.error(value.span(), "this entry has expired, so every sweep that uses this file fails")
+                .label("remove it, or review three recent runs with this failure and extend `until`")
                 .severity = Severity::Warning;
         }
         Some(day)

@@ -30,6 +30,19 @@ fn put(lines: &mut Vec<String>, head: &str, text: &str) {
     lines.extend(wrap(head, &words_of(text), " ", WIDTH));
 }
 
+impl FailureGroup<'_> {
+    /// The fingerprint, and what went wrong.
+    pub fn title(&self) -> String {
+        claim(self).map_or(self.scope.to_string(), |claim| format!("{} — {claim}", self.scope))
+    }
+
+    /// The ceiling and the expiry date of its known-failure entry, if it has one.
+    pub fn entry_limits(&self) -> Option<String> {
+        let (entry, share) = self.entry?;
+        Some(format!("{}; valid until {}", share_words(share, entry.ceiling), entry.until))
+    }
+}
+
 impl NightlySweep<'_> {
     /// New failures count by their causes.
     fn count(&self, status: Status) -> usize {
@@ -59,9 +72,13 @@ impl NightlySweep<'_> {
     pub fn lines(&self, out: &Path, all: bool) -> Vec<String> {
         let mut lines = Vec::new();
         put(&mut lines, "  night    ", &self.headline());
-        put(&mut lines, "           ", &format!("by {} on {}", self.known.file.display(), self.known.today));
+        put(
+            &mut lines,
+            "           ",
+            &format!("checked against {} on {}", self.known.file.display(), self.known.today),
+        );
         if self.runs == 0 {
-            put(&mut lines, "           ", "it has no run; a shard is empty if there are fewer seeds than shards");
+            put(&mut lines, "           ", "nothing was run; a shard is empty if there are fewer seeds than shards");
         }
         let mut hidden = 0;
         let mut proposals = Vec::new();
@@ -76,9 +93,7 @@ impl NightlySweep<'_> {
                 cause => format!("new #{cause}"),
             };
             let count = if failure.members.is_empty() { String::new() } else { format!("{}x", failure.members.len()) };
-            let title =
-                claim(failure).map_or(failure.scope.to_string(), |claim| format!("{} — {claim}", failure.scope));
-            put(&mut lines, &format!("  {word:<8}{count:>5}  "), &title);
+            put(&mut lines, &format!("  {word:<8}{count:>5}  "), &failure.title());
             for text in self.details(failure, out) {
                 put(&mut lines, INDENT, &text);
             }
@@ -94,7 +109,7 @@ impl NightlySweep<'_> {
             lines.extend(wrap("  nights   ", &Vec::from_iter(self.last_sweeps().iter().map(nightly)), " · ", WIDTH));
         }
         if !proposals.is_empty() {
-            let text = format!("to keep an alarm that cannot be mended yet, add it to {}:", self.known.file.display());
+            let text = format!("to accept a failure until it is fixed, add it to {}:", self.known.file.display());
             put(&mut lines, "  entries  ", &text);
             lines.extend(proposals.join("\n\n").lines().map(|line| format!("    {line}").trim_end().to_owned()));
         }
@@ -107,10 +122,8 @@ impl NightlySweep<'_> {
 
     fn details(&self, failure: &FailureGroup<'_>, out: &Path) -> Vec<String> {
         let mut details = Vec::new();
-        if let Some((entry, share)) = failure.entry {
-            details.push(entry.about.clone());
-            details.push(format!("{}; its last day is {}", share_words(share, entry.ceiling), entry.until));
-        }
+        details.extend(failure.entry.map(|(entry, _)| entry.about.clone()));
+        details.extend(failure.entry_limits());
         if let Some(simplest) = failure.simplest() {
             let mut seeds: Vec<String> = failure.members.iter().take(SEEDS_SHOWN).map(|it| run_words(*it)).collect();
             if failure.members.len() > SEEDS_SHOWN {
@@ -126,13 +139,13 @@ impl NightlySweep<'_> {
             if let Some(first) = simplest.record.fingerprint()
                 && Some(&first) != failure.fingerprint()
             {
-                details.push(format!("it follows the known {first}"));
+                details.push(format!("it occurred after the known failure {first}"));
             }
         }
         if let Some(what) = failure.fingerprint().and_then(why_never_known)
             && failure.status == Status::New
         {
-            details.push(format!("no entry may cover {what}"));
+            details.push(format!("{what} cannot be accepted as a known failure"));
         }
         if let Some(shrunk) = &failure.shrunk {
             details.push(format!("{}, shrunk: {}", out.join(&shrunk.file).display(), shrunk.size));
@@ -140,8 +153,8 @@ impl NightlySweep<'_> {
         if !self.trend.earlier().is_empty() {
             let counts: Vec<String> = self.last_sweeps().iter().map(|it| runs_in(it, failure).to_string()).collect();
             let before =
-                self.last_seen(failure).map_or("never before".to_owned(), |day| format!("before that on {day}"));
-            details.push(format!("runs in the last nights: {}; {before}", counts.join(" ")));
+                self.last_seen(failure).map_or("never seen before".to_owned(), |day| format!("last seen on {day}"));
+            details.push(format!("failed runs in recent sweeps: {}; {before}", counts.join(" ")));
         }
         details
     }
@@ -149,6 +162,11 @@ impl NightlySweep<'_> {
     /// The day of the last earlier nightly sweep that had the failure.
     fn last_seen(&self, failure: &FailureGroup<'_>) -> Option<&str> {
         self.trend.earlier().iter().rfind(|nightly| runs_in(nightly, failure) > 0).map(|nightly| nightly.day.as_str())
+    }
+
+    /// Whether a new failure may be added to the known failures.
+    pub fn has_proposals(&self) -> bool {
+        self.alarms.iter().any(|failure| self.proposal(failure, Path::new("")).is_some())
     }
 
     /// An entry for a new failure, if it may have one. Shrinking may have dropped the fault that its mark comes from.
@@ -173,7 +191,7 @@ impl NightlySweep<'_> {
             format!("fingerprint = {}", Value::from(fingerprint.to_string())),
             format!("plan = {}", Value::from(plan)),
             format!("seed = {seed}"),
-            "about = \"\"  # what is known".to_owned(),
+            "about = \"\"  # describe the failure".to_owned(),
             format!("ceiling = \"{}\"", highest_ceiling(&failure.scope)),
             format!("until = {}", self.known.today.checked_add_days(Days::new(DAYS_PROPOSED))?),
         ];
@@ -261,7 +279,10 @@ fn run_words(member: Member<'_>) -> String {
 
 fn share_words(Share { runs, of, allowed, scenario }: Share<'_>, ceiling: MaxFailureRate) -> String {
     let place = scenario.map_or(String::new(), |scenario| format!(" of {scenario}"));
-    format!("its entry has {runs} of {}{place}, and {ceiling} allows {allowed}", counted(of, "run"))
+    format!(
+        "this known failure occurred in {runs} of {}{place}; its ceiling of {ceiling} allows {allowed}",
+        counted(of, "run")
+    )
 }
 
 fn runs_in(nightly: &PastSweep, failure: &FailureGroup<'_>) -> usize {

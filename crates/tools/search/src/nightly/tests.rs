@@ -188,20 +188,20 @@ fn each_mistake_has_its_place_and_its_advice() {
     let good = entry(LATE);
     for (text, words) in [
         (good.replace("waiting-fetch", "waiting-fech"), "toml:2:15|did you mean `answered-in-time/waiting-fetch`?"),
-        (good.replace("-fetch", "-fetch+rotten"), "the marks are +border"),
-        (good.replace("-fetch", "-fetch: late"), "no run has such"),
-        (entry(LOST), "no entry may cover a lost"),
-        (entry("crash/panic: a.rs: b"), "no entry may cover a panic"),
-        (entry("run/hung"), "no entry may cover a run"),
-        (entry("acked-durable"), "no check that may be known as a whole"),
+        (good.replace("-fetch", "-fetch+rotten"), "the valid suffixes are +border"),
+        (good.replace("-fetch", "-fetch: late"), "invalid fingerprint"),
+        (entry(LOST), "a lost|cannot be accepted"),
+        (entry("crash/panic: a.rs: b"), "a panic cannot be accepted"),
+        (entry("run/hung"), "reliable result cannot be accepted"),
+        (entry("acked-durable"), "not a check whose failures can all be accepted"),
         (good.replace("ceiling", "cieling"), "did you mean `ceiling`?|lacks `ceiling`"),
         (good.replace("5 in", "6 in"), "toml:6:11|at most 5 in 10000"),
-        (good.replace("5 in 10000", "5%"), "this is no ceiling"),
+        (good.replace("5 in 10000", "5%"), "invalid ceiling"),
         (good.replace("01-20", "02-20"), "the latest is 2027-02-19"),
-        (good.replace("= 1", "= -1"), "this is no seed"),
+        (good.replace("= 1", "= -1"), "invalid seed"),
         (good.replace("[[known]]", "[known]"), "`[[known]]`"),
         (good.replace("'seen'", "seen"), "not TOML"),
-        (good.repeat(2), "has an entry already"),
+        (good.repeat(2), "duplicate entry"),
         (good.repeat(21), "at most 20 entries"),
     ] {
         let reading = read(&text, "2027-01-20");
@@ -231,9 +231,9 @@ fn a_nightly_sweep_says_why_it_offers_no_entry_and_why_it_is_empty() {
     let known = known(&[]);
     let text =
         |parts: &[Part]| NightlySweep::of(&known, parts, false, Trend::default()).lines(Path::new(""), true).join("\n");
-    assert!(text(&sweep(9, &[&[LOST]])).contains("no entry may cover a lost"));
-    assert!(!text(&sweep(9, &[&[LATE]])).contains("no entry may cover"));
-    assert!(text(&[part(Vec::new())]).contains("it has no run"));
+    assert!(text(&sweep(9, &[&[LOST]])).contains("data-loss event cannot"));
+    assert!(!text(&sweep(9, &[&[LATE]])).contains("accepted"));
+    assert!(text(&[part(Vec::new())]).contains("nothing was run"));
 }
 
 #[test]

@@ -33,7 +33,8 @@ pub struct PastSweep {
 pub enum TrendError {
     #[error(transparent)]
     Unreadable(#[from] folder::ReadError),
-    #[error("{}:{line}:{column}: this is no night; delete the line, or give --nights another file", file.display())]
+    #[error("{}:{line}:{column}: cannot parse this nightly sweep result; delete the line, or give --nights \
+     another file", file.display())]
     Damaged { file: PathBuf, line: usize, column: usize },
 }
 

@@ -9,7 +9,7 @@ use computer::{folder, lock, shipped};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OutputError {
-    #[error("{} is a folder or the scenario itself; -o names a file to write", file.display())]
+    #[error("{} is a folder or the scenario itself; pass a different output file to -o", file.display())]
     Occupied { file: PathBuf },
     #[error("cannot write to {}: {source}", folder.display())]
     Unwritable { folder: PathBuf, source: io::Error },

@@ -36,14 +36,14 @@ const HEAD: &str = "# reached: ";
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CorpusError {
-    #[error("--corpus changes random faults, and {scenario} has no [chaos]")]
+    #[error("--corpus mutates random faults, but {scenario} has no [chaos] table")]
     NoChaos { scenario: String },
     #[error("{}", folder::at(folder, cause))]
     Folder { folder: PathBuf, cause: io::Error },
     /// The file of a plan cannot be read. `why` names it.
     #[error(transparent)]
     Unreadable(#[from] folder::ReadError),
-    #[error("{} is no plan of a corpus: it does not begin with `{}`; delete it", file.display(), HEAD.trim_end())]
+    #[error("{} is not a corpus file: it does not begin with `{}`; delete it", file.display(), HEAD.trim_end())]
     NoFeatures { file: PathBuf },
 }
 

@@ -149,13 +149,13 @@ impl Engine<'_> {
             } else if ending.code == BUG {
                 (BUG, format!("stopped after {ended} of {total} runs, because results could not be written"))
             } else if has_failed(not_known) {
-                (0, format!("stopped after {not_passed} that did not pass (--max-fail); {ended} of {total} done"))
+                (0, format!("stopped after {not_passed} did not pass (--max-fail); {ended} of {total} done"))
             } else {
                 (OUT_OF_TIME, format!("out of time after {ended} of {total} runs (--budget)"))
             };
             ending.code = code;
             let can_resume = !files.is_empty() && parts[0].head.order.command_places.is_none();
-            ending.notes.push(if can_resume { note + "; --resume goes on" } else { note });
+            ending.notes.push(if can_resume { note + "; continue with --resume" } else { note });
         }
         Ok(ending)
     }

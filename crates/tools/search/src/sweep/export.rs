@@ -104,7 +104,7 @@ pub(crate) fn junit_of_nightly<'a>(
         let mut case = TestCase::new(name, status);
         case.set_classname(scenario).set_time(time);
         if !not_checked.is_empty() {
-            case.set_system_out(legal(&format!("not judged: {}", not_checked.join("\nnot judged: "))));
+            case.set_system_out(legal(&format!("not checked: {}", not_checked.join("\nnot checked: "))));
         }
         suite.add_test_case(case);
         total += time;
@@ -198,7 +198,7 @@ mod tests {
             ..Default::default()
         });
         let xml = String::from_utf8(junit("echo", [("seed 1".to_owned(), &record)], &[], "")).unwrap();
-        assert!(xml.contains("<system-out>not judged: stalled: it left</system-out>"), "{xml}");
+        assert!(xml.contains("<system-out>not checked: stalled: it left</system-out>"), "{xml}");
     }
 
     #[test]
@@ -212,7 +212,8 @@ mod tests {
             <testsuite name="echo" tests="3" skipped="0" errors="1" failures="1" time="10.750">
                 <testcase name="seed 1" classname="echo" time="1.500"/>
                 <testcase name="seed 2" classname="echo" time="0.250">
-                    <failure message="&lt;gone&gt; &amp; &quot;lost&quot;?" type="fail">&lt;gone&gt; &amp; &quot;lost&quot;?
+                    <failure message="&lt;gone&gt; &amp; \
+                     &quot;lost&quot;?" type="fail">&lt;gone&gt; &amp; &quot;lost&quot;?
         simctl run x --set &apos;a=&quot;b&quot;&apos;</failure>
                 </testcase>
                 <testcase name="seed 3" classname="echo" time="9.000">

@@ -37,7 +37,7 @@ impl<'a> Member<'a> {
     }
 
     /// The command with which to go on. `out` is the folder for reports.
-    pub(crate) fn next(self, shrunk: Option<&Shrunk>, out: &Path) -> String {
+    pub fn next(self, shrunk: Option<&Shrunk>, out: &Path) -> String {
         let (command, folder) = match shrunk {
             Some(shrunk) => ("explain", shrunk.folder.clone()),
             None => ("shrink", self.folder()),

@@ -17,9 +17,9 @@ pub enum JournalError {
     /// The file cannot be read. `why` names it.
     #[error(transparent)]
     Unreadable(#[from] folder::ReadError),
-    #[error("{}:1: this is no journal of a sweep: {cause}", file.display())]
+    #[error("{}:1: cannot parse this file as sweep results: {cause}", file.display())]
     NoJournal { file: PathBuf, cause: serde_json::Error },
-    #[error("{}:1: another version of simctl wrote this journal", file.display())]
+    #[error("{}:1: another version of simctl wrote these sweep results", file.display())]
     OtherVersion { file: PathBuf },
     #[error("{}:{line}:{column}: this line is damaged; delete it, and --resume runs its seed again", file.display())]
     Damaged { file: PathBuf, line: usize, column: usize },

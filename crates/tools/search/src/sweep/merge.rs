@@ -138,7 +138,7 @@ fn is_repetition(other: &mut Record, kept: &mut Record, is_deterministic: bool) 
         && let Some(two) = &other.line
         && one.trace != two.trace
     {
-        kept.why = format!("two sweeps have other traces for this seed: {} and {}", one.trace, two.trace);
+        kept.why = format!("two sweeps got different trace hashes for this seed: {} and {}", one.trace, two.trace);
         kept.verdict = SweepVerdict::Nondeterministic;
     }
     true
@@ -162,7 +162,7 @@ pub fn absent_scenarios(sources: &[(PathBuf, Part)]) -> Vec<String> {
         asked.extend(head.order.files.iter().map(|file| format!("{file}{options}")));
         there.extend(head.order.files.get(head.index).map(|file| format!("{file}{options}")));
     }
-    asked.difference(&there).map(|file| format!("there is no journal of {file}")).collect()
+    asked.difference(&there).map(|file| format!("there are no results for {file}")).collect()
 }
 
 #[cfg(test)]

@@ -46,18 +46,19 @@ impl<'a> Overview<'a> {
     }
 
     /// How rare a bug must be to have stayed unseen. Changed plans do not count, since they are not independent.
-    fn rarity(&self) -> String {
+    pub fn rarity(&self) -> String {
         let passed =
             |part: &Part| part.records.iter().filter(|it| it.verdict == SweepVerdict::Pass && !it.mutated).count();
         let clean = self.parts.iter().map(passed).min().unwrap_or(0);
         let each = if self.parts.len() > 1 { " of each scenario" } else { "" };
         if clean < 5 || self.canary().is_some_and(Canary::is_silent) {
-            return format!("too few clean seeds{each} to rule out any bug");
+            return format!("too few passing seeds{each} to rule out any bug");
         }
         let one_in = count((1.0 / (1.0 - 0.05_f64.powf(1.0 / clean as f64))) as u64);
         let clean = count(clean as u64);
         format!(
-            "{clean} clean seeds{each}: a bug that hits more than 1 seed in {one_in} would have been found (95 % confidence)"
+            "{clean} seeds{each} passed; a bug that fails fewer than 1 seed in {one_in} may have been \
+             missed (95 % confidence)"
         )
     }
 
@@ -71,7 +72,11 @@ impl<'a> Overview<'a> {
             let failed = runs.clone().filter(|record| record.verdict != SweepVerdict::Pass).count();
             format!("{failed} of {}", runs.count())
         };
-        Some(format!("{} changed plans did not pass, and {} plans of seeds", not_passed(true), not_passed(false)))
+        Some(format!(
+            "did not pass: {} mutated scenarios, and {} newly generated ones",
+            not_passed(true),
+            not_passed(false)
+        ))
     }
 
     /// The groups. `out` is the folder for reports.
@@ -79,7 +84,7 @@ impl<'a> Overview<'a> {
         let mut lines = Vec::new();
         let mut put = |head: &str, text: &str| lines.extend(wrap(head, &words_of(text), " ", 100));
         if !self.groups.is_empty() {
-            put("  failed   ", &format!("grouped by their first wrong step ({})", self.groups.len()));
+            put("  failed   ", &format!("grouped by their first violation ({})", self.groups.len()));
         }
         let shown = if all { usize::MAX } else { SHOWN };
         for (index, (group, shrunk)) in self.groups.iter().zip(&self.shrunk).enumerate().take(shown) {
@@ -195,8 +200,7 @@ fn scenario_json(part: &Part) -> Value {
         "timers": part.head.timers,
         "hardware": part.head.hardware,
         "whose": part.head.whose,
-        // The journal of an earlier release tells only of drawn timeouts.
-        "has_swarm": part.head.has_swarm || part.head.timers == "drawn",
+        "has_swarm": part.head.has_random_clusters(),
         "planned": part.planned(),
         "runs": part.records.len(),
         "run_twice": part.records.iter().filter(|record| record.compared).count(),

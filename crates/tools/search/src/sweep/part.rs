@@ -105,7 +105,7 @@ impl Order {
     /// The name of one of the sweep's files: `sweep.csv` may become `sweep-MARK-2of8.csv`. Sweeps with other options
     /// and other shards can therefore share a folder.
     pub fn file_name(&self, plain: &str) -> String {
-        let (stem, extension) = plain.split_once('.').expect("a file has an extension");
+        let (stem, extension) = plain.rsplit_once('.').expect("a file has an extension");
         let shard = self.shard.map_or(String::new(), |shard| format!("-{shard}").replace('/', "of"));
         format!("{}{shard}.{extension}", marked(stem, &self.sets, self.plant.as_deref()))
     }
@@ -182,6 +182,11 @@ pub struct Head {
 }
 
 impl Head {
+    /// Whether each seed generates its own cluster. Journals of earlier releases show that only by their timeouts.
+    pub fn has_random_clusters(&self) -> bool {
+        self.has_swarm || self.timers == "drawn"
+    }
+
     pub fn hardware_name(&self) -> &str {
         self.hardware.as_ref().map_or("ideal", |profile| &profile.name)
     }
@@ -259,7 +264,7 @@ impl Part {
             let mut missing = order.seeds.iter().filter(|seed| order.has(*seed) && !has_run(seed));
             if let Some(first) = missing.next() {
                 let count = missing.count() + 1;
-                gaps.push(format!("{count} of {planned} seeds of {scenario} were not run, first {first}"));
+                gaps.push(format!("{count} of {planned} seeds of {scenario} were not run, starting with seed {first}"));
             }
         } else if done < planned {
             gaps.push(format!("only {done} of {planned} runs of {scenario} were made"));

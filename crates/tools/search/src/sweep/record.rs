@@ -125,7 +125,9 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
         _ => None,
     };
     let (why, command) = match (&outcome.line, &divergence) {
-        _ if outcome.hung => (format!("no end after {}: killed", times::short(outcome.wall)), child.command()),
+        _ if outcome.hung => {
+            (format!("timed out after {} and was killed", times::short(outcome.wall)), child.command())
+        }
         (_, Some(divergence)) => (divergence.short(), format!("{} --twice", child.command())),
         (Some(line), None) => (line.why.clone(), line.command.clone()),
         (None, None) => (outcome.last_line.clone(), child.command()),

@@ -72,7 +72,7 @@ impl Summary {
     /// `None` if all runs that can tell have recovered.
     pub fn not_recovered_sentence(&self) -> Option<String> {
         let NotRecovered { runs, of } = self.not_recovered;
-        (runs > 0).then(|| format!("{runs} of {of} runs did not recover from their last fault before the loads ended"))
+        (runs > 0).then(|| format!("{runs} of {of} runs did not recover from their last fault before traffic ended"))
     }
 
     /// Adds the keys `figures` and `not_recovered` to an object. Only metrics of whole runs and of SLOs have

@@ -198,17 +198,31 @@ impl Totals {
         Some(format!("outage after a fault: median {median}, worst {worst}  ({})", conditions(only)))
     }
 
+    fn describe_count(&self, verdict: SweepVerdict) -> String {
+        let words = match verdict {
+            SweepVerdict::Pass => "passed",
+            SweepVerdict::Fail => "failed",
+            SweepVerdict::Slo => "missed an SLO",
+            SweepVerdict::Bug => "errors of simctl",
+            other => other.name(),
+        };
+        format!("{} {words}", self.count(verdict))
+    }
+
+    /// The number of runs with each verdict that occurred, in one sentence.
+    pub fn short_verdicts(&self) -> String {
+        let occurred = SweepVerdict::ALL.into_iter().filter(|it| *it == SweepVerdict::Pass || self.count(*it) > 0);
+        let counts = Vec::from_iter(occurred.map(|verdict| self.describe_count(verdict)));
+        let mut text = format!("{}: {}", history::counted(self.done, "run"), counts.join(", "));
+        if self.compared > 0 {
+            text.push_str(&format!("; {} ran twice to check determinism", self.compared));
+        }
+        text
+    }
+
     /// The number of runs with each verdict, in all and for each scenario.
     pub fn verdicts(&self) -> Vec<String> {
-        let mut words = vec![
-            format!("{} passed", self.count(SweepVerdict::Pass)),
-            format!("{} failed", self.count(SweepVerdict::Fail)),
-            format!("{} missed an SLO", self.count(SweepVerdict::Slo)),
-            format!("{} inconclusive", self.count(SweepVerdict::Inconclusive)),
-            format!("{} nondeterministic", self.count(SweepVerdict::Nondeterministic)),
-            format!("{} hung", self.count(SweepVerdict::Hung)),
-            format!("{} errors of simctl", self.count(SweepVerdict::Bug)),
-        ];
+        let mut words = SweepVerdict::ALL.map(|verdict| self.describe_count(verdict));
         if self.compared > 0 {
             words[4].push_str(&format!(" ({} run twice)", self.compared));
         }
@@ -269,7 +283,7 @@ impl Totals {
         }
         lines.extend(table);
         if !has_loads {
-            lines.push(format!("  and {of_loads} figures of single loads (-v, or the page)"));
+            lines.push(format!("  and {of_loads} per-workload metrics (-v, or the page)"));
         }
         lines.extend(only.summary.missing.iter().map(|sentence| format!("  {sentence}")));
         lines.extend(only.summary.not_recovered_sentence().map(|sentence| format!("  {sentence}")));
@@ -298,10 +312,10 @@ impl Totals {
             return;
         }
         if !fired.is_empty() {
-            lines.extend(wrap("  faults   had an effect in so many runs: ", &fired, " · ", WIDTH));
+            lines.extend(wrap("  faults   runs in which each had an effect: ", &fired, " · ", WIDTH));
         }
         if !idle.is_empty() {
-            lines.extend(wrap("           began and had no effect: ", &idle, " · ", WIDTH));
+            lines.extend(wrap("           injected without effect: ", &idle, " · ", WIDTH));
         }
         if with_never && !never.is_empty() {
             lines.extend(wrap("           never began: ", &never, " · ", WIDTH));
@@ -361,7 +375,7 @@ impl MetricRow {
     fn new(name: &str, spread: &Spread, all_runs: usize, show: impl Fn(f64) -> String) -> Self {
         let note = match (spread.bounded_runs, spread.runs) {
             (0, runs) if runs == all_runs => String::new(),
-            (0, runs) => format!("of {runs} of the runs"),
+            (0, runs) => format!("measured in {runs} of the runs"),
             (bounded, runs) => format!("a lower bound in {bounded} of {runs}"),
         };
         let cells = [spread.median, spread.p99, spread.worst].map(|amount| amount.show(&show));

@@ -1,19 +1,28 @@
 //! `simctl whatif`: a cluster before and after a change, under ordinary faults.
 
+mod screen;
+mod stopping;
+
+use std::path::Path;
+
 use clap::Args;
 use computer::folder::marked;
+use computer::pool;
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet};
 use report::metrics::{self, Amounts};
 use scenario::metric::{Metric, View};
 use scenario::{Scenario, timers};
+use search::child::ChildRun;
 use search::seeds::Seeds;
 
 use crate::arguments::values::{metric, set};
 use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
-use crate::shared::answers::cluster::{ClusterArguments, describe, refuse_staged, staged};
+use crate::shared::answers::cluster::{ClusterArguments, describe, describe_briefly, refuse_staged, staged};
 use crate::shared::answers::overview::{self, ComparedCase, Words};
 use crate::shared::answers::pairs::{self, Call, Difference, Pair};
+use crate::shared::answers::screen::Screen;
+use crate::shared::estimate;
 use crate::shared::terminal::Terminal;
 
 /// `simctl whatif`.
@@ -21,26 +30,26 @@ use crate::shared::terminal::Terminal;
 #[command(after_help = "Examples:
   simctl whatif --config server.properties --set broker.session.timeout.ms=3000 --seeds 1..201
   simctl whatif --config server.properties --set log.flush.interval.messages=1 --profile hdd
-  simctl whatif mine.toml --set topics.orders.replicas=2      a value of a scenario
-  simctl whatif mine.toml --set load.writers.acks=1 --own-faults   under its own timeline
+  simctl whatif mine.toml --set topics.orders.replicas=2      change a scenario key
+  simctl whatif mine.toml --set load.writers.acks=1 --own-faults   use the scenario's faults
 
 The cases: no fault, a killed leader, a long pause, a slow disk, a stuck follower, a rolling
 restart, a rack that is cut off, the last in-sync replica killed or without power, an outage that
 only an unclean election can shorten, a power cut of all nodes.
-With 40 seeds or more, they are divided among the cases. The exit code is 1 if an invariant was
+If --seeds is 40 or more, the cases share the seeds. The exit code is 1 if an invariant was
 violated.")]
 pub struct WhatifArguments {
     #[command(flatten)]
     pub cluster: ClusterArguments,
-    /// The change: a property of all nodes, or a value of the scenario
+    /// The change to test: a broker property, or a scenario key
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = set, required = true)]
     pub sets: Vec<String>,
-    /// One case with the scenario's phases and faults, not the usual ones
+    /// Use the scenario's phases and faults instead of the built-in cases
     #[arg(long, requires = "file")]
     pub own_faults: bool,
-    /// The number of seeds, from 1 on; or the seeds: 1..201
-    #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, default_value = "20")]
-    pub seeds: Seeds,
+    /// A seed count or range; by default 8 to 20, until a case is decided
+    #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many)]
+    pub seeds: Option<Seeds>,
     /// Also show and plot these metrics, like rebalances,dip
     #[arg(long = "metric", value_name = "NAME", value_delimiter = ',', value_parser = metric)]
     pub metrics: Vec<Metric>,
@@ -197,7 +206,7 @@ fn roll_ms(side: &Scenario) -> u64 {
 }
 
 pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
-    let WhatifArguments { cluster, sets, own_faults, seeds, metrics: requested, batch } = arguments;
+    let WhatifArguments { cluster, sets, own_faults, seeds, batch, .. } = arguments;
     let cases: &[_] = if *own_faults { &OWN } else { &CASES };
     if !own_faults {
         refuse_staged(sets, |_| false)?;
@@ -210,11 +219,9 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
             "this changes nothing: the value is set already, or the property has no effect here".to_owned(),
         ));
     }
-    let topic = sides[0]
-        .loads
-        .iter()
-        .find_map(|load| load.written())
-        .ok_or_else(|| CommandError::Usage("no load produces".to_owned()))?;
+    let topic = sides[0].loads.iter().find_map(|load| load.written()).ok_or_else(|| {
+        CommandError::Usage("the scenario has no producer; add a [load.NAME] table with `produce`".to_owned())
+    })?;
     let most = |of: fn(&Scenario) -> u64| of(&sides[0]).max(of(&sides[1]));
     let times = FaultTimes {
         partition: format!("{}/0", topic.value),
@@ -222,52 +229,145 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
         lag_ms: most(|side| timers::number(side, "replica.lag.time.max.ms").unsigned_abs()).min(600_000),
         roll_ms: most(roll_ms),
     };
-    batch::limit(2 * seeds.iter().count())?;
+    let stops_early = seeds.is_none();
+    let seeds: Vec<u64> = match seeds {
+        Some(seeds) => seeds.iter().collect(),
+        None => (1..=stopping::MAX_SEEDS as u64).collect(),
+    };
+    batch::limit(2 * seeds.len())?;
     let word = if *own_faults { "whatif-own" } else { "whatif" };
     let out = batch::folder_of(&batch.out, &marked(word, &sides.each_ref().map(Scenario::resolved), None))?;
-    let turns = (seeds.iter().count() / SEEDS_ENOUGH).clamp(1, cases.len());
-    let seeds_of = |case: usize| seeds.iter().skip(case % turns).step_by(turns);
-    let mut children = Vec::new();
-    for (index, NamedCase { file, case, .. }) in cases.iter().copied().enumerate() {
-        for seed in seeds_of(index) {
+
+    let turns = (seeds.len() / SEEDS_ENOUGH).clamp(1, cases.len());
+    let mut planned = Vec::new();
+    let mut seconds = 0.0;
+    for (index, named) in cases.iter().copied().enumerate() {
+        let mut pending = Vec::new();
+        for &seed in seeds.iter().skip(index % turns).step_by(turns) {
             for (side, word) in sides.iter().zip(SIDES) {
-                let name = format!("{file}-{seed}-{word}");
+                let name = format!("{}-{seed}-{word}", named.file);
                 let file = out.join(format!("{name}.toml"));
-                children.push(batch.child(&file, &Scenario { name, ..times.plan(case, side, seed)? }, seed));
+                let plan = Scenario { name, ..times.plan(named.case, side, seed)? };
+                seconds += estimate::seconds_per_run(&plan);
+                pending.push(batch.child(&file, &plan, seed));
             }
         }
+        planned.push(CaseRuns { named, pending, finished: Vec::new() });
     }
-    if !own_faults {
-        refuse_idle(&batch.run(&children[..2], terminal)?)?;
-    }
-    let runs = batch.run(&children, terminal)?;
 
-    let notes = vec![format!("before: {}", describe(&sides[0])), batch::conditions(&sides[0])];
-    let mut sheet = Sheet { title: format!("what if {}", sets.join(", ")), notes, ..Sheet::default() };
-    let mut rest = runs.as_chunks::<2>().0;
-    let mut all = Vec::new();
-    let mut differing = Vec::new();
-    for (index, case) in cases.iter().copied().enumerate() {
-        let own = rest.split_off(..seeds_of(index).count()).expect("each seed has two runs");
-        all.push(add_case(&mut sheet, case, own, requested)?);
-        if own.iter().any(|[a, b]| a.line.figures != b.line.figures) {
-            differing.push(case.name);
+    let count: usize = planned.iter().map(|case| case.pending.len()).sum();
+    let limit = if stops_early { "up to " } else { "" };
+    estimate::announce(&format!("{limit}{count} runs"), seconds, pool::jobs(batch.jobs).min(count), terminal);
+    if !own_faults {
+        refuse_idle(&batch.run("without faults", &planned[0].pending[..2], terminal)?)?;
+    }
+    let rounds = if stops_early { stopping::ROUNDS.to_vec() } else { vec![seeds.len()] };
+    for seed_count in rounds {
+        run_round(&mut planned, seed_count, arguments, terminal)?;
+    }
+    report(arguments, &sides[0], planned, &out, terminal)
+}
+
+/// The runs of a case. Each seed has one run before the change, followed by one after it.
+struct CaseRuns {
+    named: NamedCase,
+    pending: Vec<ChildRun>,
+    finished: Vec<FinishedRun>,
+}
+
+impl CaseRuns {
+    fn pairs(&self) -> &[[FinishedRun; 2]] {
+        self.finished.as_chunks().0
+    }
+}
+
+/// Runs each undecided case until it has `seed_count` seeds.
+fn run_round(
+    cases: &mut [CaseRuns],
+    seed_count: usize,
+    arguments: &WhatifArguments,
+    terminal: &mut Terminal,
+) -> Result<(), CommandError> {
+    let mut children = Vec::new();
+    let mut owners = Vec::new();
+    for (index, case) in cases.iter_mut().enumerate() {
+        let differences = compare(case.named.case, case.pairs(), &arguments.metrics);
+        if !stopping::is_decided(&differences, case.pairs().len()) {
+            let count = case.pending.len().min(2 * seed_count - case.finished.len());
+            children.extend(case.pending.drain(..count));
+            owners.resize(children.len(), index);
         }
     }
+
+    let step = format!("up to {}", history::counted(seed_count, "seed"));
+    for (owner, run) in owners.into_iter().zip(arguments.batch.run(&step, &children, terminal)?) {
+        cases[owner].finished.push(run);
+    }
+    Ok(())
+}
+
+/// Says how many seeds the cases had.
+fn describe_seeds(cases: &[CaseRuns]) -> String {
+    let counts = cases.iter().map(|case| case.pairs().len());
+    let min = counts.clone().min().unwrap_or(0);
+    let max = counts.max().unwrap_or(0);
+    let mut text = if min == max { format!("{min} per case") } else { format!("{min} to {max} per case") };
+    if cases.iter().any(|case| !case.pending.is_empty()) {
+        text.push_str("; decided cases stopped early (use --seeds N to look for rare effects)");
+    }
+    text
+}
+
+fn report(
+    arguments: &WhatifArguments,
+    before: &Scenario,
+    cases: Vec<CaseRuns>,
+    out: &Path,
+    terminal: &mut Terminal,
+) -> Result<u8, CommandError> {
+    let WhatifArguments { sets, own_faults, metrics: requested, batch, .. } = arguments;
+    let seeds = describe_seeds(&cases);
+    let notes = vec![format!("before: {}", describe(before)), batch::conditions(before), format!("seeds: {seeds}")];
+    let mut sheet = Sheet { title: format!("what if {}", sets.join(", ")), notes, ..Sheet::default() };
+
+    let mut all = Vec::new();
+    let mut differing = Vec::new();
+    let mut runs = Vec::new();
+    for case in cases {
+        all.push(add_case(&mut sheet, case.named, case.pairs(), requested)?);
+        if case.pairs().iter().any(|[a, b]| a.line.figures != b.line.figures) {
+            differing.push(case.named.name);
+        }
+        runs.extend(case.finished);
+    }
     overview::add(&mut sheet, &all, &WORDS);
-    conclude(&mut sheet, &all, &differing);
+    let no_effect = conclude(&mut sheet, &all, &differing);
     let amounts = Vec::from_iter(runs.iter().map(|run| run.line.amounts()));
-    sheet.notes.extend(metrics::explain_missing(requested, &Vec::from_iter(&amounts)));
+    let missing = metrics::explain_missing(requested, &Vec::from_iter(&amounts));
+
+    let mut body = Screen::default();
+    body.add_sentences(no_effect.as_slice());
+    screen::add_changes(&mut body, &all, requested);
+    body.add_sentences(&missing);
+    screen::add_caveats(&mut body, &all);
+    body.add_text("seeds", &seeds);
+    body.add_text("before", &describe_briefly(before));
+    body.add_text("model", &batch::describe_model(before));
+    if let Some(command) = screen::worst_command(&all) {
+        body.add_command("next", command);
+    }
+    sheet.answer.extend(no_effect);
+    sheet.notes.extend(missing);
 
     // The first of the usual cases has no fault.
     let with_faults = if *own_faults { &all[..] } else { &all[1..] };
     add_plot(&mut sheet, with_faults, "outage", "Mean outage");
-    add_plot(&mut sheet, with_faults, "leader-changes", "Mean changes of leaders");
+    add_plot(&mut sheet, with_faults, "leader-changes", "Mean leader changes");
     for name in requested.iter().map(|metric| metric.name()) {
         sheet.plots.retain(|(file, _)| *file != name);
         add_plot(&mut sheet, &all, &name, &format!("Mean {name}"));
     }
-    batch::publish(sheet, &runs, &out, terminal)
+    batch.publish(sheet, body, &runs, out, terminal)
 }
 
 /// Refuses a cluster that acknowledges nothing without a fault, before or after. The latencies of refusals are no
@@ -276,9 +376,27 @@ fn refuse_idle(calm: &[FinishedRun]) -> Result<(), CommandError> {
     let Some((run, side)) = calm.iter().zip(SIDES).find(|(run, _)| run.line.acked == 0) else { return Ok(()) };
     let why = if run.line.why.is_empty() { String::new() } else { format!(": {}", run.line.why) };
     Err(CommandError::Usage(format!(
-        "nothing is acknowledged {side} the change, even without a fault{why}\n  this run shows more: {}",
+        "nothing is acknowledged {side} the change, even without a fault{why}\n  for details, run: {}",
         run.keep()?
     )))
+}
+
+/// How the metrics of a case differ between both sides.
+fn compare(case: Case, runs: &[[FinishedRun; 2]], requested: &[Metric]) -> Vec<Difference> {
+    let amounts: Vec<[Amounts; 2]> = runs.iter().map(|[a, b]| [a.line.amounts(), b.line.amounts()]).collect();
+    let pairs: Vec<Pair<'_>> = amounts.iter().map(<[Amounts; 2]>::each_ref).collect();
+
+    let shows_costs = matches!(case, Case::Calm | Case::Own);
+    let mut kinds = metrics::distinct_in(pairs.as_flattened());
+    kinds.retain(|kind| kind.is_shown(View::Whatif, requested) || shows_costs && kind.metric.is_in(View::Cost));
+    let mut differences: Vec<Difference> =
+        kinds.into_iter().filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
+    // A record that is refused gets its response quickly, which is no gain.
+    let is_idle = runs.iter().any(|[_, after]| after.line.acked == 0);
+    if is_idle || differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
+        differences.retain(|it| it.call != Call::Better || it.is_loss_of_records());
+    }
+    differences
 }
 
 /// Compares a case, and adds its table: its main metrics, and those that differ.
@@ -298,16 +416,7 @@ fn add_case(
     for run in &runs[0] {
         run.keep()?;
     }
-    let shows_costs = matches!(case, Case::Calm | Case::Own);
-    let mut kinds = metrics::distinct_in(pairs.as_flattened());
-    kinds.retain(|kind| kind.is_shown(View::Whatif, requested) || shows_costs && kind.metric.is_in(View::Cost));
-    let mut differences: Vec<Difference> =
-        kinds.into_iter().filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
-    // A record that is refused gets its response quickly, which is no gain.
-    let is_idle = runs.iter().any(|[_, after]| after.line.acked == 0);
-    if is_idle || differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
-        differences.retain(|it| it.call != Call::Better || it.is_loss_of_records());
-    }
+    let differences = compare(case, runs, requested);
     let shown = if case == Case::Own { main } else { &main[..1] };
     let mut shown: Vec<String> = shown.iter().map(|&key| key.to_owned()).collect();
     shown.extend(differences.iter().filter(|it| it.kind.is_of_slo()).map(|it| it.kind.key.clone()));
@@ -336,7 +445,9 @@ fn add_case(
 }
 
 /// Adds the verdict. In all cases but the `differing` ones, both sides have exactly the same metrics.
-fn conclude(sheet: &mut Sheet, all: &[ComparedCase], differing: &[&str]) {
+///
+/// Returns a sentence if the change had no noticeable effect.
+fn conclude(sheet: &mut Sheet, all: &[ComparedCase], differing: &[&str]) -> Option<String> {
     let [better, worse] = [Call::Better, Call::Worse].map(|call| overview::has(all, call));
     let open = overview::has(all, Call::Inconclusive) || overview::has(all, Call::Unknown);
     let (verdict, tone) = match (better, worse) {
@@ -346,15 +457,18 @@ fn conclude(sheet: &mut Sheet, all: &[ComparedCase], differing: &[&str]) {
         (false, false) => ("NO CLEAR DIFFERENCE", "warn"),
     };
     sheet.set_verdict(verdict, tone);
-    let advice = "That does not make it harmless: it may act after hours, or under another load or fault.";
+
+    let advice = "The change may still matter after hours, or with another workload or fault.";
     if differing.is_empty() {
-        sheet.answer.push(format!("No case made this setting act: every figure is exactly the same. {advice}"));
-    } else if !(better || worse || open) {
-        let noticed = NOTICED * 100.0;
-        sheet.answer.push(format!("No case made this setting move a figure by more than {noticed} %. {advice}"));
-    } else if differing.len() < all.len() {
-        sheet.notes.push(format!("the setting did not act in any case but: {}", differing.join(", ")));
+        return Some(format!("The change had no effect in any case: every metric is exactly the same. {advice}"));
     }
+    if !(better || worse || open) {
+        return Some(format!("No metric changed by more than {} % in any case. {advice}", NOTICED * 100.0));
+    }
+    if differing.len() < all.len() {
+        sheet.notes.push(format!("the change had an effect only in these cases: {}", differing.join(", ")));
+    }
+    None
 }
 
 fn add_plot(sheet: &mut Sheet, cases: &[ComparedCase], key: &str, title: &str) {

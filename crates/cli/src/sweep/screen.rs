@@ -1,0 +1,192 @@
+//! The default output of a seed sweep or a merge: the verdict, each distinct failure, and the key metrics.
+
+use std::path::Path;
+
+use collections::StableSort;
+use history::counted;
+use search::nightly::past_sweeps::{NightlySweep, Status};
+use search::shrink::Shrunk;
+use search::sweep::engine::Ending;
+use search::sweep::groups::{Member, distinct};
+use search::sweep::overview::Overview;
+use search::sweep::part::Part;
+use search::sweep::summary::{Summary, SummaryRow};
+use search::sweep::totals::{Totals, verdict_line};
+
+use crate::shared::answers::batch::describe_mode;
+use crate::shared::answers::pairs::is_harm;
+use crate::shared::answers::screen::{MAX_FAILURE_LINES, MAX_LINES, Screen, paragraph};
+
+/// A sweep that has ended.
+pub struct SweepResult<'a> {
+    pub parts: &'a [Part],
+    pub totals: &'a Totals,
+    pub overview: &'a Overview<'a>,
+    pub nightly: Option<&'a NightlySweep<'a>>,
+    pub ending: &'a Ending,
+    /// The exit code that the verdict stands for.
+    pub code: u8,
+    /// The folder for reports.
+    pub out: &'a Path,
+}
+
+impl SweepResult<'_> {
+    /// `footer` has the files and the commands.
+    pub fn render(&self, footer: Screen) -> String {
+        let mut screen = Screen::default();
+        screen.add_verdict(&verdict_line(self.code), &self.title());
+        screen.add_lines(paragraph("", &self.totals.short_verdicts()));
+        screen.add_sentences(&self.ending.notes);
+        screen.add_names("note", "incomplete", &self.ending.absent);
+
+        match self.nightly {
+            Some(nightly) => self.add_nightly_failures(&mut screen, nightly),
+            None => self.add_failures(&mut screen),
+        }
+        match self.parts {
+            [only] => add_metrics(&mut screen, only),
+            several => add_harm(&mut screen, several),
+        }
+        self.add_limits(&mut screen);
+
+        screen.append(footer);
+        screen.render(if self.code == 0 { MAX_LINES } else { MAX_FAILURE_LINES })
+    }
+
+    fn title(&self) -> String {
+        if let Some(nightly) = self.nightly {
+            return format!("the nightly sweep is {}", nightly.headline());
+        }
+
+        let mut words = match self.parts {
+            [only] => vec![only.head.scenario.clone()],
+            several => vec![counted(several.len(), "scenario")],
+        };
+        let orders = self.parts.iter().map(|part| &part.head.order);
+        words.extend(distinct(orders.clone().map(|order| order.seeds.describe())));
+        words.extend(distinct(orders.filter_map(|order| Some(format!("shard {}", order.shard?)))));
+        words.join(", ")
+    }
+
+    fn add_failures(&self, screen: &mut Screen) {
+        let mut items = Vec::new();
+        for (index, (group, shrunk)) in self.overview.groups.iter().zip(&self.overview.shrunk).enumerate() {
+            let runs = counted(group.members.len(), "run");
+            let title = format!("{runs}: {} — {}", group.cause.check, group.cause.claim);
+            let mut lines = paragraph(&format!("  #{:<4}", index + 1), &title);
+            lines.extend(self.reproduction(group.simplest(), shrunk.as_ref()));
+            items.push(lines);
+        }
+        screen.add_list(items);
+    }
+
+    fn add_nightly_failures(&self, screen: &mut Screen, nightly: &NightlySweep<'_>) {
+        let mut items = Vec::new();
+        let mut known = Vec::new();
+        let mut gone = Vec::new();
+        for failure in &nightly.alarms {
+            let runs = counted(failure.members.len(), "run");
+            match failure.status {
+                Status::Known => known.push(format!("{} ({runs})", failure.scope)),
+                Status::Gone => gone.push(failure.scope.to_string()),
+                Status::New | Status::Above | Status::Expired => {
+                    let head = format!("  {:<4} ", failure.status.word());
+                    let mut lines = paragraph(&head, &format!("{runs}: {}", failure.title()));
+                    if let Some(limits) = failure.entry_limits() {
+                        lines.extend(paragraph("       ", &limits));
+                    }
+                    if let Some(run) = failure.simplest() {
+                        lines.extend(self.reproduction(run, failure.shrunk.as_ref()));
+                    }
+                    items.push(lines);
+                }
+            }
+        }
+
+        screen.add_list(items);
+        screen.add_names("known", &format!("accepted by {}", nightly.known.file.display()), &known);
+        screen.add_names("gone", "not seen in this sweep", &gone);
+        if nightly.has_proposals() {
+            screen
+                .add_text("note", "to accept a new failure until it is fixed, copy its [[known]] entry from the page");
+        }
+    }
+
+    fn reproduction(&self, run: Member<'_>, shrunk: Option<&Shrunk>) -> Vec<String> {
+        let mut lines = vec![format!("       repro  {}", run.record.command)];
+        if shrunk.is_some() {
+            lines.push(format!("       shrunk  {}", run.next(shrunk, self.out)));
+        }
+        lines
+    }
+
+    fn add_limits(&self, screen: &mut Screen) {
+        if self.totals.done() == 0 {
+            screen.add_text("note", "nothing was run; a shard is empty if there are fewer seeds than shards");
+        }
+        match self.overview.canary() {
+            Some(canary) if canary.is_silent() => screen.add_text("canary", &canary.sentence()),
+            Some(_) if self.code == 0 => screen.add_text("limit", &self.overview.rarity()),
+            _ => {}
+        }
+
+        if let [Part { head, .. }] = self.parts
+            && let Some(mode) = &head.whose
+            && !head.has_random_clusters()
+        {
+            let mut text = describe_mode(mode, &head.timers);
+            if let Some(profile) = &head.hardware {
+                text.push_str(&format!(", hardware {}; {}", profile.name, profile.trust));
+            }
+            screen.add_text("model", &text);
+        }
+    }
+}
+
+fn shows_harm(row: &SummaryRow) -> bool {
+    is_harm(&row.kind) && row.spread.worst.value > 0.0
+}
+
+/// Random clusters show only requested metrics: their runs are not comparable, and some are allowed to lose records.
+fn add_metrics(screen: &mut Screen, part: &Part) {
+    let requested = &part.head.order.metrics;
+    let is_fixed = !part.head.has_random_clusters();
+    let summary = Summary::of(&part.records, requested);
+
+    let is_key = |row: &SummaryRow| {
+        is_fixed && !row.kind.is_of_load() && (row.spread.worst.value > 0.0 || row.kind.is_more_better())
+    };
+    let mut shown = Vec::from_iter(summary.rows.iter().filter(|row| requested.contains(&row.kind.key) || is_key(row)));
+    shown.stable_sort_by_key(|row| (!shows_harm(row), !requested.contains(&row.kind.key)));
+
+    let mut rows = vec![["metric", "median", "worst", "worst seed"].map(str::to_owned).to_vec()];
+    for row in shown {
+        let [median, worst] = [row.spread.median, row.spread.worst].map(|it| row.kind.unit.show_amount(it));
+        rows.push(vec![row.name(), median, worst, row.spread.seed.to_string()]);
+    }
+    screen.add_rows(rows, 1);
+
+    screen.add_sentences(&summary.missing);
+    if is_fixed && let Some(sentence) = summary.not_recovered_sentence() {
+        screen.add_text("harm", &sentence);
+    }
+}
+
+/// Lists the fixed scenarios in which clients were harmed.
+fn add_harm(screen: &mut Screen, parts: &[Part]) {
+    let mut items = Vec::new();
+    for part in parts.iter().filter(|part| !part.head.has_random_clusters()) {
+        let summary = Summary::of(&part.records, &[]);
+        let mut harms = Vec::new();
+        for SummaryRow { kind, spread } in summary.rows.iter().filter(|row| shows_harm(row)) {
+            harms.push(format!("{} {} (seed {})", kind.key, kind.unit.show_amount(spread.worst), spread.seed));
+        }
+        if summary.not_recovered.runs > 0 {
+            harms.push(format!("{} did not recover", counted(summary.not_recovered.runs, "run")));
+        }
+        if !harms.is_empty() {
+            items.push(paragraph("harm   ", &format!("{}: {}", part.head.scenario, harms.join(", "))));
+        }
+    }
+    screen.add_list(items);
+}

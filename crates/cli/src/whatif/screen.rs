@@ -1,0 +1,160 @@
+//! The default output of `simctl whatif`: the largest changes, and what remains uncertain.
+
+use collections::StableSort;
+use pages::sheet::Cell;
+use report::columns;
+use scenario::Metric;
+use search::sweep::groups::distinct;
+
+use crate::shared::answers::overview::ComparedCase;
+use crate::shared::answers::pairs::{Call, Difference, LOSSES};
+use crate::shared::answers::screen::{Screen, shorten};
+
+const MAX_ROWS: usize = 9;
+/// Regressions take all other rows if they need them.
+const MIN_BETTER_ROWS: usize = 2;
+
+/// A metric that has the same verdict in one or more cases, with the case in which it changed most.
+struct Change<'a> {
+    case: &'a str,
+    difference: &'a Difference,
+    /// Reproduces the worst seed.
+    command: Option<&'a str>,
+    other_cases: usize,
+}
+
+impl Change<'_> {
+    /// Lost records matter most, then outages, whatever their relative change.
+    fn priority(&self) -> u8 {
+        match self.difference.kind.metric {
+            metric if LOSSES.contains(&metric) => 0,
+            Metric::Unavailable => 1,
+            _ => 2,
+        }
+    }
+
+    /// From 0 for no change to 1 for a change from or to zero.
+    fn relative_size(&self) -> f64 {
+        let [before, after] = self.difference.means.map(|mean| mean.value);
+        (after - before).abs() / before.max(after).max(f64::MIN_POSITIVE)
+    }
+
+    fn cases(&self) -> String {
+        match self.other_cases {
+            0 => self.case.to_owned(),
+            others => format!("{} and {others} more", self.case),
+        }
+    }
+
+    fn row(&self) -> Vec<String> {
+        let Difference { kind, means, .. } = self.difference;
+        let [before, after] = means.map(|mean| kind.unit.show_amount(mean));
+        let verdict = format!("  {}", self.difference.verdict().text);
+        let percent = Cell::change_of(*means).text;
+        vec![verdict, shorten(&kind.key, 28), format!("{before} -> {after}"), percent, self.cases()]
+    }
+}
+
+/// The selected differences, one for each metric and verdict, the largest first.
+fn rank(cases: &[ComparedCase], is_selected: impl Fn(&Difference) -> bool) -> Vec<Change<'_>> {
+    let mut all = Vec::new();
+    for case in cases {
+        for (difference, command) in case.differences.iter().zip(&case.worst) {
+            if is_selected(difference) {
+                all.push(Change { case: &case.name, difference, command: command.as_deref(), other_cases: 0 });
+            }
+        }
+    }
+    all.stable_sort_by(|a, b| a.priority().cmp(&b.priority()).then(b.relative_size().total_cmp(&a.relative_size())));
+
+    let mut ranked: Vec<Change<'_>> = Vec::new();
+    for change in all {
+        let Difference { kind, call, .. } = change.difference;
+        match ranked.iter_mut().find(|it| it.difference.kind.key == kind.key && it.difference.call == *call) {
+            Some(larger) => larger.other_cases += 1,
+            None => ranked.push(change),
+        }
+    }
+    ranked
+}
+
+/// The command that reproduces the largest regression.
+pub fn worst_command(cases: &[ComparedCase]) -> Option<&str> {
+    rank(cases, |it| it.call == Call::Worse).iter().find_map(|change| change.command)
+}
+
+pub fn add_changes(screen: &mut Screen, cases: &[ComparedCase], requested: &[Metric]) {
+    let is_requested = |it: &Difference| it.kind.is_of_run() && requested.contains(&it.kind.metric);
+    let changes = rank(cases, |it| matches!(it.call, Call::Better | Call::Worse) || is_requested(it));
+    let count = |call| changes.iter().filter(|it| it.difference.call == call).count();
+    let mut worse_rows = count(Call::Worse).min(MAX_ROWS - count(Call::Better).min(MIN_BETTER_ROWS));
+    let mut other_rows = MAX_ROWS - worse_rows;
+
+    let mut rows = Vec::new();
+    let mut omitted = Vec::new();
+    for change in &changes {
+        let free_rows = if change.difference.call == Call::Worse { &mut worse_rows } else { &mut other_rows };
+        if *free_rows > 0 || is_requested(change.difference) {
+            *free_rows = free_rows.saturating_sub(1);
+            rows.push(change.row());
+        } else {
+            omitted.push(change.difference);
+        }
+    }
+    screen.add_lines(columns::align(&rows, "  ", 2..4).iter().map(|line| shorten(line, 100)).collect());
+
+    for (call, word) in [(Call::Worse, "worse"), (Call::Better, "better")] {
+        let names = distinct(omitted.iter().filter(|it| it.call == call).map(|it| it.kind.metric.name()));
+        screen.add_names("also", word, &names);
+    }
+}
+
+/// Adds the harm that the change does not remove, and the metrics that may be worse.
+pub fn add_caveats(screen: &mut Screen, cases: &[ComparedCase]) {
+    let mut losses = Vec::new();
+    let mut not_recovered = Vec::new();
+    for case in cases {
+        if let Some(lost) = case.lost() {
+            let [before, after] = lost.means.map(|mean| lost.kind.unit.show_amount(mean));
+            losses.push(format!("{} ({before} -> {after})", case.name));
+        }
+
+        let [before, after] = case.not_recovered;
+        let text = format!("{} ({} -> {} of {})", case.name, before.runs, after.runs, after.of);
+        if after.runs > before.runs {
+            not_recovered.insert(0, text);
+        } else if before.runs > 0 {
+            not_recovered.push(text);
+        }
+    }
+    screen.add_names("harm", "acknowledged records lost", &losses);
+    screen.add_names("harm", "runs that did not recover", &not_recovered);
+
+    let may_be_worse =
+        |it: &Difference| it.call == Call::Unknown || it.call == Call::Inconclusive && it.is_mean_worse();
+    let names = distinct(rank(cases, may_be_worse).iter().map(|it| it.difference.kind.metric.name()));
+    screen.add_names("unsure", "may be worse in some case (seeds disagree, or runs ended too early)", &names);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shared::answers::pairs::tests::difference;
+    use crate::shared::answers::screen::MAX_LINES;
+
+    #[test]
+    fn a_small_regression_is_shown_among_many_large_improvements() {
+        let change = |key: &str, after| difference(key, &[100.0], &[after], 0.05);
+        let mut differences = Vec::from_iter((0..40).map(|load| change(&format!("p99(load{load})"), 10.0)));
+        differences.extend([change("fencings", 110.0), change("outage", 50.0)]);
+        let worst = vec![None; differences.len()];
+        let not_recovered = Default::default();
+        let case = ComparedCase { name: "pause".to_owned(), differences, main: Vec::new(), worst, not_recovered };
+
+        let mut screen = Screen::default();
+        add_changes(&mut screen, &[case], &[]);
+        let text = screen.render(MAX_LINES);
+        assert!(text.starts_with("  better  outage") && text.contains("WORSE   fencings"), "{text}");
+        assert!(text.ends_with("also   better: p99"), "{text}");
+    }
+}
