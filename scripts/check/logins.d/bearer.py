@@ -242,6 +242,6 @@ def nodes() -> list[Node]:
         ], files={"keys.json": key_set()}, java_options=allowed),
         Node("empty claim for the user", [listener(whole | {"sasl.oauthbearer.sub.claim.name": ""}, [has("right")])],
              files={"keys.json": key_set()}, java_options=allowed),
-        Node("token, no keys", [listener({}, [has("unsigned", none, stricter="anybody could write a token")])]),
+        Node("token, no keys", [listener({}, [has("unsigned", none, stricter="anybody could forge a token")])]),
         Node("token, empty keys", [listener(whole, [has("right")])], files=empty, java_options=allowed),
     ]  # fmt: skip

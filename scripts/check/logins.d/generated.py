@@ -20,7 +20,7 @@ STRICTER = {
     "basicConstraints with a further element, in a CA": "has a malformed",
     "keyUsage malformed, not critical": "has a malformed",
 }
-LENIENT = {"names and contains a former root": "a former issue of its root"}
+LENIENT = {"names and contains a former root": "an earlier version of its root"}
 
 # With TLS 1.3, Java 17 accepts these as we do, but Java 25 does not.
 ONLY_TLS_12 = [f"{kind} with sha224" for kind in ["RSA", "P-256", "P-384", "P-521"]]

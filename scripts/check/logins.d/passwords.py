@@ -149,7 +149,7 @@ def of_sessions() -> Node:
             steps("renewed as another user", plain("ann"), plain()),
             steps("renewed with another mechanism", plain(), lambda it: it.scram(FIRST, "right")),
             steps("renewed by half", plain(), waits, handshake("PLAIN")),
-            steps("renewed in bare frames", plain(), waits, *IN_BARE_FRAMES, stricter="its session has ended"),
+            steps("renewed in bare frames", plain(), waits, *IN_BARE_FRAMES, stricter="its SASL session expired"),
         ]),
         Listener("SASL_PLAINTEXT", both | {"plain.connections.max.reauth.ms": "3000"}, [
             steps("after the end for its mechanism", plain(), waits),

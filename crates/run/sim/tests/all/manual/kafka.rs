@@ -1,4 +1,4 @@
-//! `docs/broker/compatibility.md` and what a broker says of itself.
+//! The documented APIs, features and properties match those of the broker.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +8,7 @@ use broker::release::Release;
 use crate::manual::page::{assert_same, first_column, section, sections};
 
 const PAGE: &str = include_str!("../../../../../../docs/broker/compatibility.md");
+const BROKER_REFERENCE: &str = include_str!("../../../../../broker/broker/README.md");
 
 #[test]
 fn served_apis_and_their_versions_are_the_releases() {
@@ -26,7 +27,7 @@ fn served_apis_and_their_versions_are_the_releases() {
         }
     }
     let known: Vec<String> = known.into_values().map(|(row, listeners)| format!("{row} | {listeners}")).collect();
-    let page = sections(PAGE);
+    let page = sections(BROKER_REFERENCE);
     let rows = &section(&page, "APIs").tables[0].rows;
     let listed: Vec<String> = rows.iter().map(|row| row[..4].join(" | ")).collect();
     assert_eq!(listed, known);
@@ -42,6 +43,6 @@ fn features_and_their_levels_are_the_releases() {
 #[test]
 fn the_projects_own_properties_have_their_rows() {
     let page = sections(PAGE);
-    let listed = first_column(&section(&page, "Properties of the project").tables[0]);
+    let listed = first_column(&section(&page, "Wavetank properties").tables[0]);
     assert_same("own properties", listed, acted_of_node().filter(|name| name.starts_with("wavetank.")));
 }
