@@ -11,27 +11,27 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "last_replica_standing",
         source: "KIP-966",
-        about: "the controller lets a broker lead that returns without the proof of a clean shutdown",
+        about: "the controller elects a broker that restarted without proof of a clean shutdown",
     },
     Plant {
         name: "hw_at_epoch_start",
         source: "KAFKA-12619",
-        about: "a quorum leader treats everything below its epoch's start as committed before its first own record is",
+        about: "a quorum leader commits records of earlier epochs before the first record of its own epoch",
     },
     Plant {
         name: "vote_not_persisted",
         source: "KIP-595",
-        about: "a voter of the quorum responds before its vote is durable",
+        about: "a quorum voter responds before its vote is durable",
     },
     Plant {
         name: "no_flush_before_fetch",
         source: "KAFKA-10533",
-        about: "a voter of the quorum continues to fetch behind records that it has not fsynced",
+        about: "a quorum voter advances its fetch offset past records that it has not fsynced",
     },
     Plant {
         name: "snapshot_lacks_last_change",
         source: "KIP-630's rule",
-        about: "a node writes a snapshot without the last change below the offset in its name",
+        about: "a metadata snapshot omits the last change before its end offset",
     },
     Plant {
         name: "two_fencings_one_state",
@@ -41,12 +41,12 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "no_prevote",
         source: "KIP-996",
-        about: "a voter that misses its leader begins a new epoch without asking the others",
+        about: "a voter that loses contact with its leader starts a new epoch without a pre-vote",
     },
     Plant {
         name: "overlapping_reconfig",
         source: "KIP-853",
-        about: "a leader changes the voters while its last change is not committed",
+        about: "a quorum leader changes the voter set before the previous change is committed",
     },
     Plant {
         name: "removed_leader_counts_itself",
@@ -56,12 +56,12 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "observer_stands_for_election",
         source: "KAFKA-17067",
-        about: "a controller that is no voter stands for election",
+        about: "a controller that is not a voter stands for election",
     },
     Plant {
         name: "removed_voter_rejoins",
         source: "KAFKA-19850",
-        about: "with auto join, a voter that was removed adds itself again at once",
+        about: "with auto-join, a removed voter immediately adds itself again",
     },
     Plant {
         name: "vote_by_length",
@@ -76,7 +76,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "commit_before_own_sync",
         source: "etcd #14370",
-        about: "the leader of the quorum counts its own records before it has fsynced them",
+        about: "the quorum leader counts its own records as replicated before it has fsynced them",
     },
     Plant {
         name: "elected_before_replay",
@@ -86,7 +86,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "quorum_cut_by_offset",
         source: "KAFKA-10487",
-        about: "a follower of the quorum cuts its log at the offset that the leader names, whatever epoch ends there",
+        about: "a quorum follower truncates to the leader's diverging offset without checking the epoch",
     },
     Plant { name: "fenced_in_new_isr", source: "KAFKA-13083", about: "a new partition has fenced brokers in its ISR" },
     Plant {
@@ -112,11 +112,11 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "isr_becomes_empty",
         source: "KAFKA-708",
-        about: "the last member leaves an ISR although no other replica can be elected then",
+        about: "the last replica is removed from the ISR although no other replica can be elected",
     },
     Plant {
         name: "quick_bounce_unnoticed",
         source: "KAFKA-7235",
-        about: "a broker that restarts within its session keeps its places in the ISRs",
+        about: "a broker that restarts within its session timeout stays in its ISRs",
     },
 ];

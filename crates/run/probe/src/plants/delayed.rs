@@ -6,7 +6,7 @@ use crate::plants::row::Plant;
 pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "diverging_fetch_counts_after_wipe",
-        source: "the exemption for members that lost their disk",
+        source: "the exemption for ISR members that lost their disk",
         about: "`diverging_fetch_counts`, on each node whose disk was wiped",
     },
     Plant {
@@ -42,16 +42,16 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "aborted_offsets_kept_after_deletion",
         source: "the exemption for the offsets of a deleted topic",
-        about: "`aborted_offsets_kept`, for each topic with the name of one that was deleted",
+        about: "`aborted_offsets_kept`, for each topic that was deleted and recreated",
     },
     Plant {
         name: "fence_abort_no_bump_after_cut",
         source: "the exemption for lost producer epochs",
-        about: "`fence_abort_no_bump`, on each node that has cut a log of transactions",
+        about: "`fence_abort_no_bump`, on each node that has truncated a __transaction_state log",
     },
     Plant {
         name: "no_prevote_after_naming",
-        source: "the exemption for naming the voters",
-        about: "`no_prevote`, on the leader that was ordered to name the voters",
+        source: "the exemption for the kraft.version upgrade",
+        about: "`no_prevote`, on the quorum leader that was asked to upgrade kraft.version",
     },
 ];

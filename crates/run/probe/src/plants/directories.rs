@@ -6,12 +6,12 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "offline_replica_made_anew",
         source: "KAFKA-16234",
-        about: "a broker that starts with an offline directory makes the replicas of that directory anew in another",
+        about: "a broker that starts with an offline log directory recreates its replicas in another directory",
     },
     Plant {
         name: "unmounted_disk_leads",
         source: "this broker",
-        about: "a broker whose disk is not mounted creates empty replicas, leads with them, and truncates its followers",
+        about: "a broker with an unmounted disk creates empty replicas, leads with them, and truncates its followers",
     },
     Plant {
         name: "failed_move_stays_assigned",
@@ -21,11 +21,11 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "abandoned_future_serves",
         source: "KAFKA-16082",
-        about: "a start takes up the future log of an interrupted move in the place of the current log",
+        about: "startup replaces the current log with the future log of an interrupted move",
     },
     Plant {
         name: "unreported_failure_ignored",
         source: "KAFKA-15649",
-        about: "a broker that cannot tell the controller of a failed directory keeps running",
+        about: "a broker keeps running although it cannot report a failed log directory to the controller",
     },
 ];

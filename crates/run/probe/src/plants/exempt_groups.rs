@@ -7,22 +7,22 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "static_return_rewinds_offsets",
         source: "the exemption for a member that was killed",
-        about: "the offsets of a group go back by one when a static member returns",
+        about: "a group's committed offsets go back by one when a static member rejoins",
     },
     Plant {
         name: "shared_epoch_abort_commits",
-        source: "the exemption for version 1 of transactions",
+        source: "the exemption for transaction protocol version 1",
         about: "an abort commits a transaction that has the epoch of a committed one",
     },
     Plant {
         name: "empty_group_restarts_generations",
         source: "the exemption for a group that has expired",
-        about: "a classic group begins its generations again as soon as it is empty",
+        about: "a classic group resets its generation as soon as it is empty",
     },
     Plant {
         name: "retention_counts_from_commit",
         source: "the exemption for an offset that has expired",
-        about: "the offsets of an empty classic group expire by the time of their commit",
+        about: "an empty classic group's offset retention counts from the commit time",
     },
     Plant {
         name: "memberless_offsets_never_expire",
@@ -37,32 +37,32 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "id_expires_from_start",
         source: "the exemption for a transactional id that has expired",
-        about: "the lifetime of a transactional id counts from the start of its last transaction",
+        about: "transactional id expiration counts from the start of the last transaction",
     },
     Plant {
         name: "markers_wait_for_all_brokers",
         source: "the exemption for a damaged node",
-        about: "no marker is sent while any broker is fenced",
+        about: "no transaction marker is sent while any broker is fenced",
     },
     Plant {
         name: "unclean_leader_forgets_groups",
-        source: "the exemption for lost records of groups",
-        about: "a coordinator of groups that was elected outside the ISR does not read its log",
+        source: "the exemption for lost __consumer_offsets records",
+        about: "a group coordinator does not load its log after an unclean election",
     },
     Plant {
         name: "unclean_leader_forgets_transactions",
-        source: "the exemption for lost records of transactions",
-        about: "a coordinator of transactions that was elected outside the ISR does not read its log",
+        source: "the exemption for lost __transaction_state records",
+        about: "a transaction coordinator does not load its log after an unclean election",
     },
     Plant {
         name: "offsets_ahead_after_deletion",
-        source: "the exemption for a topic that was created again",
+        source: "the exemption for a recreated topic",
         about: "once a topic was deleted, OffsetFetch returns offsets that are too high",
     },
     Plant {
         name: "sessions_end_early",
         source: "the exemption for a fast clock",
-        about: "a classic member is removed after three fifths of its session",
+        about: "a classic member is removed after three fifths of its session timeout",
     },
     Plant {
         name: "join_phase_ends_early",
@@ -72,22 +72,22 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "full_heartbeat_releases",
         source: "the exemption for a late heartbeat",
-        about: "a heartbeat with every field releases the partitions that its member is giving up",
+        about: "a full heartbeat releases partitions that the member is still revoking",
     },
     Plant {
         name: "successor_hears_anybody",
         source: "the exemption for a former coordinator",
-        about: "a coordinator that has taken over answers the heartbeats of removed members with success",
+        about: "a new coordinator accepts heartbeats from removed members",
     },
     Plant {
         name: "rebalance_waits_for_the_silent",
-        source: "the bound of a rebalance during a fault",
-        about: "a join phase has no end while a member is silent",
+        source: "the rebalance deadline during a fault",
+        about: "a join phase never times out while a member is unresponsive",
     },
     Plant {
         name: "short_expiry_takes_any_marker",
         source: "the exemption for a producer that has expired",
-        about: "a log takes markers of any epoch if producers expire within a minute",
+        about: "a log accepts transaction markers of any epoch if producer ids expire within a minute",
     },
     Plant {
         name: "markers_dropped_after_deletion",
@@ -97,11 +97,11 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "revocation_ends_early",
         source: "the exemption for a missed revocation",
-        about: "a member has a quarter of its rebalance timeout to give up partitions",
+        about: "a member gets only a quarter of its rebalance timeout to revoke partitions",
     },
     Plant {
         name: "transaction_timeout_doubled",
         source: "the wait for a program's open transaction",
-        about: "a coordinator stores twice the timeout for which a producer has asked",
+        about: "a coordinator stores twice the transaction timeout that the producer requested",
     },
 ];

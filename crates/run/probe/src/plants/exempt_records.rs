@@ -7,7 +7,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "repeats_stored_with_short_expiry",
         source: "the exemption for producers that expire",
-        about: "a leader stores a repeated batch again if producer.id.expiration.ms is short",
+        about: "a leader appends a retried batch twice if producer.id.expiration.ms is short",
     },
     Plant {
         name: "producer_expires_early",
@@ -17,27 +17,27 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "producers_expire_at_start",
         source: "the exemption for producers that expire",
-        about: "a start forgets the producers that have been silent for three seconds",
+        about: "startup drops the state of producers that have been idle for three seconds",
     },
     Plant {
         name: "retention_early",
         source: "the exemption for records that expire",
-        about: "retention removes records 1.5 s before their time",
+        about: "retention deletes records 1.5 s early",
     },
     Plant {
         name: "wrong_offset_with_short_retention",
         source: "the exemption for records that expire",
-        about: "a repeated batch is acknowledged one offset too low if retention.ms is short",
+        about: "a retried batch is acknowledged one offset too low if retention.ms is short",
     },
     Plant {
         name: "retention_early_after_clock_step",
         source: "the exemption for wrong clocks",
-        about: "a broker whose wall clock was moved removes records 1.5 s before their time by that clock",
+        about: "after a wall clock change, retention deletes records 1.5 s early by the new clock",
     },
     Plant {
         name: "tombstones_early_after_clock_step",
         source: "the exemption for wrong clocks",
-        about: "a broker whose wall clock was moved keeps tombstones only until the next cleaning",
+        about: "after a wall clock change, a broker keeps tombstones only until the next compaction",
     },
     Plant {
         name: "unclean_before_isr",
@@ -47,17 +47,17 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "unclean_start_commits_all",
         source: "the exemption for power failures",
-        about: "after an unclean stop a replica takes the end of its log for the high watermark",
+        about: "after an unclean shutdown, a replica uses its log end offset as the high watermark",
     },
     Plant {
         name: "log_start_not_stored",
-        source: "the exemption for forgotten log starts",
-        about: "a replica confirms DeleteRecords before its new log start is in the checkpoint",
+        source: "the exemption for lost log start offsets",
+        about: "a replica acknowledges DeleteRecords before it has checkpointed the new log start offset",
     },
     Plant {
         name: "repeats_stored_after_retention",
         source: "the exemption for batches below the log start",
-        about: "a leader stores a repeated batch again once the start of its log has moved",
+        about: "a leader appends a retried batch twice once its log start offset has advanced",
     },
     Plant {
         name: "wrong_offset_after_removal",
@@ -72,36 +72,36 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "lookup_late_with_transactions",
         source: "the exemption for lookups that find a marker",
-        about: "a lookup by time skips a millisecond in a log with an aborted transaction",
+        about: "a timestamp lookup skips a millisecond in a log with an aborted transaction",
     },
     Plant {
         name: "lookup_late_when_compacted",
         source: "the exemption for lookups in compacted logs",
-        about: "a lookup by time skips a millisecond in a compacted log",
+        about: "a timestamp lookup skips a millisecond in a compacted log",
     },
     Plant {
         name: "producers_lost_with_cut",
         source: "the exemption for damaged logs",
-        about: "a start forgets the producers of a log whose end it has to cut",
+        about: "startup drops the producer state of a log whose tail it truncates",
     },
     Plant {
         name: "fetch_sleeps_after_disk_error",
-        source: "the stopwatch after an error of the disk",
-        about: "after an error of its disk, a shard no longer wakes the fetch sessions that wait",
+        source: "the fault-adjusted clock after a disk error",
+        about: "after a disk error, a shard no longer wakes waiting fetch sessions",
     },
     Plant {
         name: "no_shrink_after_refusal",
-        source: "the bound after a refused change of the ISR",
-        about: "after a change of the ISR was refused, a leader no longer looks for followers that lag",
+        source: "the deadline after a rejected ISR change",
+        about: "after a rejected ISR change, a leader no longer checks for lagging followers",
     },
     Plant {
         name: "throttle_holds_isr",
         source: "the exemption for a throttled follower",
-        about: "a throttle of replication also withholds records from members of the ISR",
+        about: "a replication throttle also applies to in-sync replicas",
     },
     Plant {
         name: "held_fetch_never_wakes",
-        source: "the stopwatch after a new role",
-        about: "records do not wake a Fetch that has waited for its leader to begin an epoch",
+        source: "the fault-adjusted clock after a role change",
+        about: "new records do not wake a Fetch that arrived while the leader was starting its epoch",
     },
 ];

@@ -11,17 +11,17 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "deleted_segment_ends_cleaning",
         source: "a race with retention",
-        about: "the cleaner gives up a log if a segment is deleted while it works",
+        about: "the cleaner abandons a log if a segment is deleted during compaction",
     },
     Plant {
         name: "clean_past_hw",
         source: "KAFKA-13194",
-        about: "compaction counts records as committed that are above the high watermark",
+        about: "compaction treats records above the high watermark as committed",
     },
     Plant {
         name: "swap_recovery_wrong",
         source: "KAFKA-6264, KAFKA-12520",
-        about: "a start removes a cleaned segment that had not taken its place before the process ended",
+        about: "startup deletes a cleaned segment whose swap was interrupted",
     },
     Plant {
         name: "drop_last_seq_batch",
@@ -36,7 +36,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "no_fsync_cleaned",
         source: "a rule of Kafka's cleaner",
-        about: "a cleaned segment takes the place of others before it is durable",
+        about: "a cleaned segment replaces the original segments before it is durable",
     },
     Plant {
         name: "short_key_hash",
@@ -46,7 +46,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "state_before_append",
         source: "KAFKA-6683",
-        about: "a leader's state of a producer keeps batches whose append has failed",
+        about: "a leader's producer state keeps batches whose append failed",
     },
     Plant {
         name: "no_dedup_window",
@@ -56,17 +56,17 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "truncate_keeps_state",
         source: "KAFKA-5003's rule",
-        about: "a replica that cuts its log keeps the states of producers from the part that was cut",
+        about: "a replica keeps the producer state of batches that it has truncated",
     },
     Plant {
         name: "no_fsync_producer_snapshot",
         source: "KAFKA-9892",
-        about: "snapshots of producers are not fsynced, and a damaged one counts as empty",
+        about: "producer snapshots are not fsynced, and a corrupt snapshot is treated as empty",
     },
     Plant {
         name: "clean_flag_late_delete",
         source: "KAFKA-10471",
-        about: "the marker of a clean shutdown is still on the disk when the next process crashes",
+        about: "the clean shutdown marker is still on disk after the next process crashes",
     },
     Plant {
         name: "retention_past_hw",
@@ -81,17 +81,17 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "lookup_below_start",
         source: "Redpanda #18112",
-        about: "a lookup by time finds records below the start of the log",
+        about: "a timestamp lookup finds records below the log start offset",
     },
     Plant {
         name: "lookup_names_batch",
         source: "Redpanda #6606",
-        about: "a lookup by time returns the first record of the batch that has the wanted one",
+        about: "a timestamp lookup returns the first record of the batch instead of the matching record",
     },
     Plant {
         name: "newest_is_last_of_batch",
         source: "KAFKA-16342",
-        about: "a lookup by time in a compressed batch returns the batch's last offset",
+        about: "a timestamp lookup in a compressed batch returns the batch's last offset",
     },
     Plant {
         name: "newest_from_index_after_cut",
@@ -101,11 +101,11 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "torn_tail_refused",
         source: "etcd #6378",
-        about: "a log whose unsynced end was written out of order cannot be opened",
+        about: "a log whose unflushed tail reached the disk out of order cannot be opened",
     },
     Plant {
         name: "cleaner_start_in_active",
         source: "KAFKA-9133",
-        about: "the cleaner takes it for granted that a log does not start inside its active segment",
+        about: "the cleaner assumes that the log start offset is never inside the active segment",
     },
 ];

@@ -16,6 +16,6 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "stray_entropy",
         source: "nondeterminism",
-        about: "a shard processes a Fetch response from a partition on that the kernel's entropy chooses",
+        about: "a shard processes a Fetch response starting at a partition chosen with the kernel's entropy",
     },
 ];

@@ -21,7 +21,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "fenced_joins_isr",
         source: "KIP-841, KAFKA-13916",
-        about: "leader and controller add a fenced broker, or one that shuts down, to the ISR",
+        about: "the leader and the controller add a fenced or shutting-down broker to the ISR",
     },
     Plant {
         name: "trunc_hw_divergence",
@@ -31,12 +31,12 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "kip279_no_epoch_in_reply",
         source: "KIP-279, KAFKA-6361",
-        about: "a follower cuts its log at the end that the leader names, even if that is the end of another epoch",
+        about: "a follower truncates to the end offset that the leader returns, even if it is for another epoch",
     },
     Plant {
         name: "no_fetch_epoch_fencing",
         source: "KIP-320, KAFKA-6880",
-        about: "a replica serves fetches whatever leader epoch they name",
+        about: "a replica serves fetches without checking their leader epoch",
     },
     Plant {
         name: "isr_join_at_hw",
@@ -46,17 +46,17 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "hw_before_truncate",
         source: "KAFKA-14704",
-        about: "a follower applies the high watermark of a response before it cuts what diverges",
+        about: "a follower applies a response's high watermark before truncating its diverging records",
     },
     Plant {
         name: "stale_broker_epoch_isr",
         source: "KIP-903, KAFKA-14617",
-        about: "AlterPartition names no broker epochs, so it can add a broker that has restarted since",
+        about: "AlterPartition omits broker epochs, so it can add a broker that has since restarted",
     },
     Plant {
         name: "replicate_result_by_term",
         source: "Redpanda #3003",
-        about: "a leader that is replaced acknowledges the records that wait for replication",
+        about: "a deposed leader acknowledges records that are still waiting for replication",
     },
     Plant {
         name: "dirty_visible",
@@ -76,7 +76,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "start_inside_batch",
         source: "KAFKA-6975",
-        about: "an empty follower cannot copy a log whose start lies inside a batch",
+        about: "an empty follower cannot replicate a log whose start offset is inside a batch",
     },
     Plant {
         name: "hw_kept_at_restart",
@@ -91,32 +91,32 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "old_answer_fails_partition",
         source: "KAFKA-7786",
-        about: "an error for a Fetch of an earlier leader epoch stops the copying in the present one",
+        about: "a Fetch error from an earlier leader epoch stops replication in the current epoch",
     },
     Plant {
         name: "fetcher_not_updated",
         source: "KAFKA-13161",
-        about: "a partition whose copying has failed is not copied again in a new epoch of the same leader",
+        about: "a partition whose replication failed does not resume in a new epoch of the same leader",
     },
     Plant {
         name: "fetcher_ends_at_bad_read",
         source: "KAFKA-4384",
-        about: "a follower stops copying for good when its leader once could not give it sound records",
+        about: "a follower stops replicating permanently after its leader once fails to return valid records",
     },
     Plant {
         name: "diverging_fetch_counts",
         source: "KAFKA-13141",
-        about: "a leader counts the offset of a follower whose log diverges",
+        about: "a leader counts a diverged follower's fetch offset as replicated",
     },
     Plant {
         name: "old_partition_state_applied",
         source: "KAFKA-13790",
-        about: "a leader applies metadata that are older than the response to its AlterPartition",
+        about: "a leader applies metadata that is older than its AlterPartition response",
     },
     Plant {
         name: "pending_isr_forgotten",
         source: "KAFKA-12686",
-        about: "a leader forgets a change of the ISR that is in flight when metadata repeat the present state",
+        about: "a leader forgets an in-flight ISR change when a metadata update repeats the current state",
     },
     Plant {
         name: "stray_log_adopted",

@@ -21,27 +21,27 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "fetch_trusts_replica_id",
         source: "CVE-2018-1288",
-        about: "a Fetch with a replica id needs no right",
+        about: "a Fetch with a replica id skips authorization",
     },
     Plant {
         name: "txn_commit_skips_group",
         source: "Redpanda 1272",
-        about: "TxnOffsetCommit needs no right on its group",
+        about: "TxnOffsetCommit skips authorization on its group",
     },
     Plant {
         name: "metadata_lists_hidden",
-        source: "a leak of names",
-        about: "the list of all topics names those that the client may not describe",
+        source: "a topic name leak",
+        about: "listing all topics includes those that the client is not authorized to describe",
     },
     Plant {
         name: "envelope_has_all_rights",
         source: "KIP-590",
-        about: "a controller carries out a forwarded request with the rights of the broker",
+        about: "a controller executes a forwarded request with the broker's permissions",
     },
     Plant {
         name: "acks_zero_unchecked",
         source: "a check that only shapes the response",
-        about: "Produce with acks=0 needs no right",
+        about: "Produce with acks=0 skips authorization",
     },
     Plant {
         name: "snapshot_keeps_acls",
@@ -51,21 +51,21 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "start_forgets_denials",
         source: "KAFKA-13649",
-        about: "a node that loads a snapshot lacks the ACLs that deny",
+        about: "a node that loads a snapshot loses its DENY ACLs",
     },
     Plant {
         name: "start_forgets_users",
         source: "KIP-900",
-        about: "a node that loads a snapshot lacks the users of SCRAM",
+        about: "a node that loads a snapshot loses its SCRAM users",
     },
     Plant {
         name: "session_never_ends",
         source: "KIP-368",
-        about: "a connection is served after the end of its session",
+        about: "a connection is served after its SASL session expires",
     },
-    Plant { name: "serves_before_login", source: "KIP-43", about: "ListGroups is served before the login" },
+    Plant { name: "serves_before_login", source: "KIP-43", about: "ListGroups is served before authentication" },
     Plant { name: "scram_skips_proof", source: "RFC 5802", about: "SCRAM accepts any proof" },
-    Plant { name: "default_quota_shared", source: "KIP-55", about: "all users with a quota share one count" },
+    Plant { name: "default_quota_shared", source: "KIP-55", about: "all users with a quota share one usage counter" },
     Plant {
         name: "quota_per_client_id",
         source: "KIP-55",
@@ -74,6 +74,6 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "throttle_without_mute",
         source: "KIP-219",
-        about: "a throttled producer is told its wait, and its connection is read all the same",
+        about: "a throttled producer gets a throttle time, but its connection is not muted",
     },
 ];

@@ -6,17 +6,17 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "share_acquire_in_transition",
         source: "KAFKA-18084",
-        about: "a record is acquired while its release is written, and its new lock never ends",
+        about: "a record is acquired while its release is being written, and its new lock never expires",
     },
     Plant {
         name: "share_late_timer",
         source: "KAFKA-19476",
-        about: "the end of its former lock makes an acknowledged record available again",
+        about: "an acknowledged record becomes available again when its earlier lock expires",
     },
     Plant {
         name: "share_rollback_no_timer",
         source: "KAFKA-19476",
-        about: "a record whose lock ends during a write that fails stays acquired",
+        about: "a record whose lock expires during a failed state write stays acquired",
     },
     Plant {
         name: "share_gap_skipped",
@@ -26,16 +26,16 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "share_overlap_after_load",
         source: "KAFKA-19954",
-        about: "after a load with the start offset inside a batch, the first records can be acquired twice",
+        about: "after loading a start offset inside a batch, the first records can be acquired twice",
     },
     Plant {
         name: "share_acquire_past_fetch",
         source: "KAFKA-19808",
-        about: "at a full window, records are acquired that the response does not contain",
+        about: "at the record lock limit, records are acquired that the response does not contain",
     },
     Plant {
         name: "share_release_stops",
         source: "KAFKA-19953",
-        about: "the end of a share session releases no record behind one that another member holds",
+        about: "closing a share session releases no records beyond one that another member holds",
     },
 ];

@@ -6,7 +6,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "txn_commit_order",
         source: "KAFKA-14505",
-        about: "an offset of a transaction replaces a newer plain commit because the transaction ended later",
+        about: "a transactional offset commit overwrites a newer plain commit because the transaction ended later",
     },
     Plant {
         name: "marker_by_key",
@@ -21,27 +21,27 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "tv1_delayed_endtxn",
         source: "KIP-890",
-        about: "a late EndTxn ends the next transaction although that has another epoch",
+        about: "a delayed EndTxn ends the next transaction despite its different epoch",
     },
     Plant {
         name: "fence_abort_no_bump",
         source: "KAFKA-5231",
-        about: "a coordinator aborts a transaction without a new epoch, so its producer goes on",
+        about: "a coordinator aborts a transaction without bumping the epoch, so the producer is not fenced",
     },
     Plant {
         name: "tv2_strict_marker_epoch",
         source: "KAFKA-19999",
-        about: "a repeated marker is refused, so its transaction is never complete",
+        about: "a retried marker is rejected, so its transaction never completes",
     },
     Plant {
         name: "markers_ack_before_materialize",
         source: "KAFKA-17507",
-        about: "the coordinator of a group acknowledges a marker before it is committed",
+        about: "a group coordinator acknowledges a transaction marker before it is committed",
     },
     Plant {
         name: "txn_start_in_memory",
         source: "Redpanda #6018",
-        about: "a partition joins a transaction before the record of that is committed",
+        about: "adding a partition to a transaction succeeds before the change is committed",
     },
     Plant {
         name: "end_answered_early",
@@ -51,16 +51,28 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "repeated_end_any_outcome",
         source: "KIP-890",
-        about: "a commit counts as a repetition of the abort that fenced it, and succeeds",
+        about: "a commit is treated as a retry of the abort that fenced it, and succeeds",
     },
     Plant {
         name: "add_to_committed_state",
         source: "KIP-890",
-        about: "a partition that joins a transaction replaces one whose record is not committed yet",
+        about: "adding a partition to a transaction drops another whose addition is not committed yet",
     },
-    Plant { name: "unanswered_marker_done", source: "KIP-98", about: "a marker without a response is not sent again" },
-    Plant { name: "leaderless_marker_dropped", source: "KIP-98", about: "a partition without a leader gets no marker" },
-    Plant { name: "marker_acks_one", source: "KIP-98", about: "a marker is acknowledged before it is replicated" },
+    Plant {
+        name: "unanswered_marker_done",
+        source: "KIP-98",
+        about: "a transaction marker that gets no response is not retried",
+    },
+    Plant {
+        name: "leaderless_marker_dropped",
+        source: "KIP-98",
+        about: "a leaderless partition gets no transaction marker",
+    },
+    Plant {
+        name: "marker_acks_one",
+        source: "KIP-98",
+        about: "a transaction marker is acknowledged before it is replicated",
+    },
     Plant {
         name: "aborted_offsets_kept",
         source: "KIP-98",
@@ -69,7 +81,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "unstable_offsets_served",
         source: "KIP-447",
-        about: "OffsetFetch does not wait for the transaction that has an offset",
+        about: "OffsetFetch does not wait for a pending transactional offset commit",
     },
     Plant {
         name: "zombie_txn_offsets",
@@ -84,16 +96,16 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "open_transactions_forgotten",
         source: "KIP-98",
-        about: "the last stable offset passes the open transactions of a log that was opened or cut",
+        about: "the last stable offset passes open transactions after a log is opened or truncated",
     },
     Plant {
         name: "aborted_keys_compact",
         source: "KIP-98",
-        about: "an aborted record removes the committed record of its key",
+        about: "compaction lets an aborted record replace the committed record with the same key",
     },
     Plant {
         name: "abort_outlives_marker",
         source: "a rule of Kafka's cleaner",
-        about: "compaction takes a producer's committed records for aborted if the marker of its last abort is clean",
+        about: "compaction treats committed records as aborted if their producer's last abort is already cleaned",
     },
 ];

@@ -6,12 +6,12 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "waiting_fetch_loses_isolation",
         source: "KAFKA-5355",
-        about: "a fetch that has waited is read again without its isolation level",
+        about: "a delayed fetch ignores its isolation level when it completes",
     },
     Plant {
         name: "session_omits_divergence",
         source: "Kafka #9567",
-        about: "an incremental fetch response leaves out a partition whose only news is a diverging epoch",
+        about: "an incremental fetch response omits a partition whose only change is a diverging epoch",
     },
     Plant {
         name: "reads_sent_outside_isr",
@@ -26,7 +26,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "former_leader_truncates",
         source: "KAFKA-13207",
-        about: "a follower cuts its log for a diverging epoch in a late response of its former leader",
+        about: "a follower truncates its log because of a delayed response from its former leader",
     },
     Plant {
         name: "leads_on_in_shutdown",
@@ -36,7 +36,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "no_fsync_metadata_snapshot",
         source: "KAFKA-15312",
-        about: "a snapshot of the metadata gets its final name without an fsync of its bytes",
+        about: "a metadata snapshot is renamed to its final name without an fsync",
     },
     Plant {
         name: "no_check_quorum",
@@ -61,12 +61,12 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "validation_adds_partitions",
         source: "KAFKA-13861",
-        about: "CreatePartitions adds the partitions although it was only asked to validate",
+        about: "CreatePartitions adds partitions despite ValidateOnly",
     },
     Plant {
         name: "partial_cleaning_forgets_aborts",
         source: "KAFKA-13727",
-        about: "a cleaning whose keys fill the memory inside a segment drops the aborted transactions of its rest",
+        about: "if the cleaner's offset map fills mid-segment, the segment's later aborted transactions are lost",
     },
     Plant {
         name: "cleaner_forgets_between_segments",
@@ -76,7 +76,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "clean_flag_before_recovery",
         source: "KAFKA-15375",
-        about: "a broker that stops before it has recovered its logs leaves the marker of a clean shutdown",
+        about: "a broker that stops before recovering its logs leaves a clean shutdown marker",
     },
     Plant {
         name: "segment_name_not_synced",
@@ -86,12 +86,12 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "log_ends_before_start",
         source: "KAFKA-8306",
-        about: "a log is opened with an end below the start in its checkpoint",
+        about: "a log is opened with an end offset below its checkpointed start offset",
     },
     Plant {
         name: "copy_needs_first_sequence",
         source: "KAFKA-6003",
-        about: "a follower refuses the batch of a producer that it does not know unless its sequence number is 0",
+        about: "a follower rejects a batch from an unknown producer unless its sequence number is 0",
     },
     Plant {
         name: "no_sync_timeout",
@@ -101,7 +101,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "pending_member_holds_rebalance",
         source: "KAFKA-7909",
-        about: "a rebalance goes on waiting for a client that got a member id and then left or timed out",
+        about: "a rebalance keeps waiting for a client that got a member id and then left or timed out",
     },
     Plant {
         name: "static_id_kept_in_rebalance",
@@ -121,7 +121,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "dropped_regex_no_epoch",
         source: "KAFKA-19899",
-        about: "a consumer group does not assign anew when a member drops its regular expression",
+        about: "a consumer group gets no new assignment when a member drops its regex subscription",
     },
     Plant {
         name: "marker_dropped_at_storage_error",
@@ -131,7 +131,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "verified_across_marker",
         source: "KAFKA-14884",
-        about: "a batch is appended on a verification that is older than the marker of its transaction",
+        about: "a batch is appended using a verification from before its transaction's marker",
     },
     Plant {
         name: "first_batch_overtaken",
@@ -141,16 +141,16 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "failed_change_stays_pending",
         source: "KAFKA-5351",
-        about: "a transactional id whose record the log has refused counts as changing for ever",
+        about: "a transactional id stays in a pending state forever after a failed log append",
     },
     Plant {
         name: "lookup_past_last_stable",
         source: "KAFKA-5522",
-        about: "a lookup by time with read_committed finds records above the last stable offset",
+        about: "a read_committed timestamp lookup finds records above the last stable offset",
     },
     Plant {
         name: "late_marker_ends_next",
         source: "KAFKA-19446",
-        about: "a late copy of a marker ends the producer's next transaction, whose epoch it has",
+        about: "a delayed duplicate marker ends the producer's next transaction, which has the same epoch",
     },
 ];

@@ -6,32 +6,32 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "hw_rests_after_isr_change",
         source: "KAFKA-13091",
-        about: "after a change of the ISR the high watermark stays where it is until the end of some log moves",
+        about: "after an ISR change, the high watermark does not advance until a log end offset changes",
     },
     Plant {
         name: "diverging_below_start",
         source: "KAFKA-12996",
-        about: "a follower that both diverges and lies below its leader's log start gives up copying",
+        about: "a follower that has diverged and is also below its leader's log start offset stops replicating",
     },
     Plant {
         name: "same_leader_no_truncation",
         source: "KAFKA-7164",
-        about: "a follower that has missed epochs does not compare its log if the leader is the one it had before",
+        about: "a follower that has missed leader epochs skips the divergence check if the leader is unchanged",
     },
     Plant {
         name: "follower_wakes_no_reader",
         source: "KAFKA-14334",
-        about: "a consumer's fetch at a follower waits out its time although records have become readable",
+        about: "a consumer's fetch from a follower waits until its timeout although records are available",
     },
     Plant {
         name: "recovery_skips_epoch_zero",
         source: "KAFKA-10432",
-        about: "the leader epochs that a start takes from the batches lack epoch 0",
+        about: "leader epochs that are rebuilt from the batches at startup omit epoch 0",
     },
     Plant {
         name: "no_fsync_epoch_file",
         source: "KAFKA-16541",
-        about: "only a new leader fsyncs the file of epochs, and a log with a torn one cannot be opened",
+        about: "only a new leader fsyncs the leader epoch checkpoint, and a torn checkpoint prevents opening the log",
     },
     Plant {
         name: "nameless_log_stops_start",
@@ -41,12 +41,12 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "strays_inverted",
         source: "KAFKA-13127",
-        about: "a broker that starts sets aside the logs that are assigned to it and keeps the others",
+        about: "a starting broker marks its assigned logs as strays and keeps the others",
     },
     Plant {
         name: "cut_keeps_cleaned_offset",
         source: "KAFKA-3330",
-        about: "records that replace a truncated part of a log count as compacted if that part was",
+        about: "records that replace a truncated, compacted range are treated as already compacted",
     },
     Plant {
         name: "empty_batches_kept_by_sequence",
@@ -56,12 +56,12 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "compacted_log_never_trimmed",
         source: "KAFKA-7400",
-        about: "a log whose only policy is compaction keeps the segments below its start",
+        about: "a compact-only log keeps the segments below its log start offset",
     },
     Plant {
         name: "marker_renews_no_producer",
         source: "KAFKA-9144",
-        about: "a producer's age ignores markers, so one that a marker has just fenced is forgotten at the next check",
+        about: "producer expiration ignores markers, so a producer that was just fenced expires at the next check",
     },
     Plant {
         name: "wrapped_sequence_moves_base",
@@ -71,22 +71,22 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "quorum_refuses_shorter_log",
         source: "KAFKA-12181",
-        about: "the leader of the quorum refuses a node that fetches from a lower offset than it did before",
+        about: "the quorum leader rejects a node whose fetch offset has gone backwards",
     },
     Plant {
         name: "catching_up_is_silence",
         source: "Redpanda #30817",
-        about: "a voter's fetch timeout runs on while its leader sends it a snapshot or tells it where to cut",
+        about: "snapshot and diverging-epoch responses do not reset a voter's fetch timeout",
     },
     Plant {
         name: "snapshot_named_one_short",
         source: "KAFKA-14618",
-        about: "a snapshot of the metadata is named after its last record instead of the offset behind it",
+        about: "a metadata snapshot is named after its last offset instead of its end offset",
     },
     Plant {
         name: "unfenced_only_at_log_end",
         source: "KAFKA-13959",
-        about: "a broker stays fenced until one of its heartbeats names the newest committed record",
+        about: "a broker stays fenced until a heartbeat reports the very latest committed metadata offset",
     },
     Plant {
         name: "shutdown_offset_moves",
@@ -96,27 +96,27 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "static_id_from_state_time",
         source: "KAFKA-8715",
-        about: "a static member's id is made from the time of its group's state, so a successor can get the same",
+        about: "a static member's id is derived from the group's state timestamp, so its successor can get the same id",
     },
     Plant {
         name: "static_leader_not_told",
         source: "KAFKA-13435",
-        about: "a static leader that returns is not told that it leads, so nobody watches the topics of the others",
+        about: "a rejoining static group leader is not told that it leads, so nobody monitors the group's topics",
     },
     Plant {
         name: "classic_instance_not_released",
         source: "KAFKA-17228",
-        about: "a static member that returns with the new protocol is refused while its classic session lasts",
+        about: "a static member that rejoins with the KIP-848 protocol is rejected until its classic session expires",
     },
     Plant {
         name: "downgrade_without_rebalance",
         source: "KAFKA-19546",
-        about: "a group that a returning static member turns classic keeps its assignment, even an outdated one",
+        about: "a group that a rejoining static member downgrades to classic keeps an outdated assignment",
     },
     Plant {
         name: "loaded_offsets_expire",
         source: "KAFKA-8069",
-        about: "a new coordinator takes offsets without a time of expiry for expired long ago",
+        about: "a new coordinator treats offsets without an expiry timestamp as expired",
     },
     Plant {
         name: "offsets_outlive_topic",
@@ -126,7 +126,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "end_names_exhausted_id",
         source: "KAFKA-18660",
-        about: "the EndTxn that uses up a producer's epochs responds with the old producer id instead of the new one",
+        about: "the EndTxn that exhausts a producer's epochs returns the old producer id instead of the new one",
     },
     Plant {
         name: "marker_awaits_deleted_topic",
@@ -136,21 +136,21 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "earlier_start_stays_pending",
         source: "KAFKA-8803",
-        about: "a transactional id is stuck once the clock says that a transaction begins before the previous one",
+        about: "a transactional id gets stuck if a transaction's start time is earlier than the previous one's",
     },
     Plant {
         name: "defaults_replace_overrides",
         source: "KAFKA-9254",
-        about: "from the second change of the brokers' configuration on, open logs lose the values of their topics",
+        about: "from the second dynamic broker config change on, open logs lose their topic overrides",
     },
     Plant {
         name: "cluster_defaults_ignored",
         source: "KAFKA-13160",
-        about: "partitions do not inherit the values that were set for all brokers",
+        about: "partitions do not inherit cluster-wide dynamic defaults",
     },
     Plant {
         name: "copy_checks_batch_size",
         source: "KAFKA-9617",
-        about: "a follower gives up a partition at a batch that is larger than today's max.message.bytes",
+        about: "a follower stops replicating at a batch that exceeds the current max.message.bytes",
     },
 ];
