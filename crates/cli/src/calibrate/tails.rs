@@ -6,7 +6,7 @@ use report::duration;
 use super::devices::quantiles;
 
 /// A gap in the acknowledgements is a stall if it is so many times the median latency of its run,
-const FUZZER: u64 = 3;
+const STALL_FACTOR: u64 = 3;
 /// and longer than what timers and the scheduler explain, in ns.
 const SHORTEST: u64 = 5_000_000;
 
@@ -19,7 +19,7 @@ pub struct Stalls {
 impl Stalls {
     /// Of the lengths of a run's gaps, whose median latency is `usual`. The model has gaps of `explained` ns already.
     pub fn of(gaps: &[u64], usual: u64, explained: u64) -> Self {
-        let least = (FUZZER * usual).max(SHORTEST).max(explained + usual);
+        let least = (STALL_FACTOR * usual).max(SHORTEST).max(explained + usual);
         let mut lengths: Vec<u64> = gaps.iter().filter(|gap| **gap > least).map(|gap| gap - usual).collect();
         lengths.stable_sort();
         Self { lengths }
