@@ -12,10 +12,10 @@ use pages::curves::{Choice, NamedRun, OverlayError, Series, overlay};
 use pages::plot::Axis;
 use report::metrics::{self, Kind};
 use report::{StoredResult, read_result};
-use scenario::Metric;
+use scenario::metric::DecimalUnit;
 use server::paths::typed;
 
-use crate::arguments::values::{instant, metric};
+use crate::arguments::values::instant;
 use crate::shared::terminal::Terminal;
 
 const RESULT: &str = "result.json";
@@ -28,34 +28,35 @@ const RESULT: &str = "result.json";
   simctl plot RUN1 RUN2 --name before --name after    with your own names in the legend
   simctl plot RUN --series lag,consumers --group pay  two panels about one consumer group
   simctl plot RUN --load web --load batch             a curve for each of two loads
-  simctl plot RUN --from 18s --to 30s                 a part of the time
+  simctl plot RUN --from 18s --to 30s                 only this time range
 
 The series are throughput, offered, consumed, errors, mb, p50, p99, max, e2e-p50, e2e-p99, lag and
-consumers. Without --load and --group, rates and counts are sums, and a latency is the worst one.")]
+consumers. Without --load and --group, rates and counts are sums, and latency is that of the
+worst load. A dashed line is a lower bound, because some records never finished.")]
 pub struct PlotArguments {
-    /// The folders of runs, or their result.json; also of earlier releases
+    /// Run folders or their result.json files, from this or an earlier release
     #[arg(required = true, value_name = "RUN", value_parser = typed())]
     pub runs: Vec<PathBuf>,
-    /// A panel for each [default: throughput,p99,e2e-p99,lag,consumers]
+    /// The series to draw [default: throughput,p99,e2e-p99,lag,consumers]
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = series(), hide_possible_values = true)]
     pub series: Vec<Series>,
-    /// Draw a bar for each run instead, with its value of this metric
-    #[arg(long, value_name = "NAME", value_parser = metric)]
+    /// Draw one bar per run for this metric, like outage or lag(billing)
+    #[arg(long, value_name = "NAME")]
     #[arg(conflicts_with_all = ["series", "loads", "groups", "from", "to"])]
-    pub metric: Option<Metric>,
-    /// Draw this load that produces, not all together; may be repeated
+    pub metric: Option<Kind>,
+    /// Draw this producing load instead of the total; may be repeated
     #[arg(long = "load", value_name = "NAME")]
     pub loads: Vec<String>,
     /// Draw the lag and the consumers of this group; may be repeated
     #[arg(long = "group", value_name = "NAME")]
     pub groups: Vec<String>,
-    /// Begin at this time of the first run
+    /// Start of the time range, on the first run's clock
     #[arg(long, value_name = "TIME", value_parser = instant)]
     pub from: Option<u64>,
-    /// End at this time of the first run
+    /// End of the time range, on the first run's clock
     #[arg(long, value_name = "TIME", value_parser = instant)]
     pub to: Option<u64>,
-    /// A run's name in the legend, once for each run; by default how they differ
+    /// Legend name, once per run [default: how the runs differ]
     #[arg(long = "name", value_name = "TEXT")]
     pub names: Vec<String>,
     /// The title; by default the names of the scenarios
@@ -75,18 +76,19 @@ fn series() -> impl TypedValueParser<Value = Series> {
 #[derive(Debug, thiserror::Error)]
 enum PlotError {
     #[error(
-        "{} is no run: it has no {RESULT}\n  a run is a folder like results/runs/SCENARIO/SEED, or results/runs/latest",
+        "{} is not a run: it has no {RESULT}\n  a run is a folder like results/runs/SCENARIO/SEED, or \
+         results/runs/latest",
         path.display()
     )]
     NoRun { path: PathBuf },
-    #[error("{} is no run, but has runs\n  name one, like {}", path.display(), inner.display())]
+    #[error("{} is not a run, but contains runs\n  name one, like {}", path.display(), inner.display())]
     AboveRuns { path: PathBuf, inner: PathBuf },
-    #[error("there are {} and {}\n  give --name once for each run", counted(*runs, "run"), counted(*names, "name"))]
+    #[error("got {} but {}\n  give --name once for each run", counted(*runs, "run"), counted(*names, "name"))]
     Names { runs: usize, names: usize },
     #[error("the plot is SVG, and {} does not end with .svg\n  try -o {}", path.display(), meant.display())]
     NotSvg { path: PathBuf, meant: PathBuf },
-    #[error("{run} did not record {}", report::metrics::describe_missing(*metric))]
-    NotMeasured { run: String, metric: Metric },
+    #[error("{run} did not record {metric}")]
+    NotMeasured { run: String, metric: String },
     #[error(transparent)]
     File(#[from] folder::ReadError),
     #[error(transparent)]
@@ -141,7 +143,7 @@ fn draw(arguments: &PlotArguments) -> Result<String, PlotError> {
     choice.from = arguments.from.map(|ns| Seconds(ns).as_f64());
     choice.to = arguments.to.map(|ns| Seconds(ns).as_f64());
     let names = if names.is_empty() { own_names(&results, paths) } else { names.clone() };
-    if let Some(metric) = arguments.metric {
+    if let Some(metric) = &arguments.metric {
         return draw_bars(metric, &choice.title, names, &results);
     }
 
@@ -152,17 +154,28 @@ fn draw(arguments: &PlotArguments) -> Result<String, PlotError> {
     Ok(overlay(&runs, &choice)?)
 }
 
-fn draw_bars(metric: Metric, title: &str, mut names: Vec<String>, runs: &[StoredResult]) -> Result<String, PlotError> {
-    let Kind { key, unit, .. } = Kind::of(metric);
+fn draw_bars(kind: &Kind, title: &str, mut names: Vec<String>, runs: &[StoredResult]) -> Result<String, PlotError> {
     let mut values = Vec::new();
     for (name, run) in names.iter_mut().zip(runs) {
-        let amount = *metrics::of_result(run).get(&key).ok_or(PlotError::NotMeasured { run: name.clone(), metric })?;
+        let amounts = metrics::of_result(run);
+        let Some(amount) = amounts.get(&kind.key) else {
+            let metric = metrics::describe_missing(kind, &[&amounts]);
+            return Err(PlotError::NotMeasured { run: name.clone(), metric });
+        };
+
+        // Each run may have its own currency.
+        if kind.metric.spec().unit == DecimalUnit::CostPerMonth
+            && let Some(traffic) = run.usage.as_ref().and_then(|usage| usage.racks.as_ref())
+            && !traffic.currency.is_empty()
+        {
+            name.push_str(&format!(" (in {})", traffic.currency));
+        }
         if amount.is_lower_bound {
             name.push_str(" (lower bound)");
         }
         values.push(Some(amount.value));
     }
-    Ok(Axis { name: "", values: names, mark: None }.bars(title, unit, &[(&key, values)]))
+    Ok(Axis { name: "", values: names, mark: None }.bars(title, kind.unit, &[(&kind.label(), values)]))
 }
 
 fn read(path: &Path) -> Result<StoredResult, PlotError> {

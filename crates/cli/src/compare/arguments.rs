@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use report::metrics::{Kind, KindError, SLOS};
 use server::paths::typed;
-
-use crate::arguments::values::allowance;
 
 /// `simctl compare`.
 #[derive(Args, Debug)]
@@ -13,34 +12,56 @@ use crate::arguments::values::allowance;
   simctl compare before/ramp/42 after/ramp/42                 two runs
   simctl compare before after                                 two sweeps, paired by seed
   simctl compare ours/mine theirs/mine                        runs on real brokers, unpaired
-  simctl compare before after --gate --allow 2%,p99.9=10%     exit code 3 if more got worse
+  simctl compare before after --gate --allow 2%,p99.9=10%     exit code 3 beyond these limits
   simctl compare before after --program-a old/simctl          also the first event that differs")]
 pub struct CompareArguments {
-    /// The folder of a run or of a sweep, or a sweep's sweep.jsonl
+    /// The baseline: a run folder, a sweep folder, or a sweep.jsonl file
     #[arg(value_parser = typed())]
     pub a: PathBuf,
-    /// The same after the change
+    /// The run or sweep after the change
     #[arg(value_parser = typed())]
     pub b: PathBuf,
-    /// End with exit code 3 if B is worse by more than is allowed
+    /// Exit with 3 if B is worse than allowed, or 4 if data is missing
     #[arg(long)]
     pub gate: bool,
-    /// What may get worse: 2%, p99=10% or events=any [default: 1%]
+    /// Tolerated regression: 2%, lag(billing)=10% or events=any [default: 1%]
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = allowance)]
     pub allow: Vec<(Option<String>, f64)>,
-    /// Do not repeat two runs to find the first event that differs
+    /// Do not rerun a pair of runs to find the first differing event
     #[arg(long)]
     pub no_event: bool,
-    /// The build of simctl that made A, if it is not this one
+    /// The simctl executable that produced A, if it is not this one
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub program_a: Option<PathBuf>,
-    /// The build of simctl that made B, if it is not this one
+    /// The simctl executable that produced B, if it is not this one
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub program_b: Option<PathBuf>,
-    /// Also show the figures that have not changed
+    /// Print the full tables, including unchanged metrics
     #[arg(short, long)]
     pub verbose: bool,
     /// The folder for reports
     #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
     pub out: PathBuf,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum AllowanceError {
+    #[error("expected 5%, METRIC=5% or METRIC=any")]
+    Syntax,
+    #[error(transparent)]
+    Metric(#[from] KindError),
+}
+
+/// `5%`, `p99=10%` or `events=any`: a metric's key or all metrics, and the fraction by which it may get worse.
+fn allowance(text: &str) -> Result<(Option<String>, f64), AllowanceError> {
+    let (key, amount) = match text.rsplit_once('=') {
+        Some((key, amount)) if key.trim() == SLOS => (Some(SLOS.to_owned()), amount),
+        Some((key, amount)) => (Some(key.parse::<Kind>()?.key), amount),
+        None => (None, text),
+    };
+    match (amount.trim(), scenario::units::percent(amount.trim())) {
+        ("any", _) => Ok((key, f64::INFINITY)),
+        (_, Some(hundredths)) => Ok((key, hundredths as f64 / 1e4)),
+        _ => Err(AllowanceError::Syntax),
+    }
 }

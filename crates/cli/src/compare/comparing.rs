@@ -3,7 +3,7 @@
 use collections::{SortedSet, StableSort};
 use pages::sheet::Table;
 use report::metrics::Kind;
-use scenario::metric::{Metric, View};
+use scenario::metric::View;
 
 use super::arguments::CompareArguments;
 
@@ -17,10 +17,10 @@ pub fn is_main(kind: &Kind) -> bool {
     kind.is_of_slo() || kind.is_of_run() && (kind.metric.is_in(View::Key) || was_requested)
 }
 
-/// The metrics that are compared only because `--allow` gives them a limit.
-pub fn requested(arguments: &CompareArguments) -> Vec<Metric> {
-    let limits = arguments.allow.iter().filter(|(_, share)| share.is_finite());
-    limits.filter_map(|(name, _)| Metric::find(name.as_ref()?)).filter(|it| !it.is_in(View::Compare)).collect()
+/// The metrics for which `--allow` sets a limit by name. Both sides must have measured them.
+pub fn requested(arguments: &CompareArguments) -> Vec<Kind> {
+    let named = arguments.allow.iter().filter_map(|(key, _)| Kind::parse(key.as_ref()?));
+    named.filter(|kind| allowed(arguments, kind).is_some_and(f64::is_finite)).collect()
 }
 
 /// Says that lower bounds leave these metrics of a scenario open, unless `--allow` accepts any change of them all.
@@ -35,13 +35,13 @@ pub fn undecided<'a>(
     families.dedup();
     let flags: Vec<String> = families.iter().map(|family| format!("{family}=any")).collect();
     let flags = flags.join(",");
-    (!flags.is_empty()).then(|| format!("In {name}, lower bounds leave figures open; --allow {flags} accepts that."))
+    (!flags.is_empty()).then(|| format!("In {name}, some metrics are only lower bounds; --allow {flags} ignores them."))
 }
 
 /// The share by which `--allow` lets a metric get worse.
 pub fn allowed(arguments: &CompareArguments, kind: &Kind) -> Option<f64> {
     let of = |key: Option<&str>| arguments.allow.iter().rfind(|(of, _)| of.as_deref() == key).map(|(_, share)| *share);
-    of(Some(&kind.metric.name())).or(of(Some(&kind.family))).or(of(None))
+    of(Some(&kind.key)).or(of(Some(&kind.metric.name()))).or(of(Some(&kind.family))).or(of(None))
 }
 
 /// The lines of a scenario, each with the heading of its table.
@@ -72,5 +72,5 @@ pub fn changed_lines(plans: [&str; 2]) -> Option<Table> {
     if below.is_empty() {
         return None;
     }
-    Some(Table { below, ..Table::new("", "What the scenarios differ in", 0, &[]) })
+    Some(Table { below, ..Table::new("", "Differences between the scenarios", 0, &[]) })
 }

@@ -2,9 +2,13 @@
 
 pub mod arguments;
 mod comparing;
+mod screen;
 mod side;
 mod unpaired;
 mod welch;
+
+use std::io;
+use std::path::Path;
 
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
@@ -20,22 +24,28 @@ use crate::shared::answers::pairs::{self, Call, Difference, Pair};
 use crate::shared::terminal::Terminal;
 use arguments::CompareArguments;
 use comparing::{ALLOWED, SIDES, allowed, changed_lines, is_main, undecided};
+use screen::{Change, Digest};
 use side::{Run, Side};
 
 const WORDS: Words = Words { subject: "scenario", sides: SIDES, when: ["in A", "in B"] };
 
 pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let requested = comparing::requested(arguments);
-    let a = Side::read(&arguments.a).map_err(CommandError::usage)?.select(&requested);
-    let b = Side::read(&arguments.b).map_err(CommandError::usage)?.select(&requested);
+    let a = Side::read(&arguments.a).map_err(CommandError::usage)?;
+    let b = Side::read(&arguments.b).map_err(CommandError::usage)?;
+    let harm = a.find_unchecked_harm(&b, &requested);
+    let [a, b] = [a, b].map(|side| side.select(&requested));
+
+    let mut digest = Digest { findings: harm.clone(), ..Digest::default() };
     let mut sheet = Sheet {
+        answer: harm,
         title: format!("compare {} with {}", arguments.a.display(), arguments.b.display()),
         notes: vec![format!("A: {}", a.about), format!("B: {}", b.about)],
         ..Sheet::default()
     };
     if !(a.is_simulated() && b.is_simulated()) {
-        let code = unpaired::compare([&a, &b], arguments, &mut sheet).map_err(CommandError::usage)?;
-        batch::publish_sheet(&sheet, &batch::folder_of(&arguments.out, "compare")?, terminal)?;
+        let code = unpaired::compare([&a, &b], arguments, &mut sheet, &mut digest).map_err(CommandError::usage)?;
+        publish(&sheet, digest, &batch::folder_of(&arguments.out, "compare")?, arguments, terminal)?;
         return Ok(if arguments.gate { code } else { 0 });
     }
     let pairs = a.pairs(&b);
@@ -44,16 +54,19 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
         return Err(CommandError::Usage(format!("the sides have no seed in common: A begins with {a}, B with {b}")));
     }
     let out = batch::folder_of(&arguments.out, "compare")?;
-    sheet.notes.push("syncs, requests, bytes, events and cpu are those for an acknowledged record".to_owned());
+    sheet.notes.push("syncs, requests, bytes, events and cpu are per acknowledged record".to_owned());
     let scenarios = || pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario);
     let all: Vec<ComparedCase> = scenarios().map(|runs| add_scenario(&mut sheet, runs, arguments)).collect();
     overview::add(&mut sheet, &all, &WORDS);
     sheet.answer.extend(scenarios().flat_map(one_sided));
+
+    let first_finding = sheet.answer.len();
     let has_begun_to_fail = |[a, b]: &&[&Run; 2]| a.has_passed && !b.has_passed || !a.has_failed && b.has_failed;
     let failing: Vec<&Run> = pairs.iter().filter(has_begun_to_fail).map(|[_, b]| *b).collect();
     if let Some(first) = failing.first() {
         let command = first.child.command();
         sheet.answer.push(format!("Runs with a worse verdict in B than in A: {}, first {command}", failing.len()));
+        digest.next = Some(command);
     }
     let failing_before = pairs.iter().filter(|[a, b]| !a.has_passed && !b.has_passed).count();
     if failing_before > 0 {
@@ -77,7 +90,7 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
     if !arguments.no_event
         && let Some(pair) = differing
     {
-        terminal.progress("  both runs are repeated, to find the first event that differs");
+        terminal.progress("  rerunning both runs to find the first event that differs");
         sheet.tables.push(first_event(*pair, arguments)?);
     }
     let is_worse = overview::has(&all, Call::Worse) || !failing.is_empty();
@@ -85,19 +98,50 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
         _ if is_worse => ("WORSE", "bad", None),
         _ if is_incomplete => ("INCOMPLETE", "warn", None),
         _ if overview::has(&all, Call::Better) => ("BETTER", "good", None),
-        None => ("EQUAL", "good", Some("Every pair has one trace: the difference is exactly 0.")),
-        Some(_) => {
-            ("SAME", "good", Some("The runs differ, but no figure does by more than is allowed or chance explains."))
-        }
+        None => ("EQUAL", "good", Some("Each pair of runs has the same trace hash: the difference is exactly 0.")),
+        Some(_) => ("SAME", "good", Some("The runs differ, but every metric is within its tolerance or within noise.")),
     };
     sheet.set_verdict(verdict, tone);
     sheet.answer.extend(sentence.map(str::to_owned));
-    batch::publish_sheet(&sheet, &out, terminal)?;
+
+    digest.findings.extend_from_slice(&sheet.answer[first_finding..]);
+    add_changes(&mut digest, &all);
+    publish(&sheet, digest, &out, arguments, terminal)?;
     Ok(match arguments.gate {
         true if is_worse => Verdict::Slo.exit_code(),
         true if is_incomplete => Verdict::Inconclusive.exit_code(),
         _ => 0,
     })
+}
+
+fn add_changes(digest: &mut Digest, all: &[ComparedCase]) {
+    for case in all {
+        digest.findings.extend(overview::not_recovered_sentence(&case.name, case.not_recovered, WORDS.when));
+        for (Difference { kind, means, call, .. }, worst) in case.differences.iter().zip(&case.worst) {
+            digest.changes.push(Change { scenario: case.name.clone(), kind: kind.clone(), means: *means, call: *call });
+            if *call == Call::Worse && digest.next.is_none() {
+                digest.next.clone_from(worst);
+            }
+        }
+    }
+    if overview::has(all, Call::Inconclusive) {
+        digest.findings.push("An inconclusive change may be noise; compare sweeps with more seeds.".to_owned());
+    }
+}
+
+/// Writes the report files, and prints the screen or the full tables.
+fn publish(
+    sheet: &Sheet,
+    digest: Digest,
+    out: &Path,
+    arguments: &CompareArguments,
+    terminal: &mut Terminal,
+) -> io::Result<()> {
+    if !terminal.is_brief(arguments.verbose) {
+        return batch::publish_sheet(sheet, out, terminal);
+    }
+
+    batch::print_and_write(sheet, &digest.render(sheet), out, terminal)
 }
 
 /// What was not compared, in sentences.
@@ -114,14 +158,14 @@ fn gaps(sides: [&Side; 2], pairs: &[[&Run; 2]], arguments: &CompareArguments) ->
     }
     let without = pairs.iter().filter(|pair| pair.iter().any(|run| run.figures.is_empty())).count();
     if without > 0 {
-        gaps.push(format!("Pairs with a run that has no figures: {without}."));
+        gaps.push(format!("Pairs with a run that has no metrics: {without}."));
     }
     for runs in pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario) {
         let is_checked = |kind: &Kind| !is_cost(kind.metric) && allowed(arguments, kind).is_none_or(f64::is_finite);
         let gone: Vec<String> = only_in(0, runs).filter(is_checked).map(|kind| kind.key).collect();
         if !gone.is_empty() {
             let name = &runs[0][0].scenario;
-            gaps.push(format!("In {name}, B lacks: {}; --allow FIGURE=any accepts that.", gone.join(", ")));
+            gaps.push(format!("In {name}, B lacks: {}; --allow METRIC=any ignores a metric.", gone.join(", ")));
         }
     }
     gaps
@@ -154,7 +198,7 @@ fn one_sided(runs: &[[&Run; 2]]) -> Vec<String> {
 fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> ComparedCase {
     let name = &runs[0][0].scenario;
     let pairs: Vec<Pair<'_>> = runs.iter().map(|pair| pair.map(|run| &run.figures)).collect();
-    let kinds = metrics::distinct_in(pairs.as_flattened());
+    let kinds = metrics::distinct_or_requested(pairs.as_flattened(), &comparing::requested(arguments));
     let differences = kinds.into_iter().filter_map(|kind| {
         let allowed = allowed(arguments, &kind);
         // For a single pair a limit of the user's is all there is to go by.
@@ -193,13 +237,13 @@ fn first_event([a, b]: [&Run; 2], arguments: &CompareArguments) -> Result<Table,
         .map(|(run, program)| ChildRun { program: program.clone(), ..run.child.clone() });
     let found = divergence::between([(&again[0], &a.trace), (&again[1], &b.trace)]);
     let below = match found.map_err(|error| {
-        CommandError::Usage(format!("a run cannot be repeated; see --program-a and --program-b: {error}"))
+        CommandError::Usage(format!("cannot rerun one of the runs; see --program-a and --program-b: {error}"))
     })? {
         Ok(Some(divergence)) => [divergence.short()].into_iter().chain(divergence.story()).collect(),
-        Ok(None) => vec!["the last event differs, in a part that its text does not show".to_owned()],
+        Ok(None) => vec!["the last event differs in a field that the trace does not print".to_owned()],
         Err(side) => vec![
-            format!("not known: this build does not repeat {}, or its scenario has changed", SIDES[side]),
-            format!("name the simctl that made it with --program-{}", SIDES[side].to_lowercase()),
+            format!("unknown: this build does not reproduce run {}, or its scenario has changed", SIDES[side]),
+            format!("name the simctl executable that produced it with --program-{}", SIDES[side].to_lowercase()),
         ],
     };
     Ok(Table {

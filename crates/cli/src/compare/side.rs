@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use collections::StableSort;
 use computer::folder;
-use report::metrics::{self, Amounts};
+use report::metrics::{self, Amount, Amounts, Kind};
 use report::{Build, StoredResult, Verdict, read_result};
 use scenario::metric::{Metric, View};
 use search::child::ChildRun;
@@ -16,7 +16,7 @@ use search::token;
 
 /// The CPU time in which a run must be repeated.
 const LIMIT: Duration = Duration::from_secs(1_800);
-const OWN_OUT: &str = "give each side an --out of its own";
+const OWN_OUT: &str = "run each side of the comparison with its own --out";
 const SIMULATED: &str = "sim";
 /// How many levels below a folder its runs may be: `OUT/SCENARIO/SEED`.
 const DEPTH: usize = 2;
@@ -24,11 +24,11 @@ const DEPTH: usize = 2;
 /// Why a path is no side of a comparison.
 #[derive(Debug, thiserror::Error)]
 pub enum SideError {
-    #[error("{0}\n  a side is the folder of a run (OUT/SCENARIO/SEED) or of a sweep, or one with runs")]
+    #[error("{0}\n  expected a run folder (OUT/SCENARIO/SEED), a sweep folder, or a folder of runs")]
     NoJournals(search::sweep::merge::MergeError),
     #[error("{} has sweeps with different options; name one of its sweep*.jsonl", path.display())]
     MixedSweeps { path: PathBuf },
-    #[error("{} has no runs with figures; sweep again with this release", path.display())]
+    #[error("{} has no runs with metrics; sweep again with this release", path.display())]
     NoMetrics { path: PathBuf },
     #[error(
         "{} and {} have different targets, {} and {}\n  {OWN_OUT}",
@@ -197,7 +197,7 @@ impl Side {
     }
 
     /// Keeps only the metrics to compare. A requested one that no run has is a gap, so that a gate cannot pass on it.
-    pub fn select(mut self, requested: &[Metric]) -> Self {
+    pub fn select(mut self, requested: &[Kind]) -> Self {
         let all = Vec::from_iter(self.runs.iter().map(|run| &run.figures));
         self.gaps.extend(metrics::explain_missing(requested, &all));
         for kind in metrics::all_in(&all).iter().filter(|kind| !kind.is_shown(View::Compare, requested)) {
@@ -206,6 +206,25 @@ impl Side {
             }
         }
         self
+    }
+
+    /// A sentence for each harm metric that is higher in `after`, and that the comparison does not check.
+    pub fn find_unchecked_harm(&self, after: &Self, requested: &[Kind]) -> Vec<String> {
+        let harms = Metric::all().into_iter().filter(|metric| metric.is_in(View::Harm)).map(Kind::of);
+        let mut sentences = Vec::new();
+        for Kind { key, unit, .. } in harms.filter(|kind| !kind.is_shown(View::Compare, requested)) {
+            let values = |runs: &[Run]| Vec::from_iter(runs.iter().filter_map(|run| run.figures.get(&key).copied()));
+            for runs in self.scenarios_with(after) {
+                if let [Some(a), Some(b)] = runs.map(|runs| Amount::mean(&values(runs)))
+                    && b.value > a.value
+                {
+                    let name = &runs[0][0].scenario;
+                    let [a, b] = [a, b].map(|mean| unit.show_amount(mean));
+                    sentences.push(format!("In {name}, {key} rose from {a} to {b}; --allow {key}=0% checks it."));
+                }
+            }
+        }
+        sentences
     }
 
     pub fn is_simulated(&self) -> bool {

@@ -6,28 +6,29 @@ use report::Verdict;
 use report::metrics::{self, Amount, Amounts, Kind, NotRecovered, Unit};
 
 use super::arguments::CompareArguments;
-use super::comparing::{ALLOWED, SIDES, allowed, changed_lines, is_main, undecided};
+use super::comparing::{ALLOWED, SIDES, allowed, changed_lines, is_main, requested, undecided};
+use super::screen::{Change, Digest};
 use super::side::{Run, Side};
 use super::welch;
 use crate::shared::answers::overview;
 use crate::shared::answers::pairs::{Call, LOSSES};
 
-const INTERVAL: &str = "Of the change of the mean, with 95 % confidence (Welch's t-test)";
+const INTERVAL: &str = "The 95 % confidence interval of the change in the mean (Welch's t-test)";
 const COLUMNS: [(&str, &str); 11] = [
-    ("scenario", "With its name in A"),
-    ("figure", "What is compared, in the measured phases"),
+    ("scenario", "The scenario's name in A"),
+    ("figure", "The metric, in the measured phases"),
     ("A", "The mean of the runs of A"),
     ("B", "The mean of the runs of B"),
-    ("change", "Of the mean, in percent"),
+    ("change", "The change in the mean, in percent"),
     ("interval", INTERVAL),
-    ("runs", "Those of A and of B that have the figure"),
+    ("runs", "How many runs of A and of B measured the metric"),
     (
         "verdict",
-        "Better or worse if the change is more than is allowed and its interval is without 0, or a loss begins",
+        "Better or worse if the change exceeds the tolerance and its interval excludes 0, or if only B loses records",
     ),
     ("interval from", "The lower end of the interval"),
-    ("interval to", "Its upper end"),
-    ("unit", "Of the means and the interval"),
+    ("interval to", "The upper end of the interval"),
+    ("unit", "The unit of the means and the interval"),
 ];
 
 /// One metric of one scenario.
@@ -111,7 +112,7 @@ impl Findings {
         let mut differences = Vec::new();
         let mut gone = Vec::new();
         let all: Vec<&Amounts> = runs.into_iter().flatten().map(|run| &run.figures).collect();
-        for kind in metrics::distinct_in(&all) {
+        for kind in metrics::distinct_or_requested(&all, &requested(arguments)) {
             let [a, b] =
                 runs.map(|runs| Vec::from_iter(runs.iter().filter_map(|run| run.figures.get(&kind.key).copied())));
             let allowed = allowed(arguments, &kind).unwrap_or(ALLOWED);
@@ -123,7 +124,7 @@ impl Findings {
             }
         }
         if !gone.is_empty() {
-            self.gaps.push(format!("In {name}, B lacks: {}; --allow FIGURE=any accepts that.", gone.join(", ")));
+            self.gaps.push(format!("In {name}, B lacks: {}; --allow METRIC=any ignores a metric.", gone.join(", ")));
         }
         let open = differences.iter().filter(|it| it.call == Some(Call::Unknown));
         self.gaps.extend(undecided(name, open.map(|it| &it.kind), arguments));
@@ -131,7 +132,7 @@ impl Findings {
         self.not_recovered.extend(overview::not_recovered_sentence(name, counts, ["in A", "in B"]));
         let without = runs.into_iter().flatten().filter(|run| run.figures.is_empty()).count();
         if without > 0 {
-            self.gaps.push(format!("Runs of {name} that have no figures: {without}."));
+            self.gaps.push(format!("Runs of {name} that have no metrics: {without}."));
         }
 
         let is_single = runs.iter().any(|runs| runs.len() == 1);
@@ -147,27 +148,29 @@ impl Findings {
     }
 
     /// Gives the sheet its verdict and its sentences. Returns the exit code of `--gate`.
-    fn conclude(self, sheet: &mut Sheet) -> u8 {
+    fn conclude(self, sheet: &mut Sheet, digest: &mut Digest) -> u8 {
         let (verdict, tone, code) = if !self.worse.is_empty() {
             ("WORSE", "bad", Verdict::Slo.exit_code())
         } else if self.has_single_runs || !self.gaps.is_empty() {
             ("INCOMPLETE", "warn", Verdict::Inconclusive.exit_code())
         } else if self.better.is_empty() {
-            sheet.answer.push("No figure differs by more than is allowed or chance explains.".to_owned());
+            sheet.answer.push("Every metric is within its tolerance or within noise.".to_owned());
             ("SAME", "good", 0)
         } else {
             ("BETTER", "good", 0)
         };
         sheet.set_verdict(verdict, tone);
-        sheet.answer.extend(self.not_recovered);
+        sheet.answer.extend_from_slice(&self.not_recovered);
         for (word, called) in [("Worse", self.worse), ("Better", self.better)] {
             if !called.is_empty() {
                 sheet.answer.push(format!("{word}: {}.", called.join("; ")));
             }
         }
-        let single = "Single runs allow no judgement, since real runs differ by chance. Give each side a folder with \
+
+        let first_finding = sheet.answer.len();
+        let single = "Single runs cannot show a regression, because real runs vary. Give each side a folder with \
                       several runs of each scenario.";
-        let chance = "Chance may explain an inconclusive figure; more runs may decide it.";
+        let chance = "An inconclusive change may be noise; compare more runs.";
         if self.has_single_runs {
             sheet.answer.push(single.to_owned());
         }
@@ -175,6 +178,8 @@ impl Findings {
             sheet.answer.push(chance.to_owned());
         }
         sheet.answer.extend(self.gaps);
+        digest.findings.extend_from_slice(&sheet.answer[first_finding..]);
+        digest.findings.extend(self.not_recovered);
         code
     }
 }
@@ -187,7 +192,12 @@ pub struct NoCommonScenario {
 }
 
 /// Fills the sheet, and returns the exit code of `--gate`.
-pub fn compare(sides: [&Side; 2], arguments: &CompareArguments, sheet: &mut Sheet) -> Result<u8, NoCommonScenario> {
+pub fn compare(
+    sides: [&Side; 2],
+    arguments: &CompareArguments,
+    sheet: &mut Sheet,
+    digest: &mut Digest,
+) -> Result<u8, NoCommonScenario> {
     let [a, b] = sides;
     let scenarios = a.scenarios_with(b);
     if scenarios.is_empty() {
@@ -196,13 +206,16 @@ pub fn compare(sides: [&Side; 2], arguments: &CompareArguments, sheet: &mut Shee
     }
     let mut findings = Findings::default();
     let mut table =
-        Table { hidden: 3, is_grouped: true, ..Table::new("all.figures", "Each scenario by figure", 2, &COLUMNS) };
+        Table { hidden: 3, is_grouped: true, ..Table::new("all.figures", "Metrics by scenario", 2, &COLUMNS) };
     for runs in &scenarios {
         for difference in findings.add(*runs, a.is_simulated(), arguments) {
             if arguments.verbose || difference.call != Some(Call::Same) || is_main(&difference.kind) {
                 table.rows.push(difference.row(&runs[0][0].scenario));
                 sheet.explain(&difference.kind);
             }
+            let Difference { kind, means, call, .. } = difference;
+            let call = call.unwrap_or(Call::Inconclusive);
+            digest.changes.push(Change { scenario: runs[0][0].scenario.clone(), kind, means, call });
         }
     }
     for (index, (side, own)) in sides.into_iter().zip(SIDES).enumerate() {
@@ -212,14 +225,16 @@ pub fn compare(sides: [&Side; 2], arguments: &CompareArguments, sheet: &mut Shee
             findings.gaps.push(format!("Runs of scenarios that only {own} has: {alone}."));
         }
     }
-    let code = findings.conclude(sheet);
+    let code = findings.conclude(sheet, digest);
     for (side, own) in sides.into_iter().zip(SIDES) {
         let failing = side.runs.iter().filter(|run| !run.has_passed).count();
         if failing > 0 {
-            sheet.answer.push(format!("Runs of {own} that do not pass: {failing} of {}.", side.runs.len()));
+            let sentence = format!("Runs of {own} that do not pass: {failing} of {}.", side.runs.len());
+            digest.findings.insert(0, sentence.clone());
+            sheet.answer.push(sentence);
         }
     }
-    sheet.notes.push(format!("interval: o{}", &INTERVAL[1..]));
+    sheet.notes.push(format!("interval: t{}", &INTERVAL[1..]));
     sheet.tables.push(table);
     sheet.tables.extend(a.plan.as_deref().zip(b.plan.as_deref()).and_then(|(a, b)| changed_lines([a, b])));
     Ok(code)

@@ -4,13 +4,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use scenario::Metric;
+use report::metrics::Kind;
 use search::seeds::{Seeds, Shard};
 use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::nightly::NightlyOptions;
-use crate::arguments::values::{AtMost, at_least_one, at_most, metric, set, share, time};
+use crate::arguments::values::{AtMost, at_least_one, at_most, set, share, time};
 
 /// `simctl sweep`.
 #[derive(Args, Debug)]
@@ -56,8 +56,8 @@ pub struct SweepArguments {
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// Also show and plot these metrics, like rebalances,dip
-    #[arg(long = "metric", value_name = "NAME", value_delimiter = ',', value_parser = metric)]
-    pub metrics: Vec<Metric>,
+    #[arg(long = "metric", value_name = "NAME", value_delimiter = ',')]
+    pub metrics: Vec<Kind>,
     /// The CPU time limit of each run (wall time: 5x)
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
     pub timeout: Duration,

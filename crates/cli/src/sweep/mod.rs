@@ -73,7 +73,7 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     }
     let plant = arguments.plant.clone();
     let corpus = arguments.corpus.as_ref().map(|root| root.display().to_string());
-    let metrics = arguments.metrics.iter().map(|metric| metric.name()).collect();
+    let metrics = arguments.metrics.iter().map(|kind| kind.key.clone()).collect();
     let order = Order { shard, plant, double_run, corpus, metrics, ..Order::new(files, seeds, sets) };
     let mut parts = parts(&order, &readings, terminal);
     interrupt::listen_for_sweep();

@@ -17,7 +17,7 @@ pub fn write(out: &Path, part: &Part) -> io::Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     for row in Summary::of(&part.records, requested).rows {
         if requested.contains(&row.kind.key) {
-            let name = format!("{}.svg", row.kind.key);
+            let name = format!("{}.svg", row.kind.file_stem());
             let path = part.path(out, &name);
             folder::save_as(&path, &name, plot(&part.head.scenario, &row).as_bytes())?;
             paths.push(path);
@@ -37,5 +37,5 @@ fn plot(scenario: &str, SummaryRow { kind, spread }: &SummaryRow) -> String {
     }
 
     let title = format!("{} in {} of {scenario}", kind.key, counted(spread.runs, "run"));
-    Axis { name: "", values: labels, mark: None }.bars(&title, kind.unit, &[(kind.key.as_str(), values)])
+    Axis { name: "", values: labels, mark: None }.bars(&title, kind.unit, &[(&kind.label(), values)])
 }

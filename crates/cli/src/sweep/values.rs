@@ -169,7 +169,7 @@ fn worst_harm(values: &[&str], runs: &[&[FinishedRun]]) -> Vec<String> {
 }
 
 /// `runs` has those of each value.
-fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]], requested: &[Metric]) {
+fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]], requested: &[Kind]) {
     let points: Vec<MetricValues> = runs.iter().copied().map(medians).collect();
     let order = knee::order(values, &points, runs[0].len());
     let values: Vec<&str> = order.iter().map(|index| values[*index]).collect();
@@ -195,8 +195,10 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]], 
 
     let amounts: Vec<Amounts> = runs.iter().copied().flatten().map(|run| run.line.amounts()).collect();
     sheet.notes.extend(metrics::explain_missing(requested, &Vec::from_iter(&amounts)));
-    let all = metrics::distinct_in(&Vec::from_iter(&amounts));
-    let kinds = Vec::from_iter(all.iter().filter(|kind| kind.is_of_run() && kind.is_shown(View::Column, requested)));
+    let all = metrics::distinct_or_requested(&Vec::from_iter(&amounts), requested);
+    let kinds = Vec::from_iter(
+        all.iter().filter(|kind| kind.is_of_run() && kind.metric.is_in(View::Column) || requested.contains(kind)),
+    );
     let mut columns = vec![("value", "The value of the swept key; click for the command of its first seed")];
     columns.extend(kinds.iter().map(|kind| (kind.key.as_str(), kind.meaning.as_str())));
     columns.extend([
@@ -258,8 +260,8 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]], 
         add_plot("latency", &title, Unit::Micros, &of_loads[..SERIES.len()]);
     }
     add_plot("outage", "Outage", Unit::Micros, &["outage"]);
-    for kind in kinds.iter().filter(|kind| requested.contains(&kind.metric)) {
-        add_plot(&kind.key, &kind.key, kind.unit, &[&kind.key]);
+    for kind in kinds.iter().filter(|kind| requested.contains(kind)) {
+        add_plot(&kind.file_stem(), &kind.label(), kind.unit, &[&kind.key]);
     }
 }
 

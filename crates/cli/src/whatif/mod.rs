@@ -10,13 +10,13 @@ use computer::folder::marked;
 use computer::pool;
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet};
-use report::metrics::{self, Amounts};
-use scenario::metric::{Metric, View};
+use report::metrics::{self, Amounts, Kind};
+use scenario::metric::View;
 use scenario::{Scenario, timers};
 use search::child::ChildRun;
 use search::seeds::Seeds;
 
-use crate::arguments::values::{metric, set};
+use crate::arguments::values::set;
 use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
 use crate::shared::answers::cluster::{ClusterArguments, describe, describe_briefly, refuse_staged, staged};
 use crate::shared::answers::overview::{self, ComparedCase, Words};
@@ -51,8 +51,8 @@ pub struct WhatifArguments {
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many)]
     pub seeds: Option<Seeds>,
     /// Also show and plot these metrics, like rebalances,dip
-    #[arg(long = "metric", value_name = "NAME", value_delimiter = ',', value_parser = metric)]
-    pub metrics: Vec<Metric>,
+    #[arg(long = "metric", value_name = "NAME", value_delimiter = ',')]
+    pub metrics: Vec<Kind>,
     #[command(flatten)]
     pub batch: BatchArguments,
 }
@@ -363,9 +363,9 @@ fn report(
     let with_faults = if *own_faults { &all[..] } else { &all[1..] };
     add_plot(&mut sheet, with_faults, "outage", "Mean outage");
     add_plot(&mut sheet, with_faults, "leader-changes", "Mean leader changes");
-    for name in requested.iter().map(|metric| metric.name()) {
-        sheet.plots.retain(|(file, _)| *file != name);
-        add_plot(&mut sheet, &all, &name, &format!("Mean {name}"));
+    for kind in requested {
+        sheet.plots.retain(|(file, _)| *file != kind.file_stem());
+        add_plot(&mut sheet, &all, &kind.key, &format!("Mean {}", kind.label()));
     }
     batch.publish(sheet, body, &runs, out, terminal)
 }
@@ -382,12 +382,12 @@ fn refuse_idle(calm: &[FinishedRun]) -> Result<(), CommandError> {
 }
 
 /// How the metrics of a case differ between both sides.
-fn compare(case: Case, runs: &[[FinishedRun; 2]], requested: &[Metric]) -> Vec<Difference> {
+fn compare(case: Case, runs: &[[FinishedRun; 2]], requested: &[Kind]) -> Vec<Difference> {
     let amounts: Vec<[Amounts; 2]> = runs.iter().map(|[a, b]| [a.line.amounts(), b.line.amounts()]).collect();
     let pairs: Vec<Pair<'_>> = amounts.iter().map(<[Amounts; 2]>::each_ref).collect();
 
     let shows_costs = matches!(case, Case::Calm | Case::Own);
-    let mut kinds = metrics::distinct_in(pairs.as_flattened());
+    let mut kinds = metrics::distinct_or_requested(pairs.as_flattened(), requested);
     kinds.retain(|kind| kind.is_shown(View::Whatif, requested) || shows_costs && kind.metric.is_in(View::Cost));
     let mut differences: Vec<Difference> =
         kinds.into_iter().filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
@@ -404,7 +404,7 @@ fn add_case(
     sheet: &mut Sheet,
     NamedCase { name, file, case }: NamedCase,
     runs: &[[FinishedRun; 2]],
-    requested: &[Metric],
+    requested: &[Kind],
 ) -> Result<ComparedCase, CommandError> {
     let amounts: Vec<[Amounts; 2]> = runs.iter().map(|[a, b]| [a.line.amounts(), b.line.amounts()]).collect();
     let pairs: Vec<Pair<'_>> = amounts.iter().map(<[Amounts; 2]>::each_ref).collect();
@@ -420,7 +420,7 @@ fn add_case(
     let shown = if case == Case::Own { main } else { &main[..1] };
     let mut shown: Vec<String> = shown.iter().map(|&key| key.to_owned()).collect();
     shown.extend(differences.iter().filter(|it| it.kind.is_of_slo()).map(|it| it.kind.key.clone()));
-    shown.extend(requested.iter().map(|metric| metric.name()));
+    shown.extend(requested.iter().map(|kind| kind.key.clone()));
     let mut table = pairs::table(file, &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
     let mut worst = Vec::new();
     for difference in &differences {
@@ -478,5 +478,7 @@ fn add_plot(sheet: &mut Sheet, cases: &[ComparedCase], key: &str, title: &str) {
         .collect();
     let axis = Axis { name: "", values: cases.iter().map(|(name, it)| it.label(name)).collect(), mark: None };
     let series = [0, 1].map(|side| (SIDES[side], cases.iter().map(|(_, it)| Some(it.means[side].value)).collect()));
-    sheet.plots.extend(cases.first().map(|(_, first)| (key.to_owned(), axis.bars(title, first.kind.unit, &series))));
+    sheet
+        .plots
+        .extend(cases.first().map(|(_, first)| (first.kind.file_stem(), axis.bars(title, first.kind.unit, &series))));
 }

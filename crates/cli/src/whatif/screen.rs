@@ -3,7 +3,8 @@
 use collections::StableSort;
 use pages::sheet::Cell;
 use report::columns;
-use scenario::Metric;
+use report::metrics::Kind;
+use scenario::metric::{Metric, View};
 use search::sweep::groups::distinct;
 
 use crate::shared::answers::overview::ComparedCase;
@@ -27,7 +28,7 @@ impl Change<'_> {
     /// Lost records matter most, then outages, whatever their relative change.
     fn priority(&self) -> u8 {
         match self.difference.kind.metric {
-            metric if LOSSES.contains(&metric) => 0,
+            metric if LOSSES.contains(&metric) || metric.is_in(View::Harm) => 0,
             Metric::Unavailable => 1,
             _ => 2,
         }
@@ -83,8 +84,8 @@ pub fn worst_command(cases: &[ComparedCase]) -> Option<&str> {
     rank(cases, |it| it.call == Call::Worse).iter().find_map(|change| change.command)
 }
 
-pub fn add_changes(screen: &mut Screen, cases: &[ComparedCase], requested: &[Metric]) {
-    let is_requested = |it: &Difference| it.kind.is_of_run() && requested.contains(&it.kind.metric);
+pub fn add_changes(screen: &mut Screen, cases: &[ComparedCase], requested: &[Kind]) {
+    let is_requested = |it: &Difference| requested.contains(&it.kind);
     let changes = rank(cases, |it| matches!(it.call, Call::Better | Call::Worse) || is_requested(it));
     let count = |call| changes.iter().filter(|it| it.difference.call == call).count();
     let mut worse_rows = count(Call::Worse).min(MAX_ROWS - count(Call::Better).min(MIN_BETTER_ROWS));

@@ -9,13 +9,15 @@ use scenario::{FaultLine, Load, Scenario};
 use crate::measure::acks;
 use crate::measure::benchmark::BenchmarkMetrics;
 use crate::measure::circumstances::{AcksRow, Conditions, OverloadRow};
+use crate::measure::commits::CommitProgress;
 use crate::measure::controllers::ActiveControllers;
+use crate::measure::lag_trend::LagTrend;
 use crate::measure::outage::{self, OutageFacts, Pipelines, ThrottledWriter};
 use crate::measure::played::{MissedFault, PlayedFault, spans};
 use crate::measure::shortfall::{Holds, Outcomes, Reason, Shortfall};
 use crate::measure::{
     AbortedSends, Consumption, Delivery, Gaps, Gauge, GroupSize, Input, Logs, Measured, OUTAGE_NS, RampRow, Window,
-    counts, from_sources, gaps, groups_of, measure_with,
+    counts, duplicates, from_sources, gaps, groups_of, measure_with,
 };
 use crate::result::{Build, CheckOutcome, RunResult};
 use crate::stored::read::SCHEMA_VERSION;
@@ -106,7 +108,11 @@ impl RunTimeline<'_> {
         let input = Input { history: &history, gaps: &gaps, windows, faults, gauges, end_ns };
         let consumption = Consumption::of(&input, logs, &|load, phase| scenario.pauses(load, phase));
         let aborted = &AbortedSends::of(&responses, records.aborted_on_purpose);
-        let (mut measured, delivery) = measure_with(&input, &consumption, aborted);
+        let (mut measured, mut delivery) = measure_with(&input, &consumption, aborted);
+        delivery.duplicates = duplicates::count(records.history, read_back, logs);
+        for (row, reader) in delivery.readers.iter_mut().zip(&consumption.readers) {
+            row.commits = CommitProgress::measure(reader, &input, logs, scenario);
+        }
         measured.ramps = records.ramps;
         let losses = acks::without_compaction(self.setup, records.history, read_back, logs);
         measured.lost = losses.iter().map(AcksRow::gone).sum();
@@ -244,6 +250,11 @@ impl RunTimeline<'_> {
         result.measured = measured;
         result.delivery = delivery;
         result.delivery.group_sizes = GroupSize::of_events(&result.measured.groups, milestones, end_ns);
+        for row in &mut result.delivery.readers {
+            for window in windows.iter().filter(|window| !self.pauses_reader(&row.reader, &window.name)) {
+                row.lag_trends.extend(LagTrend::measure(window, &row.topic, &result.measured.bins, &row.lag_by_bin));
+            }
+        }
 
         let slos = SloInput {
             scenario,

@@ -278,7 +278,7 @@ pub fn publish_sheet(sheet: &Sheet, out: &Path, terminal: &mut Terminal) -> io::
     print_and_write(sheet, &sheet.text(), out, terminal)
 }
 
-fn print_and_write(sheet: &Sheet, text: &str, out: &Path, terminal: &mut Terminal) -> io::Result<()> {
+pub fn print_and_write(sheet: &Sheet, text: &str, out: &Path, terminal: &mut Terminal) -> io::Result<()> {
     terminal.print_result(text);
     terminal.event("report", sheet.json());
     sheet.write(out)?;

@@ -73,7 +73,7 @@ pub const LOSSES: [Metric; 3] = [Metric::Lost, Metric::Expired, Metric::Errors];
 
 /// Whether any value above zero means that clients were harmed.
 pub fn is_harm(kind: &Kind) -> bool {
-    kind.is_of_run() && LOSSES.contains(&kind.metric)
+    kind.is_of_run() && (LOSSES.contains(&kind.metric) || kind.metric.is_in(View::Harm))
 }
 
 /// The two-sided 99.9 % quantile of Student's t. It is so high because a comparison looks at dozens of metrics. The

@@ -56,8 +56,8 @@ impl Conditions {
         let session = duration(self.session_ns);
         let kafkas = duration(self.session_of_kafka_ns);
         Some(match self.timers.as_deref()? {
-            "fast" => format!("fast: a dead broker is replaced after {session}, by Kafka's defaults after {kafkas}"),
-            _ => format!("Kafka's: a dead broker is replaced after {session}"),
+            "fast" => format!("fast: a dead broker is fenced after {session} (Kafka's default: {kafkas})"),
+            _ => format!("Kafka's: a dead broker is fenced after {session}"),
         })
     }
 
@@ -65,7 +65,7 @@ impl Conditions {
     pub(crate) fn hardware(&self, name: &str, usage: &Usage) -> String {
         let mut takes = vec![format!("a link takes {} one way", duration(self.link_latency_ns))];
         if self.link_jitter_ns > 0 {
-            takes.push(format!("up to {} more", duration(self.link_jitter_ns)));
+            takes.push(format!("up to {} of jitter", duration(self.link_jitter_ns)));
         }
         takes.extend(self.link_mbit_s.map(|mbit_s| format!("carries {mbit_s} Mbit/s")));
         let disk = [("a read", self.disk_read_ns), ("a write", self.disk_write_ns), ("an fsync", self.disk_fsync_ns)];
@@ -73,10 +73,10 @@ impl Conditions {
         let others = if self.other_hosts.is_empty() {
             String::new()
         } else {
-            format!(" (another for {})", self.other_hosts.join(", "))
+            format!(" (different for {})", self.other_hosts.join(", "))
         };
         match &usage.machine {
-            None => format!("{name}: {}, CPU no time{others}", takes.join(", ")),
+            None => format!("{name}: {}, no CPU cost{others}", takes.join(", ")),
             Some(machine) => format!("{name}: {}, {machine}{others}; {}", takes.join(", "), usage.trust),
         }
     }
@@ -151,7 +151,7 @@ impl OverloadRow {
 
     /// The overload as a sentence with its metrics.
     pub fn sentence(&self) -> String {
-        let mut text = format!("overloaded: {}, and no fault", self.rates());
+        let mut text = format!("overloaded: {}, without any fault", self.rates());
         // The meters are read earlier than the rates.
         let since = format!("from the first phase to {:.1}", history::Seconds(self.to_ns));
         if let Some(link) = &self.link

@@ -10,11 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::measure::applications::ApplicationRow;
 use crate::measure::buckets::Bucket;
+use crate::measure::commits::CommitProgress;
 use crate::measure::consumption::{Reader, RecordOutcome};
+use crate::measure::duplicates::DuplicateRow;
 use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::group_sizes::GroupSize;
 use crate::measure::groups::GroupRow;
 use crate::measure::input::Input;
+use crate::measure::lag_trend::LagTrend;
 use crate::measure::latency::Latency;
 use crate::measure::partitions::PartitionRow;
 use crate::measure::queues::{QueueRow, instants};
@@ -37,6 +40,9 @@ pub struct Delivery {
     /// Each change of the number of a group's members.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub group_sizes: Vec<GroupSize>,
+    /// Empty if the run did not count duplicates.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) duplicates: Vec<DuplicateRow>,
 }
 
 impl Delivery {
@@ -171,6 +177,12 @@ pub struct ReaderRow {
     pub repeated: u64,
     /// How often a member left with its partitions, because a poll took longer than `max.poll.interval.ms`.
     pub evictions: u64,
+    /// Only of a consumer group. The load generator does not follow commits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) commits: Option<CommitProgress>,
+    /// One for each phase with traffic that is long enough and does not pause the consumer.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) lag_trends: Vec<LagTrend>,
     /// When each of these happened. The load generator does not know that.
     #[serde(skip)]
     pub(crate) repeated_at: Vec<Time>,
@@ -233,6 +245,16 @@ impl ReaderRow {
         format!("{} ({})", self.reader, self.topic)
     }
 
+    /// The lag trend of this phase, or else the last one of a measured phase.
+    pub(crate) fn lag_trend(&self, phase: Option<&str>) -> Option<&LagTrend> {
+        self.lag_trends.iter().rfind(|trend| phase.map_or(trend.measured, |phase| phase == trend.phase))
+    }
+
+    /// The records that left the lag without being processed, for any reason except compaction.
+    pub(crate) const fn missed(&self) -> u64 {
+        self.acked.saturating_sub(self.read).saturating_sub(self.lag).saturating_sub(self.compacted)
+    }
+
     /// The records that the reader will never get, by the reason.
     pub(crate) const fn unread(&self) -> [(u64, &'static str); 7] {
         [
@@ -240,8 +262,8 @@ impl ReaderRow {
             (self.deleted, "deleted with their topic"),
             (self.compacted, "compacted unread"),
             (self.lost, "lost unread"),
-            (self.skipped, "written below its position"),
-            (self.reset, "passed over by auto.offset.reset=latest"),
+            (self.skipped, "written below the consumer's position"),
+            (self.reset, "skipped by auto.offset.reset=latest"),
             (self.archived, "archived unprocessed"),
         ]
     }

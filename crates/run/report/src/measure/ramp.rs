@@ -27,7 +27,7 @@ pub(super) fn generator_limit(
 ) -> Option<String> {
     let late_us = lateness.quantile_us(0.99);
     if late_us > LATE_US && late_us * 2 > latency.quantile_us(0.99) {
-        return Some(format!("the load generator, which was {} late (p99)", duration(late_us * 1_000)));
+        return Some(format!("the load generator, which sent {} behind schedule (p99)", duration(late_us * 1_000)));
     }
     if falls_behind(acked, latency.samples()) { busy_thread(busiest, time) } else { None }
 }
@@ -36,7 +36,7 @@ pub(super) fn generator_limit(
 pub(super) fn busy_thread(busiest: &[u64], time: Range<u64>) -> Option<String> {
     let bins = busiest.get((time.start.div_ceil(BIN_NS) as usize)..busiest.len().min((time.end / BIN_NS) as usize))?;
     let busy = bins.iter().sum::<u64>().checked_div(bins.len() as u64)?;
-    (busy >= BUSY).then(|| format!("the load generator, one of whose threads took {busy} % of a core"))
+    (busy >= BUSY).then(|| format!("the load generator, one of whose threads used {busy} % of a core"))
 }
 
 const fn falls_behind(acked: u64, due: u64) -> bool {
@@ -193,7 +193,7 @@ impl RampRow {
             Some(most) => {
                 format!("between {} and {} ({} to {} MB/s)", rate(least), rate(most), volume(least), volume(most))
             }
-            None if self.is_saturated => format!("{one} for a while only"),
+            None if self.is_saturated => format!("{one}, but not sustained"),
             None => format!("{one} or more: the ramp ended before two steps in a row were saturated"),
         }
     }

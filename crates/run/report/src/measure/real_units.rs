@@ -97,6 +97,12 @@ impl Scale {
         for row in &mut delivery.readers {
             self.multiply([&mut row.acked, &mut row.read, &mut row.lag, &mut row.repeated, &mut row.reset]);
             self.multiply([&mut row.expired, &mut row.deleted, &mut row.compacted, &mut row.lost, &mut row.skipped]);
+            if let Some(commits) = &mut row.commits {
+                commits.uncommitted *= self.records;
+            }
+            for trend in &mut row.lag_trends {
+                self.multiply([&mut trend.written, &mut trend.growth]);
+            }
             for lag in &mut row.lag_by_bin {
                 *lag *= self.records;
             }
@@ -104,6 +110,9 @@ impl Scale {
                 self.phase(phase);
                 self.phase_delivery(more);
             }
+        }
+        for row in &mut delivery.duplicates {
+            row.records *= self.records;
         }
         for row in &mut delivery.partitions {
             self.multiply([&mut row.records, &mut row.topic_records]);

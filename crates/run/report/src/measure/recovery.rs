@@ -84,7 +84,10 @@ impl Baseline {
     pub(super) fn recovery(&self, sends: &dyn SendView, time: Range<u64>, earliest: u64) -> Recovery {
         let Range { start, end: stop } = time;
         let too_few = |known: u64| {
-            Recovery::NotBefore(earliest, format!("{known} records before the fault are too few, {ENOUGH} are needed"))
+            Recovery::NotBefore(
+                earliest,
+                format!("only {known} records before the fault; measuring recovery needs {ENOUGH}"),
+            )
         };
         let slow_ns = match self.latencies {
             None => return too_few(0),
@@ -102,15 +105,15 @@ impl Baseline {
         }
         if at > start {
             let seen = at.saturating_sub(STEP_NS).max(earliest);
-            return Recovery::NotBefore(seen, "not before the next fault or the end".to_owned());
+            return Recovery::NotBefore(seen, "no recovery before the next fault or the end of the run".to_owned());
         }
         let why = if start + STEADY_NS > stop {
             let had = Seconds(stop - start).as_f64();
             let takes = Seconds(STEADY_NS).as_f64();
-            format!("{had:.1}s up to the next fault or the end are too short, {takes:.1}s are needed")
+            format!("only {had:.1}s until the next fault or the end; measuring recovery needs {takes:.1}s")
         } else {
             let sent = sends.intended(start..stop, slow_ns).records;
-            format!("{sent} records after the fault are too few, {ENOUGH} are needed")
+            format!("only {sent} records after the fault; measuring recovery needs {ENOUGH}")
         };
         Recovery::NotBefore(start, why)
     }

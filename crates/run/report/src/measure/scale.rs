@@ -36,7 +36,7 @@ impl Scale {
         let mut parts = Vec::new();
         if self.records > 1 {
             parts.push(format!(
-                "a simulated record stands for {}; rates, bytes and lag are the real cluster's, latencies are too high",
+                "a simulated record stands for {}; rates, bytes and lag are scaled up, latencies are overestimated",
                 counted(self.records, "record")
             ));
         }

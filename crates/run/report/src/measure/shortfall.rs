@@ -185,7 +185,7 @@ impl fmt::Display for Shortfall {
             Reason::Overloaded => f.write_str(&self.rates.sentence()),
             Reason::Failed => {
                 let missing = rate(self.rates.offered_per_s - self.rates.acked_per_s);
-                write!(f, "records failed: {rates}; no queue holds the other {missing}")
+                write!(f, "records failed: {rates}; the other {missing} are not waiting in a queue")
             }
         }
     }

@@ -191,7 +191,7 @@ fn a_recovery_needs_enough_records() {
     assert!((2 * S..2 * S + 150 * MS).contains(&recovered), "{recovered}");
     let row = felt(&slow_history(1_000, 10 * S..12 * S, 0));
     assert_eq!((row.recover_ns, row.recover_after_ns), (None, Some(2 * S + 2 * MS)), "the outage is certain");
-    assert_eq!(row.recover_why_not.as_deref(), Some("10 records before the fault are too few, 20 are needed"));
+    assert_eq!(row.recover_why_not.as_deref(), Some("only 10 records before the fault; measuring recovery needs 20"));
 }
 
 #[test]

@@ -59,18 +59,18 @@ impl Usage {
     pub fn of(scenario: &Scenario) -> Self {
         let costs = &scenario.hardware.costs;
         let machine = machine_of(scenario, "");
-        let mut parts = vec![machine.cpu.map_or("CPU no time".to_owned(), |cpu| format!("{} cores", cpu.cores))];
+        let mut parts = vec![machine.cpu.map_or("no CPU cost".to_owned(), |cpu| format!("{} cores", cpu.cores))];
         if let Some(drive) = machine.drive {
-            parts.push(format!("p99 of fsyncs {}", duration(drive.sync.at(990_000))));
+            parts.push(format!("fsync p99 {}", duration(drive.sync.at(990_000))));
             if drive.write_bytes_per_second < u64::MAX {
                 parts.push(format!("disk {} MiB/s", drive.write_bytes_per_second >> 20));
             }
         }
         parts.extend(machine.card.map(|bytes| format!("NIC {} Mbit/s", bytes / 125_000)));
         let trust = match &costs.compared {
-            _ if costs.are_none() => "on this hardware a CPU takes no time, and a disk has no bandwidth".to_owned(),
-            None if !costs.errors.is_empty() => "ranges are from this profile's errors on real brokers".to_owned(),
-            None => "this profile was never compared with real brokers: absolute figures are estimates".to_owned(),
+            _ if costs.are_none() => "this hardware profile has no CPU cost and no disk bandwidth limit".to_owned(),
+            None if !costs.errors.is_empty() => "ranges show how far this profile was off on real brokers".to_owned(),
+            None => "this profile was never compared with real brokers: absolute numbers are estimates".to_owned(),
             Some(how) => format!("compared with real brokers: {how}"),
         };
         Self {
@@ -137,10 +137,10 @@ impl ResourceRow {
         let what = format!("{resource} of {whose}{}, busy {percent} % of the last step", self.machine);
         match percent {
             ..FULL => format!(
-                "no CPU, disk or NIC was full; the busiest was {what}. Look at the links, and at batch and in_flight \
-                 of the load"
+                "no CPU, disk or NIC was saturated; the busiest was {what}. Check the network links, and `batch` \
+                 and `in_flight` of the load"
             ),
-            _ if is_client => format!("{what}; the cluster may take more from more clients"),
+            _ if is_client => format!("{what}; more clients may reach a higher throughput"),
             _ => what,
         }
     }
@@ -165,6 +165,6 @@ mod tests {
         assert_eq!(limit("b3", "nic-out", 8_300, false), "the NIC (sending) of b3, busy 83 % of the last step");
         assert!(limit("b1", "task disk", 9_900, false).starts_with("one core of the CPU (a single task) of b1,"));
         assert!(limit("writers-2", "cpu", 10_000, true).starts_with("the CPU of the client writers-2,"));
-        assert!(limit("b1", "sync", 7_499, false).starts_with("no CPU, disk or NIC was full"));
+        assert!(limit("b1", "sync", 7_499, false).starts_with("no CPU, disk or NIC was saturated"));
     }
 }

@@ -1,7 +1,9 @@
 //! The keys under which the values of metrics are stored, and what each key stands for.
 
+use std::str::FromStr;
+
 use scenario::Metric;
-use scenario::metric::{Better, View};
+use scenario::metric::{Better, Quantity, View};
 
 use super::unit::Unit;
 
@@ -10,7 +12,7 @@ pub const SLOS: &str = "objectives";
 const SLO_PREFIX: &str = "slo: ";
 
 /// A metric of a whole run (`p99`), of a load or group (`p99(shop)`), or as an SLO measures it (`slo: p99 in sale`).
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Kind {
     pub key: String,
     pub metric: Metric,
@@ -32,12 +34,12 @@ impl Kind {
         let name = key.strip_prefix(SLO_PREFIX).unwrap_or(key).split([' ', '(']).next()?;
         let mut kind = Self { key: key.to_owned(), ..Self::of(Metric::find(name)?) };
         if kind.is_of_slo() {
-            kind.meaning = "The figure that an SLO judges".to_owned();
+            kind.meaning = "The value that this SLO checks".to_owned();
             if !kind.metric.is_in(View::Compare) {
                 kind.family = SLOS.to_owned();
             }
         } else if let Some((_, scope)) = key.split_once('(') {
-            kind.meaning = format!("As {name}, of {} alone", scope.strip_suffix(')')?);
+            kind.meaning = format!("{name} for {} only", scope.strip_suffix(')')?);
         }
         Some(kind)
     }
@@ -59,8 +61,64 @@ impl Kind {
     }
 
     /// A report shows the metrics of its view, those that the user has requested, and all SLOs.
-    pub fn is_shown(&self, view: View, requested: &[Metric]) -> bool {
-        self.is_of_slo() || self.metric.is_in(view) || requested.contains(&self.metric)
+    pub fn is_shown(&self, view: View, requested: &[Self]) -> bool {
+        let is_requested = requested.iter().any(|it| it.key == self.key || it.is_of_run() && it.metric == self.metric);
+        self.is_of_slo() || self.metric.is_in(view) || is_requested
+    }
+
+    /// The key for a plot, with the unit if the plotted numbers do not show it.
+    pub fn label(&self) -> String {
+        let spec = self.metric.spec();
+        if spec.quantity == Quantity::Decimal {
+            format!("{}, {}", self.key, spec.unit.label())
+        } else {
+            self.key.clone()
+        }
+    }
+
+    /// The key as a part of a file name, such as `lag-billing`. A group's name may contain any character.
+    pub fn file_stem(&self) -> String {
+        self.key.trim_end_matches(')').replace(|letter: char| !letter.is_alphanumeric() && !"._".contains(letter), "-")
+    }
+}
+
+/// Why a command-line option does not name a metric.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum KindError {
+    #[error("unknown metric `{name}`; {advice}")]
+    Unknown { name: String, advice: String },
+    #[error("expected a group or load in parentheses, like `lag(billing)`")]
+    BadScope,
+    #[error("`{name}` has one value per run, and takes no group or load")]
+    NoScopes { name: String },
+    #[error("`{name}` is stored only for the whole run; add an SLO on `{key}` to the scenario to report that value")]
+    ScopeNotStored { name: String, key: String },
+}
+
+/// Parses the name or an alias of a metric, optionally with a scope: `lag` or `lag(billing)`.
+impl FromStr for Kind {
+    type Err = KindError;
+
+    fn from_str(text: &str) -> Result<Self, KindError> {
+        let text = text.trim();
+        let (name, scope) = text.split_at(text.find('(').unwrap_or(text.len()));
+        let name = name.to_owned();
+        let Some(metric) = Metric::find(&name).map(Metric::stored_as) else {
+            let advice = match Metric::suggest(&name) {
+                Some(suggestion) => format!("did you mean `{suggestion}`?"),
+                None => format!("the metrics are: {}", Metric::list()),
+            };
+            return Err(KindError::Unknown { name, advice });
+        };
+
+        match scope {
+            "" => Ok(Self::of(metric)),
+            "()" => Err(KindError::BadScope),
+            _ if metric.is_in(View::PerScope) => Self::parse(&(metric.name() + scope)).ok_or(KindError::BadScope),
+            _ if metric.spec().scopes.is_empty() => Err(KindError::NoScopes { name }),
+            _ => Err(KindError::ScopeNotStored { name, key: text.to_owned() }),
+        }
     }
 }
 

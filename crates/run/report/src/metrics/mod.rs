@@ -17,7 +17,7 @@ use collections::{SortedMap, SortedSet, StableSort};
 use scenario::Metric;
 
 pub use amount::{Amount, Amounts, Ranking};
-pub use kind::{Kind, SLOS, slo_key};
+pub use kind::{Kind, KindError, SLOS, slo_key};
 pub use record::of_measured;
 pub use stored::of_result;
 pub use unit::Unit;
@@ -38,25 +38,36 @@ pub fn all_in(runs: &[&Amounts]) -> Vec<Kind> {
 
 /// Those of [`all_in`] that are worth a row. The loads of a metric have none if they all repeat it in every run.
 pub fn distinct_in(runs: &[&Amounts]) -> Vec<Kind> {
+    distinct_or_requested(runs, &[])
+}
+
+/// Like [`distinct_in`], but a load or group that the user has requested always has its row.
+pub fn distinct_or_requested(runs: &[&Amounts], requested: &[Kind]) -> Vec<Kind> {
     let mut all = all_in(runs);
     let mut differs: SortedMap<String, bool> = SortedMap::new();
     for kind in all.iter().filter(|kind| kind.is_of_load()) {
         let is_other = |run: &&Amounts| run.get(&kind.key).is_some_and(|own| run.get(&kind.family) != Some(own));
         *differs.entry(kind.family.clone()).or_default() |= runs.iter().any(is_other);
     }
-    all.retain(|kind| !kind.is_of_load() || differs[&kind.family]);
+    all.retain(|kind| !kind.is_of_load() || differs[&kind.family] || requested.contains(kind));
     all
 }
 
 /// A sentence for each of the requested metrics that none of these runs has.
-pub fn explain_missing(requested: &[Metric], runs: &[&Amounts]) -> Vec<String> {
-    let missing = requested.iter().filter(|metric| !runs.iter().any(|run| run.contains_key(&metric.name())));
-    missing.map(|it| format!("no run recorded {}", describe_missing(*it))).collect()
+pub fn explain_missing(requested: &[Kind], runs: &[&Amounts]) -> Vec<String> {
+    let missing = requested.iter().filter(|kind| !runs.iter().any(|run| run.contains_key(&kind.key)));
+    missing.map(|kind| format!("no run recorded {}", describe_missing(kind, runs))).collect()
 }
 
-/// Names a metric with both reasons why a stored run may lack it. A result does not list what its release could record.
-pub fn describe_missing(metric: Metric) -> String {
-    format!("{}, which needs {} and a release that records it", metric.name(), metric.spec().needs.describe())
+/// Names a metric, and says why these runs may lack it. A result does not list what its release could record.
+pub fn describe_missing(kind: &Kind, runs: &[&Amounts]) -> String {
+    let others = all_in(runs).into_iter().filter(|other| other.is_of_load() && other.metric == kind.metric);
+    let others = Vec::from_iter(others.map(|other| other.key));
+    if others.is_empty() {
+        format!("{}, which needs {} and a release that records it", kind.key, kind.metric.spec().needs.describe())
+    } else {
+        format!("{}, only {}", kind.key, others.join(", "))
+    }
 }
 
 /// How many runs did not recover from their last fault, of those that can tell.

@@ -80,6 +80,7 @@ impl<'a> Tables<'a> {
         if let Some(delivery) = self.delivery() {
             self.record_consumers(metrics, delivery);
             self.record_members(metrics, delivery);
+            self.record_harm(metrics, delivery);
         }
         if let Some(usage) = self.usage {
             self.record_cluster_state(metrics, usage);
@@ -247,6 +248,23 @@ impl<'a> Tables<'a> {
                     metrics.record_for(Metric::Archived, group, reader.archived);
                 }
             }
+        }
+    }
+
+    fn record_harm(self, metrics: &mut Recorder, delivery: &Delivery) {
+        for row in delivery.readers.iter().filter(|row| row.acked > 0) {
+            metrics.record_for(Metric::Unread, &row.reader, row.missed());
+            if let Some(commits) = &row.commits {
+                metrics.record_for(Metric::Uncommitted, &row.reader, commits.uncommitted);
+            }
+            if let Some(trend) = row.lag_trend(self.phase) {
+                metrics.record_for(Metric::LagGrowth, &row.reader, trend.per_second(trend.growth));
+            }
+        }
+
+        for row in &delivery.duplicates {
+            let amount = Amount { value: row.records as f64, is_lower_bound: row.is_lower_bound };
+            metrics.record_for(Metric::Duplicated, &row.load, amount);
         }
     }
 

@@ -151,3 +151,17 @@ fn an_slo_of_an_earlier_release_keeps_its_unit_and_its_lower_bound() {
         assert_eq!(shown(&result, key), expected);
     }
 }
+
+#[test]
+fn an_option_may_name_a_scope_that_results_store() {
+    let kind = |text: &str| text.parse::<Kind>();
+    assert_eq!(kind("produce.p99(a)").unwrap().key, "p99(a)");
+    assert_eq!(kind("lag(../g)").unwrap().file_stem(), "lag-..-g");
+    assert_eq!(kind("lag(g").unwrap_err(), KindError::BadScope);
+    assert!(matches!(kind("no-progress(g)"), Err(KindError::ScopeNotStored { .. })));
+
+    let runs = [&of_result(&result())];
+    let requested = ["lag(g)", "lag(h)"].map(|text| kind(text).unwrap());
+    assert!(distinct_or_requested(&runs, &requested).iter().any(|kind| kind.key == "lag(g)"));
+    assert_eq!(explain_missing(&requested, &runs), ["no run recorded lag(h), only lag(a), lag(g)"]);
+}

@@ -19,7 +19,7 @@ pub(crate) fn throughput(result: &RunResult) -> String {
         curve("consumed", SERIES[2], Series::Consumed),
         curve("acknowledged", SERIES[0], Series::Throughput),
     ];
-    let mut records = Panel::new(Series::Throughput, curves).titled("Records a second");
+    let mut records = Panel::new(Series::Throughput, curves).titled("Records per second");
 
     let half_bin = Seconds(BIN_NS / 2).as_f64();
     for (acked, offered) in run.exact_rates(|bin| bin.acked).iter().zip(run.exact_rates(|bin| bin.offered)) {
@@ -63,7 +63,7 @@ pub(crate) fn latency(result: &RunResult) -> String {
         }
     }
 
-    let mut panel = Panel::new(Series::P99, curves).titled("From the intended send");
+    let mut panel = Panel::new(Series::P99, curves).titled("From the scheduled send time");
     if loads.len() > SERIES.len() {
         panel.title += &format!("; the first {} of {} loads", SERIES.len(), loads.len());
     }
@@ -78,7 +78,7 @@ pub(crate) fn lag(result: &RunResult) -> String {
 
     let mut panel = Panel::new(Series::Lag, curves).titled("Records");
     if result.delivery.readers.len() > SERIES.len() {
-        panel.title += &format!("; the slowest {} of {} readers", SERIES.len(), result.delivery.readers.len());
+        panel.title += &format!("; the slowest {} of {} consumers", SERIES.len(), result.delivery.readers.len());
     }
     for rebalance in run.groups.iter().flat_map(|row| &row.rebalances) {
         let seconds = Seconds(rebalance.start_ns).as_f64()..Seconds(rebalance.end_ns).as_f64();

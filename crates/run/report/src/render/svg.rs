@@ -129,6 +129,17 @@ impl Canvas<'_> {
         self.0.draw(&DashedPathElement::new(ends, 4, 4, colour)).expect(INFALLIBLE);
     }
 
+    /// Draws a dashed line, and shades the area up to the row `top`, in which the true values may lie.
+    pub(crate) fn lower_bound(&self, colour: RGBColor, pixels: &[Pixel], top: i32) {
+        let (Some(&(left, _)), Some(&(right, last_row))) = (pixels.first(), pixels.last()) else { return };
+
+        // The extra pixels make a single point visible.
+        let line = [pixels, &[(right + 2, last_row)]].concat();
+        let area = [&line[..], &[(right + 2, top), (left, top)]].concat();
+        self.0.draw(&Polygon::new(area, colour.mix(0.15))).expect(INFALLIBLE);
+        self.0.draw(&DashedPathElement::new(line, 4, 4, colour)).expect(INFALLIBLE);
+    }
+
     pub fn dot(&self, colour: impl Color, radius: i32, at: Pixel) {
         self.0.draw(&Circle::new(at, radius, colour.filled())).expect(INFALLIBLE);
     }

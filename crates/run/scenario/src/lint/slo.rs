@@ -4,13 +4,15 @@ use collections::SortedSet;
 
 use crate::derived::scope::Scope;
 use crate::lint::context::Lint;
-use crate::metric::{Metric, Need};
+use crate::metric::decimal::find_currency;
+use crate::metric::{DecimalUnit, Metric, Need};
 use crate::model::Load;
 use crate::parse::slo::{Limit, Placed, Slo, When};
 use crate::syntax::diagnostic::{Suggest, code};
 
 impl Lint<'_> {
     pub(super) fn slo(&mut self, slo: &Slo) {
+        self.check_currency(slo);
         let scope = Scope::of(slo, self.scenario);
         if let (Some(name), None) = (&slo.scope, scope) {
             self.no_such_scope(slo, name);
@@ -32,7 +34,7 @@ impl Lint<'_> {
             self.problems.error(
                 code::VACUOUS_SLO,
                 slo.text.span.clone(),
-                "an echo has no bound that follows from a configuration",
+                "`bound` is derived from broker timeouts, and an `echo` scenario has no brokers",
             );
         }
         let phase = match &slo.when {
@@ -84,8 +86,21 @@ impl Lint<'_> {
             }
             _ => format!("it needs {}", needs.describe()),
         };
-        let title = format!("`{}` would have no samples: no load feeds it", slo.metric);
+        let title = format!("`{}` would have no samples: nothing in this scenario measures it", slo.metric);
         self.problems.error(code::VACUOUS_SLO, slo.text.span.clone(), title).label(label);
+    }
+
+    fn check_currency(&mut self, slo: &Slo) {
+        let of_prices = &self.scenario.hardware.costs.between_racks.currency;
+        if slo.metric.spec().unit != DecimalUnit::CostPerMonth || of_prices.is_empty() {
+            return;
+        }
+
+        let limit = slo.text.value.rsplit(['<', '>', '=']).next().unwrap_or_default().trim();
+        if let Some(currency) = find_currency(limit).filter(|currency| currency != of_prices) {
+            let title = format!("this SLO is in `{currency}`, but the scenario's prices are in `{of_prices}`");
+            self.problems.error(code::BAD_SLO, slo.text.span.clone(), title).label("currencies are not converted");
+        }
     }
 
     fn no_such_scope(&mut self, slo: &Slo, name: &Placed<String>) {

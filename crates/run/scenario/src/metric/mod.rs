@@ -6,9 +6,11 @@
 //! For example, the row of [`Metric::NoProgress`] makes `no-progress(billing) <= 5s` a valid SLO, and
 //! `--allow no-progress=5%` a valid option of `compare`.
 
+pub(crate) mod decimal;
 mod names;
 mod spec;
 mod table;
 
+pub use decimal::DecimalUnit;
 pub use spec::{Aggregation, Better, Need, Period, Quantity, ScopeKind, Spec, Statistic, View};
 pub use table::Metric;

@@ -1,5 +1,7 @@
 //! The columns of the metric table.
 
+use super::decimal::DecimalUnit;
+
 /// One row of the metric table.
 ///
 /// In `name`, `aliases` and `help`, `{}` stands for the metric's parameter, such as `p99` in `e2e-p99`.
@@ -9,6 +11,8 @@ pub struct Spec {
     pub name: &'static str,
     pub aliases: &'static [&'static str],
     pub quantity: Quantity,
+    /// The unit of a [`Quantity::Decimal`].
+    pub unit: DecimalUnit,
     pub aggregation: Aggregation,
     pub better: Better,
     pub needs: Need,
@@ -108,6 +112,8 @@ pub enum View {
     /// The cases of `whatif` that add no faults, where the cost of a setting shows best.
     Cost,
     Bench,
+    /// It should be 0, so sweeps show it whenever it is not, and `compare` mentions an increase without checking it.
+    Harm,
     /// Results also store it for each load or group, like `p99(shop)`.
     PerScope,
 }
@@ -142,6 +148,7 @@ pub(super) const fn metric(name: &'static str, quantity: Quantity, aggregation: 
         name,
         aliases: &[],
         quantity,
+        unit: DecimalUnit::PerRecord,
         aggregation,
         better,
         needs,
@@ -155,6 +162,10 @@ pub(super) const fn metric(name: &'static str, quantity: Quantity, aggregation: 
 impl Spec {
     pub(super) const fn aliases(self, aliases: &'static [&'static str]) -> Self {
         Self { aliases, ..self }
+    }
+
+    pub(super) const fn unit(self, unit: DecimalUnit) -> Self {
+        Self { unit, ..self }
     }
 
     pub(super) const fn better(self, better: Better) -> Self {

@@ -2,6 +2,7 @@
 
 use runtime::Work;
 
+use super::decimal::DecimalUnit::*;
 use super::spec::Statistic::Quantile;
 use super::spec::{Aggregation::*, Better::*, Need::*, Period::*, Quantity::*, ScopeKind::*, View::*};
 use super::spec::{Need, Spec, Statistic, metric};
@@ -40,27 +41,30 @@ const FAULT: Need = Other("a fault that begins after records were acknowledged")
 const SIMULATION: Need = Other("a simulated run that acknowledges records");
 const CPU_TIME: Need = Other("acknowledged records, and hardware with CPU costs or local brokers");
 const REQUESTS: Need = Other("a load or program that produces or commits, and gets responses");
+const TRAFFIC: Need = Other("a phase of at least 2s in which a topic is both produced to and consumed");
+const READ_BACK: Need = Other("a producing load whose records are tracked one by one and read back");
 
 metrics! {
     // Rates
 
-    /// Records a second that were to be sent
+    /// Records per second that the producers were scheduled to send
     Offered = metric("offered", Rate, Overall, Sender).better(Higher).scopes(&[Writer]).per(Phase)
         .shown(&[Column, Bench]);
-    /// Records a second that were acknowledged
+    /// Acknowledged records per second
     Throughput = metric("throughput", Rate, Overall, Sender).better(Higher).scopes(&[Topic, Writer]).per(Phase)
         .shown(&[Compare, Key, Sweep, Column, Whatif, Bench, PerScope]);
-    /// Millions of value bytes a second that were acknowledged
-    Megabytes = metric("mb", Decimal, Sum, Sender).better(Higher).scopes(&[Writer]).per(Phase);
-    /// Records a second that reached a consumer for the first time
+    /// Acknowledged record values, in MB per second
+    Megabytes = metric("mb", Decimal, Sum, Sender).unit(MegabytesPerSecond).better(Higher).scopes(&[Writer])
+        .per(Phase);
+    /// Records per second that reached a consumer for the first time
     Consumed = metric("consumed", Rate, Overall, Delivery).better(Higher).per(Phase);
-    /// The last step of the ramp that was not saturated
+    /// The rate of the last ramp step that the cluster kept up with
     Capacity = metric("capacity", Rate, Overall, Ramp).better(Higher).per(Phase)
         .shown(&[Compare, Sweep, Column, Bench]);
 
     // Latency and lag
 
-    /// The {} of the time from the intended send to the acknowledgement, of the worst load and phase
+    /// The {} produce latency, from the scheduled send time to the acknowledgement, in the worst load and phase
     Produce(statistic: Statistic) = metric("{}", Time, Max, Producer).aliases(&["produce.{}", "produce-{}"])
         .scopes(&[Topic, Writer]).per(Phase).shown(match statistic {
             Quantile(500) => &[Compare, Key, Column, Whatif, Bench],
@@ -69,46 +73,49 @@ metrics! {
             Quantile(999) => &[Compare, Column, Bench],
             _ => &[],
         });
-    /// The {} of the time from the intended send until every consumer has the record, of the worst load and phase
+    /// The {} latency from the scheduled send time until every consumer has the record, in the worst load and phase
     EndToEnd(statistic: Statistic) = metric("e2e-{}", Time, Max, Delivery).aliases(&["e2e.{}"])
         .scopes(&[Topic, Reader, Writer]).per(Phase).shown(match statistic {
             Quantile(990) => &[Compare, Key, Sweep, Whatif, Bench, PerScope],
             _ => &[],
         });
-    /// The {} of the time from the intended send of an echo to its return. Reports call it `{}`
+    /// The {} round-trip time of an `echo` load, which tests the network without brokers. Reports call it `{}`
     Echo(_: Statistic) = metric("echo-{}", Time, Max, EchoLoad).aliases(&["echo.{}"]).per(Phase);
-    /// The p99 of the time from the actual send to the acknowledgement, of the worst load and phase
+    /// The p99 latency from the actual send time to the acknowledgement, in the worst load and phase
     ServiceP99 = metric("service-p99", Time, Max, Sender).scopes(&[Writer]).per(Phase);
-    /// The p99 of the time from the intended to the actual send, of the worst load and phase
+    /// The p99 delay between a record's scheduled and actual send time, in the worst load and phase
     LateP99 = metric("late-p99", Time, Max, Sender).scopes(&[Writer]).per(Phase);
-    /// The p99 of the Produce requests to the slowest broker, in all phases
+    /// The p99 latency of Produce requests to the slowest broker, in all phases
     BrokerP99 = metric("broker-p99", Time, Max, Other("Produce requests that get responses"));
-    /// The most records of a topic that its slowest reader had still to read
+    /// The peak consumer lag: acknowledged records that a topic's slowest consumer had not yet processed
     Lag = metric("lag", Count, Max, Consumer).scopes(&[Topic, Reader]).per(Phase)
         .shown(&[Compare, Key, Sweep, Whatif, Bench, PerScope]);
-    /// How long the last phase with `until` took
+    /// Records per second by which consumer lag kept growing in the second half of the last measured phase with traffic
+    LagGrowth = metric("lag-growth", Rate, Sum, TRAFFIC).scopes(&[Topic, Reader]).per(Phase)
+        .shown(&[Harm, Whatif, PerScope]);
+    /// The time that consumers needed to catch up in the last phase with an `until` condition on lag
     DrainTime = metric("drain-time", Time, Overall, DrainPhase).aliases(&["drain_time"]).per(Phase);
 
     // The impact of faults
 
-    /// The longest time in which a partition acknowledged nothing after a fault
+    /// The longest time for which a partition acknowledged no writes after a fault
     Unavailable = metric("outage", Time, Max, Sender).aliases(&["unavailable"]).scopes(&[Topic]).per(Phase)
         .shown(&[Compare, Key, Sweep, Column, Whatif, Bench]);
-    /// The share of the time without an outage of more than 500 ms, as the mean of the partitions that were written to
+    /// The percentage of time without an outage of more than 500 ms, averaged over the partitions that were written to
     Availability = metric("availability", Share, Overall, Sender).better(Higher).scopes(&[Topic]).per(Phase);
-    /// The longest time from a fault until clients were served as before
+    /// The longest time from the start of a fault until clients were served as well as before the fault
     Recover = metric("recovered", Time, Max, Sender).aliases(&["recover"]).scopes(&[Program]).per(Fault)
         .shown(&[Compare, Key, Sweep, Whatif, Bench]);
-    /// 1 for a run in which no recovery from the last fault was seen, and else 0
+    /// 1 if the run ended before it had recovered from its last fault, otherwise 0
     NotRecovered = metric("not-recovered", Count, Overall, Other("enough records before and after the last fault"))
         .shown(&[Compare, Whatif]);
-    /// The worst fall in throughput after a fault
+    /// The largest drop in throughput after a fault, in percent
     Dip = metric("dip", Share, Max, FAULT);
-    /// The most records that one fault made slower than every record before it
+    /// Records whose latency exceeded the highest latency before the faults, for the worst fault
     LateRecords = metric("late-records", Count, Max, FAULT);
-    /// The longest time in which records of a partition waited and a group read none, including the warm-up
+    /// The longest time for which a group consumed nothing from a partition that had lag, including the warm-up
     NoProgress = metric("no-progress", Time, Max, ConsumerGroup).scopes(&[Reader]).shown(&[Compare, Whatif]);
-    /// The time of all rebalances of groups that began after the first fault
+    /// The total duration of the group rebalances that began after the first fault
     RebalanceTime = metric("rebalance-time", Time, Sum, Other("a consumer group and a fault")).scopes(&[Reader])
         .shown(&[Compare, Whatif]);
     /// How long a rolling restart took
@@ -119,32 +126,40 @@ metrics! {
     /// Records that failed or got no response
     Errors = metric("errors", Count, Overall, Sender).scopes(&[Topic, Writer]).per(Phase)
         .shown(&[Compare, Sweep, Column, Whatif, Bench, PerScope]);
-    /// Acknowledged records that are gone at the end
+    /// Acknowledged records that are missing from the logs at the end of the run
     Lost = metric("lost", Count, Overall, Producer).scopes(&[Topic, Writer]).shown(&[Compare, Sweep, Whatif]);
-    /// Acknowledged records that were deleted before a consumer had read them
+    /// Acknowledged records that retention or DeleteRecords removed before a consumer had read them
     Expired = metric("expired", Count, Sum, Consumer).scopes(&[Topic, Reader]).per(Phase).shown(&[Compare, Whatif]);
+    /// Acknowledged records that a consumer will never process, for example after an offset reset or because of
+    /// retention. Summed over all groups and phases; compacted records do not count
+    Unread = metric("unread", Count, Sum, Delivery).scopes(&[Topic, Reader]).shown(&[Harm, Whatif, PerScope]);
+    /// Extra copies of records in the logs at the end of the run, such as those from retries without idempotence
+    Duplicated = metric("duplicated", Count, Sum, READ_BACK).scopes(&[Writer]).shown(&[Harm, Whatif, PerScope]);
     /// Error codes, timeouts and failed connections of clients in all phases, even if a retry succeeded
     RequestErrors = metric("request-errors", Count, Overall, REQUESTS);
-    /// The longest total time for which responses told one load to wait for a quota, in all phases
+    /// The total quota throttle time of the most throttled load, in all phases
     Throttled = metric("throttled", Time, Overall, REQUESTS);
 
     // Groups
 
-    /// How often a member left its group because a poll took too long
+    /// How often a consumer left its group because it exceeded `max.poll.interval.ms`
     Evicted = metric("evicted", Count, Sum, AnyGroup).scopes(&[Topic, Reader]).per(Phase)
         .shown(&[Compare, Key, Sweep, Whatif, PerScope]);
-    /// How often a member got a record that its group had read before
+    /// How often a consumer received a record that its group had already processed
     Repeated = metric("repeated", Count, Sum, AnyGroup).scopes(&[Topic, Reader]).per(Phase)
         .shown(&[Compare, Key, Sweep, Whatif, PerScope]);
+    /// Processed records whose offset commit was more than 5 s overdue when the last phase ended
+    Uncommitted = metric("uncommitted", Count, Sum, ConsumerGroup).scopes(&[Topic, Reader])
+        .shown(&[Harm, Whatif, PerScope]);
     /// How often a group began a rebalance in the measured phases. The first assignment counts too
     Rebalances = metric("rebalances", Count, Sum, ConsumerGroup).scopes(&[Topic, Reader]).per(Phase).shown(&[PerScope]);
     /// The longest rebalance that began in the measured phases
     LongestRebalance = metric("longest-rebalance", Time, Max, ConsumerGroup).scopes(&[Reader]).per(Phase);
-    /// The most members that a consumer group had, in all phases
+    /// The peak number of members in a consumer group, in all phases
     Consumers = metric("consumers", Count, Max, ConsumerGroup).scopes(&[Reader]);
-    /// How often a share group got a record, in all phases
+    /// Record deliveries to share groups, including redeliveries, in all phases
     Deliveries = metric("deliveries", Count, Sum, ShareGroup).better(Higher).scopes(&[Reader]);
-    /// How often a share group got a record with a delivery count above 1
+    /// Record deliveries to share groups with a delivery count above 1
     Redelivered = metric("redelivered", Count, Sum, ShareGroup).scopes(&[Topic, Reader]).per(Phase)
         .shown(&[Compare, Whatif, PerScope]);
     /// How often a share group accepted a record, in all phases
@@ -153,58 +168,58 @@ metrics! {
     Released = metric("released", Count, Sum, ShareGroup).scopes(&[Reader]);
     /// How often a share group rejected a record, in all phases
     Rejected = metric("rejected", Count, Sum, ShareGroup).scopes(&[Reader]);
-    /// Records that a share group gave up although no member had finished them
+    /// Records that a share group archived before any member had accepted or rejected them
     Archived = metric("archived", Count, Sum, ShareGroup).scopes(&[Topic, Reader]).per(Phase)
         .shown(&[Compare, Whatif, PerScope]);
-    /// How often a member crashed at a record, or at a position that is out of range
+    /// How often a consumer crashed on a poison record or an out-of-range offset
     Crashes = metric("crashes", Count, Sum, ConsumerGroup).scopes(&[Reader]).shown(&[Compare, Whatif]);
-    /// Failing records that members sent to a dead letter topic, in all phases
-    DeadLetters = metric("dead-letters", Count, Sum, ConsumerGroup).scopes(&[Reader]);
-    /// Failing records that members gave up without a dead letter, in all phases
-    Skipped = metric("skipped", Count, Sum, ConsumerGroup).scopes(&[Reader]);
+    /// Poison records that consumers sent to a dead-letter topic, in all phases
+    DeadLetters = metric("dead-letters", Count, Sum, ConsumerGroup).scopes(&[Reader]).shown(&[Harm]);
+    /// Poison records that consumers skipped without sending them to a dead-letter topic, in all phases
+    Skipped = metric("skipped", Count, Sum, ConsumerGroup).scopes(&[Reader]).shown(&[Harm]);
 
     // The state of the cluster
 
     /// How often a broker was fenced
     Fencings = metric("fencings", Count, Overall, ClusterState).shown(&[Compare, Whatif]);
-    /// How often a partition got another leader
+    /// How often a partition's leader changed
     LeaderChanges = metric("leader-changes", Count, Overall, ClusterState).shown(&[Compare, Whatif]);
     /// How often an ISR lost a member
     IsrShrinks = metric("isr-shrinks", Count, Overall, ClusterState).shown(&[Compare, Whatif]);
     /// How often the active controller changed
     Elections = metric("elections", Count, Overall, ClusterState).shown(&[Compare, Whatif]);
-    /// The most partitions without a leader at one time
+    /// The peak number of partitions without a leader
     Leaderless = metric("leaderless", Count, Max, ClusterState).per(Phase);
-    /// The most under-replicated partitions at one time
+    /// The peak number of under-replicated partitions
     UnderReplicated = metric("under-replicated", Count, Max, ClusterState).per(Phase);
 
     // Resources
 
-    /// Fsyncs for each acknowledged record
+    /// Fsyncs per acknowledged record
     Syncs = metric("syncs", Decimal, Overall, SIMULATION).shown(&[Compare, Cost]);
-    /// Requests of all hosts for each acknowledged record
+    /// Requests sent by all hosts per acknowledged record
     Requests = metric("requests", Decimal, Overall, SIMULATION).shown(&[Compare, Cost]);
-    /// Bytes on the network for each acknowledged record
-    NetworkBytes = metric("network-bytes", Decimal, Overall, SIMULATION).shown(&[Compare, Cost]);
-    /// GB between racks in a month, at the rate of the measured phases
+    /// Bytes on the network per acknowledged record
+    NetworkBytes = metric("network-bytes", Decimal, Overall, SIMULATION).unit(BytesPerRecord).shown(&[Compare, Cost]);
+    /// Cross-rack traffic in GB per month, extrapolated from the measured phases
     CrossRackGb = metric("cross-rack-gb", Decimal, Overall, Other("a simulated run with hosts in two racks or more"))
-        .scopes(&[Traffic]).shown(&[Compare, Cost, PerScope]);
-    /// What the bytes between racks cost in a month, at the price of the scenario
+        .unit(GigabytesPerMonth).scopes(&[Traffic]).shown(&[Compare, Cost, PerScope]);
+    /// The monthly cost of cross-rack traffic, at the price that the scenario sets
     CrossRackCost = metric("cross-rack-cost", Decimal, Overall, Other("a simulated run with a price between racks"))
-        .shown(&[Compare, Cost]);
-    /// Bytes written to files for each acknowledged record
-    DiskBytes = metric("disk-bytes", Decimal, Overall, SIMULATION).shown(&[Compare]);
-    /// Events of the simulated world for each acknowledged record
+        .unit(CostPerMonth).shown(&[Compare, Cost]);
+    /// Bytes written to files per acknowledged record
+    DiskBytes = metric("disk-bytes", Decimal, Overall, SIMULATION).unit(BytesPerRecord).shown(&[Compare]);
+    /// Simulator events per acknowledged record
     Events = metric("events", Decimal, Overall, SIMULATION).shown(&[Compare]);
     /// The utilization of the busiest CPU, disk, NIC or task of any host, in the worst phase
     Busiest = metric("busiest", Share, Max, Other("simulated hardware with costs")).per(Phase);
-    /// CPU time of all nodes for each acknowledged record
+    /// CPU time of all nodes per acknowledged record
     Cpu = metric("cpu", Time, Overall, CPU_TIME).shown(&[Compare, Cost, Bench]);
-    /// CPU time of all clients for each acknowledged record
+    /// CPU time of all clients per acknowledged record
     ClientCpu = metric("client-cpu", Time, Overall, CPU_TIME).shown(&[Compare, Bench]);
-    /// The mean time of an fsync, with its wait
+    /// The mean duration of an fsync, including its time in the disk queue
     SyncTime = metric("sync-time", Time, Overall, Other("a simulated fsync in a measured phase")).shown(&[Compare]);
-    /// The mean CPU time of a node for the work `{}`
+    /// The mean CPU time that a node spends on one operation of the kind `{}`
     Service(_: Work) = metric("service-{}", Time, Overall, Other("hardware with CPU costs, and nodes doing this work"))
         .shown(&[Compare]);
 }

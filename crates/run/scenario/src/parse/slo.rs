@@ -107,7 +107,7 @@ pub fn read(text: &str) -> Result<Slo, ParseError> {
         .filter_map(|(symbol, op)| text.find(symbol).map(|at| (at, *symbol, *op)))
         .min_by_key(|(at, symbol, _)| (*at, usize::MAX - symbol.len()))
     else {
-        return Err(refuse(0..text.len(), format!("`{text}` compares with nothing"))
+        return Err(refuse(0..text.len(), format!("`{text}` has no comparison operator"))
             .label("METRIC [in PHASE | after LABEL] <= VALUE"));
     };
 
@@ -135,29 +135,28 @@ pub fn read(text: &str) -> Result<Slo, ParseError> {
     let spec = metric.spec();
     let example = format!("like `{name} {}`", spec.quantity.example());
     if scope.is_some() && spec.scopes.is_empty() {
-        return Err(refuse(head.at, format!("`{name}` has no scope")).label(example));
+        return Err(refuse(head.at, format!("`{name}` cannot be limited to a topic, group or load")).label(example));
     }
 
     let when = match words.next() {
         None => When::Run,
         Some(word) => {
             let Some(place) = words.next() else {
-                return Err(
-                    refuse(word.at.clone(), format!("`{}` of what?", word.value)).label("`in PHASE` or `after LABEL`")
-                );
+                return Err(refuse(word.at.clone(), format!("expected a name after `{}`", word.value))
+                    .label("`in PHASE` or `after LABEL`"));
             };
             let owned = Placed { value: place.value.to_owned(), at: place.at };
             match word.value {
                 "in" => When::Phase(owned),
                 "after" => When::After(owned),
                 other => {
-                    return Err(refuse(word.at, format!("`{other}` is neither `in` nor `after`")));
+                    return Err(refuse(word.at, format!("expected `in` or `after`, found `{other}`")));
                 }
             }
         }
     };
     if let Some(more) = words.next() {
-        return Err(refuse(more.at, format!("`{}` is one word too many", more.value)));
+        return Err(refuse(more.at, format!("unexpected `{}` before the comparison operator", more.value)));
     }
 
     if spec.period == Period::Fault && !matches!(when, When::After(_)) {
@@ -166,11 +165,12 @@ pub fn read(text: &str) -> Result<Slo, ParseError> {
     }
     if spec.period == Period::Run && (when != When::Run || text[symbol_at..].contains(" of ")) {
         return Err(
-            refuse(name_at, format!("`{name}` is counted at the end of the run, and has no phase")).label(example)
+            refuse(name_at, format!("`{name}` has one value per run, so it cannot name a phase")).label(example)
         );
     }
     if matches!(when, When::After(_)) && spec.period != Period::Fault {
-        return Err(refuse(name_at, format!("`{name}` is measured in a phase")).label(format!("`{name} in PHASE`")));
+        return Err(refuse(name_at, format!("`{name}` is measured in a phase, not after a fault"))
+            .label(format!("`{name} in PHASE`")));
     }
 
     let behind = symbol_at + symbol.len();
@@ -189,7 +189,7 @@ fn suggest_metric(mut error: ParseError, name: &str) -> ParseError {
 fn limit(text: &str, start: usize, name: &str, metric: Metric) -> Result<Limit, ParseError> {
     let at = start..start + text.len();
     let refuse = |label: &str| {
-        ParseError::new(code::BAD_SLO, at.clone(), format!("`{text}` cannot be compared with `{name}`")).label(label)
+        ParseError::new(code::BAD_SLO, at.clone(), format!("`{text}` is not a valid limit for `{name}`")).label(label)
     };
     if let Some((percent, phase)) = text.split_once(" of ") {
         let Some(hundredths) = units::percent(percent.trim()) else {
@@ -211,14 +211,13 @@ fn limit(text: &str, start: usize, name: &str, metric: Metric) -> Result<Limit, 
         Quantity::Time => {
             (units::duration(text).ok().map(Limit::Duration), format!("a duration like `25ms`{}", relative(150)))
         }
+        Quantity::Rate if spec.better == Better::Lower && matches!(text, "0" | "0/s") => return Ok(Limit::Rate(0)),
         Quantity::Rate => (units::rate(text).ok().map(Limit::Rate), format!("a rate like `2k/s`{}", relative(98))),
         Quantity::Count => (text.parse().ok().map(Limit::Count), "a whole number".to_owned()),
-        Quantity::Decimal => {
-            (units::scaled(text, 1_000_000).map(Limit::Count), "a number without a unit, like `2.5`".to_owned())
-        }
+        Quantity::Decimal => (spec.unit.parse(text).map(Limit::Count), spec.unit.expected().to_owned()),
         Quantity::Share => {
             let share = if spec.better == Better::Lower { units::share_or_none(text) } else { units::share(text) };
-            (share.ok().map(Limit::Share), format!("a share like `99.9%`{}", relative(98)))
+            (share.ok().map(Limit::Share), format!("a percentage like `99.9%`{}", relative(98)))
         }
     };
     limit.ok_or_else(|| refuse(&expected))
@@ -293,7 +292,7 @@ mod tests {
             ("isr-shrinks(orders) == 0", "like `isr-shrinks == 0`"),
             ("no-progress in steady <= 1s", "like `no-progress <= 5s`"),
             ("no-progress <= 5", "a duration like `25ms`"),
-            ("cross-rack-cost <= $100", "a number without a unit, like `2.5`"),
+            ("cross-rack-cost <= 100GB", "a monthly cost like `$100` or `100 EUR`"),
         ] {
             assert_eq!(read(text).unwrap_err().label.as_deref(), Some(label));
         }

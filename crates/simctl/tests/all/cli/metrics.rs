@@ -1,8 +1,8 @@
-//! Every row of the metric table works in every command.
+//! Every row of the metric table works in every command, and undone work is reported with its cause.
 
 use scenario::metric::{Metric, Period};
 
-use crate::cli::support::{Workdir, folder};
+use crate::cli::support::{Workdir, folder, words};
 
 /// A scenario that measures everything but an echo. A new metric may need something more here.
 const SCENARIO: &str = r#"schema = 2
@@ -71,4 +71,61 @@ fn every_metric_works_in_slos_files_comparisons_sweeps_and_plots() {
         workdir.run(&format!("plot a/latest --metric {name} -o -"), 0, name);
     }
     assert_eq!(sweep["runs"][0]["isr-shrinks"].as_f64(), result["metrics"]["isr-shrinks"]["value"].as_f64());
+}
+
+const HEALTHY: &str = r#"schema = 2
+name = "harm"
+about = "One producer and one group."
+cluster = { brokers = 1, timers = "fast" }
+topics.orders = { partitions = 1, replicas = 1 }
+load.shop = { produce = "orders", rate = "10/s" }
+load.clerks = { consume = "orders", group = "billing", commit = "every 1s" }
+timeline.phases = [{ name = "steady", for = "20s" }]
+expect.slo = ["unread(orders) == 0", "uncommitted(clerks) == 0", "lag-growth == 0", "duplicated(shop) == 0"]
+"#;
+
+#[test]
+fn a_slow_group_has_growing_lag_and_a_healthy_group_has_no_harm() {
+    let workdir = Workdir::new();
+    workdir.write("harm.toml", HEALTHY);
+    workdir.run("run harm.toml --seed 1 --out a", 0, "4 SLOs met");
+    let slow = "run harm.toml --seed 1 --out b --set load.clerks.process=500ms";
+    workdir.run(
+        &format!("{slow} --set load.clerks.config.max.poll.records=2"),
+        3,
+        "billing processes 2.0 of 10 records",
+    );
+
+    let screen = workdir.screen("compare a b --no-event", 0, 30);
+    assert!(screen.starts_with("WORSE") && screen.contains("lag-growth rose from 0/s"), "{screen}");
+    workdir.run("compare b a --no-event --allow any,lag(billing)=5%", 0, "Better: harm (lag(billing))");
+    workdir.run("compare a a --gate --allow roll-time=5%", 4, "no run recorded roll-time");
+    workdir.run("compare a a --gate --allow roll-time=any", 0, "EQUAL");
+    workdir.run("plot a/latest --metric lag(biling)", 2, "only lag(billing)");
+    workdir.run("sweep harm.toml --seeds 1 --metric rebalances(billing)", 0, "rebalances(billing)");
+}
+
+#[test]
+fn the_work_of_an_evicted_consumer_is_uncommitted_and_its_latency_is_a_lower_bound() {
+    let workdir = Workdir::new();
+    workdir.write("harm.toml", HEALTHY);
+    workdir.run("run harm.toml --seed 1 --out a --set load.clerks.process=2s", 3, "uncommitted");
+
+    assert!(workdir.json("a/latest/result.json")["metrics"]["uncommitted"]["value"].as_f64() > Some(0.0));
+    assert!(workdir.read("a/latest/plots/latency.svg").contains("dashed: lower bound"));
+    workdir.run("plot a/latest -o -", 0, "dashed: lower bound");
+}
+
+#[test]
+fn records_that_a_group_skips_after_its_offsets_expired_are_unread() {
+    let retention = r#"config = { "offsets.retention.minutes" = 1, "offsets.retention.check.interval.ms" = 1000 }"#;
+    let phases = r#""10s" }, { name = "down", for = "70s", pause = ["clerks"] },
+        { name = "back", for = "10s", resume = ["clerks"]"#;
+    let workdir = Workdir::new();
+    workdir.write("harm.toml", &HEALTHY.replace(r#"timers = "fast""#, retention).replace(r#""20s""#, phases));
+
+    for (reset, code, harm) in [("latest", 3, "skipped by auto.offset.reset=latest"), ("earliest", 0, "repeated")] {
+        let printed = words(&workdir.run(&format!("run harm.toml --seed 1 --set load.clerks.reset={reset}"), code, ""));
+        assert!(printed.contains(harm) && printed.contains("had expired (offsets.retention.minutes)"), "{printed}");
+    }
 }

@@ -1,7 +1,7 @@
 //! The spread of each metric over the runs of one scenario. The terminal, `sweep.json` and the page all show this.
 
 use report::metrics::{self, Amount, Amounts, Kind, NotRecovered};
-use scenario::metric::{Metric, View};
+use scenario::metric::View;
 use serde_json::{Value, json};
 
 use super::metrics::{MetricSamples, Spread};
@@ -46,14 +46,20 @@ fn amounts_of(line: &RunSummary) -> Amounts {
 impl Summary {
     /// `requested` has the names of further metrics to show.
     pub fn of(records: &[Record], requested: &[String]) -> Self {
-        let requested = Vec::from_iter(requested.iter().filter_map(|name| Metric::find(name)));
+        let requested = Vec::from_iter(requested.iter().filter_map(|name| Kind::parse(name)));
         let mut runs = Vec::new();
         for record in records {
             runs.extend(record.line.as_ref().map(|line| (record.seed, amounts_of(line))));
         }
         let all: Vec<&Amounts> = runs.iter().map(|(_, amounts)| amounts).collect();
         let mut rows = Vec::new();
-        for kind in metrics::distinct_in(&all).into_iter().filter(|kind| kind.is_shown(View::Sweep, &requested)) {
+        for kind in metrics::distinct_or_requested(&all, &requested) {
+            let mut amounts = all.iter().filter_map(|run| run.get(&kind.key));
+            let has_harm = kind.metric.is_in(View::Harm) && amounts.any(|amount| amount.value > 0.0);
+            if !has_harm && !kind.is_shown(View::Sweep, &requested) {
+                continue;
+            }
+
             let mut metric = MetricSamples::default();
             for (seed, amounts) in &runs {
                 metric.add(amounts.get(&kind.key).copied(), *seed);

@@ -341,5 +341,5 @@ fn sentence(counts: &Counts) -> String {
     }
     let cores = counts.cpu_ns as f64 / counts.end_ns.max(1) as f64;
     let records = count((lateness.samples() as f64 * 1e9 / counts.cpu_ns as f64) as u64);
-    format!("{late} and took {cores:.2} cores: {records} records for each second of CPU time.")
+    format!("{late} and used {cores:.2} cores: {records} records per CPU second.")
 }

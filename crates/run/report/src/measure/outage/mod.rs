@@ -145,7 +145,7 @@ pub(crate) fn causes_of(scene: &OutageFacts<'_>, gap: &Gap, partition: &TopicPar
     match past.reason(gap, partition) {
         Some((reason, 0)) => causes.push(reason),
         Some((reason, replaced_ns)) => causes.push(format!(
-            "{reason}; another broker led after {}, and the clients waited {} longer",
+            "{reason}; a new leader took over after {}, and the clients waited {} longer",
             duration(replaced_ns - gap.from_ns),
             duration(gap.to_ns - replaced_ns)
         )),
@@ -219,8 +219,11 @@ impl<'a> RunPast<'a> {
         reasons.stable_sort_by_key(|(_, cause)| std::cmp::Reverse((cause.has_longest, cause.partitions.len())));
         causes.extend(reasons.into_iter().map(|(reason, Cause { mut partitions, replaced_ns, .. })| {
             partitions.dedup();
-            let then =
-                if replaced_ns > 0 { format!("; others led from {} on", time(replaced_ns)) } else { String::new() };
+            let then = if replaced_ns > 0 {
+                format!("; new leaders took over at {}", time(replaced_ns))
+            } else {
+                String::new()
+            };
             format!("{}: {reason}{then}", few(&partitions))
         }));
         OutageRow { from_ns, to_ns, longest_ns: longest.0.length_ns(), partitions: partitions.len() as u64, of, causes }
@@ -237,10 +240,10 @@ impl<'a> RunPast<'a> {
         let led = self.scene.active_controllers.last_before(from.max(1)).map(host_of);
         if let Some(missing) = self.missing_voters(from + (to - from) / 2) {
             text.push_str(&format!(": {missing}"));
-            text.extend(led.map(|led| format!("; {led} was it before")));
+            text.extend(led.map(|led| format!("; the last active controller was {led}")));
         } else if let Some(led) = led {
-            let ill = self.ill(&led, from).map_or(String::new(), |ill| format!(" and was {ill}"));
-            text.push_str(&format!(": {led} was it before{ill}"));
+            let ill = self.ill(&led, from).map_or(String::new(), |ill| format!(", which was {ill}"));
+            text.push_str(&format!(": the last active controller was {led}{ill}"));
         }
         Some(text)
     }
@@ -272,7 +275,11 @@ impl<'a> RunPast<'a> {
         }
         let count = voters.len() - most.len();
         let others: Vec<String> = others.iter().map(|(state, hosts)| format!("{} {state}", hosts.join(", "))).collect();
-        Some(format!("{count} of {} voters were missing, {majority} are needed: {}", voters.len(), others.join("; ")))
+        Some(format!(
+            "{count} of {} voters were missing, and a majority needs {majority}: {}",
+            voters.len(),
+            others.join("; ")
+        ))
     }
 
     /// How the leader or the ISR of a partition changed in a gap. Clients see that a moment later.
@@ -293,7 +300,7 @@ impl<'a> RunPast<'a> {
         let during = self.spans().filter(|span| gap.within(span.start_ns, span.end_ns) > 0);
         let labels: Vec<String> = during.map(|span| span.label.clone()).collect();
         let what = match self.scene.pipelines.writers.get(&*partition.topic) {
-            Some(pipeline) => format!("the pipeline {pipeline} had read records and committed no copy"),
+            Some(pipeline) => format!("the pipeline {pipeline} had read records but committed no output"),
             None => "its clients waited".to_owned(),
         };
         if self.scene.faults.is_empty()
@@ -309,13 +316,13 @@ impl<'a> RunPast<'a> {
                 None => format!("{what}, and no fault was active"),
             };
         }
-        format!("{what}; faults then: {}", few(&labels))
+        format!("{what}; active faults: {}", few(&labels))
     }
 
     /// Why a partition was unavailable. If the reason was its leader, also when another leader took over.
     fn reason(&self, gap: &Gap, partition: &TopicPartition) -> Option<(String, u64)> {
         if let Some(pipeline) = self.scene.pipelines.stalled(partition, gap) {
-            return Some((format!("the pipeline {pipeline} had records to copy and wrote none"), 0));
+            return Some((format!("the pipeline {pipeline} had input records but wrote no output"), 0));
         }
         let states = self.states.get(partition)?;
         let length = gap.length_ns();
@@ -346,7 +353,7 @@ impl<'a> RunPast<'a> {
         if state.leader.is_none() {
             let why: Vec<String> = ill.collect();
             let why = if why.is_empty() { String::new() } else { format!(", and {}", why.join(", ")) };
-            return Some(format!("no leader; in sync was {}{why}", nodes(state.isr)));
+            return Some(format!("no leader; the last ISR was {}{why}", nodes(state.isr)));
         }
         let leader = node_name(state.leader);
         if let Some(ill) = self.ill(&leader, at) {

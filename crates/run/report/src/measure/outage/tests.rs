@@ -107,7 +107,7 @@ fn a_dead_leader_is_named_with_its_fault() {
     let events =
         vec![quorum(2, "b1", QuorumRole::Leader), event(10 * S, "b3", killed), committed(13 * S, 0, 1, 2, &[1, 2])];
     let causes = causes(events, "kill", &["b3"], None);
-    assert_eq!(causes, ["orders/0: led by b3, which was down (fault); others led from 13.0s on"]);
+    assert_eq!(causes, ["orders/0: led by b3, which was down (fault); new leaders took over at 13.0s"]);
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn a_leader_that_comes_back_is_no_other_one() {
         let events =
             vec![quorum(2, "b1", QuorumRole::Leader), without_leader, committed(13 * S, 0, 2, leader, &[leader])];
         let causes = causes(events, "kill", &["b3"], None);
-        assert_eq!(causes[0].contains("others led"), is_other, "{causes:?}");
+        assert_eq!(causes[0].contains("new leaders took over"), is_other, "{causes:?}");
     }
 }
 
@@ -128,7 +128,7 @@ fn missing_voters_explain_a_missing_controller() {
     let sides = Some((side(["b3", "b4"]), side(["b1", "b2"])));
     let causes = causes(events, "cut", &["b1", "b2", "b3", "b4"], sides);
     assert!(
-        causes[0].starts_with("no controller from 11.0s to 14.0s: 2 of 4 voters were missing, 3 are needed"),
+        causes[0].starts_with("no controller from 11.0s to 14.0s: 2 of 4 voters were missing, and a majority needs 3"),
         "{causes:?}"
     );
     assert!(causes[0].contains("cut off (fault)"), "{causes:?}");
@@ -146,20 +146,20 @@ fn an_isr_below_the_minimum_is_reported() {
 fn a_leader_that_was_replaced_long_before_its_clients_noticed_is_named() {
     let events = vec![quorum(2, "b1", QuorumRole::Leader), committed(10 * S + S / 3, 0, 1, 2, &[1, 2])];
     let causes = causes(events, "isolate", &["b3"], None);
-    assert_eq!(causes, ["orders/0: led by b3, which was cut off (fault); others led from 10.3s on"]);
+    assert_eq!(causes, ["orders/0: led by b3, which was cut off (fault); new leaders took over at 10.3s"]);
 }
 
 #[test]
 fn the_longest_outage_has_a_line_even_if_nothing_explains_it() {
     let causes = causes(vec![quorum(2, "b1", QuorumRole::Leader)], "pause", &["writers-1"], None);
-    assert_eq!(causes, ["orders/0: its clients waited; faults then: fault"]);
+    assert_eq!(causes, ["orders/0: its clients waited; active faults: fault"]);
 }
 
 #[test]
 fn a_fault_of_the_leader_is_a_cause_only_if_it_had_an_effect() {
     let causes = |hits| causes_with(hits, vec![quorum(2, "b1", QuorumRole::Leader)], "slow_disk", &["b3"], None);
     assert_eq!(causes(1), ["orders/0: led by b3, which had a fault (fault)"]);
-    assert_eq!(causes(0), ["orders/0: its clients waited; faults then: fault"]);
+    assert_eq!(causes(0), ["orders/0: its clients waited; active faults: fault"]);
 }
 
 /// Looks at a run in which orders/0 of b3 is out from 10 s to 14 s.
@@ -192,7 +192,7 @@ fn a_gap_has_the_stages_that_were_seen_within_it() {
         let gap = Gap { from_ns: 10 * S, to_ns };
         with_facts(events, &[], 20 * S, |facts| causes_of(facts, &gap, &TopicPartition::new("orders", 0)))
     };
-    let stages = "led by b3, which was down; another broker led after 1.00s, and the clients waited 3.00s longer";
+    let stages = "led by b3, which was down; a new leader took over after 1.00s, and the clients waited 3.00s longer";
     assert_eq!(causes(14 * S), [stages]);
     assert_eq!(causes(10 * S + S / 10), [""; 0], "the leader died after this gap");
 }

@@ -35,6 +35,12 @@ const GAP: f64 = 1.1;
 const MAX_FAULT_ROWS: usize = 3;
 const HIGHLIGHT: RGBAColor = RGBAColor(BAD.0, BAD.1, BAD.2, 0.2);
 
+/// An uninterrupted part of a curve that is drawn in one style.
+struct Piece {
+    pixels: Vec<Pixel>,
+    is_lower_bound: bool,
+}
+
 impl Chart {
     pub fn svg(mut self) -> String {
         self.faults = std::mem::take(&mut self.faults).into_iter().flat_map(|band| self.split_band(band)).collect();
@@ -147,6 +153,10 @@ impl Chart {
             canvas.label(DIM, &format!("peak {peak}, cut off"), (RIGHT, top + LINE / 2), HPos::Right);
         }
 
+        if panel.curves.iter().flat_map(|curve| self.visible(curve)).any(|point| point.is_lower_bound) {
+            canvas.label(DIM, "dashed: lower bound", (RIGHT, top + LINE / 2), HPos::Right);
+        }
+
         self.shade_faults(canvas, bottom - panel.height, bottom);
         axis.draw(canvas, LEFT..RIGHT, &|tick| tick_text(panel.series, tick));
         self.draw_time_axis(canvas, bottom);
@@ -160,9 +170,10 @@ impl Chart {
             // The first curve is wider, so that it still shows where another one covers it.
             let width = if index == 0 && panel.curves.len() > 1 { 3 } else { 2 };
             for piece in self.pieces(curve, panel.series, &axis) {
-                match piece[..] {
+                match piece.pixels[..] {
+                    _ if piece.is_lower_bound => canvas.lower_bound(curve.colour, &piece.pixels, axis.pixel(f64::MAX)),
                     [only] => canvas.dot(curve.colour, 2, only),
-                    _ => canvas.line(curve.colour, width, &piece),
+                    _ => canvas.line(curve.colour, width, &piece.pixels),
                 }
             }
         }
@@ -206,7 +217,7 @@ impl Chart {
             let Some(next) = curve.points.get(index + 1).filter(|next| next.value == point.value) else { continue };
             for edge in [start, end] {
                 if point.seconds < edge && edge < next.seconds {
-                    points.push(Point { seconds: edge, value: point.value });
+                    points.push(Point { seconds: edge, ..*point });
                 }
             }
         }
@@ -214,11 +225,23 @@ impl Chart {
     }
 
     /// The lines of a curve, as pixels. Their size is bounded, however long the run was.
-    fn pieces(&self, curve: &Curve, series: Series, axis: &ValueAxis) -> Vec<Vec<Pixel>> {
+    fn pieces(&self, curve: &Curve, series: Series, axis: &ValueAxis) -> Vec<Piece> {
         let gap = GAP.max((self.seconds.end - self.seconds.start) / 100.0);
-        let points = self.visible(curve);
+        let mut points = self.visible(curve);
+
+        // One lower bound marks its whole pixel column, which limits the number of pieces.
+        for of_column in points.chunk_by_mut(|point, next| self.column(point.seconds) == self.column(next.seconds)) {
+            let has_bound = of_column.iter().any(|point| point.is_lower_bound);
+            for point in of_column {
+                point.is_lower_bound = has_bound;
+            }
+        }
+
         let mut pieces = Vec::new();
-        for joined in points.chunk_by(|point, next| !series.is_latency() || next.seconds - point.seconds <= gap) {
+        let is_joined = |point: &Point, next: &Point| {
+            point.is_lower_bound == next.is_lower_bound && (!series.is_latency() || next.seconds - point.seconds <= gap)
+        };
+        for joined in points.chunk_by(is_joined) {
             let mut pixels = Vec::new();
             for of_column in joined.chunk_by(|point, next| self.column(point.seconds) == self.column(next.seconds)) {
                 let column = self.column(of_column[0].seconds);
@@ -227,7 +250,7 @@ impl Chart {
                     extend_line(&mut pixels, column, *row);
                 }
             }
-            pieces.push(pixels);
+            pieces.push(Piece { pixels, is_lower_bound: joined[0].is_lower_bound });
         }
         pieces
     }

@@ -16,12 +16,18 @@ const PER_SECOND: f64 = 1e9 / BIN_NS as f64;
 pub struct Point {
     pub seconds: f64,
     pub value: f64,
+    /// Whether the true value may be higher, because some records never finished.
+    pub is_lower_bound: bool,
 }
 
 impl Point {
+    const fn exact(seconds: f64, value: f64) -> Self {
+        Self { seconds, value, is_lower_bound: false }
+    }
+
     /// The point at the middle of the bin that begins at this instant.
     fn of_bin(at_ns: u64, value: f64) -> Self {
-        Self { seconds: Seconds(at_ns.saturating_add(BIN_NS / 2)).as_f64(), value }
+        Self::exact(Seconds(at_ns.saturating_add(BIN_NS / 2)).as_f64(), value)
     }
 }
 
@@ -126,15 +132,15 @@ impl<'a> Run<'a> {
         changes.stable_sort_by_key(|size| size.at_ns);
         let mut of_groups = SortedMap::new();
         let mut value = 0.0;
-        let mut points = vec![Point { seconds: 0.0, value }];
+        let mut points = vec![Point::exact(0.0, value)];
         for change in changes {
             let seconds = Seconds(change.at_ns).as_f64();
-            points.push(Point { seconds, value });
+            points.push(Point::exact(seconds, value));
             of_groups.insert(&change.group, f64::from(change.members));
             value = of_groups.values().sum();
-            points.push(Point { seconds, value });
+            points.push(Point::exact(seconds, value));
         }
-        points.push(Point { seconds: self.end(), value });
+        points.push(Point::exact(self.end(), value));
         points
     }
 }
@@ -188,7 +194,8 @@ impl<'a> Bins<'a> {
         for (at_ns, bins) in &self.0 {
             let sampled = bins.iter().map(|bin| latency(bin)).filter(|latency| latency.samples > 0);
             if let Some(worst) = sampled.map(micros).max() {
-                points.push(Point::of_bin(*at_ns, worst.max(1) as f64));
+                let is_lower_bound = bins.iter().any(|bin| latency(bin).censored > 0);
+                points.push(Point { is_lower_bound, ..Point::of_bin(*at_ns, worst.max(1) as f64) });
             }
         }
         points

@@ -1,6 +1,6 @@
 //! Sentences about groups that are in a loop: they fail at one place again and again, or are scaled up and down.
 
-use history::Seconds;
+use history::{Seconds, counted};
 
 use crate::measure::{ApplicationRow, Loop, LoopCause};
 
@@ -13,7 +13,7 @@ pub(super) fn of(row: &ApplicationRow) -> Vec<String> {
     if let Some(worst) = row.loops.first() {
         let others = match row.loops.len() - 1 {
             0 => String::new(),
-            more => format!("; the same happened at {more} more"),
+            more => format!("; the same happened at {}", counted(more, "other offset")),
         };
         sentences.push(format!("{}{others}", sentence(&row.group, worst)));
     }
@@ -21,8 +21,8 @@ pub(super) fn of(row: &ApplicationRow) -> Vec<String> {
     let turns = rises.windows(2).filter(|pair| pair[0] != pair[1]).count();
     if turns >= TURNS && row.scalings.iter().all(|scaling| scaling.load == row.scalings[0].load) {
         sentences.push(format!(
-            "{} is in a loop: its autoscaler turned {turns} times between adding and removing members; a higher `min` \
-             or a longer `stabilize` calms it",
+            "{} is in a loop: its autoscaler switched {turns} times between adding and removing members; raise `min` \
+             or `stabilize`",
             row.group
         ));
     }
@@ -43,7 +43,7 @@ fn sentence(group: &str, failures: &Loop) -> String {
     };
     let from = Seconds(failures.first_ns);
     match failures.ended_ns {
-        None => format!("{group} is in a loop: from {from:.1} on {what}, and the group did not get past it"),
+        None => format!("{group} is in a loop: from {from:.1} on {what}"),
         Some(at_ns) => format!("{group} was in a loop from {from:.1} to {:.1}: {what}", Seconds(at_ns)),
     }
 }

@@ -1,6 +1,8 @@
 //! The top of a run's report, in the terminal and on its page: the reason of the verdict, the key metrics, and
 //! warnings.
 
+mod harm;
+mod key_metric;
 mod loops;
 pub(crate) mod warnings;
 
@@ -14,10 +16,12 @@ use serde::Serialize;
 
 use crate::measure::circumstances::OutageRow;
 use crate::measure::lower_bounds::{PhasesEnd, marked};
-use crate::measure::{PhaseDelivery, PhaseRow, ReaderRow, Totals, lag_max};
+use crate::measure::{PhaseDelivery, PhaseRow, Totals, lag_max};
 use crate::result::{CheckOutcome, RunResult, SloVerdict};
 use crate::text::format::{count, duration, megabytes, rate};
 use crate::verdict::reason::Verdict;
+
+pub use key_metric::KeyMetric;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[non_exhaustive]
@@ -25,30 +29,8 @@ pub struct Headline {
     /// Why the run has its verdict.
     pub reason: String,
     pub figures: Vec<KeyMetric>,
-    /// What would be misread without them.
+    /// The most important first.
     pub warnings: Vec<String>,
-}
-
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-#[non_exhaustive]
-pub struct KeyMetric {
-    pub name: &'static str,
-    pub value: String,
-    /// Where the value is from, or what it is to be compared with.
-    pub note: String,
-    /// Whether records failed or were lost.
-    pub is_bad: bool,
-}
-
-impl KeyMetric {
-    const fn new(name: &'static str, value: String, note: String) -> Self {
-        Self { name, value, note, is_bad: false }
-    }
-
-    /// A number of records that should be 0.
-    fn harm(name: &'static str, records: u64, note: String) -> Self {
-        Self { is_bad: records > 0, ..Self::new(name, count(records), note) }
-    }
 }
 
 impl Headline {
@@ -59,13 +41,11 @@ impl Headline {
             worst_p99(result, &rows, false),
             worst_p99(result, &rows, true),
             lag(result, &rows),
-            of_groups(result, "evicted", |row| row.evictions, "for polls longer than max.poll.interval.ms"),
-            of_groups(result, "repeated", |row| row.repeated, "records that the group had processed before"),
             outage(result),
             errors(result, &rows),
             lost(result),
         ];
-        let figures = figures.into_iter().flatten().collect();
+        let figures = figures.into_iter().flatten().chain(harm::key_metrics(result)).collect();
         Self { reason: reason(result), figures, warnings: warnings::of(result) }
     }
 }
@@ -108,7 +88,7 @@ fn reason(result: &RunResult) -> String {
         parts.push(counted(warnings, "warning"));
     }
     let passed = parts.join(", ");
-    if unchecked.is_empty() { passed } else { format!("{passed}; not judged: {}", unchecked.join(", ")) }
+    if unchecked.is_empty() { passed } else { format!("{passed}; not checked: {}", unchecked.join(", ")) }
 }
 
 /// The mean over a ramp says nothing, so a ramp has its capacity instead.
@@ -165,20 +145,11 @@ fn lag(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyMetric> {
     Some(KeyMetric::new("lag max", count(most), format!("in {phase}; {} at the end", count(left))))
 }
 
-/// A count of all groups, if it is not 0, with the name of the worst one.
-fn of_groups(result: &RunResult, name: &'static str, of: fn(&ReaderRow) -> u64, what: &str) -> Option<KeyMetric> {
-    let readers = &result.delivery.readers;
-    let worst = readers.iter().max_by_key(|row| of(row)).filter(|row| of(row) > 0)?;
-    let all: u64 = readers.iter().map(of).sum();
-    let most = if all > of(worst) { "most " } else { "" };
-    Some(KeyMetric::new(name, count(all), format!("{most}in {}; {what}", worst.reader)))
-}
-
 fn outage(result: &RunResult) -> Option<KeyMetric> {
     let measured = || result.windows.iter().filter(|window| window.measured);
     let counts = |outage: &&OutageRow| measured().any(|it| outage.from_ns < it.end_ns && it.start_ns < outage.to_ns);
     let Some(outage) = result.outages.iter().filter(counts).max_by_key(|outage| outage.longest_ns) else {
-        let none = KeyMetric::new("outage", "none".to_owned(), "of more than 500ms in a measured phase".to_owned());
+        let none = KeyMetric::new("outage", "none".to_owned(), "longer than 500ms in a measured phase".to_owned());
         return (!result.measured.faults.is_empty() && result.measured.overall.samples > 0).then_some(none);
     };
     let partitions = counted(outage.of, "partition");

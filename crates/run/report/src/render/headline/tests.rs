@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::measure::synthetic::S;
-use crate::measure::{GroupRow, Rebalance};
+use crate::measure::{GroupRow, ReaderRow, Rebalance};
 use crate::tests::result;
 
 fn metric(result: &RunResult, name: &str) -> Option<(String, String)> {
@@ -44,7 +44,7 @@ fn only_a_first_rebalance_within_a_measured_phase_is_a_warning() {
     };
     assert_eq!(warnings(4 * S), [""; 0]);
     let [only] = &warnings(6 * S)[..] else { panic!("{:?}", warnings(6 * S)) };
-    assert!(only.starts_with("steady: the first rebalance of feed takes 2.00s of this phase"), "{only}");
+    assert!(only.starts_with("steady: the first rebalance of feed inflates latency and lag for 2.00s"), "{only}");
 }
 
 #[test]
@@ -58,8 +58,8 @@ fn a_fault_reaches_into_the_next_phase_until_it_ends_or_the_service_recovers() {
         row.recover_ns = Some(recover_ns);
         Headline::of(&result).warnings
     };
-    assert_eq!(warnings(1, 17 * S, 0), ["after: the fault cut of an earlier phase reaches 1.00s into this one"]);
-    assert_eq!(warnings(1, 16 * S, 4 * S), ["after: the fault cut of an earlier phase reaches 3.00s into this one"]);
+    assert_eq!(warnings(1, 17 * S, 0), ["after: the first 1.00s of this phase are still affected by `cut`"]);
+    assert_eq!(warnings(1, 16 * S, 4 * S), ["after: the first 3.00s of this phase are still affected by `cut`"]);
     assert_eq!(warnings(1, 20 * S, 0), [""; 0], "the phase measures the cluster under this fault");
     assert_eq!(warnings(0, 17 * S, 0), [""; 0], "it had no effect");
 }
@@ -96,7 +96,7 @@ fn commits_that_were_all_refused_are_a_warning() {
         let remarks = protocol::Remarks { errors, ..protocol::Remarks::default() };
         load.record_response("b1", protocol::ApiKey::OffsetCommit, Time::ZERO, std::time::Duration::ZERO, &remarks);
         result.exchanges = Some([("r".to_owned(), load.clone())].into());
-        assert_eq!(warns(&result, "every OffsetCommit of `r`"), is_warning);
+        assert_eq!(warns(&result, "every OffsetCommit response to `r`"), is_warning);
     }
 }
 
@@ -107,4 +107,26 @@ fn a_fault_that_was_left_out_is_a_warning() {
     let notes = vec![("left out".to_owned(), "kill (no hook)".to_owned())];
     result.real = Some(crate::result::real_target::RealTarget { notes, ..Default::default() });
     assert!(warns(&result, "--skip-faults left out: kill (no hook)"));
+}
+
+#[test]
+fn every_way_out_of_the_lag_is_unread_except_processing_and_compaction() {
+    let row = || ReaderRow { reader: "r".to_owned(), acked: 100, read: 80, lag: 13, ..ReaderRow::default() };
+    let mut result = result();
+    for (row, cause) in [
+        (ReaderRow { reset: 7, ..row() }, "auto.offset.reset"),
+        (ReaderRow { expired: 7, ..row() }, "retention"),
+        (ReaderRow { deleted: 7, ..row() }, "their topic"),
+        (ReaderRow { lost: 7, ..row() }, "lost"),
+        (ReaderRow { skipped: 7, ..row() }, "position"),
+        (ReaderRow { archived: 7, ..row() }, "archived"),
+        (row(), "still in the log"),
+    ] {
+        result.delivery.readers = vec![row];
+        let (value, note) = metric(&result, "unread").unwrap();
+        assert!(value == "7" && note.contains(cause), "{value} {note}");
+    }
+
+    result.delivery.readers = vec![ReaderRow { compacted: 7, ..row() }];
+    assert_eq!(metric(&result, "unread"), None);
 }

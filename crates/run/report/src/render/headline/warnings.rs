@@ -7,7 +7,7 @@ use protocol::ApiKey;
 use scenario::{Conduct, Requirement, Statistic};
 
 use crate::measure::{FaultRow, GroupRow, OUTAGE_NS, PhaseRow, Spill, Window, late_after};
-use crate::render::headline::loops;
+use crate::render::headline::{harm, loops};
 use crate::result::RunResult;
 use crate::result::real_target::RealTarget;
 use crate::text::format::{count, duration};
@@ -18,6 +18,7 @@ use crate::verdict::work::OWES_ONE_IN;
 /// What reaches less far into a phase is not worth a warning.
 const REACH_NS: u64 = 100_000_000;
 
+/// In order of importance: harm and its causes, then what the run did not test, then distorted measurements.
 pub(super) fn of(result: &RunResult) -> Vec<String> {
     let mut warnings = Vec::new();
     if result.is_plant_unreached
@@ -26,13 +27,17 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
         warnings.push(format!("the code of the injected bug {plant} never ran, so this run says nothing about it"));
     }
     warnings.extend(result.delivery.applications.iter().flat_map(loops::of));
-    warnings.extend(safer_than_kafka(result));
+    warnings.extend(harm::vanished_offsets(result));
+    warnings.extend(harm::slow_consumers(result));
     warnings.extend(unserved(result));
+    warnings.extend(refused_commits(result));
+    warnings.extend(late_readers(result));
+    warnings.extend(safer_than_kafka(result));
     warnings.extend(of_idle(result));
     warnings.extend(left_out(result));
-    warnings.extend(late_readers(result));
-    warnings.extend(refused_commits(result));
     warnings.extend(result.users.iter().map(ToString::to_string));
+    warnings.extend(unfinished_records(result));
+
     let rows = &result.measured.phases;
     let several = rows.iter().any(|row| row.load != rows[0].load);
     for window in result.windows.iter().filter(|window| window.measured) {
@@ -45,28 +50,29 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
         for (row, more) in result.delivered_phases().filter(|(row, _)| is_own(row)) {
             let head = if several { format!("{}, {}", row.phase, row.load) } else { row.phase.clone() };
             let backlog = more.notable_backlog(row).map(|backlog| {
-                format!("the throughput includes a backlog of {} of earlier phases", counted(backlog, "record"))
+                format!("the throughput includes a backlog of {} from earlier phases", counted(backlog, "record"))
             });
             let spill = more.spill.as_ref().and_then(|spill| later_fault(row, spill));
-            let unfinished = more.unfinished(row, true, Statistic::Quantile(990)).map(|records| {
-                format!(
-                    "e2e is only a lower bound: {} had not reached every reader in the end",
-                    counted(records, "record")
-                )
-            });
-            warnings.extend([backlog, spill, unfinished].into_iter().flatten().map(|text| format!("{head}: {text}")));
+            warnings.extend([backlog, spill].into_iter().flatten().map(|text| format!("{head}: {text}")));
         }
     }
     warnings.extend(result.measured.groups.iter().filter_map(|group| open_stall(result, group)));
     warnings
 }
 
+fn unfinished_records(result: &RunResult) -> Option<String> {
+    let rows = result.delivered_phases().filter(|(row, _)| row.measured);
+    let records: u64 = rows.filter_map(|(row, more)| more.unfinished(row, true, Statistic::Quantile(990))).sum();
+    let unfinished = counted(records, "record");
+    (records > 0).then(|| format!("e2e latency is only a lower bound: {unfinished} did not reach every consumer"))
+}
+
 /// The compatibility mode does not switch off the protection against empty leaders.
 fn safer_than_kafka(result: &RunResult) -> Option<String> {
     let is_kafka = result.whose.as_ref()?.conduct == Conduct::Kafka.word();
     let has_acted = result.sometimes.iter().any(|(probe, hits)| probe == "missing_log_offline" && *hits > 0);
-    let warning = "a replica without its log was kept from leading. Apache Kafka refuses to start on an unformatted \
-                   disk; on a formatted one it may elect that replica and lose the partition's records";
+    let warning = "Wavetank did not elect a replica that had lost its log. If the new disk is formatted, Apache \
+                   Kafka may elect that replica and lose records; if not, Kafka refuses to start";
     (is_kafka && has_acted).then(|| warning.to_owned())
 }
 
@@ -79,7 +85,7 @@ pub(crate) fn of_idle(result: &RunResult) -> Vec<String> {
     {
         warnings.extend(missing.iter().skip(MISSING_SHOWN).map(|row| row.sentence()));
         let allowance = format!(r#"allow = [{{ what = "{}", why = "…" }}]"#, first.what);
-        warnings.push(format!("if the missing work or effect is intended, say so in [expect]: {allowance}"));
+        warnings.push(format!("if a load or fault is meant to do nothing, add this to [expect]: {allowance}"));
     }
     warnings
 }
@@ -95,8 +101,8 @@ fn unserved(result: &RunResult) -> Option<String> {
         Vec::from_iter(by_topic.iter().map(|(topic, count)| format!("{} of {topic}", counted(*count, "partition"))));
     (!topics.is_empty()).then(|| {
         format!(
-            "{} took no records when the loads ended. Records that wait for them are no errors until they time out; a \
-             longer phase `{phase}` shows whether they do",
+            "{} still accepted no writes at the end; pending records count as errors only after they time out, so \
+             make phase `{phase}` longer",
             topics.join(", ")
         )
     })
@@ -105,7 +111,7 @@ fn unserved(result: &RunResult) -> Option<String> {
 /// What `--skip-faults` took out of the scenario.
 fn left_out(result: &RunResult) -> Option<String> {
     let (_, what) = result.real.as_ref()?.notes.iter().find(|(name, _)| name == RealTarget::LEFT_OUT)?;
-    Some(format!("this run says nothing about what --skip-faults left out: {what}"))
+    Some(format!("this run did not test the faults that --skip-faults left out: {what}"))
 }
 
 /// In a run with faults: the readers that did their work only after the phases, when everything was healed.
@@ -143,7 +149,7 @@ fn refused_commits(result: &RunResult) -> Vec<String> {
         }
         if refused > 0 && refused == responses {
             let responses = counted(responses, "response");
-            warnings.push(format!("every OffsetCommit of `{name}` that was answered got an error ({responses})"));
+            warnings.push(format!("every OffsetCommit response to `{name}` had an error ({responses})"));
         }
     }
     warnings
@@ -154,7 +160,7 @@ fn open_stall(result: &RunResult, group: &GroupRow) -> Option<String> {
     let end_ns = result.windows.last()?.end_ns;
     let stall = group.stall().filter(|it| it.length_ns > OUTAGE_NS && it.start_ns + it.length_ns >= end_ns)?;
     Some(format!(
-        "{} read nothing of {} from {:.1} until the loads ended, so its `no progress` is only a lower bound",
+        "{} consumed nothing from {} after {:.1}, so its `no progress` time is a lower bound",
         group.group,
         stall.partition,
         Seconds(stall.start_ns)
@@ -167,8 +173,7 @@ fn first_rebalances<'a>(result: &'a RunResult, window: &'a Window) -> impl Itera
         let within = first.end_ns.min(window.end_ns).checked_sub(first.start_ns.max(window.start_ns))?;
         (within >= REACH_NS).then(|| {
             format!(
-                "the first rebalance of {} takes {} of this phase, which raises latencies and lag; it ends at {:.1}, \
-                 and a longer warm-up would leave it out",
+                "the first rebalance of {} inflates latency and lag for {}; warm up until {:.1}",
                 group.group,
                 duration(within),
                 Seconds(first.end_ns)
@@ -188,7 +193,7 @@ fn earlier_fault(result: &RunResult, window: &Window) -> Option<String> {
     };
     let earlier = result.measured.faults.iter().filter(|row| row.span.hits > 0 && row.span.start_ns < window.start_ns);
     let row = earlier.max_by_key(|row| reach(row)).filter(|row| reach(row) >= REACH_NS)?;
-    Some(format!("the fault {} of an earlier phase reaches {} into this one", row.span.label, duration(reach(row))))
+    Some(format!("the first {} of this phase are still affected by `{}`", duration(reach(row)), row.span.label))
 }
 
 fn later_fault(row: &PhaseRow, spill: &Spill) -> Option<String> {
@@ -206,7 +211,7 @@ fn later_fault(row: &PhaseRow, spill: &Spill) -> Option<String> {
     let names: Vec<&str> = (spill.errors > 0).then_some("errors").into_iter().chain(raised.map(|it| it.0)).collect();
     (!names.is_empty()).then(|| {
         format!(
-            "{} raised by the fault {} of a later phase, which caught {} on the way; max until then {}",
+            "{} rose because `{}` in a later phase hit {} in flight; the max latency before it was {}",
             names.join(", "),
             spill.fault,
             counted(spill.records, "record"),

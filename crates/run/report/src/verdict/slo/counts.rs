@@ -69,9 +69,9 @@ impl CountSources<'_> {
                 if number > 0 && own().count() < self.measured.phases.len() {
                     Value::unknown("the load generator counts lost records only for all loads together")
                 } else if loads.any(|load| matches!(&load.work, Work::Produce(produce) if produce.acks == 0)) {
-                    Value::at_least(number, "the load generator does not follow records with acks=0".to_owned())
+                    Value::at_least(number, "the load generator does not track records with acks=0".to_owned())
                 } else if !is_read_back {
-                    Value::at_least(number, "not every log may have been read back".to_owned())
+                    Value::at_least(number, "some logs may not have been read to their end".to_owned())
                 } else if samples == 0 {
                     Value::unknown("no record was acknowledged")
                 } else {
@@ -99,7 +99,7 @@ impl CountSources<'_> {
         let number = all.filter(|rebalance| self.covers(Time(rebalance.start_ns))).count() as u64;
         // Every group begins with a rebalance.
         match rows().find(|row| row.rebalances.is_empty()) {
-            Some(row) => Value::at_least(number, format!("the group {} was never seen to form", row.group)),
+            Some(row) => Value::at_least(number, format!("no rebalance of group {} was observed", row.group)),
             None => Value::count(number, names.len() as u64),
         }
     }
@@ -108,7 +108,7 @@ impl CountSources<'_> {
         let number = self.groups().flat_map(of).filter(|at| self.covers(**at)).count() as u64;
         let samples = self.groups().map(|row| row.read).sum();
         if number == 0 && samples == 0 {
-            return Value::unknown("no group has read a record");
+            return Value::unknown("no group consumed a record");
         }
         Value::count(number, samples)
     }
@@ -116,7 +116,7 @@ impl CountSources<'_> {
     fn events_of_queues(&self, of: fn(&ReaderRow) -> &Vec<Time>) -> Value {
         let number = self.groups().flat_map(of).filter(|at| self.covers(**at)).count() as u64;
         match self.groups().flat_map(|row| &row.queue).map(|queue| queue.deliveries).sum::<u64>() {
-            0 => Value::at_least(number, "no share group has got a record".to_owned()),
+            0 => Value::at_least(number, "no share group received a record".to_owned()),
             samples => Value::count(number, samples),
         }
     }

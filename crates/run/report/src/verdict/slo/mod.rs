@@ -1,7 +1,7 @@
 //! Checks SLOs: the value, the limit, the number of samples, and the reason if an SLO was missed.
 //!
-//! Metrics that an SLO can limit to a topic, such as `lag(orders) in rush`, are computed here from the run's records.
-//! All others are looked up in `crate::metrics`, so a new metric needs no code in this folder.
+//! Most metrics are looked up in `crate::metrics`, so a new metric needs no code in this folder. Those that are
+//! computed here need more than a stored result has: the time of each event, each partition's gaps, or a sample count.
 
 use history::{History, Keep, Seconds, SendOutcome, SendRef, counted};
 use protocol::TopicPartition;
@@ -162,7 +162,7 @@ impl SloInput<'_> {
 
         if !safe {
             row.verdict = SloVerdict::NotJudged;
-            row.why = Some("not judged: safety failed".to_owned());
+            row.why = Some("not checked, because an invariant was violated".to_owned());
             return row;
         }
         if let Some(Value::Unknown { why }) = measured {
@@ -228,15 +228,15 @@ impl SloInput<'_> {
                 let end = PhasesEnd::of(&self.measured.phases, &self.measured.faults);
                 let mut parts = self.gaps_of(Scope::of(slo, self.scenario)?.topic).flat_map(|gaps| stretch.parts(gaps));
                 let is_cut = parts.any(|part| end.cuts(Time(part.from_ns), Time(part.to_ns)));
-                is_cut.then(|| "an outage was not over when the phases ended; make the last one longer".to_owned())
+                is_cut.then(|| "an outage was not over when the last phase ended; make that phase longer".to_owned())
             }
             Metric::Capacity => {
                 let ramp = self.measured.ramps.iter().rfind(|ramp| covers(&slo.when, &ramp.phase))?;
                 (!ramp.is_saturated).then(|| "the ramp ended before two steps in a row were saturated".to_owned())
             }
             _ => Some(format!(
-                "{} had not finished in the end; add a last phase with `measure = false` that pauses the producers, so \
-                 that they get time",
+                "{} had not finished when the run ended; to give them time, add a last phase with `measure = false` \
+                 that pauses the producers",
                 counted(self.unfinished(slo)?, "record")
             )),
         }
@@ -260,7 +260,8 @@ impl SloInput<'_> {
         if slo.metric == Metric::Throughput {
             let backlog: u64 = rows().filter_map(|(row, more)| more.notable_backlog(row)).sum();
             let backlog = backlog * self.scale.records;
-            return (backlog > 0).then(|| format!("with a backlog of {} records of earlier phases", count(backlog)));
+            return (backlog > 0)
+                .then(|| format!("includes a backlog of {} records from earlier phases", count(backlog)));
         }
         let spill = rows().find_map(|(row, more)| {
             let spill = more.spill.as_ref()?;
@@ -274,7 +275,7 @@ impl SloInput<'_> {
             };
             is_theirs.then_some(spill)
         })?;
-        Some(format!("of records that were on their way when {} began, in a later phase", spill.fault))
+        Some(format!("caused by records that were in flight when `{}` began in a later phase", spill.fault))
     }
 
     fn verdict(&self, met: bool) -> SloVerdict {
@@ -311,10 +312,13 @@ impl SloInput<'_> {
         let candidacies = within(self.candidacies);
         let elections = within(self.elections);
         if candidacies > elections + timers::ROUNDS {
-            causes.push(format!("the quorum had {candidacies} candidacies for {}", counted(elections, "election")));
+            causes.push(format!(
+                "controllers became candidates {candidacies} times for {}",
+                counted(elections, "election")
+            ));
         }
         if causes.is_empty() {
-            causes.push("no cause was seen".to_owned());
+            causes.push("no cause was observed".to_owned());
         }
         Some(format!("{partition} from {:.1}: {}", Seconds(gap.from_ns), causes.join("; ")))
     }
@@ -433,12 +437,16 @@ impl SloInput<'_> {
     fn look_up(&self, slo: &Slo, when: &When, scope: Scope<'_>) -> Value {
         let needs = slo.metric.spec().needs;
         let key = match &slo.scope {
-            Some(name) => scoped_key(slo.metric, scope.reader.unwrap_or(&name.value)),
-            None => slo.metric.name(),
+            Some(name) if scope.topic.is_none() => scoped_key(slo.metric, scope.reader.unwrap_or(&name.value)),
+            _ => slo.metric.name(),
         };
         let phase = if let When::Phase(phase) = when { Some(phase.value.as_str()) } else { None };
 
-        let result = (self.stored)();
+        // The value for a topic is that of the run without the consumers of other topics.
+        let mut result = (self.stored)();
+        if let Some(delivery) = result.usage.as_mut().and_then(|usage| usage.delivery.as_mut()) {
+            delivery.readers.retain(|row| scope.topic.is_none_or(|topic| topic == row.topic));
+        }
         let amounts = Tables { phase, ..result.tables() }.measure_all_scopes();
         let Some(amount) = amounts.get(&key) else {
             return Value::Unknown { why: format!("this run did not measure `{key}`: it needs {}", needs.describe()) };
@@ -448,7 +456,7 @@ impl SloInput<'_> {
         if needs == Need::ClusterState && result.real().is_some() {
             Value::at_least(number as u64, "a real cluster is polled, so a brief change may be missed".to_owned())
         } else if amount.is_lower_bound {
-            Value::AtLeast { number, samples: 1, why: "it was not over when the phases ended".to_owned() }
+            Value::AtLeast { number, samples: 1, why: "the run ended before the measurement was complete".to_owned() }
         } else {
             Value::Exact { number, samples: 1 }
         }

@@ -136,14 +136,14 @@ fn a_percentage_refers_to_the_other_phases_value() {
 fn slos_need_samples_and_safety() {
     // Rate and latency are not normal between the fault and the end of the run, so no time of recovery is known.
     let (rows, _) = judge(&scenario(&["recover after kill-leader <= 1h"], ""), 10 * S..20 * S, KILL, true);
-    let why = "not before the next fault or the end";
+    let why = "no recovery before the next fault or the end of the run";
     assert_eq!((rows[0].verdict, rows[0].why.as_deref()), (SloVerdict::NoSamples, Some(why)));
     // What is known may be enough for a judgement.
     let (rows, _) = judge(&scenario(&["recover after kill-leader <= 5s"], ""), 10 * S..20 * S, KILL, true);
     assert_eq!((rows[0].verdict, rows[0].why.as_deref()), (SloVerdict::Missed, Some(why)));
     let (rows, _) = judge(&scenario(&["produce.p99 in steady <= 1ns"], ""), 0..0, KILL, false);
     assert_eq!(rows[0].verdict, SloVerdict::NotJudged);
-    assert_eq!(rows[0].why.as_deref(), Some("not judged: safety failed"));
+    assert_eq!(rows[0].why.as_deref(), Some("not checked, because an invariant was violated"));
 }
 
 #[test]
@@ -174,14 +174,14 @@ fn a_missed_outage_has_only_the_causes_that_were_seen() {
         assert_eq!(rows[0].verdict, SloVerdict::Missed);
         rows[0].why.clone().expect("it says why")
     };
-    let nothing = "orders/0 from 10.0s: no cause was seen";
+    let nothing = "orders/0 from 10.0s: no cause was observed";
     for kind in ["kill", "cut", "pause"] {
         assert_eq!(why(Events { kind, ..KILL }), nothing);
     }
     assert_eq!(why(Events { seen: Some("no leader"), ..KILL }), "orders/0 from 10.0s: no leader");
     let candidacies: Vec<u64> = (0..=timers::ROUNDS + 1).map(|round| 11 * S + round).collect();
     let split = Events { candidacies: &candidacies, elections: &[12 * S], ..KILL };
-    assert!(why(split).ends_with(" candidacies for 1 election"));
+    assert!(why(split).ends_with(" times for 1 election"));
     // Candidacies within the bound, or at another time, explain nothing.
     assert_eq!(why(Events { candidacies: &candidacies[1..], ..split }), nothing);
     let late: Vec<u64> = candidacies.iter().map(|at| at + 8 * S + S / 2).collect();
@@ -243,5 +243,5 @@ fn a_value_that_comes_from_another_phase_says_so() {
     assert_eq!(why("produce.p99 in steady <= 1s", caught), None);
     assert_eq!(why("produce.max in steady <= 1s", 8 * S..12 * S), None, "it was held up before the fault");
     let backlog = why("throughput in failover >= 1k/s", 8 * S..12 * S);
-    assert_eq!(backlog.as_deref(), Some("with a backlog of 750 records of earlier phases"));
+    assert_eq!(backlog.as_deref(), Some("includes a backlog of 750 records from earlier phases"));
 }

@@ -90,7 +90,7 @@ fn a_pipeline_that_stands_still_shows_in_latency_outage_and_recovery() {
         "{}",
         said(&result)
     );
-    assert!(said(&result).contains("scores/0: the pipeline scorer had records to copy"), "{}", said(&result));
+    assert!(said(&result).contains("scores/0: the pipeline scorer had input records"), "{}", said(&result));
 }
 
 #[test]
