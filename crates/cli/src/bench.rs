@@ -59,7 +59,7 @@ pub struct BenchArguments {
     /// Do not read back and check the records of real runs
     #[arg(long)]
     pub unchecked: bool,
-    /// Touch this much free memory before each local run, to warm it up
+    /// Warm up this much free memory before each local run
     #[arg(long, value_name = "SIZE", value_parser = size, default_value = "4GiB")]
     pub warm: u64,
     #[command(flatten)]

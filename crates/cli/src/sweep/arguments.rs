@@ -44,7 +44,7 @@ pub struct SweepArguments {
     /// Stop after this many runs have not passed
     #[arg(long, value_name = "N|all", value_parser = at_most, default_value = "20")]
     pub max_fail: AtMost,
-    /// The percentage of seeds that run twice, to check determinism
+    /// Run this share of seeds twice, to check determinism
     #[arg(long, value_name = "SHARE", value_parser = share, default_value = "0%")]
     pub double_run: u32,
     /// Inject a bug into the broker; `simctl list --plants` names them

@@ -145,7 +145,7 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     body.add_rows(visible_rows(table), table.texts);
     body.add_sentences(&metrics::explain_missing(&arguments.metrics, &Vec::from_iter(&amounts)));
     body.add_names("harm", "in the worst run", &worst_harm(values, &runs_by_value));
-    body.add_text("seeds", &table.title.to_lowercase());
+    body.add_text("rows", &table.title.to_lowercase());
     models.dedup();
     body.add_list(models.iter().map(|model| paragraph("model  ", model)).collect());
     batch.publish(sheet, body, &runs, &out, terminal)
