@@ -15,8 +15,8 @@ use crate::shared::terminal::Terminal;
 /// `simctl judge`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  simctl judge history.jsonl                            what your own program has recorded
-  zcat history.jsonl.gz | simctl judge - --json         from standard input, for a program
+  simctl judge history.jsonl                            check a history that your clients recorded
+  zcat history.jsonl.gz | simctl judge - --json         read standard input, and print JSON
   simctl run leader-failover --history history.jsonl    write the history of a simulated run
 
 A history has one JSON object in each line; docs/reference/history.md describes them.
@@ -28,7 +28,7 @@ pub struct JudgeArguments {
     /// Print the result as JSON
     #[arg(long)]
     pub json: bool,
-    /// Also say why checks had nothing to judge
+    /// Print every check and every violation
     #[arg(short, long)]
     pub verbose: bool,
 }
@@ -46,8 +46,11 @@ pub fn judge(arguments: &JudgeArguments, terminal: &mut Terminal) -> io::Result<
     let checked = CheckedHistory::of(check::judge(&run));
     if arguments.json {
         terminal.print_result(&serde_json::to_string_pretty(&checked)?);
+    } else if terminal.is_brief(arguments.verbose) {
+        let screen = checked.screen(&format!("{name}: {}", contents(&run)), terminal.style(false));
+        terminal.print_result(&screen.render(0, "-v prints every check and every violation"));
     } else {
-        terminal.print_result(&contents(&run));
+        terminal.print_result(&format!("history    {}\n\n", contents(&run)));
         terminal.print_result(&checked.text(&name, terminal.style(arguments.verbose)));
     }
     Ok(checked.verdict.exit_code())
@@ -69,10 +72,10 @@ fn contents(run: &Run<'_>) -> String {
         ("sends", history.sends.len()),
         ("reads", history.reads.len()),
         ("records read back", read_back),
-        ("steps of members", history.groups.len()),
+        ("group member events", history.groups.len()),
         ("transactions", history.transactions.len()),
     ];
     let shown = parts.iter().enumerate().filter(|(index, (_, number))| *index < 3 || *number > 0);
     let shown: Vec<String> = shown.map(|(_, (what, number))| format!("{what} {}", count(*number as u64))).collect();
-    format!("history    {}\n\n", shown.join(" · "))
+    shown.join(" · ")
 }

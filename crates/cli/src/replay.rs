@@ -18,25 +18,27 @@ use sim::{Detail, TraceOf, check_trace};
 use transcript::{Moment, Transcript};
 
 use crate::arguments::values::instant;
+use crate::shared::run_report;
 use crate::shared::subject::{Subject, SubjectArguments};
 use crate::shared::terminal::Terminal;
 
 /// `simctl replay`.
 #[derive(Args, Debug, Default)]
 #[command(after_help = "Examples:
-  simctl replay results/runs/swarm/7                         the rare events of the whole run
-  simctl replay TOKEN --from 20s --until 20.1s               every event of this time
-  simctl replay swarm --seed 7 --around 20s --trace b2,net   those of b2, and its messages
-  simctl replay TOKEN --trace b2,log                         those of b2, and its log
+  simctl replay results/runs/swarm/7                         the verdict and the failure timeline
+  simctl replay results/runs/swarm/7 -v                      the state changes of the whole run
+  simctl replay TOKEN --from 20s --until 20.1s               every event in this interval
+  simctl replay swarm --seed 7 --around 20s --trace b2,net   b2's events and messages
+  simctl replay TOKEN --trace b2,log                         b2's events and log lines
   simctl replay TOKEN --partition orders/0 --around 20s      events, messages and log of a partition
-  simctl replay TOKEN --group billing                        the same of a group, in the whole run
+  simctl replay TOKEN --group billing                        the same for a group, in the whole run
 
 A run's token is in its token.txt and report.html. If the build, the scenario, the seed or the
-options are not those of the run, nothing runs, and the message names the part that differs.")]
+options differ from the original run, replay stops and names the difference.")]
 pub struct ReplayArguments {
     #[command(flatten)]
     pub subject: SubjectArguments,
-    /// Show events from this time on, as reports count it
+    /// Show events from this simulated time onwards
     #[arg(long, value_name = "TIME", value_parser = instant)]
     pub from: Option<u64>,
     /// Show events up to this time
@@ -57,9 +59,12 @@ pub struct ReplayArguments {
     /// Show only what concerns this transactional id
     #[arg(long, value_name = "ID")]
     pub transaction: Option<String>,
-    /// Run although the build or the scenario differs
+    /// Run even if the build or the scenario differs
     #[arg(long)]
     pub force: bool,
+    /// List the faults, elections and other state changes of the whole run
+    #[arg(short, long)]
+    pub verbose: bool,
 }
 
 /// Stands among the hosts for their requests and responses.
@@ -70,6 +75,8 @@ const LOG: &str = "log";
 const NAMES_MAX: usize = 12;
 /// The most events of a window. `simctl run --trace` writes any number to a file.
 const MAX_EVENTS: usize = 1 << 20;
+/// The lines `note` and `again`.
+const CLOSING_LINES: usize = 2;
 
 /// Runs the command.
 pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Result<u8> {
@@ -97,28 +104,33 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
     };
     if is_asked && Time(played.complete_from()) > *time.start() {
         let from = story_time(played.complete_from());
-        terminal.error(&format!("note: the window is too long; before {from} only rare events are shown"));
+        terminal.error(&format!("note: the window is too long; before {from} only state changes are shown"));
     }
     let focuses = match focuses(arguments, &played) {
         Ok(focuses) => focuses,
         Err(error) => return Ok(terminal.refuse(&error.to_string())),
     };
     let view = View { time, hosts, focuses, messages: has(NET), log: has(LOG), traffic: is_asked };
-    terminal.print(&view.text(&played))?;
-    if let Some(diagnosis) = Diagnosis::of(&mut played) {
-        terminal.print(&format!("\n{}", diagnosis.text(terminal.style(false))))?;
+    if is_asked || !terminal.is_brief(arguments.verbose) {
+        terminal.print(&view.text(&played))?;
+        if let Some(diagnosis) = Diagnosis::of(&mut played) {
+            terminal.print(&format!("\n{}", diagnosis.text(terminal.style(false))))?;
+        }
+        terminal.print(&run_report::verdict_line(&played.result))?;
+    } else {
+        let diagnosis = Diagnosis::of(&mut played);
+        let screen = run_report::screen(&played, diagnosis.as_ref(), terminal.style(false));
+        terminal.print(&screen.render(CLOSING_LINES, "-v lists the state changes, --around TIME all events"))?;
     }
+
     let result = &played.result;
-    let word = result.verdict.word();
-    let why = result.why.to_string();
-    terminal.print(format!("{word}   {}  seed {}  {why}", result.scenario, result.seed).trim_end())?;
     if let Some(why) = subject.other_trace(&played) {
         terminal.error(&format!("error: {why}"));
         return Ok(Verdict::Nondeterminism.exit_code());
     }
     if subject.journal().is_some() {
         terminal.print(&format!(
-            "note   the journal stood for the program, which did not run; the trace is {:.8}, as it was",
+            "note   the journal replaced the program, which did not run; the trace is {:.8}, as before",
             result.trace_hash
         ))?;
     }

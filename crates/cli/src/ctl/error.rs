@@ -14,11 +14,11 @@ pub enum CtlError {
          like http://127.0.0.1:40123/TOKEN"
     )]
     BadUrl,
-    #[error("--{key} must stand before the fault")]
+    #[error("--{key} must come before the fault name")]
     LateOption { key: String },
     #[error("`{key}` is given twice")]
     RepeatedKey { key: String },
-    #[error("no response from the control port ({0}): does `simctl serve --control` still run?")]
+    #[error("no response from the control port ({0}): is `simctl serve --control` still running?")]
     NoResponse(#[from] io::Error),
     /// The control port has answered with an error.
     #[error("{message}")]

@@ -17,7 +17,7 @@ use error::CtlError;
 
 /// `simctl ctl`.
 #[derive(Args, Debug)]
-#[command(after_help = "Any other command is a fault, with the keys that it has in a scenario as options.
+#[command(after_help = "Any other command injects the fault of that name. Pass the fault's scenario keys as options.
 
 Examples:
   simctl ctl kill 'leader(orders/0)' --restart-after 5s
@@ -25,8 +25,8 @@ Examples:
   simctl ctl slow_link 'app-1 | b2' --latency 200ms --label slow
   simctl ctl heal slow
 
-Exit codes: 0 done; 2 a mistake in the request; 4 refused, or no event in time; 6 no response.
-`verdict` ends with the code of the verdict.")]
+Exit codes: 0 done; 2 invalid request; 4 refused, or no event in time; 6 no response.
+`verdict` exits with the code of the verdict.")]
 pub struct CtlArguments {
     /// The URL that `serve --control` prints [default: $WAVETANK_CONTROL]
     #[arg(long, global = true, value_name = "URL")]
@@ -49,17 +49,17 @@ pub enum CtlCommand {
     },
     /// End a fault
     Heal {
-        /// Its label, a link, or `all`
+        /// The fault's label, a link, or `all`
         label: String,
     },
     /// Wait for an event, and print it
     Wait {
-        /// An event that `on` takes, `whole`, `stable(GROUP)`, `caught_up(GROUP)` or `phases_ended`
+        /// A fault trigger event, `whole`, `stable(GROUP)`, `caught_up(GROUP)` or `phases_ended`
         event: String,
-        /// Count events from the beginning of this fault on, also those that are over
+        /// Also accept past events, back to the start of this fault
         #[arg(long, value_name = "LABEL", conflicts_with = "after")]
         since: Option<String>,
-        /// Count the events after the one with this number
+        /// Accept only events after this event number
         #[arg(long, value_name = "N")]
         after: Option<u64>,
         /// Give up after this time
@@ -68,7 +68,7 @@ pub enum CtlCommand {
     },
     /// Print bootstrap.servers of the client host NAME-1, which is added if it is new
     Client {
-        /// Its name
+        /// The client's name
         name: String,
     },
     /// Print events as they happen
@@ -77,7 +77,7 @@ pub enum CtlCommand {
         #[arg(long, value_name = "N")]
         after: Option<u64>,
     },
-    /// Heal everything, judge the run, and end the cluster
+    /// Heal all faults, check the run, and stop the cluster
     Verdict,
     /// Print the run so far as a scenario
     Export,

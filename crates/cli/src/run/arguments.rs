@@ -22,31 +22,31 @@ use crate::arguments::values::{set, time, trace_prefix, window};
   simctl run FILE --seed 42 --twice                     run twice, and compare the traces
   simctl run FILE --set load.writers.rate=4k/s          change one value
   simctl run FILE --set min.insync.replicas=2           change a property of all nodes
-  simctl run FILE --config server.properties            on the cluster of this file
-  simctl run FILE --on local                            on real brokers of this machine
+  simctl run FILE --config server.properties            use the broker settings in this file
+  simctl run FILE --on local                            on real brokers on this machine
   simctl run FILE --on kafka:HOST:9092 --hooks FILE     on your own cluster
   simctl run watch --on kafka:H:P --until-interrupted   watch an upgrade; Ctrl-C gives the verdict
   simctl run FILE --plant trunc_to_hw                   inject a historical bug
   simctl run FILE --seed 7 --trace=b2,world             also write the events of these hosts
 
 The report is in results/runs/SCENARIO/SEED/: report.html, summary.txt, JSON, CSV files and plots.
-With --set or --plant, the folder is SEED-MARK.")]
+With --set or --plant, the folder is SEED-HASH, where HASH identifies those options.")]
 pub struct RunArguments {
-    /// Scenario files, or names of those that `simctl list` shows
+    /// Scenario files, or scenario names from `simctl list`
     #[arg(required = true, value_name = "FILE", value_parser = typed())]
     pub files: Vec<PathBuf>,
-    /// A seed, a range A..B (without B), or a list; a random seed if not given
+    /// A seed, a range A..B (excluding B), or a list; a random seed if not given
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read)]
     pub seed: Option<Seeds>,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property of all nodes, or a value of the scenario by its path
+    /// Set a broker property on all nodes, or a scenario key by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The folder for reports
     #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
     pub out: PathBuf,
-    /// The trace hash that the run must have, or its beginning
+    /// Fail unless the run's trace hash starts with HASH
     #[arg(long, value_name = "trace:HASH", value_parser = trace_prefix)]
     pub expect: Option<String>,
     /// Inject a bug into the broker; `simctl list --plants` names them
@@ -55,19 +55,19 @@ pub struct RunArguments {
     /// Run each seed twice, and name the first event that differs
     #[arg(long)]
     pub twice: bool,
-    /// CPU time limit of each of several runs (wall time: 5x)
+    /// CPU time limit per run, with several runs (wall: 5x)
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
     pub timeout: Duration,
-    /// Write trace.jsonl: all events, or those of hosts: --trace=b2,world
+    /// Write trace.jsonl: all events, or only some hosts: --trace=b2,world
     #[arg(long, value_name = "HOSTS", num_args = 0..=1, require_equals = true, default_missing_value = "", value_delimiter = ',')]
     pub trace: Option<Vec<String>>,
     /// Write what the clients sent and read to this file, for `simctl judge`
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub history: Option<PathBuf>,
-    /// Also show each check, service times, every outage and all branches
+    /// Print the full report: all tables, checks and code coverage probes
     #[arg(short, long, conflicts_with = "quiet")]
     pub verbose: bool,
-    /// Show only the last lines
+    /// Print only the verdict, the key metrics and the closing lines
     #[arg(short, long)]
     pub quiet: bool,
     #[command(flatten)]

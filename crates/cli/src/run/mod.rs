@@ -17,7 +17,7 @@ use computer::{folder, interrupt, lock};
 use explain::diagnosis::Diagnosis;
 use explain::played::{RecordedRun, for_report};
 use explain::waits;
-use report::{Cost, RunResult, VerdictReason, closing, shell_word, times};
+use report::{Cost, RunResult, VerdictReason, times};
 use scenario::{Reading, Scenario, timers};
 use search::child;
 use search::divergence::{self, Divergence};
@@ -26,16 +26,23 @@ use search::seeds::Seeds;
 use sim::{Extras, Options, TraceOf, check_trace};
 
 use crate::check::{plant, read_all_with};
+use crate::shared::estimate::{Estimate, seconds_per_run};
 use crate::shared::load::{load, load_again};
-use crate::shared::run_report;
+use crate::shared::run_report::{self, Printer};
 use crate::shared::terminal::Terminal;
 use crate::sweep;
 use arguments::RunArguments;
+
+/// A run that is estimated to need this much CPU time says so first.
+const LONG_RUN_CPU_SECONDS: f64 = 30.0;
 
 /// Runs the command.
 pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> {
     if let Some(parent) = arguments.parent {
         interrupt::end_with_parent(parent)?;
+    }
+    if arguments.quiet {
+        terminal.hide_progress();
     }
     if !plant(arguments.plant.as_deref(), terminal) {
         return Ok(USAGE);
@@ -92,7 +99,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     let scenario = &reading.scenario;
     let loud = !arguments.quiet && !arguments.one_of_many;
     if arguments.seed.is_none() && loud {
-        drop(terminal.print(&format!("seed {seed} (drawn; repeat with --seed {seed})")));
+        drop(terminal.print(&format!("seed {seed} (random; repeat with --seed {seed})")));
     }
     let trace = arguments.trace.as_ref().map(|hosts| {
         let hosts: Vec<String> = hosts.iter().filter(|host| !host.is_empty()).cloned().collect();
@@ -144,26 +151,26 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     if !played.result.was_interrupted {
         check_determinism(arguments, &second, &mut played.result);
     }
-    // The result is printed before the report is written, since that may fail.
+
     let result = &played.result;
-    print_summary(arguments, result, diagnosis.as_ref(), &second, terminal);
-    let report = match run_report::write(arguments, &run_folder, &played, diagnosis.as_ref(), &cost) {
-        Ok(folder) => {
-            if let Some(diagnosis) = &diagnosis
-                && !played.result.was_interrupted
-            {
-                terminal.print_result(&diagnosis.next(&shell_word(&folder.display().to_string())));
-            }
-            terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
-            Some(folder.join("summary.txt").display().to_string())
-        }
+    let printer = Printer {
+        played: &played,
+        diagnosis: diagnosis.as_ref(),
+        is_quiet: arguments.quiet,
+        is_verbose: arguments.verbose,
+        is_interrupted: interrupt::is_requested(),
+    };
+    printer.print_summary(&second.lines(), terminal);
+    let folder = match run_report::write(arguments, &run_folder, &played, diagnosis.as_ref(), &cost) {
+        Ok(folder) => Some(folder),
         Err(error) => {
             terminal.error(&format!("error: failed to write the report of this run: {error}"));
             failed = true;
             None
         }
     };
-    terminal.print_result(&closing(result, report.as_deref(), Some(&cost), terminal.style(arguments.verbose)));
+    printer.print_closing(folder.as_deref(), &cost, terminal);
+
     Ok(match result.verdict.exit_code() {
         _ if interrupt::is_requested() => INTERRUPTED,
         _ if failed => BUG,
@@ -180,8 +187,10 @@ fn play(
     terminal: &mut Terminal,
 ) -> io::Result<(RecordedRun, Cost)> {
     let seed = options.seed;
-    let show = loud && terminal.is_live();
-    let total = if show { longest(&scenario.derive(seed)).as_secs_f64() } else { 0.0 };
+    if loud {
+        announce_cost(scenario, terminal);
+    }
+    let total = if loud { longest(&scenario.derive(seed)).as_secs_f64() } else { 0.0 };
     let meter = Meter::start();
     let played = {
         let terminal = &mut *terminal;
@@ -189,11 +198,11 @@ fn play(
         let watch = Uptime::start();
         let mut progress = move |at_ns: u64| {
             let second = Duration::from_nanos(at_ns).as_secs();
-            if show && second > last {
+            if loud && second > last {
                 last = second;
                 let rest = watch.elapsed().map(|spent| spent.mul_f64((total - second as f64).max(0.0) / second as f64));
-                let rest = rest.map_or(String::new(), |rest| format!("  {} left", times::short(rest)));
-                let line = format!("  {}  seed {seed}  {second}s of about {total:.0}s simulated{rest}", scenario.name);
+                let rest = rest.map_or(String::new(), |rest| format!(", at most {} left", times::short(rest)));
+                let line = format!("  {}  seed {seed}  {second}s of up to {total:.0}s simulated{rest}", scenario.name);
                 terminal.progress(&line);
             }
         };
@@ -212,6 +221,13 @@ fn play(
     Ok((played.map_err(io::Error::other)?, cost))
 }
 
+/// Says what a long run is expected to cost.
+fn announce_cost(scenario: &Scenario, terminal: &mut Terminal) {
+    if seconds_per_run(scenario) >= LONG_RUN_CPU_SECONDS {
+        terminal.error(&format!("estimated cost: up to {}", Estimate::of(scenario).text()));
+    }
+}
+
 /// What `--twice` has shown.
 enum SecondRun {
     /// None was asked for, or it could not be started.
@@ -219,6 +235,16 @@ enum SecondRun {
     Interrupted,
     SameTrace,
     Diverged(Box<Divergence>),
+}
+
+impl SecondRun {
+    fn lines(&self) -> Vec<String> {
+        match self {
+            Self::Diverged(divergence) => divergence.story(),
+            Self::SameTrace => vec!["twice  the second run, in another process, has the same trace".to_owned()],
+            Self::None | Self::Interrupted => Vec::new(),
+        }
+    }
 }
 
 /// Replaces the verdict if the trace is not that of `--expect`, or that of the second run.
@@ -233,32 +259,6 @@ fn check_determinism(arguments: &RunArguments, second: &SecondRun, result: &mut 
         SecondRun::Interrupted => result.add_finding(VerdictReason::SecondRunInterrupted),
         SecondRun::Diverged(divergence) => result.add_finding(VerdictReason::SecondRunDiverged(divergence.short())),
         SecondRun::None | SecondRun::SameTrace => {}
-    }
-}
-
-fn print_summary(
-    arguments: &RunArguments,
-    result: &RunResult,
-    diagnosis: Option<&Diagnosis>,
-    second: &SecondRun,
-    terminal: &mut Terminal,
-) {
-    let style = terminal.style(arguments.verbose);
-    if arguments.quiet {
-        let word = result.verdict.word();
-        let why = result.why.to_string();
-        terminal.print_result(&format!("{word}   {}  seed {}  {why}", result.scenario, result.seed));
-    } else {
-        let mut summary = run_report::summary(result, diagnosis, style, style.verbose);
-        if interrupt::is_requested() {
-            summary = run_report::as_interrupted(&summary, result);
-        }
-        terminal.print_result(&summary);
-    }
-    match second {
-        SecondRun::Diverged(divergence) => terminal.print_result(&divergence.story().join("\n")),
-        SecondRun::SameTrace => terminal.print_result("twice  the second run, in another process, has the same trace"),
-        SecondRun::None | SecondRun::Interrupted => {}
     }
 }
 

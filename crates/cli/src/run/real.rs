@@ -28,6 +28,7 @@ use crate::arguments::target::{On, RealArguments};
 use crate::check::read_all_with;
 use crate::shared::answers::batch::CommandError::{self, Rejected, Unfit, Usage};
 use crate::shared::answers::batch::explain;
+use crate::shared::estimate;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 
@@ -59,7 +60,7 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
         return Ok(terminal.refuse("`--on sim` takes none of the options for real brokers"));
     }
     if let Some((option, _)) = simulated.iter().find(|(_, is_given)| *is_given) {
-        return Ok(terminal.refuse(&format!("`{option}` needs the simulation")));
+        return Ok(terminal.refuse(&format!("`{option}` works only in simulation, not on real brokers")));
     }
     // A workload names no cluster. One that cannot be reached is reported when the run is planned.
     let are_workloads = arguments.files.iter().all(|file| scenario::is_workload(&file.to_string_lossy()));
@@ -96,6 +97,13 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
     let open_counts: Vec<OpenCounts> = readings.iter().map(OpenCounts::of).collect();
     let scenarios = readings.into_iter().map(|reading| possible(reading, &arguments.real));
     let scenarios = scenarios.collect::<Result<Vec<_>, _>>()?;
+
+    if !arguments.quiet && !arguments.real.dry_run && !arguments.real.until_interrupted {
+        let seeds = seeds.iter().count();
+        let seconds = scenarios.iter().map(estimate::real_seconds_per_run).sum::<f64>() * seeds as f64;
+        estimate::announce(&history::counted(scenarios.len() * seeds, "run"), seconds, 1, terminal);
+    }
+
     let mut codes = Vec::new();
     let mut failed = Vec::new();
     for ((scenario, file), open_counts) in scenarios.iter().zip(&arguments.files).zip(open_counts) {
@@ -176,7 +184,7 @@ fn real_target(real: &RealArguments, order: &Order, clean_up: String) -> RealTar
     target.is_watch = real.until_interrupted;
     target.is_shard = real.shard.is_some_and(|shard| shard.of > 1);
     if target.is_shard {
-        let slos = "shard 1 has the faults, and `simctl report merge` judges the SLOs";
+        let slos = "shard 1 injects the faults, and `simctl report merge` checks the SLOs";
         target.notes.push(("shard".to_owned(), slos.to_owned()));
     }
     target
@@ -212,7 +220,7 @@ fn one(
     };
     let order = runtime::os::run(".", None, async |env| Order::new(&env, order_options, scenario).await)?;
     if order.is_generated && history_file.is_some() {
-        return Err(Usage("the generator keeps no history; --history needs --generator off".to_owned()));
+        return Err(Usage("the high-rate load generator keeps no history; --history needs --generator off".to_owned()));
     }
     if real.dry_run {
         terminal.print(&order.describe())?;
@@ -227,7 +235,7 @@ fn one(
         }
     }
     let watch = watch_options(arguments);
-    if watch.is_none() {
+    if watch.is_none() && !arguments.quiet {
         let length = report::duration(order.plan.phase_starts().last().copied().unwrap_or(0));
         terminal.progress(&format!("  {}  seed {seed}  the phases take up to {length}", scenario.name));
     }
@@ -243,7 +251,7 @@ fn one(
     }
     let after = cleaned.as_ref().ok().filter(|done| !done.is_empty()).map(|done| format!("\nclean-up: {done}"));
     if let Err(PlayError::Run(RunError::Stopped(StopReason::WatchEnded))) = finished {
-        terminal.error(&format!("the watch was ended before its loads began{}", after.unwrap_or_default()));
+        terminal.error(&format!("the watch was interrupted before its clients started{}", after.unwrap_or_default()));
         return Ok(INTERRUPTED);
     }
     let finished = finished.map_err(|why| Unfit(format!("{why}{}", after.unwrap_or_default())))?;
@@ -286,7 +294,11 @@ fn one(
     let evidence =
         sim::Evidence { milestones: evidence.milestones, history: run.history.into_owned(), ..Default::default() };
     let played = RecordedRun::of_real(order.plan, result, evidence);
-    let shown = OutputOptions { folder, is_quiet: arguments.quiet, is_verbose: arguments.verbose };
+    // A screen for each of several runs would push the earlier verdicts out of sight.
+    let is_one_of_several =
+        arguments.files.len() > 1 || arguments.seed.as_ref().is_some_and(|seeds| seeds.only().is_none());
+    let is_quiet = arguments.quiet || is_one_of_several && terminal.is_brief(arguments.verbose);
+    let shown = OutputOptions { folder, is_quiet, is_verbose: arguments.verbose };
     let code = shown.report(played, &meter, more, terminal)?;
     Ok(if code == 0 && cleaned.is_err() { UNFIT } else { code })
 }

@@ -76,16 +76,16 @@ pub fn files(paths: &[PathBuf]) -> SortedSet<PathBuf> {
 /// Why some folders are not the shards of one run.
 #[derive(Debug, thiserror::Error)]
 enum ShardError {
-    #[error("{} has no {FILE}; name the folders of the shards' --out", folder.display())]
+    #[error("{} has no {FILE}; pass the --out folder of each shard", folder.display())]
     NoFile { folder: PathBuf },
     #[error(transparent)]
     Unreadable(#[from] folder::ReadError),
     #[error(transparent)]
     Format(#[from] versioned::FormatError),
-    #[error("{} and {} are the same shard; name the folders of one run", first.display(), second.display())]
+    #[error("{} and {} are the same shard; pass the folders of a single run", first.display(), second.display())]
     SameShard { first: PathBuf, second: PathBuf },
     #[error(
-        "{} and {} differ in --run, --start-at, N or the scenario; name the folders of one run",
+        "{} and {} differ in --run, --start-at, shard count or scenario; pass the folders of a single run",
         first.display(), second.display()
     )]
     OtherRun { first: PathBuf, second: PathBuf },
@@ -121,7 +121,7 @@ fn read(arguments: &MergeArguments) -> Result<Vec<ShardFile>, ShardError> {
 /// Runs the command, for folders that have [`files`].
 pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<u8> {
     if arguments.night.known.is_some() {
-        return Ok(terminal.refuse("these are shards of one run on real brokers; --known judges sweeps"));
+        return Ok(terminal.refuse("these are shards of one run on real brokers; --known applies only to sweeps"));
     }
     let meter = Meter::start();
     let mut shards = match read(arguments) {
@@ -135,7 +135,7 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
             .extend(file.failed_clean_up.as_ref().map(|why| format!("failed in shard {}: {why}", file.shard)));
     }
     let Some(ShardFile { head, path, sets, seed, options, notes, mut share, .. }) = shards.next() else {
-        return Ok(terminal.refuse("there is no shard"));
+        return Ok(terminal.refuse("no shard results were found"));
     };
     let Some(mut plan) = valid(&head.plan) else {
         return Ok(terminal.refuse("this build cannot read the shards' scenario"));
@@ -148,7 +148,7 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     let mut inconclusive_reasons = Vec::new();
     if !missing.is_empty() {
         plan.expect.slo.clear();
-        inconclusive_reasons.push(format!("no SLO was judged, since the shard {} is missing", missing.join(", ")));
+        inconclusive_reasons.push(format!("no SLO was checked, because shard {} is missing", missing.join(", ")));
     }
     let mut result = blank(&plan, &path, &sets, seed, &build());
     let mut target = RealTarget::default();
@@ -156,7 +156,7 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     target.options = options.replace("--shard 1/", "--shard K/");
     target.notes.push((
         "shards".to_owned(),
-        format!("{} of {} are added; the notes above are of the first", there.len(), head.shards),
+        format!("{} of {} merged; the notes above describe the first shard", there.len(), head.shards),
     ));
     target.notes.extend(failed_clean_ups.iter().map(|why| ("clean-up".to_owned(), why.clone())));
     target.is_shard = !there.contains(&1);
@@ -168,7 +168,7 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     let shown = OutputOptions { folder, is_quiet: false, is_verbose: arguments.verbose };
     let code = shown.report(RecordedRun::of_real(plan, result, evidence), &meter, Vec::new(), terminal)?;
     for why in &failed_clean_ups {
-        terminal.error(&format!("error: the clean-up has {why}"));
+        terminal.error(&format!("error: the clean-up {why}"));
     }
     Ok(if code == 0 && !failed_clean_ups.is_empty() { UNFIT } else { code })
 }

@@ -8,9 +8,9 @@ use computer::interrupt;
 use computer::machine::Meter;
 use explain::diagnosis::Diagnosis;
 use explain::played::RecordedRun;
-use report::{RealTarget, RunResult, Verdict, closing};
+use report::{RealTarget, RunResult, Verdict};
 
-use crate::shared::run_report;
+use crate::shared::run_report::{self, Printer};
 use crate::shared::terminal::Terminal;
 
 /// Makes a result one of real brokers.
@@ -40,24 +40,14 @@ impl OutputOptions {
         let diagnosis = Diagnosis::of(&mut played);
         let result = &played.result;
         let is_interrupted = interrupt::is_requested() && result.verdict != Verdict::Safety;
-        let style = terminal.style(self.is_verbose);
-        terminal.print_result(&if self.is_quiet {
-            format!("{}   {}  seed {}  {}", result.verdict.word(), result.scenario, result.seed, result.why)
-        } else if is_interrupted {
-            run_report::as_interrupted(&run_report::summary(result, diagnosis.as_ref(), style, false), result)
-        } else {
-            run_report::summary(result, diagnosis.as_ref(), style, false)
-        });
+        let Self { is_quiet, is_verbose, .. } = *self;
+        let printer = Printer { played: &played, diagnosis: diagnosis.as_ref(), is_quiet, is_verbose, is_interrupted };
+        printer.print_summary(&[], terminal);
+
         let mut files = run_report::contents(&played, diagnosis.as_ref(), &cost);
         files.extend(more.into_iter().map(|(name, bytes)| (name.to_owned(), bytes)));
         let folder = self.folder.write(&files, None)?;
-        terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
-        terminal.print_result(&closing(
-            result,
-            Some(&folder.join("summary.txt").display().to_string()),
-            Some(&cost),
-            style,
-        ));
+        printer.print_closing(Some(&folder), &cost, terminal);
         Ok(if is_interrupted { INTERRUPTED } else { result.verdict.exit_code() })
     }
 }

@@ -35,15 +35,15 @@ pub struct ServeArguments {
     pub node: server::Arguments,
     #[command(flatten)]
     pub security: server::SecurityArguments,
-    /// Serve a simulated cluster in memory that takes faults by HTTP; by default three brokers
+    /// Serve a simulated cluster (three brokers by default) with an HTTP API for faults
     #[arg(long, help_heading = HEADING, value_name = "SCENARIO", value_parser = typed())]
     #[arg(num_args = 0..=1, default_missing_value = DEFAULT_SCENARIO)]
     #[arg(conflicts_with_all = ["data", "log", "log_format", "metrics", "secure", "add_scram"])]
     pub control: Option<PathBuf>,
-    /// End when standard input does, and so with the parent process
+    /// Exit when standard input closes, as it does when the parent exits
     #[arg(long, help_heading = HEADING, requires = "control")]
     pub until_stdin_ends: bool,
-    /// End with a message when the process needs more memory than this
+    /// Exit with an error when the process needs more memory than this
     #[arg(long, help_heading = HEADING, requires = "control", value_name = "SIZE")]
     #[arg(value_parser = crate::arguments::values::size, default_value = "2GiB")]
     pub memory: u64,
@@ -53,6 +53,9 @@ pub struct ServeArguments {
     /// Write the report and the journal below this folder
     #[arg(long, help_heading = HEADING, requires = "control", value_name = "DIR", value_parser = typed())]
     pub out: Option<PathBuf>,
+    /// Print the full report when the cluster stops
+    #[arg(short, long, help_heading = HEADING, requires = "control")]
+    pub verbose: bool,
 }
 
 impl ServeArguments {
@@ -67,7 +70,7 @@ impl ServeArguments {
 
 /// Runs the command.
 pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -> io::Result<u8> {
-    let &ServeArguments { until_stdin_ends, memory, seed, ref out, .. } = arguments;
+    let &ServeArguments { until_stdin_ends, memory, seed, verbose, ref out, .. } = arguments;
     let sets = arguments.sets();
     let Some(scenario) = read(file, &sets, terminal) else { return Ok(USAGE) };
     if let Some(out) = out
@@ -89,10 +92,13 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
     }
     // Standard output has only the line that says where the cluster is.
     terminal.use_json_lines();
+    if !terminal.is_live() {
+        terminal.hide_progress();
+    }
     let commands = CommandArguments { memory, ..CommandArguments::default() };
     let no_report = out.is_none();
     let out = out.clone().unwrap_or_default();
-    let arguments = &TestArguments { seed, sets, out, no_report, commands, ..TestArguments::default() };
+    let arguments = &TestArguments { seed, sets, out, no_report, verbose, commands, ..TestArguments::default() };
     let test = Test { arguments, file, scenario, commands: Default::default() };
     let tested = test.run_with(&port, link, fixed, terminal)?;
     let code = tested.print(arguments, terminal);

@@ -1,26 +1,114 @@
 //! The report of one run: its metrics, with the diagnosis, the page and the token.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use computer::exit::INTERRUPTED;
 use computer::folder::RunFolder;
 use explain::diagnosis::Diagnosis;
 use explain::played::RecordedRun;
 use pages::{curves, page, plot};
-use report::{Cost, RunResult, Style, command_options, env_json, files, shell_word, summary_with};
+use report::screen::{self, Screen};
+use report::{
+    Cost, RunResult, Style, Verdict, closing, command_options, env_json, files, key_metrics_line, shell_word,
+    summary_with,
+};
 use search::token::Token;
 
 use crate::run::arguments::RunArguments;
+use crate::shared::terminal::Terminal;
 
 /// The text for a terminal. `never`: whether a verbose one lists the probes that were never reached.
 pub fn summary(result: &RunResult, diagnosis: Option<&Diagnosis>, style: Style, never: bool) -> String {
     summary_with(result, diagnosis.map(|diagnosis| diagnosis.text(style)).as_deref(), style, never)
 }
 
-/// Puts the exit code of an interrupted command into the summary of its run.
-pub fn as_interrupted(summary: &str, result: &RunResult) -> String {
-    summary.replace(&format!("(exit {})", result.verdict.exit_code()), &format!("(exit {INTERRUPTED})"))
+/// The one-screen form of the report.
+pub fn screen(played: &RecordedRun, diagnosis: Option<&Diagnosis>, style: Style) -> Screen {
+    let failure = diagnosis.map(|diagnosis| (diagnosis.check.as_str(), &diagnosis.failure));
+    screen::of_run(&played.result, &played.plan, failure, style)
+}
+
+/// The verdict, the run and the reason in one line.
+pub fn verdict_line(result: &RunResult) -> String {
+    let line = format!("{}   {}  seed {}  {}", result.verdict.word(), result.scenario, result.seed, result.why);
+    line.trim_end().to_owned()
+}
+
+/// Puts the exit code of an interrupted command into its output.
+pub fn as_interrupted(text: &str, verdict: Verdict) -> String {
+    text.replace(&format!("(exit {})", verdict.exit_code()), &format!("(exit {INTERRUPTED})"))
+}
+
+/// Prints the result of a run. The summary and the closing lines are separate steps, so that the summary can be
+/// printed before the run's folder is written, which may fail.
+pub struct Printer<'a> {
+    pub played: &'a RecordedRun,
+    pub diagnosis: Option<&'a Diagnosis>,
+    pub is_quiet: bool,
+    pub is_verbose: bool,
+    pub is_interrupted: bool,
+}
+
+impl Printer<'_> {
+    /// `notes` are printed after the summary.
+    pub fn print_summary(&self, notes: &[String], terminal: &mut Terminal) {
+        let result = &self.played.result;
+        let style = terminal.style(self.is_verbose);
+        let text = match (self.is_quiet, terminal.is_brief(self.is_verbose)) {
+            (true, true) => format!("{}\n{}", verdict_line(result), key_metrics_line(result)),
+            (true, false) => verdict_line(result),
+            (false, true) => {
+                let closing_lines = self.links(Path::new(""), true).lines().count() + 1;
+                let reserved = terminal.reserved_lines() + notes.len() + closing_lines;
+                screen(self.played, self.diagnosis, style).render(reserved, "-v and summary.txt have the full report")
+            }
+            (false, false) => summary(result, self.diagnosis, style, style.verbose && result.real.is_none()),
+        };
+
+        terminal.print_result(&if self.is_interrupted { as_interrupted(&text, result.verdict) } else { text });
+        for note in notes {
+            terminal.print_result(note);
+        }
+    }
+
+    /// Prints where the report is, if a folder was written, and the command that repeats the run.
+    pub fn print_closing(&self, folder: Option<&Path>, cost: &Cost, terminal: &mut Terminal) {
+        let result = &self.played.result;
+        let style = terminal.style(self.is_verbose);
+        let is_brief = terminal.is_brief(self.is_verbose);
+        if let Some(folder) = folder {
+            terminal.print_result(&self.links(folder, is_brief));
+        }
+
+        if is_brief {
+            terminal.print_result(&closing(result, None, None, style));
+        } else {
+            let summary = folder.map(|folder| folder.join("summary.txt").display().to_string());
+            terminal.print_result(&closing(result, summary.as_deref(), Some(cost), style));
+        }
+    }
+
+    /// The commands that investigate the run in this folder, and the files to look at.
+    fn links(&self, folder: &Path, is_brief: bool) -> String {
+        let result = &self.played.result;
+        let run = shell_word(&folder.display().to_string());
+        let has_programs = result.command_places.is_some();
+        let mut lines = Vec::new();
+
+        if result.real.is_none() && !result.was_interrupted {
+            if let Some(diagnosis) = self.diagnosis {
+                lines.push(diagnosis.next(&run));
+            } else if is_brief && result.verdict == Verdict::Slo && !result.outages.is_empty() {
+                lines.push(format!("next   simctl why {run} --slowest outage"));
+            }
+        }
+        if has_programs && !result.is_served {
+            lines.push(format!("output {run}/*.log"));
+        }
+        lines.push(format!("page   {}", folder.join("report.html").display()));
+        lines.join("\n")
+    }
 }
 
 /// Writes the folder of a run, and returns it.

@@ -3,10 +3,19 @@
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
+use std::time::Duration;
 
 use computer::exit::{self, USAGE};
+use computer::machine::Uptime;
 use report::{Style, columns};
 use unicode_width::UnicodeWidthStr;
+
+/// Without a terminal, a command prints its first progress line after this time.
+const FIRST_PROGRESS: Duration = Duration::from_secs(15);
+/// Some CI systems cancel a job that has been silent for ten minutes.
+const MAX_PROGRESS_INTERVAL: Duration = Duration::from_secs(8 * 60);
+/// A screen gives up at most this many lines for what the command printed before it.
+const MAX_RESERVED_LINES: usize = 5;
 
 /// The two outputs and their abilities.
 pub struct Terminal {
@@ -23,6 +32,11 @@ pub struct Terminal {
     json_lines: bool,
     /// Whether `WAVETANK_VERBOSE` asks for the full tables.
     wants_full_output: bool,
+    /// The lines on both outputs so far, without progress lines.
+    printed_lines: usize,
+    clock: Uptime,
+    /// When the next plain progress line is due. `None` if progress is hidden.
+    next_progress: Option<Duration>,
 }
 
 impl Terminal {
@@ -42,6 +56,9 @@ impl Terminal {
             has_printed: false,
             json_lines: false,
             wants_full_output: std::env::var_os("WAVETANK_VERBOSE").is_some_and(|it| !it.is_empty() && it != "0"),
+            printed_lines: 0,
+            clock: Uptime::start(),
+            next_progress: Some(FIRST_PROGRESS),
         }
     }
 
@@ -72,6 +89,12 @@ impl Terminal {
         !verbose && !self.wants_full_output
     }
 
+    /// The lines that a screen leaves free for earlier output. Progress always counts as one line, so that the screen
+    /// does not depend on the speed of the machine.
+    pub fn reserved_lines(&self) -> usize {
+        (self.printed_lines + 1).min(MAX_RESERVED_LINES)
+    }
+
     /// Whether problems are shown in colours.
     pub fn colour_err(&self) -> bool {
         self.colour_err
@@ -89,6 +112,7 @@ impl Terminal {
             return Ok(());
         }
         self.clear();
+        self.printed_lines += text.lines().count();
         let end: &[u8] = if text.ends_with('\n') { b"" } else { b"\n" };
         let written = self.out.write_all(text.as_bytes()).and_then(|()| self.out.write_all(end));
         written.and_then(|()| self.out.flush()).map_err(|error| {
@@ -112,6 +136,7 @@ impl Terminal {
     /// Prints a problem. Failures to print it are ignored.
     pub fn error(&mut self, text: &str) {
         self.clear();
+        self.printed_lines += text.lines().count();
         drop(self.err.write_all(text.as_bytes()));
         if !text.ends_with('\n') {
             drop(self.err.write_all(b"\n"));
@@ -135,12 +160,25 @@ impl Terminal {
         self.refuse_output(&format!("cannot write reports to {}: {cause}", out.display()), cause)
     }
 
-    /// Replaces the progress line, if the output is a terminal.
+    /// From now on [`Self::progress`] prints nothing.
+    pub fn hide_progress(&mut self) {
+        self.next_progress = None;
+    }
+
+    /// Replaces the progress line. Without a terminal, prints a plain line at growing intervals instead.
     pub fn progress(&mut self, text: &str) {
+        let Some(due) = self.next_progress else { return };
+        let text = columns::truncate(text, 99);
         if !self.live {
+            if let Some(elapsed) = self.clock.elapsed()
+                && elapsed >= due
+            {
+                self.next_progress = Some(next_progress_after(elapsed));
+                drop(writeln!(self.err, "{text}"));
+            }
             return;
         }
-        let text = columns::truncate(text, 99);
+
         drop(write!(self.err, "\r{}", columns::pad(text, self.shown)));
         drop(self.err.flush());
         self.shown = text.width();
@@ -153,5 +191,20 @@ impl Terminal {
             drop(self.err.flush());
             self.shown = 0;
         }
+    }
+}
+
+fn next_progress_after(elapsed: Duration) -> Duration {
+    elapsed + (3 * elapsed).min(MAX_PROGRESS_INTERVAL)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn progress_intervals_grow_up_to_a_limit() {
+        let times = std::iter::successors(Some(FIRST_PROGRESS), |time| Some(next_progress_after(*time)));
+        assert_eq!(Vec::from_iter(times.take(5).map(|time| time.as_secs())), [15, 60, 240, 720, 1_200]);
     }
 }

@@ -15,8 +15,8 @@ use crate::arguments::values::{at_least_one, set, time};
 /// `simctl test`.
 #[derive(Args, Clone, Debug, Default)]
 #[command(after_help = "Examples:
-  simctl test -- python3 app.py                         watch it, then try the cases that fit
-  simctl test app.toml -- python3 app.py                the same, as this file describes it
+  simctl test -- python3 app.py                         observe it, then inject relevant faults
+  simctl test app.toml -- python3 app.py                the same, with a program description
   simctl test programs/writer -- java -jar app.jar      under the faults of one scenario
   simctl test mine.toml --repeat 20 -- ./app            how often does it fail?
   simctl test programs/random --seeds 100 -- ./app      random faults, many runs at a time
@@ -25,44 +25,44 @@ use crate::arguments::values::{at_least_one, set, time};
 The program gets the brokers in $KAFKA_BOOTSTRAP_SERVERS. The report, the program's output and the
 journal for `simctl replay` are in results/runs/SCENARIO/SEED/. See docs/guides/programs.md.")]
 pub struct TestArguments {
-    /// The description of a program, a scenario, or a name that `simctl list` shows
+    /// A program description, a scenario file, or a name from `simctl list`
     #[arg(value_name = "FILE", value_parser = typed())]
     pub file: Option<PathBuf>,
     /// The seed of the faults and of the cluster
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub seed: u64,
-    /// The number of seeds, from 1 on; or the seeds: 1..101, or 5,9,12..20
+    /// A number of seeds, starting at 1; or a list: 1..101, or 5,9,12..20
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, conflicts_with = "seed", requires = "file")]
     pub seeds: Option<Seeds>,
-    /// Run each seed so often, and count the failures
+    /// Run each seed N times, and count the failures
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000), requires = "file")]
     pub repeat: Option<u32>,
-    /// The time for the cases that fit a program; by default 5m
+    /// The time limit for trying fault cases; by default 5m
     #[arg(long, value_name = "TIME", value_parser = time, conflicts_with_all = ["seeds", "repeat"])]
     pub budget: Option<Duration>,
-    /// Only the cases whose names begin like this: lost-leader, Produce
+    /// Only the fault cases with these prefixes: lost-leader, Produce
     #[arg(long = "case", value_name = "NAME", value_delimiter = ',', conflicts_with_all = ["seeds", "repeat"])]
     pub cases: Vec<String>,
-    /// How many runs are active at a time; by default up to 8 for each core
+    /// The number of parallel runs; by default up to 8 per core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property of all nodes, or a value of the scenario by path
+    /// Set a broker property on all nodes, or a scenario key by path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The folder for reports
     #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
     pub out: PathBuf,
-    /// Also print what the programs print
+    /// Also print the output of the programs
     #[arg(long, conflicts_with_all = ["seeds", "repeat"])]
     pub show_output: bool,
-    /// Of several runs, also write the folders of those that pass
+    /// With several runs, also write reports for the runs that pass
     #[arg(long)]
     pub keep: bool,
     #[command(flatten)]
     pub night: NightlyOptions,
-    /// Also show each check, or each run or case that passes
+    /// Print the full report, including the runs and cases that pass
     #[arg(short, long)]
     pub verbose: bool,
     #[command(flatten)]

@@ -22,7 +22,7 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     let &TestArguments { seed, repeat, jobs, verbose, .. } = arguments;
     if !arguments.commands.are_given() {
         return Ok(
-            terminal.refuse("there is no program to test; its command follows `--`: simctl test -- python3 app.py")
+            terminal.refuse("there is no program to test; give its command after `--`: simctl test -- python3 app.py")
         );
     }
     if let Some(parent) = arguments.parent {
@@ -30,7 +30,7 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     }
     let is_one_run = arguments.seeds.is_none() && repeat.is_none();
     if is_one_run && arguments.night.known.is_some() {
-        return Ok(terminal.refuse("--known judges many runs of a scenario; add --seeds or --repeat"));
+        return Ok(terminal.refuse("--known applies only to several runs of a scenario; add --seeds or --repeat"));
     }
     let nightly = match arguments.night.read(terminal) {
         Ok(nightly) => nightly,
@@ -50,7 +50,9 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
         return cases::of_file(&test, terminal);
     }
     if arguments.budget.is_some() || !arguments.cases.is_empty() {
-        return Ok(terminal.refuse("--budget and --case choose among the cases of a program; this file has a timeline"));
+        return Ok(
+            terminal.refuse("--budget and --case select automatic fault cases, but this file has its own timeline")
+        );
     }
     if is_one_run {
         return Ok(test.run(terminal)?.print(arguments, terminal));

@@ -18,7 +18,7 @@ use gateway::control::link::Link;
 use gateway::control::port::{Port, VARIABLE};
 use gateway::{FixedPorts, Gateway, Launch, Log, Secure};
 use protocol::run_time::SECOND;
-use report::{Contention, Cost, Style, Verdict, closing, duration, shell_word};
+use report::{Contention, Cost, Style, Verdict, duration};
 use scenario::reader::program::HAS_OWN_FOLDER;
 use scenario::{Program, Scenario};
 use search::run_summary::RunSummary;
@@ -31,7 +31,7 @@ use sim::{Detail, Extras, Options};
 use super::arguments::TestArguments;
 use super::files::{self, RunFiles};
 use crate::shared::commands::Commands;
-use crate::shared::run_report;
+use crate::shared::run_report::{self, Printer};
 use crate::shared::terminal::Terminal;
 
 /// A scenario with the commands of its programs. One without a command only gets ports.
@@ -123,19 +123,22 @@ impl Test<'_> {
         let &TestArguments { seed, one_of_many, show_output, ref sets, .. } = self.arguments;
         let plan = self.scenario.derive(seed);
         let length = duration(plan.phase_starts().last().copied().unwrap_or(0));
-        if !one_of_many && !self.commands.is_empty() {
+        // A command that makes several runs has already said how long it takes.
+        let is_announced =
+            terminal.is_brief(self.arguments.verbose) && self.arguments.file.as_deref() != Some(self.file);
+        if !one_of_many && !self.commands.is_empty() && !is_announced {
             let takes = if plan.phases.iter().any(|phase| phase.pacing.follows_program()) {
-                "it waits for the program's first request to $KAFKA_BOOTSTRAP_SERVERS, and until it works".to_owned()
+                "waiting for the program to use $KAFKA_BOOTSTRAP_SERVERS".to_owned()
             } else {
-                format!("the phases take {length}, from the first request on")
+                format!("the phases take {length} after the program's first request")
             };
             terminal.error(&format!("test {}  seed {seed}  {takes}", plan.name));
         }
         let mut shown = 0;
         let mut progress = |at_ns: u64| {
             let second = at_ns / SECOND;
-            if std::mem::replace(&mut shown, second) != second && !show_output {
-                terminal.progress(&format!("  {}  {second}s", plan.name));
+            if std::mem::replace(&mut shown, second) != second && !show_output && !one_of_many {
+                terminal.progress(&format!("  {}  running for {second}s", plan.name));
             }
         };
         let path = self.file.display().to_string();
@@ -181,7 +184,7 @@ impl Test<'_> {
         if let Some(secure) = &secure
             && self.commands.len() < plan.programs.len()
         {
-            terminal.error(&format!("the settings of clients are in {}", secure.folder().display()));
+            terminal.error(&format!("the client configuration files are in {}", secure.folder().display()));
         }
         let mut launches = SortedMap::new();
         for program @ Program { name, env, says, life, .. } in &self.scenario.programs {
@@ -247,20 +250,14 @@ impl TestRun {
     }
 
     fn print_summary(&self, verbose: bool, terminal: &mut Terminal) {
-        let result = &self.played.result;
-        let style = terminal.style(verbose);
-        terminal.print_result(&self.summary(style));
-        if let Some(folder) = &self.folder {
-            let run = shell_word(&folder.display().to_string());
-            if let Some(diagnosis) = &self.diagnosis {
-                terminal.print_result(&diagnosis.next(&run));
-            }
-            if !result.is_served {
-                terminal.print_result(&format!("output {run}/*.log"));
-            }
-            terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
-        }
-        let summary = self.folder.as_ref().map(|folder| folder.join("summary.txt").display().to_string());
-        terminal.print_result(&closing(result, summary.as_deref(), Some(&self.cost), style));
+        let printer = Printer {
+            played: &self.played,
+            diagnosis: self.diagnosis.as_ref(),
+            is_quiet: false,
+            is_verbose: verbose,
+            is_interrupted: interrupt::is_requested(),
+        };
+        printer.print_summary(&[], terminal);
+        printer.print_closing(self.folder.as_deref(), &self.cost, terminal);
     }
 }

@@ -77,7 +77,7 @@ async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: Time) -> Re
         let has_rolled = phase.pacing.until_rolled && timeline.has_rolled(phase);
         if now >= end || has_rolled || timeline.pacer.is_over(phase) {
             if phase.pacing.until_rolled && !has_rolled {
-                let why = format!("the time of the phase {} ran out before its `roll` ended", phase.name.value);
+                let why = format!("phase {} ended before its rolling restart (`roll`) finished", phase.name.value);
                 timeline.inconclusive_reasons.push(why);
             }
             timeline.last_looks.insert(phase.name.value.clone(), now.0);

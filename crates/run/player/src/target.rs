@@ -152,5 +152,6 @@ pub struct Begun {
 pub struct SkipReason {
     /// One word, for the report's table.
     pub reason: &'static str,
+    /// It is noted in the trace, so rewording it changes the trace hash of every run that skips such a fault.
     pub why: String,
 }

@@ -92,15 +92,15 @@ impl<W: Write> Outside for Recording<'_, W> {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum JournalError {
-    #[error("it is no journal, or one of another version of simctl")]
+    #[error("the file is not a journal, or another version of simctl wrote it")]
     UnknownFormat,
-    #[error("it is damaged at its beginning")]
+    #[error("the file's header is corrupt")]
     NoHead,
-    #[error("it cannot be read: {0}")]
+    #[error("the file cannot be read: {0}")]
     Unreadable(io::Error),
-    #[error("it ends early, after {bytes} bytes: it was cut, or its run did not end")]
+    #[error("the file ends early, after {bytes} bytes: it was truncated, or the run did not finish")]
     EndsEarly { bytes: u64 },
-    #[error("it is damaged at byte {at}")]
+    #[error("the file is corrupt at byte {at}")]
     Damaged { at: u64 },
 }
 
@@ -185,7 +185,7 @@ impl<R: Read> Replay<R> {
     /// Ends a run that takes another course than the journal's, as one of another build may.
     fn give_up(&mut self) -> Option<Input> {
         if !std::mem::replace(&mut self.is_interrupted, true) {
-            return Some(Input::Interrupted { why: "the run has left the course of its journal".to_owned() });
+            return Some(Input::Interrupted { why: "the replay diverged from the recorded journal".to_owned() });
         }
         let (host, start) = self.running.first()?.clone();
         Some(Input::Exited { host, start, exit: Exit::Code(0), last_lines: String::new() })

@@ -72,7 +72,7 @@ enum RequestError {
     Frame(FrameError),
     #[error(transparent)]
     Header(HeaderError),
-    #[error("{} has the versions {} to {}, and not {version}", .api.name(), .api.min_version(), .api.max_version())]
+    #[error("{} supports versions {} to {}, not {version}", .api.name(), .api.min_version(), .api.max_version())]
     UnsupportedVersion { api: ApiKey, version: i16 },
 }
 

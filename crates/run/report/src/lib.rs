@@ -35,7 +35,9 @@ pub use measure::{acks, controllers, gauges, meters, outage, played, racks, remo
 pub use render::files::{env_json, files, seconds, trace_line};
 pub use render::headline::{Headline, KeyMetric};
 pub use render::terminal::findings::CheckedHistory;
-pub use render::terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
+pub use render::terminal::{
+    Style, closing, failure_text, key_metrics_line, screen, story_time, summary, summary_with, table,
+};
 pub use render::{chart, svg};
 pub use result::exemption::Exemption;
 pub use result::idle::{IdleExemption, IdleRow};

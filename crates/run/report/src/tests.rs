@@ -236,7 +236,11 @@ fn what_kafka_does_by_design_is_listed_apart_from_exemptions() {
     result.set_aside("acked-durable", 2, Reason::new("late", "it was late", ReasonKind::Exemption));
     assert!(said(&result, false).contains("exempted 2, by design 40;"), "{}", said(&result, false));
     assert!(said(&result, false).contains("exempted acked-durable 2 of"), "{}", said(&result, false));
-    assert!(said(&result, true).contains("design acked-durable: 40, as it was compacted"), "{}", said(&result, true));
+    assert!(
+        said(&result, true).contains("design acked-durable: 40, because it was compacted"),
+        "{}",
+        said(&result, true)
+    );
 }
 
 #[test]
@@ -249,7 +253,7 @@ fn what_was_not_checked_is_listed_with_its_reason() {
     result.checks[1].outcome = CheckOutcome::NotJudged { why: "the scenario does not ask for it".into() };
     let said = |verbose| said(&result, verbose);
     for words in
-        ["exempted 0; 1 had nothing to judge; 1 not judged", &format!("unjudged timestamps: 7 items, as {why}")]
+        ["exempted 0; 1 had nothing to check; 1 not checked", &format!("unjudged timestamps: 7 items, because {why}")]
     {
         assert!(said(false).contains(words), "{}", said(false));
     }
@@ -266,14 +270,15 @@ fn a_check_that_exempted_every_item_has_not_held_and_did_have_items() {
     ];
     let short = said(&result, false);
     for words in [
-        "checks 2/2 held, items judged 32.3k, exempted 31; 1 exempted every item; 1 had nothing to judge",
+        "checks 2/2 held, items checked 32.3k, exempted 31; 1 exempted every item; 1 had nothing to check",
         "exempted acked-durable 24 of 20.0k · one-value-per-offset all 7",
     ] {
         assert!(short.contains(words), "no `{words}` in {short}");
     }
     assert!(!short.contains("high-watermark-safe"), "{short}");
     let long = said(&result, true);
-    for words in ["high-watermark-safe advances 12.3k", "24, as of an election", "offset: every item was exempted"] {
+    for words in ["high-watermark-safe advances 12.3k", "24, because of an election", "offset: every item was exempted"]
+    {
         assert!(long.contains(words), "no `{words}` in {long}");
     }
 }

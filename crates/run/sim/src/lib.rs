@@ -64,7 +64,7 @@ pub use world::{CHECKPOINT_EVERY, SentFrame};
 pub enum RunError {
     #[error(transparent)]
     Configuration(#[from] BadConfiguration),
-    #[error("it has a program, so run it with `simctl test FILE -- COMMAND`")]
+    #[error("the scenario has a program, so run it with `simctl test FILE -- COMMAND`")]
     NoPrograms,
     /// Nothing more could happen in the world before the run was over.
     #[error("{0}")]

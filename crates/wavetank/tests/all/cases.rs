@@ -59,7 +59,7 @@ fn a_lost_leader_gets_a_backlog_and_records_need_no_header() {
 fn a_run_whose_cases_meet_nothing_does_not_pass() {
     let report = run("['EndTxn-lost', 'zombie']", "all", true);
     assert!(
-        report.verdict() == Verdict::Inconclusive && report.to_string().contains("no case had an effect"),
+        report.verdict() == Verdict::Inconclusive && report.to_string().contains("no fault case had an effect"),
         "{report}"
     );
 }

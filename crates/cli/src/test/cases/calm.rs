@@ -69,7 +69,10 @@ pub fn watch(test: &Test<'_>, terminal: &mut Terminal) -> io::Result<Watched> {
     let name = &tested_program(&test.scenario).name.value;
     let mut arguments = test.arguments.clone();
     if let Some(copies) = activity(test, &tested).copies {
-        terminal.print_result(&format!("found, and used as if [program.{name}] had it:\n  {}", found.join("\n  ")));
+        terminal.print_result(&format!(
+            "detected these settings, and added them to [program.{name}] for this test:\n  {}",
+            found.join("\n  ")
+        ));
         arguments.sets.extend(found.iter().map(|line| format!("program.{name}.{line}")));
         if test.scenario.topic(&copies.to).is_none() {
             arguments.sets.push(format!("topics.{}={{}}", toml_key(&copies.to)));
@@ -119,7 +122,9 @@ pub fn describe(arguments: &TestArguments, terminal: &mut Terminal) -> io::Resul
                 Err(code) => Watched::Fails { code },
             });
         }
-        terminal.error("once more, with what that run has shown the program to need");
+        if !terminal.is_brief(arguments.verbose) {
+            terminal.error("running again, with the topics and records that the program turned out to need");
+        }
     }
 }
 
@@ -155,25 +160,35 @@ fn failed_preparation<'a>(scenario: &Scenario, rows: &'a [ProgramRow]) -> Option
 fn judge(test: &Test<'_>, tested: TestRun, terminal: &mut Terminal) -> Watched {
     let activity = activity(test, &tested);
     let result = &tested.played.result;
-    let edit = format!("change {0} and run: simctl test {0} -- COMMAND", test.file.display());
+    let edit = format!("edit {0} and run: simctl test {0} -- COMMAND", test.file.display());
     let why = if interrupt::is_requested() {
         "the run was interrupted".to_owned()
     } else if let Some(exit) = failed_preparation(&test.scenario, &result.programs) {
         let lines = exit.last_lines.lines().map(|line| format!("\n  {}", line.escape_debug()));
         format!("{} {} before the program began{}", exit.host, exit.how, String::from_iter(lines))
     } else if activity.requests == 0 {
-        format!("it has sent no request. If it needs other variables or more time,\n{edit}")
+        format!("the program sent no request. If it needs other variables or more time,\n{edit}")
     } else if activity.exits.iter().any(|exit| !exit.is_success) {
-        format!("it ends with an error on a calm cluster. If it needs other topics, records or variables,\n{edit}")
+        format!(
+            "the program fails even without faults.\n\
+             If it needs other topics, records or environment variables,\n{edit}"
+        )
     } else if activity.writes.is_empty() && activity.reads.iter().all(|read| read.records == 0) {
-        format!("it neither writes nor reads. If it needs other topics, records or variables,\n{edit}")
+        format!(
+            "the program neither writes nor reads.\n\
+             If it needs other topics, records or environment variables,\n{edit}"
+        )
     } else if result.verdict == Verdict::Inconclusive && activity.writes.is_empty() && activity.last_commit_ns.is_none()
     {
         format!(
-            "it reads, but neither writes nor commits. If it looks for a topic among all, or needs other records,\n{edit}"
+            "the program reads, but neither writes nor commits.\n\
+             If it subscribes by pattern, or needs other records,\n{edit}"
         )
     } else if result.verdict != Verdict::Pass {
-        format!("it does not pass a run without faults, which ends with SIGTERM. If it promises less,\n{edit}")
+        format!(
+            "the program does not pass a run without faults, which ends with SIGTERM.\n\
+             If it gives weaker guarantees,\n{edit}"
+        )
     } else {
         let warmup = Duration::from_nanos(result.windows.get(1).map_or(0, |window| window.end_ns));
         let scenario = test.scenario.clone();

@@ -5,8 +5,10 @@ use std::io;
 use collections::SortedSet;
 use computer::exit::INTERRUPTED;
 use computer::{folder, interrupt};
+use explain::diagnosis::Diagnosis;
 use history::counted;
-use report::{Verdict, columns, command_options, shell_word};
+use report::screen::{Priority, Screen, add_failure};
+use report::{Style, Verdict, columns, command_options, shell_word};
 use scenario::{Case, Life, RequestFault};
 use search::sweep::export::junit;
 use search::sweep::record::Record;
@@ -15,7 +17,9 @@ use search::sweep::verdict::SweepVerdict;
 use serde_json::json;
 
 use super::calm::Calm;
+use super::description;
 use super::queue::{Entry, Outcome, Queue, Run};
+use crate::shared::run_report::as_interrupted;
 use crate::shared::terminal::Terminal;
 use crate::test::arguments::TestArguments;
 
@@ -31,6 +35,20 @@ impl Find<'_> {
     /// Lost records and crashes are facts. A stall that no case repeats may have come from the machine.
     fn is_certain(&self) -> bool {
         !self.alone.is_empty() || !self.with_others.is_empty() || self.run.record.signature() != "stalled"
+    }
+
+    fn diagnosis(&self) -> Option<&Diagnosis> {
+        if self.is_certain() { self.run.record.line.as_ref()?.diagnosis.as_ref() } else { None }
+    }
+
+    /// Names the cases that violated the rule.
+    fn cases(&self) -> String {
+        match (&self.alone[..], &self.with_others[..]) {
+            ([], []) => "seen in a run with several cases, but not when the likeliest case ran alone".to_owned(),
+            ([], others) => format!("suspected, but not rerun alone: {}", others.join(", ")),
+            (alone, []) => alone.join(", "),
+            (alone, others) => format!("{}; {} more suspected, but not rerun alone", alone.join(", "), others.len()),
+        }
     }
 }
 
@@ -66,13 +84,15 @@ pub fn line(queue: &Queue, entry: &Entry) -> String {
 
 /// Returns the exit code.
 pub fn conclude(arguments: &TestArguments, calm: &Calm, queue: &Queue, terminal: &mut Terminal) -> io::Result<u8> {
-    let TestArguments { out, seed, .. } = arguments;
     let finds = finds(queue);
-    let count = |outcome| queue.entries.iter().filter(|entry| entry.outcome == outcome).count();
-    let lacks_named = !arguments.cases.is_empty() && count(Outcome::NotTried) > 0;
+    let lacks_named = !arguments.cases.is_empty() && count(queue, Outcome::NotTried) > 0;
     let verdict = if finds.iter().any(Find::is_certain) {
         Verdict::Safety
-    } else if finds.is_empty() && count(Outcome::NoVerdict) == 0 && count(Outcome::Passed) > 0 && !lacks_named {
+    } else if finds.is_empty()
+        && count(queue, Outcome::NoVerdict) == 0
+        && count(queue, Outcome::Passed) > 0
+        && !lacks_named
+    {
         Verdict::Pass
     } else {
         Verdict::Inconclusive
@@ -80,57 +100,128 @@ pub fn conclude(arguments: &TestArguments, calm: &Calm, queue: &Queue, terminal:
     let code = if interrupt::is_requested() { INTERRUPTED } else { verdict.exit_code() };
     write_files(arguments, calm, queue, &finds, code)?;
 
-    let mut lines = table(queue);
-    for entry in queue.entries.iter().filter(|entry| entry.outcome == Outcome::NoVerdict) {
-        lines.push(line(queue, entry));
-        lines.extend(queue.run_of(entry).map(|run| format!("repro  {}\n", run.record.command)));
+    let report = |style| full_report(arguments, calm, queue, code, style);
+    folder::save(&arguments.out.join("cases.txt"), report(Style::default()).as_bytes())?;
+
+    if terminal.is_brief(arguments.verbose) {
+        terminal.print_result(&screen(arguments, calm, queue, verdict, code, terminal));
+    } else {
+        terminal.print_result(&report(terminal.style(false)));
     }
-    for find @ Find { run, alone, with_others } in &finds {
-        match run.record.line.as_ref().and_then(|line| line.diagnosis.as_ref()) {
-            Some(diagnosis) if find.is_certain() => {
-                lines.push(diagnosis.text(terminal.style(false)).trim_end().to_owned())
-            }
-            _ => lines.push(format!("once   {}", run.record.why)),
-        }
-        lines.push(match (&alone[..], &with_others[..]) {
-            ([], []) => "cases  it happened among several cases, and not with the likeliest one alone".to_owned(),
-            ([], others) => format!("cases  not tried alone: {}", others.join(", ")),
-            (alone, []) => format!("cases  {}", alone.join(", ")),
-            (alone, others) => format!("cases  {}; and {} not tried alone", alone.join(", "), others.len()),
-        });
-        let folder = out.join(&run.name).join(seed.to_string());
-        lines.push(format!(
-            "output {0}/*.log\npage   {0}/report.html\nrepro  {1}\n",
-            folder.display(),
-            run.record.command
-        ));
-    }
-    lines.extend(notes(calm, queue));
-    let file = shell_word(&calm.file.display().to_string());
-    lines.push(format!("files  {file} describes the program; {} has each case", out.join("cases.json").display()));
+    Ok(code)
+}
+
+fn count(queue: &Queue, outcome: Outcome) -> usize {
+    queue.entries.iter().filter(|entry| entry.outcome == outcome).count()
+}
+
+/// For example `12 cases in 4 runs: 11 passed, 1 failed`.
+fn totals(queue: &Queue, code: u8) -> String {
     let mut sums = Vec::new();
     for (number, what) in [
-        (count(Outcome::Passed), "passed"),
-        (count(Outcome::Failed) + count(Outcome::Unconfirmed), "failed"),
-        (count(Outcome::NoVerdict), "without a verdict"),
-        (count(Outcome::NoEffect), "without an effect"),
-        (count(Outcome::NotTried), if code == INTERRUPTED { "not tried" } else { "not tried (--budget, --jobs)" }),
+        (count(queue, Outcome::Passed), "passed"),
+        (count(queue, Outcome::Failed) + count(queue, Outcome::Unconfirmed), "failed"),
+        (count(queue, Outcome::NoVerdict), "without a verdict"),
+        (count(queue, Outcome::NoEffect), "without an effect"),
+        (
+            count(queue, Outcome::NotTried),
+            if code == INTERRUPTED { "not tried" } else { "not tried (--budget, --jobs)" },
+        ),
     ] {
         if number > 0 || sums.is_empty() {
             sums.push(format!("{number} {what}"));
         }
     }
-    lines.push(format!(
-        "{} in {}: {}",
-        counted(queue.entries.len(), "case"),
-        counted(queue.runs.len(), "run"),
-        sums.join(", ")
-    ));
-    let is_partial = code == 0 && count(Outcome::NotTried) > 0;
-    let share = format!("   in {} of {}", count(Outcome::Passed), counted(queue.entries.len(), "case"));
+    format!("{} in {}: {}", counted(queue.entries.len(), "case"), counted(queue.runs.len(), "run"), sums.join(", "))
+}
+
+/// The files of a run, and the command that repeats it.
+fn links(arguments: &TestArguments, run: &Run) -> String {
+    let folder = arguments.out.join(&run.name).join(arguments.seed.to_string());
+    format!("output {0}/*.log\npage   {0}/report.html\nrepro  {1}\n", folder.display(), run.record.command)
+}
+
+/// The command that tries all cases again.
+fn command(arguments: &TestArguments, calm: &Calm) -> String {
+    let file = shell_word(&calm.file.display().to_string());
+    format!("simctl test {file}{} -- COMMAND", command_options(&arguments.sets, None))
+}
+
+/// The verdict, the first violation, and what was not checked.
+fn screen(
+    arguments: &TestArguments,
+    calm: &Calm,
+    queue: &Queue,
+    verdict: Verdict,
+    code: u8,
+    terminal: &Terminal,
+) -> String {
+    // Cases that passed before Ctrl-C do not make the test pass.
+    let verdict = if code == INTERRUPTED { verdict.max(Verdict::Inconclusive) } else { verdict };
+    let subject = format!("{} describes the program", calm.file.display());
+    let mut screen = Screen::new(verdict, &totals(queue, code), &subject, terminal.style(false));
+
+    let finds = finds(queue);
+    for (index, find) in finds.iter().enumerate() {
+        match find.diagnosis() {
+            Some(diagnosis) if index == 0 => {
+                add_failure(&mut screen, (&diagnosis.check, &diagnosis.failure));
+                screen.add_labelled(Priority::Decisive, "cases", &find.cases());
+            }
+            _ => {
+                let text = format!("{} ({})", find.run.record.why, find.cases());
+                screen.add_item(Priority::Cause, "failure", "failure", &text);
+            }
+        }
+    }
+
+    let mut first_run = finds.first().map(|find| find.run);
+    for entry in queue.entries.iter().filter(|entry| entry.outcome == Outcome::NoVerdict) {
+        let Some(run) = queue.run_of(entry) else { continue };
+        let priority = if first_run.is_none() { Priority::Cause } else { Priority::Detail };
+        screen.add_item(priority, "case", "case", &format!("{} has no verdict: {}", entry.case, run.record.why));
+        first_run.get_or_insert(run);
+    }
+    for sentence in description::sentences(calm.program(), &calm.activity).lines() {
+        screen.add_labelled(Priority::Detail, "observed", sentence);
+    }
+    for note in notes(calm, queue) {
+        screen.add_item(Priority::Answer, "note", "note", &note);
+    }
+
+    let closing = match first_run {
+        Some(run) => links(arguments, run),
+        None => format!("next   {}", command(arguments, calm)),
+    };
+    let more = format!("{} lists the cases", arguments.out.join("cases.txt").display());
+    let text = screen.render(terminal.reserved_lines() + closing.lines().count(), &more) + &closing;
+    if code == INTERRUPTED { as_interrupted(&text, verdict) } else { text }
+}
+
+/// The table of cases, every violation, and the verdict as the last line.
+fn full_report(arguments: &TestArguments, calm: &Calm, queue: &Queue, code: u8, style: Style) -> String {
+    let out = &arguments.out;
+    let mut lines = table(queue);
+    for entry in queue.entries.iter().filter(|entry| entry.outcome == Outcome::NoVerdict) {
+        lines.push(line(queue, entry));
+        lines.extend(queue.run_of(entry).map(|run| format!("repro  {}\n", run.record.command)));
+    }
+    for find @ Find { run, .. } in &finds(queue) {
+        match find.diagnosis() {
+            Some(diagnosis) => lines.push(diagnosis.text(style).trim_end().to_owned()),
+            None => lines.push(format!("once   {}", run.record.why)),
+        }
+        lines.push(format!("cases  {}", find.cases()));
+        lines.push(links(arguments, run));
+    }
+    lines.extend(notes(calm, queue).iter().map(|note| format!("note   {note}")));
+    let file = shell_word(&calm.file.display().to_string());
+    lines.push(format!("files  {file} describes the program; {} lists the cases", out.join("cases.json").display()));
+    lines.push(totals(queue, code));
+    let is_partial = code == 0 && count(queue, Outcome::NotTried) > 0;
+    let share = format!("   in {} of {}", count(queue, Outcome::Passed), counted(queue.entries.len(), "case"));
     lines.push(verdict_line(code) + if is_partial { &share } else { "" });
-    terminal.print_result(&lines.join("\n"));
-    Ok(code)
+    lines.join("\n") + "\n"
 }
 
 /// One for each rule that was broken, told by a run of one case if there is such a run.
@@ -155,8 +246,7 @@ fn notes(calm: &Calm, queue: &Queue) -> Vec<String> {
     let restarted: Vec<String> =
         queue.entries.iter().filter(|it| it.was_restarted).map(|it| it.case.to_string()).collect();
     if !restarted.is_empty() {
-        lines
-            .push(format!("note   it neither worked nor ended until it was restarted, after {}", restarted.join(", ")));
+        lines.push(format!("the program hung until it was restarted, after {}", restarted.join(", ")));
     }
     let mut crashed = Vec::new();
     for Run { name, record } in &queue.runs {
@@ -166,15 +256,15 @@ fn notes(calm: &Calm, queue: &Queue) -> Vec<String> {
     }
     if !crashed.is_empty() {
         lines.push(format!(
-            "note   it ended with an error, and violated no invariant, in the runs {}",
+            "the program exited with an error, but violated no invariant, in the runs {}",
             crashed.join(", ")
         ));
     }
-    lines.extend(calm.warnings.iter().map(|warning| format!("note   in the calm run: {warning}")));
+    lines.extend(calm.warnings.iter().map(|warning| format!("in the run without faults: {warning}")));
     for allowed in &calm.scenario.expect.allow {
-        lines.push(format!("note   `{}` is allowed, and fails no case", allowed.what));
+        lines.push(format!("`{}` is listed in `allow`, so it cannot fail a case", allowed.what));
     }
-    lines.extend(not_checked(calm).map(|what| format!("note   not judged: {what}")));
+    lines.extend(not_checked(calm).map(|what| format!("not checked: {what}")));
     lines
 }
 
@@ -185,13 +275,13 @@ fn not_checked(calm: &Calm) -> Option<&'static str> {
         None
     } else if program.copies.is_some() {
         program.filters.then_some(
-            "whether inputs are lost. A calm run in which an input has no output sets `filters = true`; if that is not \
-             intended, it has lost the input: set `filters = false`",
+            "whether inputs are lost. `filters = true` is set when an input has no output even without faults. \
+             If the program is not meant to drop inputs, set `filters = false`",
         )
     } else if calm.activity.reads.is_empty() {
-        Some("whether it stores all that it accepts; that needs `says`")
+        Some("whether the program stores every record that it accepts; set `says` to check that")
     } else {
-        Some("whether it handles all that it reads; that needs `copies`, `says` or --verify")
+        Some("whether the program processes every record that it reads; use `copies`, `says` or --verify")
     }
 }
 
@@ -273,11 +363,7 @@ fn write_files(arguments: &TestArguments, calm: &Calm, queue: &Queue, finds: &[F
         _ if tests.len() == 1 => vec!["no case was tried".to_owned()],
         _ => Vec::new(),
     };
-    let again = format!(
-        "simctl test {}{} -- COMMAND",
-        shell_word(&calm.file.display().to_string()),
-        command_options(&arguments.sets, None)
-    );
+    let again = command(arguments, calm);
     folder::save(&arguments.out.join("junit.xml"), &junit(&calm.program().name.value, tests, &gaps, &again))?;
     let verdict = if code == INTERRUPTED { SweepVerdict::Inconclusive } else { SweepVerdict::of_code(code) };
     let all = json!({ "verdict": verdict, "cases": cases });

@@ -74,7 +74,7 @@ impl Description {
 
     pub fn text(&self) -> String {
         let mut text =
-            "# Describes a program for all its cases. Change it, and run: simctl test FILE -- COMMAND\n\n".to_owned();
+            "# Describes the program under test. Edit this file, then run: simctl test FILE -- COMMAND\n\n".to_owned();
         text += &self.program();
         for (topic, created) in &self.topics {
             text += &format!("\n[topics.{}]\n", toml_key(topic));
@@ -85,8 +85,9 @@ impl Description {
                 }
             }
         }
-        let rate =
-            self.rate.map_or(format!("\"{RATE}/s\""), |rate| format!("\"{rate:.2}/s\"  # half of what it has managed"));
+        let rate = self
+            .rate
+            .map_or(format!("\"{RATE}/s\""), |rate| format!("\"{rate:.2}/s\"  # half of the program's observed rate"));
         for (number, topic) in (1..).zip(&self.needs.inputs).take(LOADS_MAX) {
             text += &format!(
                 r#"
@@ -106,7 +107,7 @@ value   = '{{"id": {{id}}}}'  # any text, or "file:records.jsonl" with a value i
         if self.needs.is_job {
             text + "\n[expect]\nallow = [{ what = \"stalled\", why = \"a job may have nothing left to do\" }]\n"
         } else {
-            text + "\n[expect]\n# allow = [{ what = \"crashed\", why = \"it exits at an error, to be started again\" }]\n"
+            text + "\n[expect]\n# allow = [{ what = \"crashed\", why = \"it exits on errors and is restarted\" }]\n"
         }
     }
 
@@ -231,7 +232,7 @@ pub fn sentences(program: &Program, activity: &Activity) -> String {
         ));
     }
     if activity.is_job() {
-        lines.push("is a job: it ends with code 0, and is started again to meet the faults".to_owned());
+        lines.push("is a job: it exits with code 0, and is restarted so that faults can hit it".to_owned());
     }
     lines.iter().map(|line| format!("{} {line}\n", program.name.value)).collect()
 }

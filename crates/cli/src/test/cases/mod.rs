@@ -14,6 +14,7 @@ use std::time::Duration;
 use computer::machine::Stopwatch;
 use computer::{folder, interrupt, lock};
 use program_cases::{Profile, fitting};
+use report::times;
 use scenario::{Case, Cases, Scenario};
 
 use super::arguments::TestArguments;
@@ -34,7 +35,7 @@ pub fn are_all_asked(scenario: &Scenario) -> bool {
 /// Runs the command for a program of which nothing is known.
 pub fn of_command(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8> {
     if arguments.commands.command.is_empty() {
-        return Ok(terminal.refuse("without a scenario, the program to watch follows `--`"));
+        return Ok(terminal.refuse("without a scenario, give the program's command after `--`"));
     }
     interrupt::listen();
     run(arguments, terminal, |terminal| calm::describe(arguments, terminal))
@@ -63,22 +64,32 @@ fn run(
         return Ok(terminal.refuse_folder(&arguments.out, &error));
     }
     // The verdict of an earlier command must not stand for this one if it tries no case.
-    for name in ["cases.json", "junit.xml"] {
+    for name in ["cases.json", "cases.txt", "junit.xml"] {
         drop(std::fs::remove_file(arguments.out.join(name)));
     }
+
+    let budget = arguments.budget.unwrap_or(BUDGET);
+    terminal.error(&format!(
+        "testing without faults, then with faults, for up to about {} (--budget)",
+        times::clock(budget)
+    ));
     let calm: Box<Calm> = match watch(terminal)? {
         Watched::Works(calm) => calm,
         Watched::Fails { code } => return Ok(code),
     };
-    terminal.print_result(&description::sentences(calm.program(), &calm.activity));
+    if !terminal.is_brief(arguments.verbose) {
+        terminal.print_result(&description::sentences(calm.program(), &calm.activity));
+    }
     let mut cases = fitting(&Profile::new(&calm.scenario, calm.program(), calm.activity.clone()));
     if !arguments.cases.is_empty() {
         cases.retain(|case| arguments.cases.iter().any(|name| is_meant(*case, name)));
         if cases.is_empty() {
-            return Ok(terminal.refuse("--case: none of these cases fits what the program does"));
+            return Ok(
+                terminal.refuse("--case: none of these fault cases applies to the requests that the program sends")
+            );
         }
     }
-    let time = arguments.budget.unwrap_or(BUDGET).saturating_sub(clock.elapsed());
+    let time = budget.saturating_sub(clock.elapsed());
     let queue = runs::try_all(arguments, &calm, cases, time, terminal)?;
     conclusion::conclude(arguments, &calm, &queue, terminal)
 }

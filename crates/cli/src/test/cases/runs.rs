@@ -58,7 +58,9 @@ pub fn try_all(
     } else {
         format!("up to {} runs at a time", room.most)
     };
-    terminal.print_result(&format!("\n{}, {at_once}", counted(cases.len(), "case")));
+    if !terminal.is_brief(arguments.verbose) {
+        terminal.print_result(&format!("\n{}, {at_once}", counted(cases.len(), "case")));
+    }
     let queue = Queue::new(cases, room.most);
     let mut runs = Runs { arguments, calm, queue, room, clock: Stopwatch::start(), time, started: 0, terminal };
     pool::work_off(&mut runs, &|Job { pack, name, child }| {
@@ -99,18 +101,22 @@ impl Jobs for Runs<'_> {
             let before = self.queue.at_once;
             let why = run.record.why.clone();
             self.queue.add(&pack, run);
-            if self.queue.at_once < before {
-                self.terminal.print_result(&format!("  from now on {} at a time: {why}", self.queue.at_once));
+            let is_full = !self.terminal.is_brief(self.arguments.verbose);
+            if is_full && self.queue.at_once < before {
+                self.terminal.print_result(&format!("  reducing parallel runs to {}: {why}", self.queue.at_once));
             }
             for entry in pack.entries.iter().map(|index| &self.queue.entries[*index]) {
-                if entry.outcome == Outcome::Failed || self.arguments.verbose && entry.outcome != Outcome::NotTried {
+                if is_full && entry.outcome == Outcome::Failed
+                    || self.arguments.verbose && entry.outcome != Outcome::NotTried
+                {
                     self.terminal.print_result(&conclusion::line(&self.queue, entry));
                 }
             }
         }
         let done = self.queue.entries.iter().filter(|entry| entry.outcome != Outcome::NotTried).count();
+        let failed = self.queue.entries.iter().filter(|entry| entry.outcome == Outcome::Failed).count();
         self.terminal.progress(&format!(
-            "  {done} of {}, {}s",
+            "  {done} of {} cases tried, {failed} failed, {}s elapsed",
             self.queue.entries.len(),
             self.clock.elapsed().as_secs()
         ));
@@ -126,7 +132,7 @@ impl Runs<'_> {
             [only] => only.to_string().to_lowercase(),
             _ => format!("cases-{}", self.started),
         };
-        "Does the program keep its promises in these cases?".clone_into(&mut scenario.about);
+        "Does the program keep its guarantees in these fault cases?".clone_into(&mut scenario.about);
         let mut length = left.min(PACK_TIME.max(3 * self.calm.warmup));
         match needs(cases[0]) {
             Needs::Nothing => {}

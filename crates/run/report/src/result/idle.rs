@@ -36,7 +36,7 @@ impl IdleRow {
         match &self.excuse {
             None => self.missing.clone(),
             Some(IdleExemption::Intended { why }) => format!("{}, as intended: {why}", self.missing),
-            Some(IdleExemption::Drawn) => format!("{}; a run with drawn faults may pass without that", self.missing),
+            Some(IdleExemption::Drawn) => format!("{}; this is allowed in a run with random faults", self.missing),
         }
     }
 }

@@ -47,7 +47,7 @@ impl From<&DataLoss> for LossEventRow {
 impl fmt::Display for LossEventRow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lost = match self.records {
-            0 => "committed markers".to_owned(),
+            0 => "committed transaction markers".to_owned(),
             records => counted(records, "committed record"),
         };
         write!(f, "{} lost {lost} from offset {} at {}", self.partition, self.from, Seconds(self.opened_ns))?;
@@ -58,7 +58,7 @@ impl fmt::Display for LossEventRow {
             }
         }
         if !crossed.is_empty() {
-            write!(f, "; {} crossed", crossed.join(" and "))?;
+            write!(f, "; {} affected", crossed.join(" and "))?;
         }
         Ok(())
     }
@@ -76,6 +76,6 @@ mod tests {
         assert_eq!(row.to_string(), "orders-0 lost 3 committed records from offset 40 at 2.500s");
         row.groups = vec!["billing".to_owned()];
         row.transactional_ids = vec!["a".to_owned(), "b".to_owned()];
-        assert!(row.to_string().ends_with("2.500s; 1 group and 2 transactional ids crossed"));
+        assert!(row.to_string().ends_with("2.500s; 1 group and 2 transactional ids affected"));
     }
 }

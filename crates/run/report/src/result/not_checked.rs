@@ -38,7 +38,7 @@ impl NotChecked {
 
 impl fmt::Display for NotChecked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}, as {}", self.slug, counted(self.items, "item"), self.why)
+        write!(f, "{}: {}, because {}", self.slug, counted(self.items, "item"), self.why)
     }
 }
 
@@ -72,7 +72,7 @@ mod tests {
             NotChecked::new("acks-one", 1, retention),
         ];
         let texts: Vec<_> = obstacles(&rows, &[]).iter().map(ToString::to_string).collect();
-        assert_eq!(texts, [format!("acked-durable, acks-one not judged: {}", retention.why)]);
+        assert_eq!(texts, [format!("acked-durable, acks-one not checked: {}", retention.why)]);
         assert!(obstacles(&rows[..2], &["acked-durable".to_owned()]).is_empty());
     }
 }

@@ -34,7 +34,10 @@ fn behaviour(scenario: &Scenario) -> String {
         (Conduct::Kafka, _) => {
             format!("like Apache Kafka 4.3 and its Java clients, but {REQUESTS_MAX} is {requests}")
         }
-        _ => format!("Wavetank's own, with {REQUESTS_MAX} {requests} (--set cluster.conduct=kafka gives Kafka's)"),
+        _ => format!(
+            "Wavetank's own behaviour, with {REQUESTS_MAX} {requests} \
+             (--set cluster.conduct=kafka turns on Kafka compatibility mode)"
+        ),
     }
 }
 
@@ -43,8 +46,8 @@ fn prices(scenario: &Scenario) -> &'static str {
     match scenario.hardware.costs.preset {
         _ if !has_prices => "no CPU costs",
         _ if scenario.hardware.costs.are_kafkas => "CPU costs of the nodes are fitted to Apache Kafka",
-        Some(_) if scenario.cluster.conduct().is_kafka() => "CPU costs are Wavetank's (--profile kafka has Kafka's)",
+        Some(_) if scenario.cluster.conduct().is_kafka() => "CPU costs are Wavetank's (--profile kafka uses Kafka's)",
         Some(_) => "CPU costs are Wavetank's, not Kafka's",
-        None => "CPU costs are the scenario's (simctl calibrate measures Wavetank's, and with --on Kafka's)",
+        None => "CPU costs are the scenario's (`simctl calibrate` measures them on real brokers)",
     }
 }

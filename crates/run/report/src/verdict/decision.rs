@@ -116,7 +116,7 @@ fn missing_work(result: &RunResult) -> Vec<VerdictReason> {
     let mut reasons: Vec<_> = missing.map(|row| VerdictReason::MissingWork(row.missing.clone())).collect();
     if reasons.len() > MISSING_SHOWN {
         let more = reasons.split_off(MISSING_SHOWN).len();
-        reasons.push(VerdictReason::MissingWork(format!("{more} more without work or effect")));
+        reasons.push(VerdictReason::MissingWork(format!("{more} more loads or faults did nothing")));
     }
     reasons
 }
@@ -154,9 +154,9 @@ fn no_slo(result: &RunResult) -> Option<VerdictReason> {
     let users = result.users.iter().filter(|user| user.throttled > 0).count();
     // Only a simulated run knows the users, and the waits of those that get no response.
     if users > 0 {
-        remarks.push(format!("{} waited for a quota", counted(users, "user")));
+        remarks.push(format!("{} throttled by a quota", counted(users, "user")));
     } else if throttled > 0 {
-        remarks.push(format!("{} waited for a quota", counted(throttled, "load")));
+        remarks.push(format!("{} throttled by a quota", counted(throttled, "load")));
     }
     if let Some(longest) = result.outages.iter().map(|outage| outage.longest_ns).max() {
         let what = if throttled > 0 { "acknowledged nothing" } else { "were unavailable" };

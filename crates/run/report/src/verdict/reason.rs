@@ -133,30 +133,36 @@ impl VerdictReason {
 
 impl fmt::Display for VerdictReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const NO_SLO: &str = "invariants only: no SLO was set, so no figure was judged";
+        const NO_SLO: &str = "invariants only: no SLO was set";
 
         match self {
             Self::InconsistentMetrics(failures) => f.write_str(&failures.join("; ")),
             Self::UnexpectedTrace { actual, expected } => {
-                write!(f, "the trace is {actual}…, {expected}… was expected: another build, or not deterministic")
+                write!(
+                    f,
+                    "expected trace hash {expected}…, got {actual}…: \
+                     the build or scenario differs, or the run is not deterministic"
+                )
             }
             Self::Violations(count) => write!(f, "{} violated", counted(*count, "invariant")),
             Self::Crashes(1) => f.write_str("1 process crashed"),
             Self::Crashes(count) => write!(f, "{count} processes crashed"),
             Self::TestPanicked { host } => write!(f, "{host} panicked"),
             Self::SlosMissed(count) => write!(f, "{} missed", counted(*count, "SLO")),
-            Self::SlosNotChecked { first, count: 1 } => write!(f, "1 SLO could not be judged: `{first}`"),
+            Self::SlosNotChecked { first, count: 1 } => write!(f, "1 SLO could not be checked: `{first}`"),
             Self::SlosNotChecked { first, count } => {
-                write!(f, "{count} SLOs could not be judged: `{first}` and {} more", count - 1)
+                write!(f, "{count} SLOs could not be checked: `{first}` and {} more", count - 1)
             }
-            Self::GoalsNotReached { count, total } => write!(f, "{count} of {total} not reached"),
-            Self::NothingChecked => f.write_str("nothing was judged"),
-            Self::ItemsNotChecked { checks, why } => write!(f, "{} not judged: {why}", checks.join(", ")),
+            Self::GoalsNotReached { count, total } => {
+                write!(f, "{count} of {total} required events (`reach`) did not happen")
+            }
+            Self::NothingChecked => f.write_str("nothing was checked"),
+            Self::ItemsNotChecked { checks, why } => write!(f, "{} not checked: {why}", checks.join(", ")),
             Self::Interrupted { after_ns } => write!(f, "interrupted after {} of simulated time", duration(*after_ns)),
             Self::SecondRunInterrupted => f.write_str("the second run of --twice was interrupted"),
             Self::NoSlo { remarks } if remarks.is_empty() => f.write_str(NO_SLO),
             Self::NoSlo { remarks } => write!(f, "{NO_SLO} ({})", remarks.join(", ")),
-            Self::AllowedStuck { classes } => write!(f, "stuck: {} (allowed)", classes.join(", ")),
+            Self::AllowedStuck { classes } => write!(f, "the cluster stayed stuck: {} (allowed)", classes.join(", ")),
             Self::SecondRunDiverged(text)
             | Self::Obstacle(text)
             | Self::GeneratorLimited(text)

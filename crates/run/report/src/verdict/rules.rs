@@ -6,16 +6,16 @@ use crate::result::ViolationRow;
 
 check::rules! {
     pub PANIC = "crash/panic", "a process panicked";
-    pub EXIT = "crash/exit", "a process ended by itself, and no fault explains that";
+    pub EXIT = "crash/exit", "a process exited, and no injected fault explains the exit";
     pub NO_CLUSTER = "crash/no-cluster", "the cluster did not form";
     pub MISSED = "objective/missed", "an SLO was missed";
-    pub NOT_REACHED = "inconclusive/not-reached", "an event of `reach` did not happen";
-    pub NO_WORK = "inconclusive/no-work", "a load did no work, or a written fault had no effect";
-    pub NOT_CHECKED = "inconclusive/not-judged", "an invariant or an SLO could not be judged";
-    pub HUNG = "run/hung", "the run did not end";
-    pub NONDETERMINISTIC = "run/nondeterministic", "two runs of one seed differ";
-    pub BROKEN_CONSISTENCY_CHECK = "run/broken-law", "the figures of the run contradict each other";
-    pub NO_RESULT = "run/no-result", "simctl ended without a result";
+    pub NOT_REACHED = "inconclusive/not-reached", "an event that the scenario requires in `reach` did not happen";
+    pub NO_WORK = "inconclusive/no-work", "a load did no work, or a hand-written fault had no effect";
+    pub NOT_CHECKED = "inconclusive/not-judged", "an invariant or an SLO could not be checked";
+    pub HUNG = "run/hung", "the run did not finish within its time limit";
+    pub NONDETERMINISTIC = "run/nondeterministic", "two runs with the same seed produced different traces";
+    pub BROKEN_CONSISTENCY_CHECK = "run/broken-law", "the run's metrics contradict each other (a bug in simctl)";
+    pub NO_RESULT = "run/no-result", "simctl exited without a result";
 }
 
 pub const WITHOUT_CHECK: &[&Rule] = RULES;

@@ -33,7 +33,10 @@ pub(crate) fn export(current_plan: &Scenario, own_phases: usize, played: Duratio
     });
     let rejection = scenario::read("export", scenario.resolved().as_bytes(), &[]).err();
     if rejection.is_some_and(|it| it.problems.list.iter().any(|problem| problem.code == code::QUORUM_LOSS)) {
-        scenario.expect.allow.push(Allow { what: "quorum-loss".to_owned(), why: "commands caused it".to_owned() });
+        scenario.expect.allow.push(Allow {
+            what: "quorum-loss".to_owned(),
+            why: "faults injected through the control port caused it".to_owned(),
+        });
     }
     scenario.resolved()
 }

@@ -40,7 +40,8 @@ impl GroupState {
         }
         // A group's name may have a comma, but hardly a blank behind it.
         if let Some((name, count)) = group.rsplit_once(", ") {
-            return Err(ErrorKind::Invalid.because(format!("`{count}` is no number of members: `{word}({name}, 2)`")));
+            return Err(ErrorKind::Invalid
+                .because(format!("`{count}` is not a member count; for example: `{word}({name}, 2)`")));
         }
         Ok(Some(Self::Stable { group: group.to_owned(), members: None }))
     }
@@ -65,13 +66,15 @@ impl GroupState {
     pub fn instead(&self, log: &Log) -> String {
         match (self, behind(log, self.group()), log.groups.get(self.group())) {
             (Self::CaughtUp { .. }, Some(partitions), _) => {
-                format!("it has not committed the last records of {}", partitions.join(", "))
+                format!("the group has not committed the last records of {}", partitions.join(", "))
             }
-            (Self::CaughtUp { .. }, None, Some(_)) => "it has not committed anything".to_owned(),
-            (_, _, Some((state, members))) => format!("it is {state}, with {}", history::counted(*members, "member")),
+            (Self::CaughtUp { .. }, None, Some(_)) => "the group has not committed anything".to_owned(),
+            (_, _, Some((state, members))) => {
+                format!("the group is {state}, with {}", history::counted(*members, "member"))
+            }
             (_, _, None) => {
                 let names = Vec::from_iter(log.groups.keys().map(|name| name.as_str()));
-                format!("there is no such group, and these are known: [{}]", names.join(", "))
+                format!("there is no such group; known groups: [{}]", names.join(", "))
             }
         }
     }

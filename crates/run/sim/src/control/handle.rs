@@ -29,7 +29,7 @@ pub struct Control {
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Host {
-    /// Its name in faults.
+    /// The client's name in faults.
     pub name: String,
     /// Its present process.
     pub env: Env,

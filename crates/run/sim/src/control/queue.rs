@@ -84,7 +84,7 @@ impl CommandQueue {
             let reply_to = ReplyTo::Outside(bridge.clone(), id);
             match serde_json::from_str(&text) {
                 Ok(request) => return Some(Command::Request(request, reply_to)),
-                Err(error) => reply_to.reply(Err(ErrorKind::Invalid.because(format!("this is no command: {error}")))),
+                Err(error) => reply_to.reply(Err(ErrorKind::Invalid.because(format!("invalid command: {error}")))),
             }
         }
         Some(match self.control.take()? {

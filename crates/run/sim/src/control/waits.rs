@@ -82,7 +82,8 @@ impl Wait {
             Since::Now => Start::At(at.log.mark()),
             Since::Fault(label) => Start::WithFault(label),
             Since::Event(_) if probe_of(&awaited).is_some() => {
-                return Err(ErrorKind::Invalid.because("probes have no numbers: let `since` name a fault"));
+                return Err(ErrorKind::Invalid
+                    .because("to wait for a probe, `since` must be a fault label, not an event number"));
             }
             Since::Event(after) => Start::At(Mark { after, ..at.log.mark() }),
         };

@@ -147,7 +147,7 @@ pub(crate) fn judge(
     may_idle.retain(|name| scenario.why_not_owed(Requirement::Work(name)).is_some());
     ending.may_idle = &may_idle;
     let broken = findings.iter().find(|finding| matches!(finding.judgement, Judgement::Violated(_)));
-    let violation = broken.map(|finding| format!("{} is broken", finding.slug));
+    let violation = broken.map(|finding| format!("{} was violated", finding.slug));
     let violation = violation.or_else(|| Some(format!("{} has crashed", watch.processes.crashes.first()?.host)));
     let mut verdict = program_checks::judge(&traffic, ending, watch.programs.standing.as_ref(), violation.as_deref());
     let is_unused = verdict.programs.iter().all(|program| program.activity.requests == 0);

@@ -86,7 +86,7 @@ impl<'a> Programs<'a> {
                         Some(format!("{host} did not prepare the run: it {exit}; see {host}.log and `patience`"))
                     }
                     _ if has_waited && status.exits >= FALSE_STARTS => {
-                        Some(format!("{host} ended {FALSE_STARTS} times before it had sent a request"))
+                        Some(format!("{host} exited {FALSE_STARTS} times without sending a request"))
                     }
                     _ => None,
                 }
@@ -98,10 +98,14 @@ impl<'a> Programs<'a> {
     pub fn silent(&self) -> Option<String> {
         let awaited = self.of(&[Life::Service, Life::Once]).filter(|(program, _)| program.startup > 0);
         let (program, instance) = { awaited }.find(|(_, instance)| !instance.status().has_sent_request)?;
-        let secure =
-            self.scenario.security.as_ref().map_or("", |_| ", as [security] demands; its log says why TLS failed");
+        let secure = self
+            .scenario
+            .security
+            .as_ref()
+            .map_or("", |_| ", with the settings of [security]; look for TLS errors in its log");
         Some(format!(
-            "{} sent no request within {}: it must connect to $KAFKA_BOOTSTRAP_SERVERS (see `env` and `startup`){secure}",
+            "{} sent no request within {}: it must connect to $KAFKA_BOOTSTRAP_SERVERS \
+             (see `env` and `startup`){secure}",
             instance.host(),
             duration(program.startup)
         ))

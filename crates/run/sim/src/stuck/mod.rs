@@ -44,7 +44,7 @@ impl StuckFacts<'_> {
     /// Why this partition does not recover.
     pub fn classify(&self, place: HealPhase, partition: &TopicPartition) -> Stuck {
         let (class, why) = self.no_quorum().or_else(|| self.of_partition(partition)).unwrap_or_else(|| {
-            (StuckClass::Bug, "the controllers, an eligible leader and enough replicas are there".to_owned())
+            (StuckClass::Bug, "the controllers, an eligible leader and enough replicas are available".to_owned())
         });
         self.stuck(place, Some(partition.clone()), class, why)
     }
@@ -62,7 +62,7 @@ impl StuckFacts<'_> {
                 let class = if corrupt { StuckClass::RottenData } else { StuckClass::Bug };
                 (class, format!("{} does not stay up", dead.join(", ")))
             } else {
-                (StuckClass::Bug, format!("the controller does not count {} in", out.join(", ")))
+                (StuckClass::Bug, format!("the controller does not consider {} active", out.join(", ")))
             }
         });
         self.stuck(place, None, class, why)
@@ -105,13 +105,13 @@ impl StuckFacts<'_> {
             };
             return Some((
                 class,
-                format!("{} of {} controllers act: {}", acting.len(), self.setup.voters(), names(&not)),
+                format!("{} of {} controllers are available: {}", acting.len(), self.setup.voters(), names(&not)),
             ));
         }
         if !budget.has_majority(|node| self.acts(node) && !budget.is_forgetful(node))
             && self.watch.cluster.controller.is_none_or(|(_, leader)| !self.acts(leader))
         {
-            return Some((StuckClass::NoQuorum, "too many controllers have forgotten what was committed".to_owned()));
+            return Some((StuckClass::NoQuorum, "too many controllers have lost committed metadata".to_owned()));
         }
         None
     }
@@ -122,7 +122,7 @@ impl StuckFacts<'_> {
         let what = if !self.within.contains(&host) {
             "is frozen"
         } else if self.is_corrupt(node) {
-            "holds corrupt bytes"
+            "has corrupt data"
         } else if !self.up.contains(&host) {
             "does not stay up"
         } else {
@@ -146,8 +146,8 @@ impl StuckFacts<'_> {
                 .map(|id| host_of(*id))
                 .collect();
             return (!corrupt.is_empty()).then(|| {
-                let who = if corrupt == [host_of(leader)] { "the leader" } else { "of its replicas" };
-                (StuckClass::RottenData, format!("{who} {} holds corrupt bytes", corrupt.join(", ")))
+                let who = if corrupt == [host_of(leader)] { "the leader" } else { "the replica on" };
+                (StuckClass::RottenData, format!("{who} {} has corrupt data", corrupt.join(", ")))
             });
         }
         let is_missing = |id: &NodeId| self.watch.missing.contains(partition, *id);
@@ -157,7 +157,7 @@ impl StuckFacts<'_> {
             return Some((
                 StuckClass::NoEligibleLeader,
                 format!(
-                    "last in-sync replica: {} has lost its log; only `keep = \"nothing\"` accepts that",
+                    "last in-sync replica: {} has lost its log; only `keep = \"nothing\"` allows this",
                     host_of(*id)
                 ),
             ));

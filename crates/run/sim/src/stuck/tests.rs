@@ -140,7 +140,7 @@ fn is(stuck: &Stuck, class: StuckClass, allowed: bool, word: &str) {
 fn an_unexplained_stuck_partition_is_a_bug() {
     for keep in ["committed", "nothing"] {
         let facts = Facts::new(scenario(0, keep, ""), 1, &[1, 2, 3]);
-        is(&facts.partition(), StuckClass::Bug, false, "are there");
+        is(&facts.partition(), StuckClass::Bug, false, "are available");
     }
 }
 
@@ -149,8 +149,13 @@ fn a_lost_quorum_needs_the_scenarios_permission() {
     let frozen = |keep: &str, allow: &str, hosts: &[&str]| {
         Facts::new(scenario(3, keep, allow), 1, &[1, 2, 3]).frozen(hosts).partition()
     };
-    is(&frozen("committed", "", &["c1"]), StuckClass::Bug, false, "are there");
-    is(&frozen("committed", "", &["c1", "c2"]), StuckClass::NoQuorum, false, "1 of 3 controllers act: c1 is frozen");
+    is(&frozen("committed", "", &["c1"]), StuckClass::Bug, false, "are available");
+    is(
+        &frozen("committed", "", &["c1", "c2"]),
+        StuckClass::NoQuorum,
+        false,
+        "1 of 3 controllers are available: c1 is frozen",
+    );
     let allow = r#"allow = [{ what = "quorum-loss", why = "two controllers stay away" }]"#;
     is(&frozen("committed", allow, &["c1", "c2"]), StuckClass::NoQuorum, true, "c2 is frozen");
     is(&frozen("nothing", "", &["c1", "c2"]), StuckClass::NoQuorum, true, "c2 is frozen");
@@ -159,13 +164,13 @@ fn a_lost_quorum_needs_the_scenarios_permission() {
 #[test]
 fn a_quorum_lost_to_rot_is_rotten_data() {
     let two = Facts::new(scenario(0, "committed", ""), 1, &[1, 2, 3]).down(&["b1", "b2"]);
-    is(&two.harmed(&[1, 2], Harm::Rot).partition(), StuckClass::RottenData, false, "b1 holds corrupt bytes");
+    is(&two.harmed(&[1, 2], Harm::Rot).partition(), StuckClass::RottenData, false, "b1 has corrupt data");
 }
 
 #[test]
 fn a_forgetful_majority_cannot_elect() {
     let facts = Facts::new(scenario(0, "nothing", ""), 1, &[1, 2, 3]).harmed(&[1, 2], Harm::Wiped);
-    is(&facts.partition(), StuckClass::NoQuorum, true, "have forgotten");
+    is(&facts.partition(), StuckClass::NoQuorum, true, "have lost committed metadata");
 }
 
 #[test]
@@ -173,13 +178,13 @@ fn without_its_last_isr_a_partition_has_no_leader() {
     let facts = |keep: &str, hosts: &[&str]| Facts::new(scenario(1, keep, ""), -1, &[2, 3]).frozen(hosts).partition();
     is(&facts("committed", &["b2", "b3"]), StuckClass::NoEligibleLeader, false, "b2 is frozen, b3 is frozen");
     is(&facts("nothing", &["b2", "b3"]), StuckClass::NoEligibleLeader, true, "last in-sync replica");
-    is(&facts("nothing", &["b3"]), StuckClass::Bug, false, "are there");
+    is(&facts("nothing", &["b3"]), StuckClass::Bug, false, "are available");
 }
 
 #[test]
 fn a_running_isr_member_can_be_elected() {
     let facts = Facts::new(scenario(1, "nothing", ""), -1, &[3]).harmed(&[3], Harm::Unsynced);
-    is(&facts.partition(), StuckClass::Bug, false, "are there");
+    is(&facts.partition(), StuckClass::Bug, false, "are available");
 }
 
 #[test]
@@ -187,11 +192,11 @@ fn a_replica_stopped_by_rot_is_rotten_data() {
     let facts =
         |corrupt: i32, isr: &[i32]| Facts::new(scenario(1, "nothing", ""), 1, isr).rotten(corrupt, "orders-0/0.log");
     let elsewhere = Facts::new(scenario(1, "nothing", ""), 1, &[1, 2, 3]).rotten(1, "orders-1/0.log");
-    is(&elsewhere.partition(), StuckClass::Bug, false, "are there");
+    is(&elsewhere.partition(), StuckClass::Bug, false, "are available");
     is(&facts(1, &[1, 2, 3]).partition(), StuckClass::RottenData, true, "the leader b1");
-    is(&facts(3, &[1, 2]).partition(), StuckClass::RottenData, true, "of its replicas b3");
-    is(&facts(3, &[1, 2, 3]).partition(), StuckClass::Bug, false, "are there");
-    is(&facts(3, &[1, 2, 3]).down(&["b3"]).partition(), StuckClass::RottenData, true, "of its replicas b3");
+    is(&facts(3, &[1, 2]).partition(), StuckClass::RottenData, true, "the replica on b3");
+    is(&facts(3, &[1, 2, 3]).partition(), StuckClass::Bug, false, "are available");
+    is(&facts(3, &[1, 2, 3]).down(&["b3"]).partition(), StuckClass::RottenData, true, "the replica on b3");
 }
 
 #[test]

@@ -88,7 +88,7 @@ impl<'a> Driver<'a> {
         if !live.has_worked_since(Time::ZERO, false)
             && self.scenario.why_not_owed(Requirement::Work(&idle.name.value)).is_none()
         {
-            self.timeline.inconclusive_reasons.push(format!("{} did not begin to work", idle.name.value));
+            self.timeline.inconclusive_reasons.push(format!("{} did not start to produce or consume", idle.name.value));
         }
         true
     }
@@ -141,7 +141,7 @@ impl<'a> Driver<'a> {
         }
         // A seed may draw faults in vain.
         if *cases != Cases::Random && !lock(traffic).cases(name).iter().any(|row| row.end.had_effect()) {
-            self.timeline.inconclusive_reasons.push("no case had an effect".to_owned());
+            self.timeline.inconclusive_reasons.push("no fault case had an effect".to_owned());
         }
         true
     }

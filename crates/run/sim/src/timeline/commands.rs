@@ -78,7 +78,9 @@ impl Driver<'_> {
             Request::Client(name) => Response::Client { host: self.add_instance(&name, queue)? },
             Request::Export => Response::Scenario(export(&self.timeline.current_plan, queue.own_phases, self.played())),
             Request::Verdict => {
-                let ends_itself = || ErrorKind::Refused.because("this run ends by itself, and then gives its verdict");
+                let ends_itself = || {
+                    ErrorKind::Refused.because("this run has a fixed length, and gives its verdict only when it ends")
+                };
                 queue.verdict.as_ref().ok_or_else(ends_itself)?.notify_one();
                 // They have no processes that could end.
                 let suites = self.timeline.current_plan.programs.iter().filter(|program| program.life == Life::Once);
@@ -93,7 +95,8 @@ impl Driver<'_> {
             }
             Request::Wait { event, since, timeout_ns } => {
                 if queue.waits.len() >= WAITS_MAX {
-                    return Err(ErrorKind::Refused.because(format!("{WAITS_MAX} waits have not ended yet")));
+                    return Err(ErrorKind::Refused
+                        .because(format!("too many pending `wait` commands; the limit is {WAITS_MAX}")));
                 }
                 if let Since::Fault(label) = &since {
                     self.fault_status(label)?;
@@ -138,7 +141,7 @@ impl Driver<'_> {
             }
             faults::begin_line(self, index).await.err().map(|not_begun| not_begun.to_string())
         } else {
-            Some("the checks must know of this fault from the start: put it into the scenario".to_owned())
+            Some("this fault changes what the checks expect, so it must be declared in the scenario".to_owned())
         };
         if let Some(why) = refusal {
             self.timeline.current_plan.to_mut().faults.pop();
@@ -180,7 +183,10 @@ impl Driver<'_> {
 
     /// The host of the client or the instance with this name. A new one has ports, but no process.
     fn add_instance(&mut self, name: &str, queue: &CommandQueue) -> Result<String, Error> {
-        let bridge = queue.bridge.as_ref().ok_or_else(|| ErrorKind::Refused.because("this run has no ports"))?;
+        let bridge = queue
+            .bridge
+            .as_ref()
+            .ok_or_else(|| ErrorKind::Refused.because("this run does not accept external clients"))?;
         let hosts = [name.to_owned(), format!("{name}-1")];
         if let Some(host) = hosts.into_iter().find(|host| self.timeline.current_plan.program_on(host).is_some()) {
             return Ok(host);
@@ -203,7 +209,7 @@ impl Driver<'_> {
     fn add_client(&mut self, name: &str, keys: &str) -> Result<(String, HostId), Error> {
         let host = format!("{name}-1");
         if self.cluster.id(&host).is_some() {
-            return Err(ErrorKind::Refused.because(format!("there is a host {host} already")));
+            return Err(ErrorKind::Refused.because(format!("host {host} already exists")));
         } else if self.timeline.current_plan.programs.len() >= CLIENTS_MAX {
             return Err(ErrorKind::Refused.because(format!("a run has at most {CLIENTS_MAX} clients")));
         }

@@ -183,7 +183,7 @@ impl Driver<'_> {
     }
 
     fn missed(&mut self, index: usize, host: &str) {
-        self.timeline.miss(index, format!("waited for an effect on {host} that did not come"));
+        self.timeline.miss(index, format!("never triggered: {host} did not reach the crash point"));
     }
 
     /// The fault ends, so crashes and restarts that have not happened are cancelled.

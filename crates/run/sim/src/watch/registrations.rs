@@ -69,15 +69,15 @@ impl Registrations {
     pub fn cause(&self, broker: NodeId, now: Time, why: &str, calm: Duration) -> Option<&'static str> {
         let life = self.lives.get(&broker)?;
         if ExitCause::Superseded.is_in(why) {
-            return life.has_rival.then_some("a registration of its former process arrived late");
+            return life.has_rival.then_some("a registration request from the broker's previous process arrived late");
         }
         if !ExitCause::RegistrationTimedOut.is_in(why) || now < life.started_at + self.timeout {
             return None;
         }
         // A new controller gives the former process a whole session.
         if calm < (self.timeout / 2).max(2 * self.session) {
-            return Some("faults left it too little time");
+            return Some("faults left the broker too little time to register");
         }
-        self.leaders.is_empty().then_some("no controller leads")
+        self.leaders.is_empty().then_some("there was no active controller")
     }
 }

@@ -103,8 +103,8 @@ fn a_failover_is_checked_exported_and_replayed() {
     assert!(verdict.contains("not judged: app, billing"), "{verdict}");
     let (code, printed) = served.end();
     assert_eq!(code, Some(0), "{printed}");
-    served.ctl("status", 6, "still run?");
-    served.workdir.run(&format!("replay {}", folder(&printed)), 0, "as it was");
+    served.ctl("status", 6, "still running?");
+    served.workdir.run(&format!("replay {}", folder(&printed)), 0, "as before");
 }
 
 #[test]
@@ -180,7 +180,7 @@ expect = { safety = "all" }"#;
     let printed = text(&output.stdout);
     let run = folder(&printed);
     let log = workdir.read(&format!("{run}/app-1.log"));
-    assert!(log.contains("b2  fenced") && log.contains("ends by itself"), "{log}");
+    assert!(log.contains("b2  fenced") && log.contains("has a fixed length"), "{log}");
     let url = workdir.read("url");
     let token = url.trim().rsplit('/').next().unwrap();
     for file in
@@ -191,7 +191,7 @@ expect = { safety = "all" }"#;
         assert!(!String::from_utf8_lossy(&bytes).contains(token), "{file:?}");
     }
     assert!(!printed.contains(token), "{printed}");
-    workdir.run(&format!("replay {run}"), output.status.code().unwrap(), "as it was");
+    workdir.run(&format!("replay {run}"), output.status.code().unwrap(), "as before");
 }
 
 #[test]

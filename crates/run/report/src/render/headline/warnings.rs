@@ -18,8 +18,13 @@ use crate::verdict::work::OWES_ONE_IN;
 /// What reaches less far into a phase is not worth a warning.
 const REACH_NS: u64 = 100_000_000;
 
-/// In order of importance: harm and its causes, then what the run did not test, then distorted measurements.
+/// In order of importance.
 pub(super) fn of(result: &RunResult) -> Vec<String> {
+    [of_outcome(result), of_measurements(result)].concat()
+}
+
+/// Harm and its causes, then what the run did not test.
+pub(crate) fn of_outcome(result: &RunResult) -> Vec<String> {
     let mut warnings = Vec::new();
     if result.is_plant_unreached
         && let Some(plant) = &result.plant
@@ -37,7 +42,12 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
     warnings.extend(left_out(result));
     warnings.extend(result.users.iter().map(ToString::to_string));
     warnings.extend(unfinished_records(result));
+    warnings
+}
 
+/// The metrics of single phases and groups that are distorted by events outside of them.
+pub(crate) fn of_measurements(result: &RunResult) -> Vec<String> {
+    let mut warnings = Vec::new();
     let rows = &result.measured.phases;
     let several = rows.iter().any(|row| row.load != rows[0].load);
     for window in result.windows.iter().filter(|window| window.measured) {

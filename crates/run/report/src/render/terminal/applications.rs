@@ -22,7 +22,7 @@ pub(super) fn applications(out: &mut String, result: &RunResult, style: Style) {
             failures.push(format!("{} went to the dead-letter topic", counted(row.dead_letters, "record")));
         }
         if row.skipped > 0 {
-            failures.push(format!("members gave up {}", counted(row.skipped, "record")));
+            failures.push(format!("members skipped {} after failed retries", counted(row.skipped, "record")));
         }
         if !failures.is_empty() {
             say(out, "  failures ", &format!("{}: {}", row.group, failures.join("; ")));

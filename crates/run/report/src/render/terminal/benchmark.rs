@@ -12,7 +12,7 @@ pub(super) fn benchmark(out: &mut String, result: &RunResult, style: Style) {
     let Some(metrics) = &result.benchmark else { return };
     let rate = |per_s: f64| format!("{per_s:.1} msg/s / {:.1} MB/s", per_s * metrics.layout.message_size as f64 / MIB);
     let length = duration(metrics.time.end - metrics.time.start);
-    push(out, &format!("OpenMessaging's figures of all topics, over the {length} that were measured"));
+    push(out, &format!("OpenMessaging Benchmark metrics for all topics, measured over {length}"));
     let errors = metrics.per_s(|sample| sample.errors);
     push(out, &format!("  Pub rate   {}   Pub err {errors:.1} err/s", rate(metrics.per_s(|sample| sample.published))));
     let backlog = metrics.backlogs().last().map_or(0.0, |records| *records as f64 / 1e3);
@@ -29,9 +29,17 @@ pub(super) fn benchmark(out: &mut String, result: &RunResult, style: Style) {
         }
     }
     table(out, &["ms", "avg", "50%", "75%", "95%", "99%", "99.9%", "99.99%", "Max"], &rows, 1);
-    push(out, &style.dim("  Both count from when a record was due, or at full speed from when it entered the buffer."));
+    push(
+        out,
+        &style.dim("  Latency starts at a record's scheduled send time (at the maximum rate: when it is buffered)."),
+    );
     if censored > 0 {
-        push(out, &style.dim("  They are lower bounds: records that never arrived count with their age at the end."));
+        push(
+            out,
+            &style.dim(
+                "  These are lower bounds: a record that never arrived counts with its age at the end of the run.",
+            ),
+        );
     }
     out.push('\n');
 }

@@ -3,7 +3,7 @@
 use history::grouped;
 
 use crate::render::terminal::page::{Style, WIDTH, printed, push, story_time};
-use crate::result::{RunResult, SloVerdict, ViolationRow};
+use crate::result::{RunResult, SloRow, SloVerdict, StoryRow, ViolationRow};
 use crate::text::format::{count, duration, words_of, wrap};
 use crate::verdict::reason::Verdict;
 
@@ -18,19 +18,23 @@ pub(super) fn failure(out: &mut String, slug: &str, violation: &ViolationRow, st
         }
     }
     if violation.count > 1 {
-        push(out, &format!("  {:<8} {} in all, this is the first", "count", grouped(violation.count.cast_signed())));
+        push(out, &format!("  {:<8} {} in total; this is the first", "count", grouped(violation.count.cast_signed())));
     }
     for (index, line) in violation.story.iter().enumerate() {
         let head =
             format!("  {:<8} {:>9}  {:<6} ", if index == 0 { "story" } else { "" }, story_time(line.at_ns), line.host);
-        let mut words = words_of(&line.text);
-        if line.first_wrong {
-            words.push("<- first wrong step".to_owned());
-        }
-        for text in wrap(&head, &words, " ", WIDTH) {
-            let text = if line.first_wrong { style.bold(&text) } else { text };
-            push(out, &text);
-        }
+        timeline_step(out, &head, line, style);
+    }
+}
+
+pub(super) fn timeline_step(out: &mut String, head: &str, step: &StoryRow, style: Style) {
+    let mut words = words_of(&step.text);
+    if step.first_wrong {
+        words.push("<- first violation".to_owned());
+    }
+    for text in wrap(head, &words, " ", WIDTH) {
+        let text = if step.first_wrong { style.bold(&text) } else { text };
+        push(out, &text);
     }
 }
 
@@ -54,7 +58,7 @@ pub(super) fn core(out: &mut String, result: &RunResult, style: Style) {
     let Some(core) = &result.core else { return };
     let bound = duration(core.bound.total_ns);
     let how = match core.took_ns {
-        Some(took) => format!("recovered after {} of {bound}", duration(took)),
+        Some(took) => format!("recovered after {} (limit {bound})", duration(took)),
         None => format!("not recovered within {bound}"),
     };
     let mut words = words_of(&format!("{} {how}", core.hosts.join(", ")));
@@ -83,7 +87,7 @@ pub(super) fn stuck(out: &mut String, result: &RunResult, style: Style) {
     for row in result.stuck.iter().take(STUCK_LINES) {
         let allowed = if row.allowed { " (allowed)" } else { "" };
         let whom = row.partition.as_deref().unwrap_or("the cluster");
-        let when = if row.phase == "core" { " in the core" } else { "" };
+        let when = if row.phase == "core" { " while only the core hosts were healed" } else { "" };
         // Results of earlier releases have `bug` without a broken check.
         let class = row.class_given(result.violation().is_some());
         let words = words_of(&format!("{whom}{when} — {class}{allowed}: {}", row.why));
@@ -103,20 +107,24 @@ pub(super) fn slos(out: &mut String, result: &RunResult, style: Style) {
     let met = result.slo.iter().filter(|row| row.verdict == SloVerdict::Met).count();
     push(out, &format!("  slo      {met}/{} met", result.slo.len()));
     for row in &result.slo {
-        let (mark, painted) = match row.verdict {
-            SloVerdict::Met => ("✓", style.good("✓")),
-            SloVerdict::Missed => ("✗", style.bad("✗")),
-            SloVerdict::Allowed => ("~", "~".to_owned()),
-            SloVerdict::NoSamples | SloVerdict::NotJudged => ("?", style.dim("?")),
-        };
-        let left = row.expr.split(&format!(" {} ", row.op)).next().unwrap_or(&row.expr).to_owned();
-        let mut words = vec![left, row.value.clone(), row.op.clone(), row.limit.clone()];
-        if let Some(why) = &row.why {
-            words.push(format!("— {why}"));
-        }
-        for line in wrap(&format!("           {mark} "), &words_of(&words.join(" ")), " ", WIDTH) {
-            push(out, &line.replacen(mark, &painted, 1));
-        }
+        slo(out, "", row, style);
+    }
+}
+
+pub(super) fn slo(out: &mut String, label: &str, row: &SloRow, style: Style) {
+    let (mark, painted) = match row.verdict {
+        SloVerdict::Met => ("✓", style.good("✓")),
+        SloVerdict::Missed => ("✗", style.bad("✗")),
+        SloVerdict::Allowed => ("~", "~".to_owned()),
+        SloVerdict::NoSamples | SloVerdict::NotJudged => ("?", style.dim("?")),
+    };
+    let left = row.expr.split(&format!(" {} ", row.op)).next().unwrap_or(&row.expr).to_owned();
+    let mut words = vec![left, row.value.clone(), row.op.clone(), row.limit.clone()];
+    if let Some(why) = &row.why {
+        words.push(format!("— {why}"));
+    }
+    for line in wrap(&format!("  {label:<8} {mark} "), &words_of(&words.join(" ")), " ", WIDTH) {
+        push(out, &line.replacen(mark, &painted, 1));
     }
 }
 

@@ -74,22 +74,22 @@ impl Checks<'_> {
         });
         let held = self.held().count();
         let mut text = match held + violations.clone().count() {
-            0 => "none judged".to_owned(),
-            all => format!("{held}/{all} held, items judged {}", count(self.held().map(|held| held.judged).sum())),
+            0 => "nothing checked".to_owned(),
+            all => format!("{held}/{all} held, items checked {}", count(self.held().map(|held| held.judged).sum())),
         };
         text.push_str(&format!(", exempted {}", count(self.excused.iter().map(|exemption| exemption.items).sum())));
         if !self.by_design.is_empty() {
             text.push_str(&format!(", by design {}", count(self.by_design.iter().map(|row| row.items).sum())));
         }
         let (all_exempted, empty) = self.idle();
-        for (checks, what) in [(&all_exempted, "exempted every item"), (&empty, "had nothing to judge")] {
+        for (checks, what) in [(&all_exempted, "exempted every item"), (&empty, "had nothing to check")] {
             if !checks.is_empty() {
                 text.push_str(&format!("; {} {what}", checks.len()));
             }
         }
         let left_out: usize = self.left_out().values().map(Vec::len).sum();
         if left_out > 0 {
-            text.push_str(&format!("; {left_out} not judged"));
+            text.push_str(&format!("; {left_out} not checked"));
         }
         text.push_str(if is_listed { "" } else { " (-v lists all)" });
         for line in wrap("  checks   ", &words_of(&text), " ", WIDTH) {
@@ -145,7 +145,7 @@ impl Checks<'_> {
         }
         for (label, rows) in [("  design   ", self.by_design), ("  exempted ", self.excused)] {
             for Exemption { slug, items, why } in rows {
-                for line in wrap(label, &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
+                for line in wrap(label, &words_of(&format!("{slug}: {}, because {why}", count(*items))), " ", WIDTH) {
                     push(out, &line);
                 }
             }
@@ -164,7 +164,7 @@ impl Checks<'_> {
             told.extend(empty);
         } else if !empty.is_empty() {
             let slugs: Vec<&str> = empty.iter().map(|(slug, _)| *slug).collect();
-            last = Some(format!("{} had nothing to judge (-v says why)", slugs.join(", ")));
+            last = Some(format!("{} had nothing to check (-v says why)", slugs.join(", ")));
         }
         for text in told.iter().map(|(slug, why)| format!("{slug}: {}", printed(why))).chain(last) {
             for line in wrap("  idle     ", &words_of(&text), " ", WIDTH) {

@@ -1,5 +1,6 @@
 //! The context of a run's metrics in a terminal: timeouts, hardware, outages, and records with acks=0 or acks=1.
 
+use crate::measure::circumstances::OutageRow;
 use crate::measure::lower_bounds::LowerBounds;
 use crate::render::terminal::page::{Style, WIDTH, push, seconds};
 use crate::result::RunResult;
@@ -49,13 +50,7 @@ pub(super) fn outages(out: &mut String, result: &RunResult, bounds: &LowerBounds
     let least = if style.verbose { 0 } else { lengths.get(OUTAGES - 1).copied().unwrap_or(0) };
     let shown = result.outages.iter().zip(&bounds.outages).filter(|(outage, _)| outage.longest_ns >= least);
     for (outage, is_bound) in shown {
-        let from = seconds(outage.from_ns);
-        let to = seconds(outage.to_ns);
-        let partitions = outage.partitions;
-        let of = history::counted(outage.of, "partition");
-        let longest = duration(outage.longest_ns);
-        let more = if *is_bound { " or more: not over at the end" } else { "" };
-        push(out, &format!("  outage   {from} to {to}  {partitions} of {of}, up to {longest}{more}"));
+        push(out, &format!("  outage   {}", outage_extent(outage, *is_bound)));
         let most = if style.verbose { usize::MAX } else { CAUSES };
         for cause in outage.causes.iter().take(most) {
             for line in wrap("           ", &words_of(cause), " ", WIDTH) {
@@ -68,22 +63,37 @@ pub(super) fn outages(out: &mut String, result: &RunResult, bounds: &LowerBounds
     }
     let shorter = lengths.iter().filter(|length| **length < least).count();
     if shorter > 0 {
-        push(out, &format!("           and {shorter} shorter ones (-v)"));
+        push(out, &format!("           and {shorter} shorter outages (-v)"));
     }
     if !result.outages.is_empty() {
         out.push('\n');
     }
 }
 
+/// When an outage happened, and how many partitions it affected.
+pub(super) fn outage_extent(outage: &OutageRow, is_bound: bool) -> String {
+    let from = seconds(outage.from_ns);
+    let to = seconds(outage.to_ns);
+    let partitions = outage.partitions;
+    let of = history::counted(outage.of, "partition");
+    let longest = duration(outage.longest_ns);
+    let more = if is_bound { " or more: still ongoing at the end" } else { "" };
+    format!("{from} to {to}  {partitions} of {of}, up to {longest}{more}")
+}
+
 /// How many records with acks=0 or acks=1 are there at the end.
 pub(super) fn acks(out: &mut String, result: &RunResult) {
     for row in &result.acks {
         let how = if row.acks == 0 { "sent" } else { "acknowledged" };
-        let mut text =
-            format!("{}: {} of {} records {how} are there at the end", row.load, count(row.there), count(row.acked));
+        let mut text = format!(
+            "{}: {} of {} {how} records are in the log at the end",
+            row.load,
+            count(row.there),
+            count(row.acked)
+        );
         for (number, what) in [
-            (row.gone(), "gone, which acks=1 allows"),
-            (row.deleted, "deleted with the beginning of their log"),
+            (row.gone(), "lost, which acks=1 allows"),
+            (row.deleted, "deleted (below the log start offset)"),
             (row.unread, "in partitions that could not be read"),
         ] {
             if number > 0 {

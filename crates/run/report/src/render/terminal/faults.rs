@@ -32,8 +32,8 @@ pub(super) fn faults(out: &mut String, result: &RunResult, bounds: &LowerBounds,
     head.extend(["recovered", "dip", "late records"]);
     table(out, &head, &rows.collect::<Vec<_>>(), 3);
     let has_leaders = result.measured.faults.iter().any(|row| row.span.what.contains(FaultSpan::LED));
-    let led = if has_leaders { "; led = partitions led, of all" } else { "" };
-    push(out, &style.dim(&format!("  hits = times it took effect; dip = worst fall in throughput{led}")));
+    let led = if has_leaders { "; led = partitions led / total" } else { "" };
+    push(out, &style.dim(&format!("  hits = times the fault took effect; dip = worst throughput drop{led}")));
     for row in &result.measured.faults {
         if row.span.what.width() > WHAT_WIDTH {
             for line in wrap(&format!("  {} = ", row.span.label), &words_of(&row.span.what), " ", WIDTH) {
@@ -94,8 +94,12 @@ pub(super) fn skipped(out: &mut String, result: &RunResult, style: Style) {
         return;
     }
     let count = |reason: &str| result.skipped.iter().filter(|row| row.reason == reason).count();
-    let reasons =
-        [("budget", "budget"), ("concurrent", "too many at once"), ("nobody", "no host to hit"), ("event", "no event")];
+    let reasons = [
+        ("budget", "over the fault budget"),
+        ("concurrent", "too many at once"),
+        ("nobody", "without a target host"),
+        ("event", "never triggered"),
+    ];
     let words: Vec<String> = reasons
         .iter()
         .map(|(reason, shown)| (count(reason), shown))

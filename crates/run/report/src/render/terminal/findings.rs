@@ -5,11 +5,13 @@ use serde::Serialize;
 
 use crate::render::terminal::checked::failure;
 use crate::render::terminal::checks::Checks;
-use crate::render::terminal::page::{Style, WIDTH, push};
+use crate::render::terminal::notes::say;
+use crate::render::terminal::page::{Style, push};
+use crate::render::terminal::screen::layout::{Priority, Screen, rendered};
+use crate::render::terminal::screen::violation::{add_failure, add_other_violations};
 use crate::result::exemption::Exemption;
 use crate::result::not_checked::{NotChecked, obstacles};
-use crate::result::{CheckOutcome, CheckRow};
-use crate::text::format::{words_of, wrap};
+use crate::result::{CheckOutcome, CheckRow, first_violation};
 use crate::verdict::failure_timeline::check_rows;
 use crate::verdict::reason::{Verdict, VerdictReason};
 
@@ -49,7 +51,7 @@ impl CheckedHistory {
         let doubts: Vec<_> = obstacles(&not_judged, &[]).iter().map(ToString::to_string).collect();
         let (verdict, why) = match findings.broken().count() {
             broken @ 1.. => (Verdict::Safety, VerdictReason::Violations(broken).to_string()),
-            _ if findings.passed() => (Verdict::Pass, "black-box checks only".to_owned()),
+            _ if findings.passed() => (Verdict::Pass, "client-side (black-box) checks only".to_owned()),
             _ if !doubts.is_empty() => (Verdict::Inconclusive, doubts.join("; ")),
             _ if unread.is_empty() => (Verdict::Inconclusive, VerdictReason::NothingChecked.to_string()),
             _ => (Verdict::Inconclusive, "acknowledged records were not read back".to_owned()),
@@ -82,21 +84,50 @@ impl CheckedHistory {
         };
         checks.list(&mut out, style);
         checks.brief(&mut out, style, true);
-        if !self.unread.is_empty() {
-            let mut names = self.unread[..self.unread.len().min(NAMED)].join(", ");
-            if self.unread.len() > NAMED {
-                names += &format!(" and {} more", self.unread.len() - NAMED);
-            }
-            let text = format!(
-                "{names}: no complete `read_back`, with transactions also one with `read_committed` from the same start"
-            );
-            for line in wrap("  unread   ", &words_of(&text), " ", WIDTH) {
-                push(&mut out, &line);
-            }
-        }
+        self.write_unread(&mut out);
         let word = self.verdict.word();
         let word = if self.verdict == Verdict::Pass { style.good(word) } else { style.bad(word) };
         push(&mut out, &format!("{word}   {subject}  {}", self.why));
         out
+    }
+
+    /// The verdict on `subject`, the first violation, and what could not be checked.
+    pub fn screen(&self, subject: &str, style: Style) -> Screen {
+        let mut screen = Screen::new(self.verdict, &self.why, subject, style);
+        let failure = first_violation(&self.checks).map(|(check, violation)| (check.slug.as_str(), violation));
+        if let Some(failure) = failure {
+            add_failure(&mut screen, failure);
+        }
+        add_other_violations(&mut screen, &self.checks, failure.map(|(check, _)| check));
+
+        let passed = self.checks.iter().filter(|check| matches!(check.outcome, CheckOutcome::Held { .. }));
+        let passed: Vec<&str> = passed.map(|check| check.slug.as_str()).collect();
+        screen.add_labelled(Priority::Answer, "passed", &passed.join(", "));
+
+        screen.add_list(Priority::Decisive, "warning", &rendered(|out| self.write_unread(out)));
+        for row in &self.not_judged {
+            let priority = if row.prevents_pass { Priority::Cause } else { Priority::Detail };
+            screen.add_item(priority, "warning", "warning", &format!("not checked by {row}"));
+        }
+        if self.verdict == Verdict::Inconclusive {
+            let hint = "docs/reference/history.md says which lines each check needs";
+            screen.add_labelled(Priority::Cause, "hint", hint);
+        }
+        screen
+    }
+
+    fn write_unread(&self, out: &mut String) {
+        if self.unread.is_empty() {
+            return;
+        }
+        let mut names = self.unread[..self.unread.len().min(NAMED)].join(", ");
+        if self.unread.len() > NAMED {
+            names += &format!(" and {} more", self.unread.len() - NAMED);
+        }
+        let text = format!(
+            "{names}: no complete `read_back` in the history. A partition with transactions also needs a \
+             `read_committed` read-back from the same offset"
+        );
+        say(out, "  unread   ", &text);
     }
 }

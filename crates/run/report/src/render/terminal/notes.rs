@@ -43,7 +43,7 @@ pub(super) fn unread(out: &mut String, result: &RunResult) {
         let terms: Vec<String> =
             terms.iter().map(|(it, what)| format!("{} {what}", grouped(it.cast_signed()))).collect();
         let text =
-            format!("{}: of {} of {}, {}", row.reader, counted(row.acked, "record"), row.topic, terms.join(", "));
+            format!("{}: of {} in {}, {}", row.reader, counted(row.acked, "record"), row.topic, terms.join(", "));
         say(out, if row.expired > 0 { "  expired  " } else { "  unread   " }, &text);
     }
 }
@@ -70,11 +70,11 @@ pub(super) fn losses(out: &mut String, result: &RunResult) {
     }
     let mut text = format!("{} of the acknowledged records", grouped(result.measured.lost.cast_signed()));
     if result.keep == "nothing" && result.measured.lost > 0 && result.verdict != Verdict::Safety {
-        text.push_str(" (legal here: keep = \"nothing\")");
+        text.push_str(" (allowed by keep = \"nothing\")");
     }
     if !result.losses.is_empty() {
         let copies = grouped(result.losses.iter().map(|loss| loss.to - loss.from).sum());
-        text.push_str(&format!("; power failures or damage took {copies} copies from the logs of replicas"));
+        text.push_str(&format!("; replicas lost {copies} record copies to power failures or corruption"));
     }
     say(out, "  lost     ", &text);
 }

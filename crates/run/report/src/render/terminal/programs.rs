@@ -3,6 +3,7 @@
 use history::counted;
 
 use crate::render::headline::Headline;
+use crate::render::terminal::metrics;
 use crate::render::terminal::notes::say;
 use crate::render::terminal::page::{Style, WIDTH, printed, push, seconds, story_time};
 use crate::result::programs::{Activity, Commits, GroupProtocol, ProgramRow};
@@ -34,7 +35,8 @@ pub(super) fn findings(out: &mut String, result: &RunResult, style: Style) {
     }
     for program in &result.programs {
         out.push('\n');
-        row(out, program, style);
+        row(out, program);
+        warnings(out, program, style);
     }
     if !result.programs.is_empty() {
         for user in &result.users {
@@ -58,7 +60,7 @@ fn evidence(out: &mut String, violation: &ViolationRow, with_story: bool, style:
     }
 }
 
-fn row(out: &mut String, program: &ProgramRow, style: Style) {
+pub(super) fn row(out: &mut String, program: &ProgramRow) {
     let mut what = vec![counted(program.hosts.len(), "instance"), counted(program.activity.requests, "request")];
     what.extend(activity(&program.activity));
     say(out, &format!("  {:<8} ", program.name.escape_debug().to_string()), &what.join("; "));
@@ -76,6 +78,9 @@ fn row(out: &mut String, program: &ProgramRow, style: Style) {
             }
         }
     }
+}
+
+fn warnings(out: &mut String, program: &ProgramRow, style: Style) {
     for (head, texts) in [("  warning  ", &program.warnings), ("  unjudged ", &program.unjudged)] {
         let shown = if style.verbose { texts.len() } else { texts.len().min(SHOWN) };
         for text in &texts[..shown] {
@@ -89,7 +94,7 @@ fn row(out: &mut String, program: &ProgramRow, style: Style) {
 
 /// What a program did, in a few phrases.
 fn activity(activity: &Activity) -> Vec<String> {
-    let reads = activity.reads.iter().map(|it| format!("read {} of {}", counted(it.records, "record"), it.topic));
+    let reads = activity.reads.iter().map(|it| format!("read {} from {}", counted(it.records, "record"), it.topic));
     let groups = activity.groups.iter().map(|group| {
         let session = format!("session {}", duration(group.session_ms * 1_000_000));
         let members = if group.protocol == GroupProtocol::Manual { "no members" } else { &session };
@@ -135,10 +140,14 @@ pub(super) fn surroundings(out: &mut String, result: &RunResult, headline: &Head
         words.push(format!("{} more (-v)", faults.len() - SHOWN));
     }
     say(out, "  faults   ", &if faults.is_empty() { "none".to_owned() } else { words.join(" · ") });
+    cluster(out, result, headline);
+}
+
+pub(super) fn cluster(out: &mut String, result: &RunResult, headline: &Headline) {
     let of_cluster = result.checks.iter().filter(|check| !check.is_of_programs());
     let held = of_cluster.filter(|check| matches!(check.outcome, CheckOutcome::Held { .. })).count();
     let mut words = vec![format!("{} held", counted(held, "check"))];
-    words.extend(headline.figures.iter().map(|metric| format!("{} {}", metric.name, metric.value)));
+    words.extend(metrics::phrases(headline));
     for line in wrap("  cluster  ", &words, " · ", WIDTH) {
         push(out, &line);
     }

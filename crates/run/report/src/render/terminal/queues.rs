@@ -26,7 +26,7 @@ pub(super) fn queues(out: &mut String, result: &RunResult, bounds: &LowerBounds)
             ));
         }
         if queue.is_drained == Some(false) {
-            notes.push(format!("{name}: its coordinator did not report a lag of 0 at the end of the run"));
+            notes.push(format!("{name}: the group coordinator did not report a lag of 0 at the end of the run"));
         }
         let mut row = vec![name, count(queue.lag_max()), micros(reader.e2e.p99_us, &reader.e2e, *is_bound)];
         row.extend([queue.deliveries, queue.redelivered, queue.accepted].map(count));

@@ -19,13 +19,15 @@ pub(super) fn racks(out: &mut String, result: &RunResult) {
     table(out, &["between racks", "MB/s", "of its bytes", "GB a month", "cost a month"], &rows, 1);
     if !traffic.without_rack.is_empty() {
         let names = traffic.without_rack.join(", ");
-        say(out, "  ", &format!("not counted, since they stand in no rack (see `racks`): {names}"));
+        say(out, "  ", &format!("not counted, because these hosts have no rack (see `racks`): {names}"));
     }
     let without_price = traffic.links.iter().filter(|link| link.price_per_gb_micros.is_none());
     match Vec::from_iter(without_price.map(|link| format!("{} -> {}", link.from, link.to))) {
         links if links.is_empty() => {}
-        links if links.len() < traffic.links.len() => say(out, "  ", &format!("without a price: {}", links.join(", "))),
-        _ => say(out, "  ", "for the cost, give a price: --set hardware.between_racks.price=0.02/GB"),
+        links if links.len() < traffic.links.len() => {
+            say(out, "  ", &format!("links without a price: {}", links.join(", ")))
+        }
+        _ => say(out, "  ", "to see the cost, set a price: --set hardware.between_racks.price=0.02/GB"),
     }
     out.push('\n');
 }

@@ -6,7 +6,7 @@ use collections::StableSort;
 use history::counted;
 use protocol::ApiKey;
 
-use crate::measure::responses::{BrokerRow, ErrorRow, Responses};
+use crate::measure::responses::{BrokerRow, ErrorRow, Responses, ThrottleRow};
 use crate::render::terminal::notes::say;
 use crate::render::terminal::page::{Style, micros, push, seconds, table};
 use crate::result::RunResult;
@@ -24,18 +24,21 @@ pub(super) fn responses(out: &mut String, result: &RunResult, style: Style, has_
     }
     errors(out, &responses.errors, style);
     for row in &responses.throttled {
-        let text = format!(
-            "{} for {}, by {} with a throttle time of up to {}",
-            row.load.escape_debug(),
-            duration(row.throttled_ns),
-            counted(row.responses, "response"),
-            duration(row.longest_ns)
-        );
-        say(out, "  throttled  ", &text);
+        say(out, "  throttled  ", &throttling(row));
     }
     if !responses.throttled.is_empty() {
         out.push('\n');
     }
+}
+
+pub(super) fn throttling(row: &ThrottleRow) -> String {
+    format!(
+        "{} for {} in total ({} with a throttle time of up to {})",
+        row.load.escape_debug(),
+        duration(row.throttled_ns),
+        counted(row.responses, "response"),
+        duration(row.longest_ns)
+    )
 }
 
 /// Without `-v` only Produce is shown, and of many brokers the slowest.

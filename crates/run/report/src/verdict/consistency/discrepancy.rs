@@ -4,9 +4,9 @@ use crate::text::format::duration;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Discrepancy {
-    #[error("{load}: {sent} sent, {outcomes} outcomes in its rows")]
+    #[error("{load}: {sent} sent, {outcomes} outcomes in the phase table")]
     Outcomes { load: String, sent: u64, outcomes: u64 },
-    #[error("{load}: {sent} sent, {} = {acked} + {failed} + {open}", acked + failed + open)]
+    #[error("{load}: {sent} sent, {} = {acked} + {failed} + {open} in the time series", acked + failed + open)]
     OutcomesInSeries { load: String, sent: u64, acked: u64, failed: u64, open: u64 },
     #[error("open sends: {in_history} in the history, {counted} counted during the run")]
     OpenSends { in_history: u64, counted: u64 },
@@ -23,9 +23,9 @@ pub(super) enum Discrepancy {
     Reader { reader: String, topic: String, acked: u64, terms: Vec<(u64, &'static str)>, read: u64, lag: u64 },
     #[error("{group} has a lag of {lag} at the end, and {shown} in lag.csv")]
     GroupLag { group: String, lag: u64, shown: u64 },
-    #[error("{phase} ended at a lag of {lag}, and allows {allowed}")]
+    #[error("{phase} ended at a lag of {lag}, but its target is {allowed}")]
     NotDrained { phase: String, lag: u64, allowed: u64 },
-    #[error("{fault} recovered after {}, beside a standstill of {}", duration(*.recover_ns), duration(*.longest_ns))]
+    #[error("{fault} recovered after {}, but a stall lasted {}", duration(*.recover_ns), duration(*.longest_ns))]
     Standstill { fault: String, recover_ns: u64, longest_ns: u64 },
     #[error(
         "{fault} recovered after {}, but {who} stalled from {} to {}",

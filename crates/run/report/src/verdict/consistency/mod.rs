@@ -26,12 +26,15 @@ enum ConsistencyCheck {
 
 const CONSISTENCY_CHECKS: [(&str, ConsistencyCheck); 7] = [
     ("sent = acknowledged + failed + open", ConsistencyCheck::Always(sums::sends_add_up)),
-    ("series add up to phases", ConsistencyCheck::Always(sums::series_add_up)),
+    ("time series add up to the phase totals", ConsistencyCheck::Always(sums::series_add_up)),
     ("percentiles are ordered", ConsistencyCheck::Always(tables::percentiles_are_ordered)),
-    ("an SLO has the value of the tables", ConsistencyCheck::Always(tables::slos_match)),
+    ("SLO values match the report tables", ConsistencyCheck::Always(tables::slos_match)),
     ("acknowledged = read + expired + lag", ConsistencyCheck::NeedsRecords(readers::records_add_up)),
-    ("`until` ends a phase only at its lag", ConsistencyCheck::NeedsRecords(readers::drained_phases_have_no_lag)),
-    ("nothing has recovered while it is stalled", ConsistencyCheck::Always(recovery::nothing_is_stalled)),
+    (
+        "`until` ends a phase only at the target lag",
+        ConsistencyCheck::NeedsRecords(readers::drained_phases_have_no_lag),
+    ),
+    ("no recovery is reported during a stall", ConsistencyCheck::Always(recovery::nothing_is_stalled)),
 ];
 
 /// A sentence for each failed consistency check.
@@ -44,7 +47,9 @@ pub(crate) fn broken(input: &ConsistencyInput<'_>) -> Vec<String> {
             (ConsistencyCheck::NeedsRecords(_), Source::Counts(_)) => continue,
         };
         if let Err(discrepancy) = checked {
-            sentences.push(format!("a bug of simctl broke the law \"{name}\": {discrepancy}"));
+            sentences.push(format!(
+                "internal error in simctl: the metrics failed the consistency check \"{name}\": {discrepancy}"
+            ));
         }
     }
     sentences

@@ -119,7 +119,7 @@ fn an_slo_that_differs_from_its_table_fails_a_consistency_check() {
         it.measured.phases[2].acked -= 1;
         it.measured.phases[2].failed += 1;
     });
-    assert_breaks("an SLO has", "`errors in hurt == 0` has 0, the tables have 1", &said);
+    assert_breaks("SLO values", "`errors in hurt == 0` has 0, the tables have 1", &said);
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn a_phase_that_ends_before_its_lag_is_gone_fails_a_consistency_check() {
         }
     };
     let said = consistency_checks(&troubled(), known, |records| records.drained = &const { [drained(9)] });
-    assert_breaks("`until`", "hurt ended at a lag of 10, and allows 9", &said);
+    assert_breaks("`until`", "hurt ended at a lag of 10, but its target is 9", &said);
     assert!(consistency_checks(&troubled(), known, |records| records.drained = &const { [drained(10)] }).is_empty());
     // Only what was acknowledged before the player's look counts.
     let mut last_acked_ns = 0;
@@ -168,10 +168,10 @@ fn a_phase_that_ends_before_its_lag_is_gone_fails_a_consistency_check() {
 
 #[test]
 fn a_recovery_in_a_standstill_fails_a_consistency_check() {
-    let check = "nothing has recovered";
+    let check = "no recovery is reported";
     assert_breaks(
         check,
-        "after 0, beside a standstill of 9.90s",
+        "after 0, but a stall lasted 9.90s",
         &changed(|it| it.measured.faults[0].recover_ns = Some(0)),
     );
     // The records show it even if the row's other metrics agree.
@@ -204,8 +204,8 @@ fn each_consistency_check_of_counts_breaks_if_one_metric_is_changed() {
         it.phases[2].acked -= 1;
         it.phases[2].failed += 1;
     });
-    assert_breaks("an SLO has", "has 0, the tables have 1", &said);
-    assert_breaks("nothing has recovered", "a standstill of 9.90s", &changed(|it| it.faults[0].recover_ns = Some(0)));
+    assert_breaks("SLO values", "has 0, the tables have 1", &said);
+    assert_breaks("no recovery is reported", "a stall lasted 9.90s", &changed(|it| it.faults[0].recover_ns = Some(0)));
 }
 
 #[test]

@@ -99,7 +99,7 @@ fn not_begun(line: &FaultLine, result: &RunResult) -> Option<String> {
         return Some(format!("was left out: {}", skipped.why));
     }
     Some(match &line.on {
-        Some(trigger) => format!("never began: it follows `{}`", trigger.event.value),
-        None => "never began: the phases ended before its time".to_owned(),
+        Some(trigger) => format!("never began: it is triggered by `{}`", trigger.event.value),
+        None => "never began: the last phase ended before the fault's start time".to_owned(),
     })
 }

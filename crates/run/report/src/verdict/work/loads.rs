@@ -78,7 +78,7 @@ fn lack(input: &WorkInput<'_>, result: &RunResult, index: usize) -> Option<Missi
         Work::Fuzzer { .. } => match input.loads {
             LoadSource::Records { checked_responses, .. } if checked_responses.get(index) > Some(&0) => None,
             _ => {
-                let sentence = format!("`{}` got no response that was judged", load.name.value);
+                let sentence = format!("`{}` got no response that could be checked", load.name.value);
                 Some(MissingWork { sentence, kind: MissingWorkKind::Undone })
             }
         },

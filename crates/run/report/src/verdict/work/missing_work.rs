@@ -25,7 +25,7 @@ pub(super) fn with_refusal(sentence: String, name: &str, result: &RunResult) -> 
     let is_refusal = |trouble| REFUSALS.iter().any(|error| trouble == Trouble::Code(error.code()));
     let refusals = exchanges.errors.iter().filter(|count| is_refusal(count.trouble));
     match refusals.max_by_key(|count| count.times).map(|count| count.trouble.to_string()) {
-        Some(error) if !sentence.contains(&error) => format!("{sentence} (it got {error})"),
+        Some(error) if !sentence.contains(&error) => format!("{sentence} (the broker returned {error})"),
         _ => sentence,
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn lack(row: &ProgramRow) -> Option<&'static str> {
     } else if !row.broken.is_empty() || activity.reads.iter().any(|it| it.records > 0) {
         None
     } else if !activity.reads.is_empty() {
-        Some("read no record")
+        Some("read no records")
     } else if row.held.is_empty() && activity.created.is_empty() {
         Some("neither wrote nor read a record")
     } else {
@@ -58,9 +58,9 @@ fn lack_of_writes(row: &ProgramRow) -> Option<&'static str> {
     if !row.broken.is_empty() || writes.iter().all(|it| it.records == 0 || it.acks == 0) {
         None
     } else if writes.iter().all(|it| it.acked == Some(0)) {
-        Some("had no record acknowledged")
+        Some("had no records acknowledged")
     } else if writes.iter().all(|it| it.committed == Some(0) || it.acked == Some(0) && it.committed.is_none()) {
-        Some("committed no transaction that has a record")
+        Some("committed no transaction that contains records")
     } else {
         None
     }

@@ -87,7 +87,7 @@ impl Writing {
             return None;
         }
         if self.offered == 0 {
-            return Some(MissingWork { sentence: format!("`{name}` sent no record"), kind: MissingWorkKind::Unasked });
+            return Some(MissingWork { sentence: format!("`{name}` sent no records"), kind: MissingWorkKind::Unasked });
         }
         let mut lack =
             MissingWork { sentence: format!("no record of `{name}` was acknowledged"), kind: MissingWorkKind::Undone };
@@ -132,7 +132,7 @@ impl Writing {
             return None;
         }
         Some(MissingWork {
-            sentence: format!("no echo of `{}` was answered", load.name.value),
+            sentence: format!("no echo request from `{}` got a response", load.name.value),
             kind: MissingWorkKind::Undone,
         })
     }

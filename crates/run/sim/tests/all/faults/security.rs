@@ -71,5 +71,5 @@ fn the_waits_for_a_quota_are_not_blamed_on_a_harmless_fault() {
     let causes = Vec::from_iter(result.outages.iter().flat_map(|it| &it.causes));
     let is_quota = |cause: &&String| cause.ends_with("a quota throttled the load writers");
     assert!(!causes.is_empty() && causes.iter().all(is_quota), "{causes:?}");
-    assert!(result.why.to_string().contains("1 user waited for a quota"), "{:?}", result.why);
+    assert!(result.why.to_string().contains("1 user throttled by a quota"), "{:?}", result.why);
 }

@@ -1,0 +1,252 @@
+//! Chooses what the screen of one run shows.
+
+use collections::{SortedSet, StableSort};
+use scenario::Scenario;
+use unicode_width::UnicodeWidthStr;
+
+use crate::measure::lower_bounds::{LowerBounds, marked};
+use crate::measure::responses::Responses;
+use crate::measure::{FaultRow, Totals};
+use crate::render::headline::{Headline, warnings};
+use crate::render::terminal::page::{Style, WIDTH, seconds};
+use crate::render::terminal::screen::layout::{Priority, Screen, labelled, paragraph, rendered};
+use crate::render::terminal::screen::violation::{Failure, add_evidence, add_failure, add_other_violations};
+use crate::render::terminal::screen::{hints, settings};
+use crate::render::terminal::{
+    applications, benchmark, checked, circumstances, metrics, notes, programs, queues, racks, responses, sparklines,
+};
+use crate::result::{RunResult, SloVerdict};
+use crate::text::format::{count, duration};
+use crate::verdict::reason::Verdict;
+
+/// This many items of a list are named, or get the list's priority.
+const FIRST_ITEMS: usize = 3;
+
+/// The rates of a shorter phase, such as a drain that had nothing to do, would only mislead.
+const MIN_PHASE_SECONDS: f64 = 0.5;
+
+/// The screen of a run of `plan`. `failure` is the diagnosis of its first violation or crash, if one was made.
+pub fn of_run(result: &RunResult, plan: &Scenario, failure: Option<Failure<'_>>, style: Style) -> Screen {
+    let headline = Headline::of(result);
+    let bounds = LowerBounds::of(result);
+    let failure = failure.or(result.violation().map(|(check, violation)| (check.slug.as_str(), violation)));
+    let mut screen = Screen::new(result.verdict, &headline.reason, &subject(result), style);
+
+    match failure {
+        // The verdict line already names the violation of a program.
+        Some((_, violation)) if result.blames_program() => add_evidence(&mut screen, violation),
+        Some(failure) => add_failure(&mut screen, failure),
+        None => {}
+    }
+    add_other_violations(&mut screen, &result.checks, failure.map(|(check, _)| check));
+    screen.add_gap();
+
+    if result.programs.is_empty() {
+        screen.add(Priority::Always, &rendered(|out| metrics::key_metrics(out, &headline.figures, style)));
+    } else {
+        add_programs(&mut screen, result, &headline);
+    }
+    screen.add_gap();
+
+    if failure.is_none() {
+        add_slos(&mut screen, result);
+        add_hints(&mut screen, result);
+        add_faults(&mut screen, result);
+        add_outage(&mut screen, result, &bounds);
+        add_harm(&mut screen, result);
+        add_limits(&mut screen, result);
+        add_warnings(&mut screen, result);
+    } else {
+        // After a violation, SLOs and warnings about measurements have no meaning.
+        screen.add_list(Priority::Detail, "note", &rendered(|out| checked::crashes(out, result, style)));
+        screen.add_list(Priority::Detail, "note", &rendered(|out| checked::stuck(out, result, style)));
+    }
+    settings::add(&mut screen, result, plan);
+
+    if failure.is_none() && result.programs.is_empty() {
+        add_tables(&mut screen, result, &bounds);
+    }
+    screen
+}
+
+/// For example `kip-101, seed 28, 39.6s simulated, injected bug trunc_to_hw`.
+fn subject(result: &RunResult) -> String {
+    let place = match result.real {
+        Some(_) => format!("on real brokers ({})", result.target),
+        None => "simulated".to_owned(),
+    };
+    let bug = result.plant.as_ref().map(|plant| format!(", injected bug {plant}")).unwrap_or_default();
+    format!("{}, seed {}, {} {place}{bug}", result.scenario, result.seed, seconds(result.virtual_ns))
+}
+
+/// Joins the first phrases, and counts the others.
+fn first_of(mut phrases: Vec<String>) -> String {
+    if phrases.len() > FIRST_ITEMS {
+        let more = phrases.split_off(FIRST_ITEMS).len();
+        phrases.push(format!("and {more} more"));
+    }
+    phrases.join(" · ")
+}
+
+fn add_programs(screen: &mut Screen, result: &RunResult, headline: &Headline) {
+    for program in &result.programs {
+        screen.add_list(Priority::Answer, "note", &rendered(|out| programs::row(out, program)));
+        for warning in &program.warnings {
+            screen.add_item(Priority::Answer, "warning", "warning", warning);
+        }
+        for what in &program.unjudged {
+            screen.add_item(Priority::Answer, "warning", "warning", &format!("not checked: {what}"));
+        }
+    }
+    screen.add(Priority::Always, &rendered(|out| programs::cluster(out, result, headline)));
+}
+
+fn add_slos(screen: &mut Screen, result: &RunResult) {
+    let style = screen.style;
+    let mut rows = Vec::from_iter(&result.slo);
+    rows.stable_sort_by_key(|row| (row.verdict != SloVerdict::Missed, row.verdict == SloVerdict::Met));
+
+    for (index, row) in rows.into_iter().enumerate() {
+        let priority = match row.verdict {
+            _ if index > FIRST_ITEMS => Priority::Detail,
+            SloVerdict::Met => Priority::Answer,
+            _ if index == 0 => Priority::Decisive,
+            _ => Priority::Cause,
+        };
+        let label = if index == 0 { "slo" } else { "" };
+        screen.add_block(priority, &paragraph(|out| checked::slo(out, label, row, style)), Some("SLO"), index > 0);
+    }
+}
+
+fn add_hints(screen: &mut Screen, result: &RunResult) {
+    let missing = result.reached.iter().filter(|row| row.times == 0).map(|row| format!("{} never happened", row.what));
+    screen.add_labelled(Priority::Decisive, "reach", &first_of(missing.collect()));
+
+    if result.verdict == Verdict::Inconclusive {
+        for hint in result.why.0.iter().filter_map(hints::for_reason).collect::<SortedSet<_>>() {
+            screen.add_labelled(Priority::Cause, "hint", hint);
+        }
+    }
+}
+
+fn add_faults(screen: &mut Screen, result: &RunResult) {
+    let end_ns = result.windows.last().map_or(0, |window| window.end_ns);
+    let mut phrases = Vec::new();
+    for FaultRow { span, recover_ns, .. } in &result.measured.faults {
+        let outcome = match recover_ns {
+            _ if span.hits == 0 => ", no effect".to_owned(),
+            _ if span.kind == "roll" => {
+                format!(", took {}", marked(span.end_ns.saturating_sub(span.start_ns), span.end_ns >= end_ns))
+            }
+            Some(nanos @ 1..) => format!(", recovered after {}", duration(*nanos)),
+            _ => String::new(),
+        };
+        phrases.push(format!("{} {}{outcome}", seconds(span.start_ns), span.what));
+    }
+    screen.add_labelled(Priority::Answer, "faults", &first_of(phrases));
+}
+
+/// The longest outage, with its causes.
+fn add_outage(screen: &mut Screen, result: &RunResult, bounds: &LowerBounds) {
+    let outages = result.outages.iter().zip(&bounds.outages);
+    let Some((outage, is_bound)) = outages.max_by_key(|(outage, _)| outage.longest_ns) else { return };
+
+    let mut text = circumstances::outage_extent(outage, *is_bound);
+    if result.outages.len() > 1 {
+        text += &format!(" (the longest of {})", result.outages.len());
+    }
+    screen.add_labelled(Priority::Cause, "outage", &text);
+    for (cause, (label, priority)) in outage.causes.iter().zip([("cause", Priority::Cause), ("", Priority::Extra)]) {
+        screen.add_block(priority, &labelled(label, cause), None, true);
+    }
+}
+
+/// The details behind the key metrics that count failed, lost and unread records.
+fn add_harm(screen: &mut Screen, result: &RunResult) {
+    let style = screen.style;
+    screen.add_list(Priority::Cause, "note", &rendered(|out| checked::stuck(out, result, style)));
+    screen.add_list(Priority::Answer, "note", &rendered(|out| checked::crashes(out, result, style)));
+
+    let losses = result.borders.iter().flatten().map(ToString::to_string);
+    screen.add_labelled(Priority::Cause, "allowed", &first_of(losses.collect()));
+    screen.add_list(Priority::Answer, "note", &rendered(|out| notes::unread(out, result)));
+    screen.add_list(Priority::Answer, "note", &rendered(|out| circumstances::acks(out, result)));
+    screen.add_list(Priority::Answer, "note", &rendered(|out| applications::applications(out, result, style)));
+
+    let Some(exchanges) = &result.exchanges else { return };
+    let responses = Responses::of(exchanges);
+    let throttled = responses.throttled.iter().map(|row| format!("throttled {}", responses::throttling(row)));
+    screen.add_labelled(Priority::Answer, "quota", &first_of(throttled.collect()));
+
+    // Errors that the clients retried successfully did no harm.
+    if Totals::of(&result.measured.phases).errors > 0 || !result.programs.is_empty() {
+        let errors = responses.errors.iter().filter(|row| !row.is_handshake());
+        let errors = errors.map(|row| format!("{}: {} {}x", row.load.escape_debug(), row.error, count(row.times)));
+        screen.add_labelled(Priority::Detail, "errors", &first_of(errors.collect()));
+    }
+}
+
+/// What limits the capacity of a ramp, and what could not be checked on real brokers.
+fn add_limits(screen: &mut Screen, result: &RunResult) {
+    if let Some(limit) = result.measured.ramps.last().and_then(|ramp| ramp.limit.as_ref()) {
+        screen.add_labelled(Priority::Cause, "limit", limit);
+    }
+    if result.real.is_some() {
+        for row in &result.not_judged {
+            screen.add_item(Priority::Detail, "warning", "warning", &format!("not checked by {row}"));
+        }
+    }
+}
+
+fn add_warnings(screen: &mut Screen, result: &RunResult) {
+    let missing_work = warnings::of_idle(result);
+    let important = if result.programs.is_empty() {
+        warnings::of_outcome(result)
+    } else {
+        missing_work.iter().cloned().chain(result.users.iter().map(ToString::to_string)).collect()
+    };
+    for (index, warning) in important.iter().enumerate() {
+        let is_hint = result.verdict == Verdict::Inconclusive && missing_work.last() == Some(warning);
+        let priority = if index < FIRST_ITEMS || is_hint { Priority::Cause } else { Priority::Detail };
+        screen.add_item(priority, "warning", "warning", warning);
+    }
+
+    // A distorted phase may explain a missed SLO.
+    let priority = if result.verdict == Verdict::Pass { Priority::Filler } else { Priority::Detail };
+    if result.programs.is_empty() {
+        for warning in warnings::of_measurements(result) {
+            screen.add_item(priority, "note", "note", &warning);
+        }
+    }
+}
+
+fn add_tables(screen: &mut Screen, result: &RunResult, bounds: &LowerBounds) {
+    let style = screen.style;
+
+    screen.add_gap();
+    screen.add(Priority::Cause, &rendered(|out| benchmark::benchmark(out, result, style)));
+    screen.add_gap();
+    let has_price = result.usage.racks.as_ref().is_some_and(|traffic| traffic.month_cost_micros().is_some());
+    screen.add(if has_price { Priority::Cause } else { Priority::Extra }, &rendered(|out| racks::racks(out, result)));
+
+    // The key metrics already describe a single group that never rebalanced after its start.
+    let groups = &result.measured.groups;
+    let compares_groups = result.delivery.readers.len() > 1 || groups.iter().any(|group| group.rebalances.len() > 1);
+    if compares_groups {
+        screen.add_table(Priority::Answer, &rendered(|out| metrics::groups(out, result, bounds)));
+    }
+    screen.add_table(Priority::Cause, &rendered(|out| queues::queues(out, result, bounds)));
+    screen.add_table(Priority::Answer, &rendered(|out| metrics::hot_partitions(out, result, bounds)));
+
+    let phases = &result.measured.phases;
+    let has_several_loads = phases.iter().any(|row| row.load != phases[0].load);
+    let table = rendered(|out| metrics::phases(out, result, bounds, style, MIN_PHASE_SECONDS));
+    if table.lines().all(|line| line.width() <= WIDTH) {
+        screen.add(if has_several_loads { Priority::Answer } else { Priority::Extra }, &table);
+    }
+
+    screen.add_gap();
+    for (index, line) in rendered(|out| sparklines::sparklines(out, result)).lines().enumerate() {
+        screen.add_block(Priority::Extra, line, None, index > 0);
+    }
+}

@@ -1,0 +1,98 @@
+//! The settings that can decide a verdict, and the limits of the model.
+
+use collections::SortedSet;
+use scenario::setup::unclean_topics;
+use scenario::{Effective, Scenario, Work};
+
+use crate::render::terminal::page::{WIDTH, push};
+use crate::render::terminal::screen::layout::{Priority, Screen, labelled, rendered, shorten};
+use crate::result::RunResult;
+use crate::text::format::{duration, wrap};
+
+/// The key of the note that has the topic configuration which a real cluster reported.
+const TOPICS_NOTE: &str = "topics";
+
+pub(super) fn add(screen: &mut Screen, result: &RunResult, plan: &Scenario) {
+    add_phrases(screen, "settings", &settings(result, plan));
+
+    if let Some(real) = &result.real {
+        for (name, text) in &real.notes {
+            let priority = if name == TOPICS_NOTE { Priority::Decisive } else { Priority::Answer };
+            screen.add_block(priority, &labelled(name, text), Some("note"), false);
+        }
+    } else {
+        add_phrases(screen, "model", &model(result, plan));
+        screen.add_labelled(Priority::Decisive, "scale", &result.scale.sentence().unwrap_or_default());
+        if result.usage.machine.is_some() || !result.measured.ramps.is_empty() {
+            let priority = if result.measured.ramps.is_empty() { Priority::Answer } else { Priority::Decisive };
+            screen.add_labelled(priority, "accuracy", &result.usage.trust);
+        }
+    }
+}
+
+fn add_phrases(screen: &mut Screen, label: &str, phrases: &[String]) {
+    if phrases.is_empty() {
+        return;
+    }
+    let text = rendered(|out| {
+        for line in wrap(&format!("  {label:<8} "), phrases, " · ", WIDTH) {
+            push(out, &line);
+        }
+    });
+    screen.add(Priority::Decisive, &shorten(&text, 3));
+}
+
+fn settings(result: &RunResult, plan: &Scenario) -> Vec<String> {
+    let acks = plan.loads.iter().filter_map(|load| match &load.work {
+        Work::Produce(produce) if produce.acks < 0 => Some("all".to_owned()),
+        Work::Produce(produce) => Some(produce.acks.to_string()),
+        _ => None,
+    });
+    let mut phrases = Vec::from_iter(distinct("acks=", acks));
+
+    // A real cluster has its own defaults, so the scenario does not tell its configuration.
+    if result.real.is_none() && plan.needs_cluster() {
+        let effective = Effective::of(plan);
+        let min_isr = plan.topics.iter().flat_map(|topic| effective.values(topic, "min.insync.replicas"));
+        let replicas = plan.topics.iter().map(|topic| topic.replicas.value.to_string());
+        phrases.extend(distinct("replication factor ", replicas));
+        phrases.extend(distinct("min.insync.replicas=", min_isr));
+        if !unclean_topics(plan).is_empty() {
+            phrases.push("unclean.leader.election.enable=true".to_owned());
+        }
+    }
+
+    if result.keep == "nothing" {
+        phrases.push("data loss allowed (keep = \"nothing\")".to_owned());
+    }
+    phrases.extend(result.allowed.iter().map(|what| format!("allow {what}")));
+    phrases.extend(result.sets.iter().map(|set| format!("--set {set}")));
+    phrases
+}
+
+/// A setting with each value that a load or a topic has: `acks=1/all`.
+fn distinct(name: &str, values: impl Iterator<Item = String>) -> Option<String> {
+    let values = Vec::from_iter(values.collect::<SortedSet<_>>());
+    (!values.is_empty()).then(|| format!("{name}{}", values.join("/")))
+}
+
+fn model(result: &RunResult, plan: &Scenario) -> Vec<String> {
+    let mut phrases = Vec::new();
+    if plan.needs_cluster() {
+        let mode = if plan.cluster.conduct().is_kafka() { "on" } else { "off" };
+        phrases.push(format!("Kafka compatibility mode {mode}"));
+    }
+
+    phrases.push(format!("{} hardware", result.hardware));
+
+    let conditions = &result.conditions;
+    match conditions.timers.as_deref() {
+        Some("fast") => phrases.push("timeouts shorter than Kafka's".to_owned()),
+        Some(_) if conditions.session_ns == conditions.session_of_kafka_ns => {
+            phrases.push("Kafka's timeouts".to_owned())
+        }
+        Some(_) => phrases.push(format!("broker session timeout {}", duration(conditions.session_ns))),
+        None => {}
+    }
+    phrases
+}
