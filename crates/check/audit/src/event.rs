@@ -131,7 +131,7 @@ pub fn partition_of_mut(what: &mut Observation) -> Option<&mut TopicPartition> {
 
 /// The milestone for a replica that is offline because of a log directory.
 pub fn offline_note(partition: &TopicPartition) -> Observation {
-    Observation::Note { what: format!("its replica of {partition} is offline with a log directory") }
+    Observation::Note { what: format!("replica of {partition} is offline: its log directory failed") }
 }
 
 /// The event that starts an `upgrade` fault. The released [`Observation`] has no field for the kind of a fault.
@@ -217,12 +217,12 @@ pub fn describe(what: &Observation) -> String {
         },
         Observation::FaultBegan { what, .. } => what.clone(),
         Observation::FaultEnded { label } => format!("{label} ends"),
-        Observation::FaultStruck { label, what } => format!("{label} strikes {what}"),
+        Observation::FaultStruck { label, what } => format!("{label} hits {what}"),
         Observation::DiskReplaced => "disks replaced".to_owned(),
         Observation::BrokerRunning { epoch } => format!("unfenced, broker epoch {epoch}"),
         Observation::BrokerFenced { epoch } => format!("fenced, broker epoch {epoch}"),
-        Observation::BrokerStopped => "stopped in good order".to_owned(),
-        Observation::Fatal { why } => format!("gives up: {why}"),
+        Observation::BrokerStopped => "shut down cleanly".to_owned(),
+        Observation::Fatal { why } => format!("fatal error: {why}"),
         Observation::QuorumState { role, epoch, leader, voted } => {
             let role = quorum_role_name(*role);
             format!("quorum {role} epoch {epoch} leader {} voted {}", name(*leader), name(*voted))
@@ -262,21 +262,21 @@ pub fn describe(what: &Observation) -> String {
         ),
         Observation::Appended { partition, base, last, leader_epoch, producer, .. } => {
             let producer = producer.map_or(String::new(), |it| {
-                format!(", producer {} epoch {} from record {}", it.id, it.epoch, it.base_sequence)
+                format!(", producer {} epoch {} sequence {}", it.id, it.epoch, it.base_sequence)
             });
             format!("append {partition} {} epoch {leader_epoch}{producer}", range(base.0, last.0))
         }
         Observation::OutOfOrder { partition, batch, .. } => {
             let runtime::observation::ProducerBatch { id, epoch, base_sequence } = batch;
-            format!("refuses {partition} record {base_sequence} of producer {id} epoch {epoch}: out of order")
+            format!("rejects {partition} sequence {base_sequence} of producer {id} epoch {epoch}: out of order")
         }
-        Observation::ProducerIdGiven { id } => format!("gives producer id {id}"),
+        Observation::ProducerIdGiven { id } => format!("allocates producer id {id}"),
         Observation::Truncating { partition, to } => format!("truncates {partition} to {}", to.0),
         Observation::Truncated { partition, from, to, leader_epoch } => {
             format!("truncate {partition} {} -> {} (epoch {leader_epoch})", from.0, to.0)
         }
         Observation::LogOpened { partition, end, clean, .. } => {
-            format!("opens {partition}, log end {}{}", end.0, if *clean { "" } else { " after an unclean stop" })
+            format!("opens {partition}, log end {}{}", end.0, if *clean { "" } else { " after an unclean shutdown" })
         }
         Observation::LogRemoved { partition } => format!("removes its log of {partition}"),
         Observation::LogCleaned { partition, end } => format!("compacts {partition} below {}", end.0),
@@ -311,11 +311,11 @@ pub fn describe(what: &Observation) -> String {
         Observation::ImageApplied { offset, .. } => format!("metadata image at {}", offset.0),
         Observation::ControllerApplied { offset, .. } => format!("controller state at {}", offset.0),
         Observation::EpochRefused { partition, asked, known } => {
-            format!("refuses {partition} epoch {asked}, knows {known}")
+            format!("rejects {partition} epoch {asked}, current epoch is {known}")
         }
         Observation::DiskFault { fault, path, error: true } if fault == "disk_full" => format!("no space for {path}"),
         Observation::DiskFault { fault, path, error: true } => format!("{fault}: EIO for {path}"),
-        Observation::DiskFault { fault, path, error: false } => format!("{fault}: {path} is not what was written"),
+        Observation::DiskFault { fault, path, error: false } => format!("{fault}: {path} is corrupted"),
         Observation::Client { what } | Observation::Note { what } => what.clone(),
     }
 }

@@ -1,10 +1,10 @@
 //! The exemptions that several protocol rules share.
 
 check::reasons! {
-    /// Used by the protocol rules. Covers a missing marker, a missing offset or a refused commit. The item must be of
+    /// Used by the protocol rules. Covers a missing marker, a missing offset or a rejected commit. The item must be of
     /// that topic, or the node must not yet have read of the next topic with that name. Tested by
     /// `markers_dropped_after_deletion`.
-    pub DELETED: ByDesign = "request-topic-deleted", "the topic was deleted";
+    pub DELETED: ByDesign = "request-topic-deleted", "the request's topic was deleted";
     /// Used by the protocol rules. Covers:
     ///
     /// - A last stable offset.
@@ -16,31 +16,32 @@ check::reasons! {
     ///   it.
     pub REMOVED: ByDesign = "batch-removed", "compaction or deletion had removed the batch";
     /// Used by the protocol rules. Covers a last stable offset, and what a leader accepts from that producer.
-    pub EXPIRED: ByDesign = "producer-expired", "the producer had expired";
+    pub EXPIRED: ByDesign = "producer-expired", "the producer's state had expired";
     /// Covers a Fetch that gets its records late or not at all, also in a session, until its `MaxWaitMs` is over.
-    /// Whether the follower had exceeded its rate is not judged. Tested by `throttle_holds_isr`.
-    pub THROTTLED: ByDesign = "follower-fetch-throttled", "the leader throttled this Fetch of a follower outside the ISR";
-    /// Used by C-ACL. Covers one part of a request that is refused with another code than a denial, or is denied
-    /// although no right is missing. The cases are: UNKNOWN_TOPIC_ID while the node's metadata lacked that id;
-    /// INVALID_REQUEST or UNSUPPORTED_VERSION; REQUEST_TIMED_OUT or NOT_CONTROLLER for an API of the controller; a
-    /// batch of a transaction without a transactional id.
-    pub REFUSED_FIRST: ByDesign = "refused-before-authorization", "the request was refused before its rights were looked at";
-    /// Used by C-VALID. Covers one UNKNOWN_SERVER_ERROR of a coordinator. The coordinator must have refused such a
-    /// change since it read the request.
-    pub TOO_LARGE: ByDesign = "coordinator-write-too-large", "the records of the change were too large for the coordinator's log";
+    /// Whether the follower had exceeded its rate is not checked. Tested by `throttle_holds_isr`.
+    pub THROTTLED: ByDesign = "follower-fetch-throttled", "the leader throttled the Fetch of an out-of-sync follower";
+    /// Used by `authorized`. Covers one part of a request that is rejected with an error other than an authorization
+    /// failure, or is denied although no permission is missing. The cases are: UNKNOWN_TOPIC_ID while the node's
+    /// metadata lacked that id; INVALID_REQUEST or UNSUPPORTED_VERSION; REQUEST_TIMED_OUT or NOT_CONTROLLER for an API
+    /// of the controller; a batch of a transaction without a transactional id.
+    pub REFUSED_FIRST: ByDesign = "refused-before-authorization", "the request was rejected before authorization";
+    /// Used by `valid-accepted`. Covers one UNKNOWN_SERVER_ERROR of a coordinator. The coordinator must have rejected
+    /// such a change since it read the request.
+    pub TOO_LARGE: ByDesign = "coordinator-write-too-large", "the state change was too large for the coordinator's log";
     /// Compaction may drop a coordinator's record for a later one, which an election then loses. Compaction must have
     /// passed the later record, and no record of that key may have been written since. The coordinator's copy of the
     /// older record must stem from a replica that compacted it while that replica had the later record.
     ///
     /// | the lost record | what is exempted |
     /// |---|---|
-    /// | of a group or a member | A lower epoch or generation. For a classic group (C-STEP): one record with a lower generation, and the group's first step at a new coordinator |
-    /// | a member's assignment, if this coordinator has accepted no heartbeat of the member | C-VALID, C-EARLY, C-PROMPT: a refused heartbeat, commit or OffsetFetch of that member. Its assignment is removed, its partition goes to another member, or its revocation does not end |
-    /// | a member's assignment and its subscription, if this coordinator has accepted no heartbeat of the member | C-PROMPT, C-STATE: that member's session does not end. A target assignment overlaps or is unbalanced only because of that member |
-    /// | of a transactional id | C-STEP: its next record, if that is Empty and has a new producer id |
+    /// | of a group or a member | A lower epoch or generation. For a classic group (`epoch-steps`): one record with a lower generation, and the group's first step at a new coordinator |
+    /// | a member's assignment, if this coordinator has accepted no heartbeat of the member | `valid-accepted`, `committed-first`, `answered-in-time`: a rejected heartbeat, commit or OffsetFetch of that member. Its assignment is removed, its partition goes to another member, or its revocation does not end |
+    /// | a member's assignment and its subscription, if this coordinator has accepted no heartbeat of the member | `answered-in-time`, `responses-match-state`: that member's session does not end. A target assignment overlaps or is unbalanced only because of that member |
+    /// | of a transactional id | `epoch-steps`: its next record, if that is Empty and has a new producer id |
     /// | an offset | An older offset or none for that key, if compaction had passed the leader's copy of each newer offset |
     /// | the marker of a transaction that has a newer offset | A stable offset |
-    pub COMPACTED_AND_LOST: Exemption = "compacted-key-lost", "an election lost the record that compaction had kept of this key";
+    pub COMPACTED_AND_LOST: Exemption = "compacted-key-lost",
+        "a leader election lost the only record that compaction had kept for the key";
     /// The node may or may not have acted on the request: a JoinGroup that asks for an id, a broker's heartbeat.
-    pub UNANSWERED: Unchecked = "request-unanswered", "the node had read a request and not answered it";
+    pub UNANSWERED: Unchecked = "request-unanswered", "the node received a request but did not respond";
 }

@@ -12,9 +12,10 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    pub(crate) GONE = "acked-durable/gone", "an acknowledged record is gone", tags: [DataLoss], also_in: ["acks-one"];
+    pub(crate) GONE = "acked-durable/gone", "an acknowledged record was lost", tags: [DataLoss], also_in: ["acks-one"];
     pub(crate) DELETED_EARLY = "acked-durable/deleted-early",
-        "an acknowledged record was deleted within the retention of its topic", tags: [DataLoss], also_in: ["acks-one"];
+        "an acknowledged record was deleted before the topic's retention limit",
+        tags: [DataLoss], also_in: ["acks-one"];
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -47,7 +48,7 @@ fn gone(run: &Run<'_>, send: SendRef<'_>, offset: Offset, found: Option<Value>) 
     let missing = match (found, run.read_back.partitions.get(send.partition)) {
         (Some(other), _) => format!("its offset holds {}", run.show(other)),
         (None, Some(read)) => format!("from the final read-back, which ends at {}", read.end.0),
-        (None, None) => "with its topic, whose deletion the run has not ordered".to_owned(),
+        (None, None) => "together with its topic, which the scenario did not delete".to_owned(),
     };
     let mut violation = Violation::of(GONE)
         .with(

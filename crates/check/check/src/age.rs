@@ -8,9 +8,10 @@ use protocol::NodeId;
 use crate::reason::reasons;
 
 reasons! {
-    /// Used by C-ACK, C-ACK1, C-CMP-KEY, C-CMP-TOMB. Covers a record or tombstone that went early by no more than the
-    /// clocks were wrong. Tested by `retention_early_after_clock_step` and `tombstones_early_after_clock_step`.
-    pub WRONG_CLOCK: Exemption = "aged-by-wrong-clock", "a wrong clock made it look old enough";
+    /// Used by `acked-durable`, `acks-one`, `compaction-keeps-last`, `tombstones`. Covers a record or tombstone that
+    /// was deleted early by no more than the clock skew. Tested by `retention_early_after_clock_step` and
+    /// `tombstones_early_after_clock_step`.
+    pub WRONG_CLOCK: Exemption = "aged-by-wrong-clock", "clock skew made the record look old enough to delete";
 }
 
 /// Why something may have expired.

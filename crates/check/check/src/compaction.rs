@@ -19,14 +19,17 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    GONE_EARLY = "tombstones/gone-early", "a tombstone is gone before its time", tags: [DataLoss];
-    LAST_RECORD_GONE = "compaction-keeps-last/last-record-gone", "the last record of a key is gone", tags: [DataLoss];
-    OLD_VALUE_BACK = "tombstones/old-value-back", "a deleted key has its old value again", tags: [DataLoss];
+    GONE_EARLY = "tombstones/gone-early",
+        "a tombstone was removed before delete.retention.ms had passed", tags: [DataLoss];
+    LAST_RECORD_GONE = "compaction-keeps-last/last-record-gone",
+        "the latest record for a key is missing from a compacted topic", tags: [DataLoss];
+    OLD_VALUE_BACK = "tombstones/old-value-back", "an old value of a deleted key reappeared", tags: [DataLoss];
 }
 
 reasons! {
-    /// Used by C-CMP-TOMB. Covers the old value of one deleted key. Tested by `abort_outlives_marker`.
-    MISSED: Exemption = "tombstone-missed-by-replica", "a replica fetched the offset only after the tombstone's time";
+    /// Used by `tombstones`. Covers the old value of one deleted key. Tested by `abort_outlives_marker`.
+    MISSED: Exemption = "tombstone-missed-by-replica",
+        "a replica fetched the tombstone's offset only after delete.retention.ms had passed";
 }
 
 pub const NO_KEY: &str = "no record with a key was acknowledged in a compacted topic";
@@ -125,7 +128,7 @@ impl<'a> Judge<'a> {
             tally.violation_unless(exemption, || {
                 let age = Seconds(run.ended_ns.saturating_sub(send.sent_ns));
                 let older = there.map_or_else(
-                    || "no record of the key".to_owned(),
+                    || "no record for the key".to_owned(),
                     |(at, other)| format!("only {} at offset {}", run.show(Value::Of(other)), at.0),
                 );
                 let mut violation = Violation::of(rule)

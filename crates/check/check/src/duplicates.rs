@@ -90,17 +90,17 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let (why, first, second) = pairs.min().expect("there is another place");
         tally.violation_unless(why, || twice(run, send, partition, first, second));
     }
-    tally.verdict("no record was read that may be there only once")
+    tally.verdict("no consumed record was subject to the no-duplicates guarantee")
 }
 
 fn twice(run: &Run<'_>, send: SendRef<'_>, partition: &TopicPartition, first: Offset, second: Offset) -> Violation {
-    let whose = if send.acks == 0 { "with acks=0" } else { "of an idempotent producer" };
+    let whose = if send.acks == 0 { "sent with acks=0" } else { "from an idempotent producer" };
     let mut violation = Violation::of(WRITTEN_TWICE)
         .naming(whose)
         .with(
             "record",
             format!(
-                "{} of {}, handed over at {}: {}",
+                "{} from {}, passed to the producer at {}: {}",
                 run.show(Value::Of(send.id)),
                 run.history.client(send.load, send.client),
                 Seconds(send.sent_ns),

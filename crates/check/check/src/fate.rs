@@ -20,16 +20,18 @@ use crate::reason::{Reason, reasons};
 use crate::sizes::Sizes;
 
 reasons! {
-    /// Used by C-ACK, C-ACK1, C-READ-HW. Covers records that the read-back cannot have. The run itself must have
-    /// deleted the topic. Tested by `wrong_offset_after_removal`.
-    pub(crate) TOPIC_DELETED: ByDesign = "record-topic-deleted", "its topic was deleted";
-    /// Used by C-ACK, C-ACK1, C-READ-HW. Covers records that the read-back cannot have. C-LIVE checks a partition that
-    /// cannot be read.
-    pub(crate) UNREAD: Unchecked = "read-back-incomplete", "its partition could not be read back that far";
-    /// Used by C-ACK, C-ACK1, C-READ-HW. Covers a deleted record that could not be read from the disk when the log
-    /// start passed it. All other deleted records are judged, with their age at that moment. Tested by
-    /// `retention_early` and `wrong_offset_with_short_retention`.
-    pub(crate) UNSEEN: ByDesign = "deleted-before-observed", "it was deleted when it was due, and nobody saw it then";
+    /// Used by `acked-durable`, `acks-one`, `reads-below-high-watermark`. Covers records that cannot appear in the
+    /// read-back. The run itself must have deleted the topic. Tested by `wrong_offset_after_removal`.
+    pub(crate) TOPIC_DELETED: ByDesign = "record-topic-deleted", "the record's topic was deleted";
+    /// Used by `acked-durable`, `acks-one`, `reads-below-high-watermark`. Covers records that cannot appear in the
+    /// read-back. `progress` checks a partition that cannot be read.
+    pub(crate) UNREAD: Unchecked = "read-back-incomplete",
+        "the partition could not be read up to the record's offset at the end of the run";
+    /// Used by `acked-durable`, `acks-one`, `reads-below-high-watermark`. Covers a deleted record that could not be
+    /// read from the disk when the log start passed it. All other deleted records are checked, with their age at that
+    /// moment. Tested by `retention_early` and `wrong_offset_with_short_retention`.
+    pub(crate) UNSEEN: ByDesign = "deleted-before-observed",
+        "the record was legitimately deleted before it could be verified";
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -13,28 +13,34 @@ use crate::lost::{copies, taken};
 use crate::reason::{Reason, reasons};
 
 reasons! {
-    /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
-    /// Used by C-DUP, C-ORD. The expiry must be due by the clock of the leader's host. Tested by
-    /// `repeats_stored_with_short_expiry`, `producer_expires_early` and `no_dedup_window`.
+    /// Covers a record that was pending in its producer when a leader stored or rejected a batch after losing that
+    /// producer's state. Used by `no-duplicate`, `producer-order`. The expiry must be due by the clock of the leader's
+    /// host. Tested by `repeats_stored_with_short_expiry`, `producer_expires_early` and `no_dedup_window`.
     ///
-    /// Used by C-LIVE. Covers one record that was given up within its bound, with an unknown outcome. It must have
-    /// ended together with a record of the same producer and partition that got OUT_OF_ORDER_SEQUENCE_NUMBER. While
-    /// that other record waited, the leader stored the producer's first batch since the expiry, and then refused a
-    /// batch.
-    PRODUCER_EXPIRED_ON_LEADER: ByDesign = "producer-expired-on-leader", "the producer had expired on the leader";
-    /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
-    /// Used by C-DUP, C-ORD, C-DISK. Tested by `repeats_stored_after_retention`.
-    PRODUCER_BELOW_LOG_START: ByDesign = "producer-below-log-start", "the producer's batches were below the start of the leader's log";
-    /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
-    /// Used by C-DUP, C-ORD.
-    PRODUCER_IN_EARLIER_TOPIC: ByDesign = "producer-in-earlier-topic", "the producer's batches were in an earlier topic of the name";
-    /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
-    /// Used by C-DUP, C-ORD. A log that was cut counts too, since a [leader reads no further back](docs/broker/compatibility.md#logs).
-    /// The producer's last batch is never covered.
-    PRODUCER_BEYOND_RECOVERY_SCAN: ByDesign = "producer-beyond-recovery-scan", "the producer's batches were more than 4 MiB before the end of an opened log";
-    /// Covers a record that its producer held when a leader stored or refused a batch without knowing the earlier ones.
-    /// Used by C-DUP, C-ORD.
-    PRODUCER_LOST_IN_ELECTION: Exemption = "producer-lost-in-election", "the producer's batches were lost in an election";
+    /// Used by `progress`. Covers one record that was abandoned within its time limit, with an unknown outcome. It must
+    /// have ended together with a record of the same producer and partition that got OUT_OF_ORDER_SEQUENCE_NUMBER.
+    /// While that other record waited, the leader stored the producer's first batch since the expiry, and then rejected
+    /// a batch.
+    PRODUCER_EXPIRED_ON_LEADER: ByDesign = "producer-expired-on-leader",
+        "the producer's state had expired on the leader";
+    /// Covers a record that was pending in its producer when a leader stored or rejected a batch after losing that
+    /// producer's state. Used by `no-duplicate`, `producer-order`, `recovery-sound`. Tested by
+    /// `repeats_stored_after_retention`.
+    PRODUCER_BELOW_LOG_START: ByDesign = "producer-below-log-start",
+        "the producer's earlier batches were below the leader's log start offset";
+    /// Covers a record that was pending in its producer when a leader stored or rejected a batch after losing that
+    /// producer's state. Used by `no-duplicate`, `producer-order`.
+    PRODUCER_IN_EARLIER_TOPIC: ByDesign = "producer-in-earlier-topic",
+        "the topic was recreated after the producer's earlier batches";
+    /// Covers a record that was pending in its producer when a leader stored or rejected a batch after losing that
+    /// producer's state. Used by `no-duplicate`, `producer-order`. A log that was truncated counts too, since a [leader
+    /// reads no further back](docs/broker/compatibility.md#logs). The producer's last batch is never covered.
+    PRODUCER_BEYOND_RECOVERY_SCAN: ByDesign = "producer-beyond-recovery-scan",
+        "the producer's earlier batches were outside the last 4 MiB that log recovery scans";
+    /// Covers a record that was pending in its producer when a leader stored or rejected a batch after losing that
+    /// producer's state. Used by `no-duplicate`, `producer-order`.
+    PRODUCER_LOST_IN_ELECTION: Exemption = "producer-lost-in-election",
+        "the producer's earlier batches were lost in a leader election";
 }
 
 /// What reports say of the items that are exempted for this cause.

@@ -15,10 +15,10 @@ use crate::transactions::{self, TransactionResults};
 use crate::{acknowledged, compaction, duplicates, latest, observed, order, progress, timestamps, vanished};
 
 reasons! {
-    /// Used by C-ACK on a history. Counts the missing records that were not sent with acks=all.
-    pub(crate) UNPROTECTED: ByDesign = "acks-one-not-durable", "a record that is acknowledged with acks=1 may be lost with its leader";
-    /// Used by C-DUP on a history. Counts the duplicates that no guarantee rules out.
-    NOT_IDEMPOTENT: ByDesign = "not-idempotent", "a producer without idempotence may write a record again";
+    /// Used by `acked-durable` on a history. Counts the missing records that were not sent with acks=all.
+    pub(crate) UNPROTECTED: ByDesign = "acks-one-not-durable", "an acks=1 record may be lost when its leader fails";
+    /// Used by `no-duplicate` on a history. Counts the duplicates that no guarantee rules out.
+    NOT_IDEMPOTENT: ByDesign = "not-idempotent", "a non-idempotent producer may write duplicates";
 }
 
 /// A black-box check. It adds to a tally that may already hold what the events of the nodes have shown.

@@ -12,13 +12,15 @@ use crate::mistaken;
 use crate::reason::{Reason, reasons};
 
 reasons! {
-    /// Used by C-ACK, C-ACK1, C-CONT, C-READ-HW. Covers a missing record of a compacted topic. The later record may be
-    /// a late copy of the missing one. For C-GRP-LOSS, C-TXN-ISO and C-EOS it covers a record that nobody got or
-    /// copied. Tested by `short_key_hash`.
-    pub(crate) COMPACTED: ByDesign = "compacted", "compaction passed it after a later record had its key";
-    /// Used by C-ACK, C-ACK1, C-CONT, C-READ-HW, C-CMP-KEY, C-CMP-TOMB. Covers a missing record of a compacted topic
-    /// that a program writes to.
-    pub(crate) REPLACED_BY_PROGRAM: ByDesign = "compacted-after-program-write", "compaction passed it, and a program had written behind it";
+    /// Used by `acked-durable`, `acks-one`, `no-gap-no-step-back`, `reads-below-high-watermark`. Covers a missing
+    /// record of a compacted topic. The later record may be a late copy of the missing one. For `at-least-once`,
+    /// `read-committed` and `exactly-once` it covers a record that no consumer received or no pipeline processed.
+    /// Tested by `short_key_hash`.
+    pub(crate) COMPACTED: ByDesign = "compacted", "the record was compacted away by a later record with the same key";
+    /// Used by `acked-durable`, `acks-one`, `no-gap-no-step-back`, `reads-below-high-watermark`,
+    /// `compaction-keeps-last`, `tombstones`. Covers a missing record of a compacted topic that a program writes to.
+    pub(crate) REPLACED_BY_PROGRAM: ByDesign = "compacted-after-program-write",
+        "the record may have been compacted away by a later record from a program under test";
 }
 
 /// How many records behind a missing one are searched for its copy.

@@ -19,7 +19,8 @@ use crate::shown::{ReportedEnds, ShownEnd};
 use crate::tally::Tally;
 
 rules! {
-    FOR_CLIENTS = "latest-never-back/for-clients", "the end of a partition went back for clients";
+    FOR_CLIENTS = "latest-never-back/for-clients",
+        "the latest offset that ListOffsets returned for a partition decreased";
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -59,7 +60,7 @@ pub fn judge_with<'a>(
                 .with(
                     "then",
                     format!(
-                        "ListOffsets(latest) of {partition} returned {} at {} in epoch {}, asked at {}",
+                        "ListOffsets(latest) for {partition} returned {} at {} in epoch {}, requested at {}",
                         response.offset.0,
                         Seconds(response.at_ns),
                         response.leader_epoch,
@@ -71,5 +72,5 @@ pub fn judge_with<'a>(
             violation
         });
     }
-    tally.verdict("no client asked for the end of a partition")
+    tally.verdict("no client called ListOffsets(latest)")
 }

@@ -17,41 +17,45 @@ use crate::premise::guards_records;
 use crate::reason::{Reason, reasons};
 
 reasons! {
-    /// Used by C-ACK, C-ACK1, C-OFF, C-CONT, C-READ-HW, C-HWMONO, C-DUP, C-CMP-KEY, C-CMP-TOMB, C-LOGMATCH,
-    /// C-LEADERCOMP. Covers the committed offsets that a new leader lacked, for records that were sent by then. This
-    /// includes offsets that a replaced leader is seen to commit afterwards, also a leader whose duplicate broker has
-    /// taken over. For C-TIME it covers the timestamp of one record at such an offset, which may be the timestamp of an
-    /// earlier copy.
+    /// Used by `acked-durable`, `acks-one`, `one-value-per-offset`, `no-gap-no-step-back`,
+    /// `reads-below-high-watermark`, `latest-never-back`, `no-duplicate`, `compaction-keeps-last`, `tombstones`,
+    /// `log-matching`, `leader-complete`. Covers the committed offsets that a new leader lacked, for records that were
+    /// sent by then. This includes offsets that a replaced leader is seen to commit afterwards, also a leader whose
+    /// duplicate broker has taken over. For `timestamps` it covers the timestamp of one record at such an offset, which
+    /// may be the timestamp of an earlier copy.
     ///
-    /// The topic must allow the election, or a client must have asked for it. C-ISR judges that no complete replica
-    /// could lead. For C-HWSAFE this reason covers a member of the ISR that lacks committed offsets and follows a later
-    /// leader. Tested by `unclean_before_isr`.
-    pub UNCLEAN: Exemption = "unclean-election", "an unclean election took the offset";
+    /// The topic must allow the election, or a client must have asked for it. `isr-sound` checks that no complete
+    /// replica could lead. For `high-watermark-safe` this reason covers a member of the ISR that lacks committed
+    /// offsets and follows a later leader. Tested by `unclean_before_isr`.
+    pub UNCLEAN: Exemption = "unclean-election", "the record was lost in an unclean leader election";
     /// Covers the same offsets as `unclean-election`. This needs `keep = "nothing"`, and a power failure, a wipe or
-    /// damage of that log. When a duplicate broker or its original takes over, the offsets count as lost from the first
-    /// batch that differs. With eligible leader replicas, a crash counts only after `min.insync.replicas` replicas have
-    /// crashed. A stop with an offline log directory is a crash, too. A duplicate broker that is elected beside a
-    /// former leader also lacks what its original confirms to that leader afterwards, or commits as that leader. Tested
-    /// by `last_replica_standing` and `unclean_start_commits_all`.
-    pub FROM_DISK: Exemption = "elected-after-disk-loss", "a replica that had lost the offset from its disk was elected";
-    /// Covers an offset of which the history lists a lost copy.
-    COPY: Exemption = "copy-lost-in-power-failure", "a power failure took a copy of the offset";
-    /// Used by C-GRP-EXCL, C-GRP-OFF, C-GRP-FENCE, C-EOS, C-TXN-ATOM. Covers an assignment, a commit, a generation or a
-    /// copy. Tested by `unclean_leader_forgets_groups`. The C-SHR checks use it for the steps of a [share
-    /// group](docs/internals/checks.md#share-groups). See [permitted data
-    /// loss](docs/internals/checks.md#the-ledger-and-its-borders).
-    pub GROUP_CROSSED: Unchecked = "group-lost-data", "the group has crossed a border";
-    /// Used by all C-TXN checks, C-EOS, C-CMP-TXN, C-GRP-OFF, C-GRP-LOSS, C-GRP-COVER, C-API. Covers a transaction and
-    /// its offsets. Tested by `unclean_leader_forgets_transactions` and `fence_abort_no_bump_after_cut`.
+    /// corruption of that log. When a duplicate broker or its original takes over, the offsets count as lost from the
+    /// first batch that differs. With eligible leader replicas, a crash counts only after `min.insync.replicas`
+    /// replicas have crashed. A stop with an offline log directory is a crash, too. A duplicate broker that is elected
+    /// beside a previous leader also lacks what its original confirms to that leader afterwards, or commits as that
+    /// leader. Tested by `last_replica_standing` and `unclean_start_commits_all`.
+    pub FROM_DISK: Exemption = "elected-after-disk-loss", "a replica whose disk had lost the record was elected leader";
+    /// Covers an offset that a `loss` line of the history file lists.
+    COPY: Exemption = "copy-lost-in-power-failure", "a replica lost the record in a power failure";
+    /// Used by `one-owner`, `commit-durable`, `zombie-commit-rejected`, `exactly-once`, `txn-atomic`. Covers an
+    /// assignment, a commit, a generation or a copy. Tested by `unclean_leader_forgets_groups`. The share group checks
+    /// use it for the steps of a [share group](docs/internals/checks.md#share-groups).
+    pub GROUP_CROSSED: Unchecked = "group-lost-data", "the group's state was affected by a permitted data-loss event";
+    /// Used by all transaction checks, `exactly-once`, `compaction-keeps-view`, `commit-durable`, `at-least-once`,
+    /// `all-owned`, `api-conduct`. Covers a transaction and its offsets. Tested by
+    /// `unclean_leader_forgets_transactions` and `fence_abort_no_bump_after_cut`.
     ///
-    /// Used by C-ACK, C-OFF, C-CMP-KEY, C-CMP-TOMB. Covers a record whose offset had kept an earlier record with the
-    /// same producer, epoch and sequence number. It also covers a record that compaction removed for a record whose
-    /// marker was then lost.
-    pub ID_CROSSED: Unchecked = "transactional-id-lost-data", "the transactional id has crossed a border";
-    /// Used by all C-TXN checks, C-EOS, C-CMP-TXN, C-GRP-OFF, C-GRP-LOSS. Covers the violations of one transaction of
-    /// version 1, which then count for C-TXN-V1. An EndTxn, Produce, TxnOffsetCommit or marker of the transaction's
-    /// epoch must have been read after the producer had gone on. Tested by `shared_epoch_abort_commits`.
-    LATE_VERSION_1_REQUEST: Exemption = "late-version-1-request", "a late request of version 1 reached the transaction";
+    /// Used by `acked-durable`, `one-value-per-offset`, `compaction-keeps-last`, `tombstones`. Covers a record whose
+    /// offset had kept an earlier record with the same producer, epoch and sequence number. It also covers a record
+    /// that compaction removed for a record whose marker was then lost.
+    pub ID_CROSSED: Unchecked = "transactional-id-lost-data",
+        "the transactional id was affected by a permitted data-loss event";
+    /// Used by all transaction checks, `exactly-once`, `compaction-keeps-view`, `commit-durable`, `at-least-once`.
+    /// Covers the violations of one transaction with `transaction.version` 1, which then count for `version-1-hole`. An
+    /// EndTxn, Produce, TxnOffsetCommit or marker of the transaction's epoch must have been read after the producer had
+    /// moved on to its next transaction. Tested by `shared_epoch_abort_commits`.
+    LATE_VERSION_1_REQUEST: Exemption = "late-version-1-request",
+        "a delayed request affected a later transaction, which transaction.version 1 allows";
 }
 
 /// What reports say of the items of an upset transaction.

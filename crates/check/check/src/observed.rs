@@ -15,18 +15,23 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    TWO_RECORDS = "one-value-per-offset/two-records", "two different records were seen at one offset", tags: [DataLoss, Offsets];
-    pub(crate) STEP_BACK = "no-gap-no-step-back/step-back", "a consumer stepped back", tags: [DataLoss];
-    GAP = "no-gap-no-step-back/gap", "a consumer left a gap", tags: [DataLoss];
-    READ_BACK_STEP_BACK = "no-gap-no-step-back/read-back-step-back", "the final read-back steps back", tags: [DataLoss];
-    READ_BACK_GAP = "no-gap-no-step-back/read-back-gap", "the final read-back has a gap", tags: [DataLoss];
-    FORBIDDEN_RECORD = "no-phantom/forbidden-record", "a record was read that must not be there", tags: [DataLoss];
+    TWO_RECORDS = "one-value-per-offset/two-records",
+        "two different records were observed at the same offset", tags: [DataLoss, Offsets];
+    pub(crate) STEP_BACK = "no-gap-no-step-back/step-back",
+        "a consumer's position moved backwards without a seek", tags: [DataLoss];
+    GAP = "no-gap-no-step-back/gap", "a consumer skipped offsets without a seek", tags: [DataLoss];
+    READ_BACK_STEP_BACK = "no-gap-no-step-back/read-back-step-back",
+        "offsets went backwards when the log was read at the end of the run", tags: [DataLoss];
+    READ_BACK_GAP = "no-gap-no-step-back/read-back-gap",
+        "offsets were missing when the log was read at the end of the run", tags: [DataLoss];
+    FORBIDDEN_RECORD = "no-phantom/forbidden-record",
+        "a record was read that no producer could have written to that partition", tags: [DataLoss];
 }
 
 reasons! {
-    /// Used by C-PHANTOM. Covers a record that no load wrote. A leader must have written a batch there that a
+    /// Used by `no-phantom`. Covers a record that no workload produced. A leader must have written a batch there that a
     /// [program](docs/guides/programs.md) had sent.
-    SENT_BY_PROGRAM: ByDesign = "sent-by-program", "a program sent the record at this offset";
+    SENT_BY_PROGRAM: ByDesign = "sent-by-program", "a program under test produced the record at this offset";
 }
 
 const NOTHING_SEEN: &str = "nothing was acknowledged or read";
@@ -44,7 +49,7 @@ impl Sighting {
         match self {
             Self::Acknowledged => "an acknowledgement".to_owned(),
             Self::Read { at } => format!("a read at {}", Seconds(at.0)),
-            Self::ReadBack => "a reading of the log".to_owned(),
+            Self::ReadBack => "a read of the log".to_owned(),
         }
     }
 }
@@ -209,7 +214,7 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let mut look = |partition: &TopicPartition, offset: Offset, value: Value, read_at: Option<Time>| {
         tally.judged += 1;
         let wrong = match run.history.send_of(value) {
-            None => Some("no load sent these bytes".to_owned()),
+            None => Some("no workload produced this record".to_owned()),
             // The topic may have been created again while the record was on its way.
             Some(send) if send.partition != partition && named(send.partition) != named(partition) => {
                 Some(format!("it was sent to {}", send.partition))

@@ -6,15 +6,17 @@ use protocol::TopicPartition;
 use crate::reason::{Reason, reasons};
 
 reasons! {
-    /// Used by C-LIVE for one partition and its sends, and wherever `partition-not-recovered` is used. See
+    /// Used by `progress` for one partition and its sends, and wherever `partition-not-recovered` is used. See
     /// [Overload](docs/internals/checks.md#overload).
-    pub(crate) OVERLOAD: Exemption = "overload", "it depends on a link or machine that was full before any fault";
-    /// Used by C-GRP-COVER, C-GRP-LIVE, C-TXN-LSO. Covers a partition without an owner, a member without a place, and a
-    /// transaction that hangs. Tested by `markers_wait_for_all_brokers`. The item's own partition, or the partition of
-    /// its coordinator, takes no records in the end. Or the coordinator is still loading a log with a damaged segment.
-    PARTITION_NOT_RECOVERED: Exemption = "partition-not-recovered", "a partition that it needs had not recovered";
-    /// Used by C-GRP-COVER, C-GRP-LIVE, C-TXN-LSO. Covers a partition without an owner, a member without a place, and a
-    /// transaction that hangs. Tested by `markers_wait_for_all_brokers`.
+    pub(crate) OVERLOAD: Exemption = "overload",
+        "a required network link or machine was already saturated before any fault";
+    /// Used by `all-owned`, `rebalance-ends`, `lso-advances`. Covers an unassigned partition, a consumer outside its
+    /// group, and a hanging transaction. The item's partition or its coordinator's partition must be unwritable at the
+    /// end of the run, or the coordinator must still be loading a log with a corrupt segment. Tested by
+    /// `markers_wait_for_all_brokers`.
+    PARTITION_NOT_RECOVERED: Exemption = "partition-not-recovered", "a required partition had not recovered";
+    /// Used by `all-owned`, `rebalance-ends`, `lso-advances`. Covers an unassigned partition, a consumer outside its
+    /// group, and a hanging transaction. Tested by `markers_wait_for_all_brokers`.
     CONTROLLERS_NOT_RECOVERED: Exemption = "controllers-not-recovered", "the controllers had not recovered";
 }
 

@@ -20,7 +20,8 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    OTHER_ORDER = "producer-order/other-order", "records of one producer lie in another order than they were sent in", tags: [DataLoss];
+    OTHER_ORDER = "producer-order/other-order",
+        "a producer's records are stored in a different order than they were sent", tags: [DataLoss];
 }
 
 /// Whether the producers of a load are guaranteed an order.
@@ -94,7 +95,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             }
         }
     }
-    tally.verdict("no producer with a promised order got an acknowledgement")
+    tally.verdict("no producer with an ordering guarantee received an acknowledgement")
 }
 
 fn out_of_order(run: &Run<'_>, first: (SendRef<'_>, Offset), then: (SendRef<'_>, Offset)) -> Violation {

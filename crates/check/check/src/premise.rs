@@ -8,35 +8,40 @@ use protocol::{ErrorCode, TopicPartition};
 use crate::reason::{Reason, reasons};
 
 reasons! {
-    /// Covers a record with another timestamp than its producer's.
+    /// Covers a record whose timestamp differs from the one that its producer set.
     TIMESTAMP_TYPE: Unchecked = "timestamp-type-unknown", "the topic's message.timestamp.type is not known";
-    /// Covers the lookup of the newest record.
-    NEWEST_LOOKUP: Unchecked = "max-timestamp-unsupported", "a broker has no ListOffsets 7, which the lookup of the newest record needs";
+    /// Covers ListOffsets(MAX_TIMESTAMP).
+    NEWEST_LOOKUP: Unchecked = "max-timestamp-unsupported",
+        "a broker does not support ListOffsets v7, which MAX_TIMESTAMP lookups need";
     /// Covers an acknowledged record below the start of its log.
     RETENTION: Doubtful = "retention-unknown", "the record was deleted, and the topic's retention.bytes is not known";
-    /// Covers the offsets that the election may have taken, if it was not the scenario that allowed it.
+    /// Covers the offsets that the election may have lost, unless the scenario allowed the election.
     CLEAN_ELECTIONS: Doubtful = "unclean-election-setting-unknown",
         "a replica outside the ISR was elected, and unclean.leader.election.enable is not known to be false";
-    /// Covers the offsets that the election may have taken.
-    SEVERAL_COPIES: Doubtful = "elected-after-single-replica-isr", "a leader was elected after the ISR had one member, and min.insync.replicas is not known";
+    /// Covers the offsets that the election may have lost.
+    SEVERAL_COPIES: Doubtful = "elected-after-single-replica-isr",
+        "a leader was elected after the ISR had one member, and min.insync.replicas is not known";
     /// Covers a late record of that partition, with `keep = "service"`.
     ENOUGH_REPLICAS: Doubtful = "min-isr-unknown", "the ISR lacked a replica, and min.insync.replicas is not known";
-    /// Covers a member in `rebalance-ends`; in `all-owned` a partition all of whose readers were refused.
-    NO_GROUP_RIGHT: Doubtful = "group-access-denied", "the members were refused with GROUP_AUTHORIZATION_FAILED";
+    /// Covers a member in `rebalance-ends`; in `all-owned` a partition all of whose consumers were rejected.
+    NO_GROUP_RIGHT: Doubtful = "group-access-denied", "the consumers were rejected with GROUP_AUTHORIZATION_FAILED";
     /// Covers the same members and partitions as `group-access-denied`.
-    NO_TOPIC_RIGHT: Doubtful = "topic-access-denied", "the members were refused with TOPIC_AUTHORIZATION_FAILED";
+    NO_TOPIC_RIGHT: Doubtful = "topic-access-denied", "the consumers were rejected with TOPIC_AUTHORIZATION_FAILED";
     /// Covers the same members and partitions as `group-access-denied`.
-    SESSION: Doubtful = "session-timeout-refused", "the members were refused with INVALID_SESSION_TIMEOUT (see group.min.session.timeout.ms and its max)";
+    SESSION: Doubtful = "session-timeout-refused",
+        "the consumers were rejected with INVALID_SESSION_TIMEOUT (see group.min.session.timeout.ms and \
+         group.max.session.timeout.ms)";
     /// Covers the same members and partitions as `group-access-denied`.
-    GROUP_SIZE: Doubtful = "group-size-refused", "the members were refused with GROUP_MAX_SIZE_REACHED";
+    GROUP_SIZE: Doubtful = "group-size-refused", "the consumers were rejected with GROUP_MAX_SIZE_REACHED";
     /// Covers the same members and partitions as `group-access-denied`.
-    GROUP_PROTOCOL: Doubtful = "group-protocol-unsupported", "the members were refused with UNSUPPORTED_VERSION";
+    GROUP_PROTOCOL: Doubtful = "group-protocol-unsupported", "the consumers were rejected with UNSUPPORTED_VERSION";
     /// Covers the same members and partitions as `group-access-denied`.
-    ASSIGNOR: Doubtful = "assignor-unsupported", "the members were refused with UNSUPPORTED_ASSIGNOR";
+    ASSIGNOR: Doubtful = "assignor-unsupported", "the consumers were rejected with UNSUPPORTED_ASSIGNOR";
     /// Covers a partition in `progress`.
-    pub(crate) NO_READ_RIGHT: Doubtful = "read-back-denied", "the read-back was refused with TOPIC_AUTHORIZATION_FAILED";
-    /// Covers a record that was refused with TOPIC_ or CLUSTER_AUTHORIZATION_FAILED, with `keep = "service"`.
-    NO_WRITE_RIGHT: Doubtful = "write-denied", "the record was refused for want of a right";
+    pub(crate) NO_READ_RIGHT: Doubtful = "read-back-denied",
+        "reading the log at the end of the run failed with TOPIC_AUTHORIZATION_FAILED";
+    /// Covers a record that was rejected with TOPIC_ or CLUSTER_AUTHORIZATION_FAILED, with `keep = "service"`.
+    NO_WRITE_RIGHT: Doubtful = "write-denied", "the producer was not authorized to write the record";
 }
 
 /// Whether a check that evaluated nothing gives a missing premise as the reason.

@@ -23,25 +23,27 @@ use crate::tally::Tally;
 
 rules! {
     NO_RECOVERY = "progress/no-recovery", "the cluster did not recover after the faults";
-    LATE_ACKNOWLEDGEMENT = "progress/late-acknowledgement", "a record was not acknowledged in time although enough replicas were reachable";
-    CORE = "progress/core", "a sufficient core did not recover while the other nodes were frozen";
+    LATE_ACKNOWLEDGEMENT = "progress/late-acknowledgement",
+        "a record was not acknowledged in time although enough replicas were reachable";
+    CORE = "progress/core", "enough nodes were healthy, but they did not recover while the other nodes were frozen";
 }
 
 reasons! {
-    /// Used by C-LIVE. Covers a send without an outcome in a transaction of version 1. Kafka's producer also repeats
-    /// AddPartitionsToTxn without end.
-    NO_TOPIC: ByDesign = "transaction-waits-for-deleted-topic", "its transaction waits for a topic that stays deleted";
-    /// Used by C-LIVE. Covers one partition and its sends. It needs `keep = "nothing"`, or else `quorum-loss`. Tested
-    /// by `idle_follower_leaves_isr_after_damage`.
-    NO_QUORUM: Exemption = "no-quorum", "no majority of the controllers could act";
-    /// Used by C-LIVE. Covers one partition and its sends. It needs `keep = "nothing"`. Tested by
+    /// Used by `progress`. Covers a send without an outcome in a transaction with `transaction.version` 1. Kafka's
+    /// producer also repeats AddPartitionsToTxn indefinitely.
+    NO_TOPIC: ByDesign = "transaction-waits-for-deleted-topic",
+        "the record's transaction is waiting for a deleted topic";
+    /// Used by `progress`. Covers one partition and its sends. It needs `keep = "nothing"`, or else `quorum-loss`.
+    /// Tested by `idle_follower_leaves_isr_after_damage`.
+    NO_QUORUM: Exemption = "no-quorum", "no majority of the controllers was available";
+    /// Used by `progress`. Covers one partition and its sends. It needs `keep = "nothing"`. Tested by
     /// `idle_follower_leaves_isr_after_damage`.
-    NO_ELIGIBLE_LEADER: Exemption = "no-eligible-leader", "no replica that may be elected could act";
-    /// Used by C-LIVE. Covers one partition and its sends. It needs `keep = "nothing"`. Tested by
+    NO_ELIGIBLE_LEADER: Exemption = "no-eligible-leader", "no replica that is eligible for leadership was available";
+    /// Used by `progress`. Covers one partition and its sends. It needs `keep = "nothing"`. Tested by
     /// `idle_follower_leaves_isr_after_damage`.
-    NEEDED_REPLICA_CORRUPT: Exemption = "needed-replica-corrupt", "a replica that it needs has a damaged disk";
-    /// Used by C-LIVE. Covers one partition and its sends.
-    STALL_ALLOWED_BY_HISTORY: Exemption = "stall-allowed-by-history", "the history allows it to be stuck";
+    NEEDED_REPLICA_CORRUPT: Exemption = "needed-replica-corrupt", "a required replica has a corrupt disk";
+    /// Used by `progress`. Covers one partition and its sends.
+    STALL_ALLOWED_BY_HISTORY: Exemption = "stall-allowed-by-history", "the history file marks this stall as allowed";
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -51,7 +53,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 /// `problem` says what else is known against the recovery of a partition.
 pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicPartition) -> Option<String>) -> Judgement {
     let Some(recovery) = run.recovery else {
-        return Judgement::NothingToJudge { why: "no time for the recovery was stated".to_owned() };
+        return Judgement::NothingToJudge { why: "no recovery time limit was given".to_owned() };
     };
     // The time that requests wait has no bound where records have piled up.
     let mut loaded = SortedSet::new();
@@ -76,7 +78,7 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         }
         return Judgement::NothingToJudge {
             why: format!(
-                "the run ended {:.1} after all was healed; the cluster may take {:.1}",
+                "the run ended {:.1} after the last fault, but recovery may take {:.1}",
                 Seconds(run.ended_ns.saturating_sub(recovery.healed_ns)),
                 Seconds(recovery.bound_ns)
             ),
@@ -104,7 +106,7 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
             waiting += 1;
             continue;
         }
-        judge(send.partition, is_late.then(|| format!("a send of {} has no outcome", Seconds(send.sent_ns))));
+        judge(send.partition, is_late.then(|| format!("a send started at {} never completed", Seconds(send.sent_ns))));
     }
     tally.exempt(waiting, NO_TOPIC);
     tally.verdict("there was no topic and no send")
@@ -147,7 +149,7 @@ fn not_recovered(
     let bound = Seconds(recovery.bound_ns);
     let mut violation = Violation::of(NO_RECOVERY)
         .with("stuck", format!("{partition} {problem}"))
-        .with("bound", format!("healed at {healed}, bound {bound:.1}, run ended at {}", Seconds(run.ended_ns)));
+        .with("bound", format!("faults ended at {healed}, recovery limit {bound:.1}, run ended at {}", Seconds(run.ended_ns)));
     violation.evidence.extend(stuck.map(|stuck| ("class", format!("{}: {}", stuck.class, stuck.why))));
     violation.partition = Some(partition.clone());
     violation
@@ -181,7 +183,7 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload
                 outcome => outcome.to_string(),
             };
             let mut violation = Violation::of(LATE_ACKNOWLEDGEMENT)
-                .with("record", format!("{}, to be sent at {}: {became}", send.partition, Seconds(send.intended_ns)))
+                .with("record", format!("{}, scheduled at {}: {became}", send.partition, Seconds(send.intended_ns)))
                 .with("bound", format!("{:.1}", Seconds(nanos(bound))));
             violation.partition = Some(send.partition.clone());
             violation.at_ns = Some(due(send).0);
@@ -198,7 +200,7 @@ fn check_core(core: &CoreEnd, tally: &mut Tally, overload: Overload<'_>) {
             let mut violation = Violation::of(CORE)
                 .with("stuck", stuck.partition.as_ref().map_or("the cluster".to_owned(), ToString::to_string))
                 .with("class", format!("{}: {}", stuck.class, stuck.why))
-                .with("bound", format!("healed at {}, bound {:.1}", Seconds(core.healed_ns), Seconds(core.bound_ns)));
+                .with("bound", format!("faults ended at {}, recovery limit {:.1}", Seconds(core.healed_ns), Seconds(core.bound_ns)));
             violation.partition.clone_from(&stuck.partition);
             violation.at_ns = Some(core.healed_ns + core.bound_ns);
             violation

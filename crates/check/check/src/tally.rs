@@ -77,7 +77,7 @@ impl Tally {
                 // A missing premise comes first, because the report then lists the whole check as not evaluated.
                 let unchecked = self.excused.keys().filter(|reason| reason.leaves_unchecked());
                 let unchecked = unchecked.min_by_key(|reason| !premise::is_missing(reason.why));
-                Judgement::held(self.judged, unchecked.map_or("every item was excused", |reason| reason.why))
+                Judgement::held(self.judged, unchecked.map_or("every item was exempt", |reason| reason.why))
             }
         }
     }

@@ -16,24 +16,32 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    CHANGED = "timestamps/changed", "a record does not have the timestamp that it was given", tags: [DataLoss];
-    LOOKUP = "timestamps/lookup", "a lookup by time did not find the first record that is new enough";
+    CHANGED = "timestamps/changed",
+        "a record was read back with a different timestamp than it was written with", tags: [DataLoss];
+    LOOKUP = "timestamps/lookup", "ListOffsets did not return the first record at or after the requested timestamp";
 }
 
 reasons! {
-    /// Used by C-TIME. Covers the timestamp of one copy of a record, if the response did not say which topic of that
-    /// name took the record. The outcome must be unknown, without an error code. The record must be in a later topic of
-    /// the name, and that partition must have it once more with the given timestamp.
-    TIMESTAMP_OF_DUPLICATE: Exemption = "timestamp-of-duplicate", "another copy of the record has that timestamp";
-    /// Used by C-TIME. Covers one lookup. Tested by `lookup_late_with_transactions` and `lookup_late_when_compacted`.
-    NEWER_RECORD_MAYBE_UNCOMMITTED: Unchecked = "newer-record-maybe-uncommitted", "a newer record may not have been committed";
-    /// Used by C-TIME. Covers one lookup. Tested by `lookup_late_with_transactions` and `lookup_late_when_compacted`.
-    LOOKUP_FOUND_MARKER: ByDesign = "lookup-found-marker", "it found the offset of a transaction's marker";
-    /// Used by C-TIME. Covers one lookup that found a record which came after the read-back. A consumer must have got
-    /// the record at that offset, with that timestamp, since the read-back began. No earlier record may be new enough
-    /// for the lookup. Only real clusters and histories need this reason.
-    RECORD_AFTER_READ_BACK: Exemption = "record-after-read-back", "a consumer got that record behind the end of the read-back";
-    /// Used by C-TIME. Covers one lookup. Only real clusters and histories need this reason.
+    /// Used by `timestamps`. Covers the timestamp of one copy of a record, if the response did not say which topic of
+    /// that name took the record. The outcome must be unknown, without an error code. The record must be in a recreated
+    /// topic with the same name, and that partition must have it once more with the given timestamp.
+    TIMESTAMP_OF_DUPLICATE: Exemption = "timestamp-of-duplicate",
+        "a duplicate of the record has the expected timestamp";
+    /// Used by `timestamps`. Covers one ListOffsets lookup by timestamp. Tested by `lookup_late_with_transactions` and
+    /// `lookup_late_when_compacted`.
+    NEWER_RECORD_MAYBE_UNCOMMITTED: Unchecked = "newer-record-maybe-uncommitted",
+        "a newer record may not have been committed";
+    /// Used by `timestamps`. Covers one ListOffsets lookup by timestamp. Tested by `lookup_late_with_transactions` and
+    /// `lookup_late_when_compacted`.
+    LOOKUP_FOUND_MARKER: ByDesign = "lookup-found-marker",
+        "the timestamp lookup returned the offset of a transaction marker";
+    /// Used by `timestamps`. Covers one ListOffsets lookup by timestamp that found a record which came after the
+    /// read-back. A consumer must have received the record at that offset, with that timestamp, since the read-back
+    /// began. No earlier record may be new enough for the lookup. Only real clusters and histories need this reason.
+    RECORD_AFTER_READ_BACK: Exemption = "record-after-read-back",
+        "the timestamp lookup returned a record that was written after the final read of the log";
+    /// Used by `timestamps`. Covers one ListOffsets lookup by timestamp. Only real clusters and histories need this
+    /// reason.
     COMPACTED_AFTER_READ_BACK: Unchecked = "compacted-after-read-back", "the log was compacted after it was read";
 }
 
@@ -157,8 +165,8 @@ fn right_lookup(read: &PartitionRead, asked: Option<Timestamp>) -> (Offset, Time
 }
 
 fn wrong_lookup(partition: &TopicPartition, lookup: &Lookup, right: (Offset, Timestamp)) -> Violation {
-    let shown = |(offset, time): (Offset, Timestamp)| format!("offset {}, of {} ms", offset.0, time.0);
-    let asked = lookup.asked.map_or_else(|| "the newest".to_owned(), |time| format!("{} ms or later", time.0));
+    let shown = |(offset, time): (Offset, Timestamp)| format!("offset {} with timestamp {} ms", offset.0, time.0);
+    let asked = lookup.asked.map_or_else(|| "the maximum timestamp".to_owned(), |time| format!("{} ms or later", time.0));
     let mut violation = Violation::of(LOOKUP)
         .with("request", format!("{partition}: {asked}"))
         .with("returned", shown((lookup.offset, lookup.timestamp)))

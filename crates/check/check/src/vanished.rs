@@ -10,7 +10,8 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    pub(crate) READ_RECORD_GONE = "reads-below-high-watermark/read-record-gone", "a record that a consumer has read is gone", tags: [DataLoss];
+    pub(crate) READ_RECORD_GONE = "reads-below-high-watermark/read-record-gone",
+        "a record was lost after a consumer had read it", tags: [DataLoss];
 }
 
 /// Checks that every record that a consumer has read is in the log at the end, or was there when the log's start passed
@@ -50,5 +51,5 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             });
         }
     }
-    tally.verdict("no consumer got a record")
+    tally.verdict("no consumer received a record")
 }

@@ -157,7 +157,7 @@ impl Run<'_> {
                 Some(name) => format!("value {name}"),
                 None => format!("value {id}"),
             },
-            Value::Foreign => "bytes that no load wrote".to_owned(),
+            Value::Foreign => "a value that no workload produced".to_owned(),
         }
     }
 

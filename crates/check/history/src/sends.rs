@@ -43,10 +43,10 @@ impl fmt::Display for SendOutcome {
             Self::Ok(Offset::NONE) => f.write_str("sent without a response"),
             Self::Ok(offset) => write!(f, "acknowledged at offset {}", offset.0),
             Self::Failed(-1) => f.write_str("refused"),
-            Self::Failed(code) => write!(f, "refused with {}", ErrorName(code)),
-            Self::Unknown(-1) => f.write_str("given up"),
-            Self::Unknown(code) => write!(f, "given up with {}", ErrorName(code)),
-            Self::Unresolved => f.write_str("left without an outcome"),
+            Self::Failed(code) => write!(f, "rejected with {}", ErrorName(code)),
+            Self::Unknown(-1) => f.write_str("abandoned"),
+            Self::Unknown(code) => write!(f, "abandoned after {}", ErrorName(code)),
+            Self::Unresolved => f.write_str("never completed"),
         }
     }
 }

@@ -152,7 +152,7 @@ impl Cleaning {
         let kept = self.kept.len();
         let removed = self.removed.len();
         let mut text =
-            format!("compacts {} below {}, {kept} of {} records stay", self.partition, self.end, kept + removed);
+            format!("compacts {} below {}, keeping {kept} of {} records", self.partition, self.end, kept + removed);
         for (verb, all) in [("removes", &self.removed), ("keeps", &self.kept)] {
             let own: Vec<&i64> = offsets.iter().filter(|offset| all.binary_search(offset).is_ok()).collect();
             let last: Vec<String> =

@@ -25,9 +25,10 @@ use super::exchanges::{Entry, RecentExchanges};
 use super::verdict::{PROMPT, Span, Verdict, among, default, demand};
 
 check::rules! {
-    FIND_COORDINATOR = "api-conduct/find-coordinator", "a search for a coordinator is refused";
+    FIND_COORDINATOR = "api-conduct/find-coordinator", "FindCoordinator returned an unexpected error code";
     UNDECODABLE_RESPONSE = "api-conduct/undecodable-response", "a response cannot be decoded";
-    RESULTS_OF_RESPONSE = "api-conduct/results-of-response", "a response does not have one result for each part of its request";
+    RESULTS_OF_RESPONSE = "api-conduct/results-of-response",
+        "a response does not have exactly one result for each item in the request";
 }
 
 pub const ANY_VERSION: RangeInclusive<i16> = 0..=i16::MAX;
@@ -391,7 +392,7 @@ impl Caller {
         self.node = entry.node;
         self.with(|state| state.exchanges.add(entry));
         if let Some(RpcError::Decode(error)) = error {
-            self.judge(demand(false, UNDECODABLE_RESPONSE, format_args!("one without this: {error}")));
+            self.judge(demand(false, UNDECODABLE_RESPONSE, format_args!("a valid response, but decoding failed: {error}")));
         }
     }
 
@@ -414,7 +415,7 @@ impl Caller {
     #[track_caller]
     pub fn only<T>(&self, items: impl IntoIterator<Item = T>) -> Option<T> {
         let mut items: Vec<T> = items.into_iter().collect();
-        self.judge(demand(items.len() == 1, RESULTS_OF_RESPONSE, format_args!("one, not {}", items.len())))?;
+        self.judge(demand(items.len() == 1, RESULTS_OF_RESPONSE, format_args!("one result, not {}", items.len())))?;
         items.pop()
     }
 }

@@ -9,7 +9,7 @@ use super::caller::{Caller, To};
 use super::verdict::default;
 
 check::rules! {
-    pub(crate) TOPIC_NOT_CREATED = "api-conduct/topic-not-created", "a valid topic is not created";
+    pub(crate) TOPIC_NOT_CREATED = "api-conduct/topic-not-created", "CreateTopics failed for a valid topic";
 }
 
 /// The number of a partition that no topic has.

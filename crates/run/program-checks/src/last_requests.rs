@@ -29,7 +29,7 @@ pub(crate) fn of_process(view: ProgramView<'_>, process: Process) -> Vec<StoryLi
         let end = match outcome {
             Some(ErrorCode::None) => "it succeeds".to_owned(),
             Some(code) => format!("it gets {code}"),
-            None => "no response has come".to_owned(),
+            None => "no response arrived".to_owned(),
         };
         story.push(view.by(last.at, process, format!("sends its last {} to {}; {end}", last.api, last.broker)));
     }

@@ -24,13 +24,13 @@ pub(crate) enum RecoveryError {
     NoFault,
     #[error("{}, but the machine was busy: the cluster fell {} behind", duration(*.took), duration(*.time_behind))]
     BusyMachine { took: Duration, time_behind: Duration },
-    #[error("it committed too little before the fault to show what is usual")]
+    #[error("the program committed too little before the fault to establish a baseline")]
     TooFewCommits,
-    #[error("it had not committed the records of that time when the run ended")]
+    #[error("the program had not committed the backlog from the fault when the run ended")]
     NotCommitted,
-    #[error("it wrote too little before the fault to show what is usual")]
+    #[error("the program produced too little before the fault to establish a baseline")]
     TooFewWrites,
-    #[error("it had not written to all its partitions again when the run ended")]
+    #[error("the program had not resumed producing to all its partitions when the run ended")]
     NotWrittenAgain,
 }
 

@@ -17,8 +17,8 @@ use crate::{activity, links, warnings};
 /// Where a program of `simctl test` finds the brokers.
 const BOOTSTRAP: &str = "$KAFKA_BOOTSTRAP_SERVERS";
 
-const NONE_CHECKED: &str = "no check of programs had anything to judge: that takes an acknowledged record, progress in \
-                           a group, or an exit code with `once = true`; reading alone is not judged";
+const NONE_CHECKED: &str = "nothing could be checked: a program must get a record acknowledged, make progress in a group, or exit with \
+     `once = true`; reading alone is not checked";
 
 /// What the checker says of the programs of a run.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl Verdict {
     /// Fixes the advice for a cluster of `simctl serve`, which starts no program and so sets no variable.
     pub fn advise_for_served(&mut self) {
         for obstacle in &mut self.obstacles {
-            *obstacle = obstacle.replace(BOOTSTRAP, "the `bootstrap` that `simctl serve` has printed");
+            *obstacle = obstacle.replace(BOOTSTRAP, "the `bootstrap` address that `simctl serve` printed");
         }
     }
 }
@@ -52,7 +52,7 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
         by_program.push(check_program(view, standing, violation.is_none()));
     }
     let exemption =
-        violation.map(|violation| format!("the cluster is at fault ({violation}), so no program is judged"));
+        violation.map(|violation| format!("the cluster is at fault ({violation}), so the programs were not checked"));
     let by_check: Vec<_> =
         PROGRAM_CHECKS.iter().map(|check| finding(check, &mut by_program, exemption.as_deref())).collect();
     let mut obstacles = Vec::from_iter(exemption);
@@ -125,7 +125,7 @@ fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Stan
         }
     }
     if view.ending.is_cut_short {
-        return findings.unchecked("stalled", "the run ended early, so what was left undone is not judged");
+        return findings.unchecked("stalled", "the run ended early, so unfinished work was not checked");
     }
     match &copies {
         Some(copies) if view.reads_as_queue(&copies.pipeline.from) => accepts::inputs(copies, findings, &accepted),
@@ -142,7 +142,7 @@ fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Stan
     match standing {
         Some(standing) => standing.judge(view, findings),
         None if view.subject().life == Life::Service => {
-            findings.unchecked("stalled", "the cluster was not whole in time")
+            findings.unchecked("stalled", "the cluster did not recover in time")
         }
         None => {}
     }
@@ -167,7 +167,7 @@ fn finding(check: &ProgramCheck, by_program: &mut [Findings], exemption: Option<
     }
     let judgement = match violations.into_iter().reduce(|first, other| first.with("also", other.claim)) {
         Some(violation) => Judgement::Violated(Box::new(violation)),
-        None => Judgement::held(checked, &why.unwrap_or_else(|| format!("there were no {unit} that it applies to"))),
+        None => Judgement::held(checked, &why.unwrap_or_else(|| format!("there were no {unit} to check"))),
     };
     Finding { id, slug, unit, judgement }
 }

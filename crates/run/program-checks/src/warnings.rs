@@ -30,7 +30,7 @@ pub(crate) fn busy_machine(instances: &Instances) -> Option<String> {
     if most < Duration::from_secs(1) {
         return None;
     }
-    Some(format!("the machine was busy, and responses came {} late: run fewer at once (--jobs)", duration(most)))
+    Some(format!("the machine was busy, and responses came {} late: run fewer tests in parallel (--jobs)", duration(most)))
 }
 
 fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
@@ -40,7 +40,7 @@ fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
     let program = view.program();
     let crashes = || program.exits.iter().filter(|exit| !exit.is_success && program.subject.life == Life::Service);
     for case in program.cases.iter().filter(|case| case.end == CaseEnd::Restarted) {
-        findings.warn(format!("after {} it neither worked nor ended, so it was restarted", case.name));
+        findings.warn(format!("after {} the program neither made progress nor exited, so it was restarted", case.name));
     }
     if let Some(first) = crashes().next()
         && !findings.is_broken("crashed")
@@ -53,22 +53,22 @@ fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
         findings.warn(format!("{host} {} at {at}{times}{lines}", shown(&first.how)));
     }
     for signal in &program.crashes_at_stop {
-        findings.warn(format!("after SIGTERM it crashed with signal {signal}"));
+        findings.warn(format!("after SIGTERM the program crashed with signal {signal}"));
     }
     for why in &program.no_requests {
-        findings.warn(format!("it sent bytes that are no request: {why}"));
+        findings.warn(format!("the program sent data that is not a Kafka request: {why}"));
     }
     // A kill may end one connection behind any request.
     for ((api, version), times) in &program.abandoned {
         let Some(times @ 2..) = times else { continue };
         findings.warn(format!(
-            "brokers closed {times} connections at its {api} requests of version {version}: they do not support that \
-             version, or cannot decode the request"
+            "brokers closed {times} connections after {api} v{version} requests: the version is not supported, or \
+             the request cannot be decoded"
         ));
     }
     if !findings.row.activity.missing.is_empty() {
         findings.warn(format!(
-            "it asked for topics that do not exist: {}",
+            "the program requested topics that do not exist: {}",
             shown(&findings.row.activity.missing.join(", "))
         ));
     }
@@ -106,7 +106,7 @@ fn never_stored(view: ProgramView<'_>, findings: &mut Findings) {
     if !missing.is_empty() && !findings.is_broken("said-lost") && !findings.is_broken("input-lost") {
         let causes: Vec<String> = by_cause.iter().map(|(cause, records)| format!("{cause}: {records}")).collect();
         findings.warn(format!(
-            "it sent {} that never got into a log ({})",
+            "the program sent {} that no broker stored ({})",
             counted(missing.len(), "record"),
             causes.join(", ")
         ));
@@ -122,14 +122,14 @@ fn settings(view: ProgramView<'_>, findings: &mut Findings, written: &TopicWritt
     let may_repeat = subject.copies_without(Guarantee::ExactlyOnce, topic);
     if *acks != -1 && !findings.is_broken("acked-lost") {
         findings.warn(format!(
-            "it writes {topic} with acks={acks}, so a leader that fails takes records along. To prove it: \
-             simctl test --case lost-leader -- COMMAND"
+            "the program writes {topic} with acks={acks}, so a leader failure can lose records. To reproduce a \
+             loss, run: simctl test --case lost-leader -- COMMAND"
         ));
     }
     if is_output && !may_repeat && !written.is_transactional && !findings.is_broken("output-twice") {
         findings.warn(format!(
-            "it promises exactly-once, and writes {topic} without transactions. To prove the danger: \
-             {{ kill = \"{host}\" }}"
+            "the program is declared exactly-once, but writes {topic} without transactions. To reproduce a \
+             violation, add: {{ kill = \"{host}\" }}"
         ));
     }
     // Copies that a calm run finds are described as at-least-once.
@@ -138,8 +138,8 @@ fn settings(view: ProgramView<'_>, findings: &mut Findings, written: &TopicWritt
     let is_harmless = *acks == 0 || may_repeat || is_found_copy || view.logs.compacted.contains(topic);
     if !written.is_idempotent && !is_harmless && !findings.is_broken("retry-duplicate") {
         findings.warn(format!(
-            "it writes {topic} without idempotence, so a retry is stored twice. To prove it: \
-             {{ lost_message = \"Produce answers {leader} -> {host}\" }}"
+            "the program writes {topic} without idempotence, so a retry is stored twice. To reproduce a duplicate, \
+             add: {{ lost_message = \"Produce answers {leader} -> {host}\" }}"
         ));
     }
 }
@@ -152,7 +152,7 @@ fn short_pauses(view: ProgramView<'_>, findings: &mut Findings) {
     let session = view.longest_session();
     if length < session {
         findings.warn(format!(
-            "`{}` lasted {}, and its session lasts {}: only a longer pause makes a member lose its partitions",
+            "`{}` lasted {}, but the session timeout is {}: only a longer pause makes a member lose its partitions",
             longest.what,
             duration(length),
             duration(session)

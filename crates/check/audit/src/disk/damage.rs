@@ -11,39 +11,41 @@ use crate::run_end::HostDisk;
 check::reasons! {
     /// Each check has its own item and its own files:
     ///
-    /// | check | item | the damaged file | tested by |
+    /// | check | item | the corrupt file | tested by |
     /// |---|---|---|---|
-    /// | C-HWSAFE, C-LOGMATCH, C-READ-HW, C-START | A cut, a high watermark or a log start of one replica | A segment or snapshot of that log. Another file of the log, or one beside the logs, if it was damaged when it was opened | `trunc_to_hw_after_damage` |
-    /// | C-DISK, C-EPOCH | One log. Its batches before the damage are still compared with each sound replica. The log counts as judged if a sound replica shares a batch with it | A file of that log, or the recovery points | `producers_lost_with_cut` |
-    /// | C-API | One lookup by time | A segment or an index of that log, on the node that responded | |
-    /// | C-RAFT-CFG | One start of a metadata log | A file of the metadata log | `snapshot_lacks_last_change_after_damage` |
-    /// | C-GRP-FOLD | One response | A file of the coordinator's log | `load_keeps_first_group_after_damage` |
-    /// | C-TXN-LSO | One log, or an open transaction in it | | `markers_wait_for_all_brokers` |
-    /// | the protocol rules | What follows from a read of damaged bytes | See below | |
+    /// | `high-watermark-safe`, `log-matching`, `reads-below-high-watermark`, `log-start-monotone` | A truncation, a high watermark or a log start of one replica | A segment or snapshot of that log. Another file of the log, or one beside the logs, if it was corrupt when it was opened | `trunc_to_hw_after_damage` |
+    /// | `recovery-sound`, `epoch-cache-sound` | One log. Its batches before the corruption are still compared with each healthy replica. The log counts as checked if a healthy replica shares a batch with it | A file of that log, or the recovery points | `producers_lost_with_cut` |
+    /// | `api-conduct` | One timestamp lookup | A segment or an index of that log, on the node that responded | |
+    /// | `snapshot-at-start` | One start of a metadata log | A file of the metadata log | `snapshot_lacks_last_change_after_damage` |
+    /// | `coordinator-state` | One response | A file of the coordinator's log | `load_keeps_first_group_after_damage` |
+    /// | `lso-advances` | One log, or an open transaction in it | | `markers_wait_for_all_brokers` |
+    /// | the protocol rules | What follows from a read of corrupt bytes | See below | |
     ///
-    /// For the protocol rules, damage concerns one file. It lasts from the fault until the damaged bytes are cut off,
-    /// deleted or written anew. Each process, also a duplicate broker, begins with the damage that its own disk has.
-    /// Everything else about a damaged log is judged in full.
+    /// For the protocol rules, corruption concerns one file. It lasts from the fault until the corrupt bytes are
+    /// truncated, deleted or rewritten. Each process, also a duplicate broker, begins with the corruption that its own
+    /// disk has. Everything else about a corrupt log is checked in full.
     ///
     /// | file | when it is read | what that allows |
     /// |---|---|---|
     /// | a segment | by a Fetch at its offsets, or below the end of a compaction that has passed the segment | No batch, a wrong batch or an unreadable batch. A wrong entry for a transaction that has a batch or its marker there |
-    /// | a segment | by an unusual client's lookup by time | A wrong offset |
-    /// | a segment | by the cleaner | The cleaner may give up the log |
-    /// | a segment | when the log is opened or cut, if the damaged batch stays in the log | Nothing. But what rests on batches from before this replica's next election is unjudged |
-    /// | an index | when the log is opened | What damage of the index's segment allows to a Fetch and to the cleaner, in that process |
-    /// | `leader-epoch-checkpoint` | when the log is opened | Nothing. But the ends of former epochs are unjudged at this replica, until its log begins behind them |
-    /// | a checkpoint of offsets | when the process starts | The offset that the file has for a partition may appear in that checkpoint, and as a high watermark |
-    /// | a snapshot of producers, or any other file | at any time | Nothing |
-    pub(crate) DAMAGED: Exemption = "corrupt-file-read", "a fault had damaged a file that was read";
+    /// | a segment | by a timestamp lookup of the protocol fuzzer | A wrong offset |
+    /// | a segment | by the cleaner | The cleaner may mark the log as uncleanable |
+    /// | a segment | when the log is opened or truncated, if the corrupt batch stays in the log | Nothing. But anything that depends on batches from before this replica's next election is not checked |
+    /// | an index | when the log is opened | What corruption of the index's segment allows to a Fetch and to the cleaner, in that process |
+    /// | `leader-epoch-checkpoint` | when the log is opened | Nothing. But the ends of previous epochs are not checked at this replica, until its log begins after them |
+    /// | an offset checkpoint | when the process starts | The offset that the file has for a partition may appear in that checkpoint, and as a high watermark |
+    /// | a producer snapshot, or any other file | at any time | Nothing |
+    pub(crate) DAMAGED: Exemption = "corrupt-file-read", "the node read a file that a fault had corrupted";
     /// | check | item | when the operation must have failed |
     /// |---|---|---|
-    /// | C-VALID | One log that the cleaner gives up. One fenced producer. NOT_LEADER_OR_FOLLOWER in a version of the API that lacks KAFKA_STORAGE_ERROR | Meanwhile, or in the second before |
-    /// | C-OWED | One file or directory that is out of use, and stays until the next start. One segment that is not flushed after its roll | Since the second before the item was first seen, in that directory or beside the logs. A full disk counts too |
-    pub(crate) DISK_FAILED: Exemption = "disk-operation-failed", "an operation of the disk had failed";
-    /// Used by C-DISK, C-EPOCH, C-OWED. Covers one log, as `corrupt-file-read` does. A follower that has reached its
-    /// last segment need not reach its end before it appends again. Tested by `producers_lost_with_cut`.
-    pub(crate) CUT_IN_GAP: Exemption = "truncated-in-compaction-gap", "the log was cut where compaction had left a gap";
+    /// | `valid-accepted` | One log that the cleaner has marked as uncleanable. One fenced producer. NOT_LEADER_OR_FOLLOWER in a version of the API that lacks KAFKA_STORAGE_ERROR | Meanwhile, or in the second before |
+    /// | `work-done` | One file or directory that is out of use, and stays until the next start. One segment that is not flushed after its roll | Since the second before the item was first seen, in that directory or beside the logs. A full disk counts too |
+    pub(crate) DISK_FAILED: Exemption = "disk-operation-failed", "a disk operation had failed";
+    /// Used by `recovery-sound`, `epoch-cache-sound`, `work-done`. Covers one log, as `corrupt-file-read` does. A
+    /// follower that has reached its last segment need not reach its end before it appends again. Tested by
+    /// `producers_lost_with_cut`.
+    pub(crate) CUT_IN_GAP: Exemption = "truncated-in-compaction-gap",
+        "the log was truncated inside an offset gap left by compaction";
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -20,17 +20,17 @@ use crate::run_end::{HostDisk, is_metadata_dir};
 pub enum ReadError {
     #[error("the batch at offset {base} is compressed")]
     Compressed { base: i64 },
-    #[error("record {number} of the batch at offset {base} is torn")]
+    #[error("record {number} of the batch at offset {base} is incomplete")]
     Torn { number: i32, base: i64 },
     #[error("record {number} of the batch at offset {base} cannot be read: {error}")]
     Undecodable { number: i32, base: i64, error: DecodeError },
-    #[error("the batch at offset {base} is of epoch {epoch}")]
+    #[error("the batch at offset {base} has epoch {epoch}")]
     OtherEpoch { base: i64, epoch: i32 },
-    #[error("it does not begin with a header")]
+    #[error("the snapshot has no header")]
     NoHeader,
-    #[error("it does not end with a footer")]
+    #[error("the snapshot has no footer")]
     NoFooter,
-    #[error("{bytes} bytes behind offset {end} are no batch")]
+    #[error("{bytes} bytes after offset {end} are not a valid batch")]
     TrailingBytes { bytes: usize, end: i64 },
 }
 

@@ -144,7 +144,7 @@ impl Producers {
         } else if self.wrong.is_none() {
             self.wrong_after = Some(before.offset).filter(|offset| *offset != Offset::NONE);
             self.wrong = Some(format!(
-                "at offset {base} number {first} in epoch {epoch} of producer {id}, after {} in epoch {}",
+                "offset {base} has sequence {first} in epoch {epoch} of producer {id}, after {} in epoch {}",
                 before.sequence, before.epoch
             ));
         }
@@ -178,14 +178,14 @@ impl Producers {
                     let known = known.map_or("nothing".to_owned(), |it| {
                         format!("epoch {}, sequence {}", it.epoch, it.last_sequence)
                     });
-                    return Some(format!("producer {id} has {last} by its batches, and the broker knows {known}"));
+                    return Some(format!("producer {id}: the log has {last}, but the broker has {known}"));
                 }
             }
         }
         let whole = whole && !self.compacted;
         let stranger = known.iter().find(|known| whole && !self.last.contains_key(&known.id));
         stranger
-            .map(|stranger| format!("producer {} is known in epoch {} and has no batch", stranger.id, stranger.epoch))
+            .map(|stranger| format!("the broker has producer {} in epoch {}, but the log has no batch from it", stranger.id, stranger.epoch))
     }
 
     /// What is wrong with a snapshot of the log up to here. A snapshot that is not whole does not count.
@@ -223,7 +223,7 @@ impl Producers {
             remembered.into_iter().find(|(id, last)| !entries.get(id).is_some_and(|entry| is_right(entry, last)));
         wrong.map(|(id, last)| {
             let entry = entries.get(id).map_or("nothing".to_owned(), ToString::to_string);
-            format!("producer {id} has {last} by its batches, and {entry} in the snapshot")
+            format!("producer {id}: the log has {last}, but the snapshot has {entry}")
         })
     }
 }

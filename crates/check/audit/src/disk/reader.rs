@@ -216,7 +216,7 @@ fn read(mut log: ReplicaLog, segments: &[(i64, &Chunks)], files: &BTreeMap<Strin
             log.end = Offset(*base);
         }
         if *base != log.end.0 {
-            log.stray = Some(format!("segment {base} where {} is due", log.end));
+            log.stray = Some(format!("found segment {base}, expected {}", log.end));
             break;
         }
         let before = log.batches.len();
@@ -351,11 +351,11 @@ fn time_entries(base: i64, bytes: &[u8], batches: &[DiskBatch], wrong: &mut Vec<
     let mut from = 0;
     for (number, entry) in bytes.chunks(12).enumerate() {
         let Some((time, relative)) = entry.split_first_chunk::<8>() else {
-            wrong.push(format!("segment {base}: {} bytes at the end of its time index", entry.len()));
+            wrong.push(format!("segment {base}: {} trailing bytes in the time index", entry.len()));
             return;
         };
         let Ok(relative) = <[u8; 4]>::try_from(relative) else {
-            wrong.push(format!("segment {base}: {} bytes at the end of its time index", entry.len()));
+            wrong.push(format!("segment {base}: {} trailing bytes in the time index", entry.len()));
             return;
         };
         let time = i64::from_be_bytes(*time);
@@ -397,7 +397,7 @@ fn index_entries(base: i64, bytes: &[u8], batches: &[DiskBatch], wrong: &mut Vec
         let half =
             |from: usize| entry.get(from..from + 4).map(|half| u32::from_be_bytes(half.try_into().expect("four")));
         let (Some(relative), Some(position)) = (half(0), half(4)) else {
-            wrong.push(format!("segment {base}: {} bytes at the end of its index", entry.len()));
+            wrong.push(format!("segment {base}: {} trailing bytes in the offset index", entry.len()));
             break;
         };
         let offset = base + i64::from(relative);
@@ -418,13 +418,13 @@ pub fn difference(a: &ReplicaLog, b: &ReplicaLog, from: Offset) -> Option<String
     for batch in a.batches[..=shared].iter().filter(|batch| batch.base >= first) {
         match held.get(&(batch.base, batch.epoch)) {
             Some(other) if *other == batch => {}
-            Some(other) => return Some(format!("{batch} against {other}")),
-            None => return Some(format!("only one holds {batch}")),
+            Some(other) => return Some(format!("{batch} versus {other}")),
+            None => return Some(format!("only one replica has {batch}")),
         }
     }
     let end = a.batches[shared].base;
     let count = |log: &ReplicaLog| log.batches.iter().filter(|batch| batch.base >= first && batch.base <= end).count();
     let here = count(a);
     let there = count(b);
-    (here != there).then(|| format!("{here} batches against {there} in offsets {first} to {end}"))
+    (here != there).then(|| format!("{here} batches versus {there} in offsets {first} to {end}"))
 }

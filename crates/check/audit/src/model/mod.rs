@@ -57,9 +57,11 @@ use crate::model::replica::Replica;
 use crate::run_end::RunEnd;
 
 check::reasons! {
-    /// Used by C-PROMPT. Covers a follower at the leader's end that is not added to the ISR, until its broker registers
-    /// again. The broker must have been fenced, and a late heartbeat must have unfenced it in the same broker epoch.
-    FOLLOWER_SHUTTING_DOWN: ByDesign = "follower-shutting-down", "the follower's broker had begun a controlled shutdown";
+    /// Used by `answered-in-time`. Covers a follower at the leader's end that is not added to the ISR, until its broker
+    /// registers again. The broker must have been fenced, and a late heartbeat must have unfenced it in the same broker
+    /// epoch.
+    FOLLOWER_SHUTTING_DOWN: ByDesign = "follower-shutting-down",
+        "the follower's broker had begun a controlled shutdown";
 }
 
 /// The node that has read a request, its client id and its correlation id.

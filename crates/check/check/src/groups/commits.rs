@@ -14,8 +14,9 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    NEVER_COMMITTED = "commit-durable/never-committed", "a group has an offset that was not committed", tags: [DataLoss, Group, Offsets];
-    GONE = "commit-durable/gone", "a committed offset is gone", tags: [DataLoss, Offsets];
+    NEVER_COMMITTED = "commit-durable/never-committed",
+        "OffsetFetch returned an offset that the group never committed", tags: [DataLoss, Group, Offsets];
+    GONE = "commit-durable/gone", "a group's committed offset was lost", tags: [DataLoss, Offsets];
 }
 
 /// A commit that may have been written.
@@ -187,7 +188,7 @@ fn judge(run: &Run<'_>, group: &str, partition: &TopicPartition, register: Regis
             violation
                 .with("partition", format!("{partition} of group {group}"))
                 .with("committed", committed.unwrap_or("nothing".to_owned()))
-                .with("returned", format!("{returned}, asked at {}", Seconds(response.asked_at.0)))
+                .with("returned", format!("{returned}, requested at {}", Seconds(response.asked_at.0)))
         });
     }
 }

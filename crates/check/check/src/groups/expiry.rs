@@ -14,11 +14,11 @@ use crate::groups::steps::facts_of;
 use crate::reason::reasons;
 
 reasons! {
-    /// Used by C-GRP-OFF, C-EOS. Covers a response without an offset, or a second copy of a record. The coordinator
-    /// must have written the tombstone of that offset after the commit, and C-GRP-EXP must have found it due. Tested by
-    /// `retention_counts_from_commit`, `offsets_expire_in_rebalance`, `memberless_offsets_never_expire`,
-    /// `memberless_offsets_dropped` and `id_expires_from_start`.
-    pub(crate) EXPIRED: ByDesign = "offset-expired", "the offset had expired";
+    /// Used by `commit-durable`, `exactly-once`. Covers a response without an offset, or a duplicate of a record. The
+    /// coordinator must have written the tombstone of that offset after the commit, and `offsets-expire` must have
+    /// found it due. Tested by `retention_counts_from_commit`, `offsets_expire_in_rebalance`,
+    /// `memberless_offsets_never_expire`, `memberless_offsets_dropped` and `id_expires_from_start`.
+    pub(crate) EXPIRED: ByDesign = "offset-expired", "the committed offset had expired";
 }
 
 /// The times in which a group had no members.

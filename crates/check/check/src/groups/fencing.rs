@@ -14,17 +14,19 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    OLD_GENERATION = "zombie-commit-rejected/old-generation", "a group took a commit of a generation that was over", tags: [Group, Offsets];
+    OLD_GENERATION = "zombie-commit-rejected/old-generation",
+        "a group accepted an offset commit from a stale generation", tags: [Group, Offsets];
 }
 
 reasons! {
-    /// Used by C-GRP-FENCE. Covers a commit with a lower generation than one from before the expiry. The commit is
-    /// still judged by the generations since. The group's tombstone must have been found due. Tested by
+    /// Used by `zombie-commit-rejected`. Covers a commit with a lower generation than one from before the expiry. The
+    /// commit is still checked by the generations since. The group's tombstone must have been found due. Tested by
     /// `empty_group_restarts_generations`.
     GROUP_EXPIRED: ByDesign = "group-expired", "the group had expired";
-    /// Used by C-GRP-FENCE. Covers a commit in a history file whose line has no generation. No injected bug tests it,
-    /// since a simulated run records every generation.
-    COMMIT_WITHOUT_GENERATION: Unchecked = "commit-without-generation", "the commit was recorded without its generation";
+    /// Used by `zombie-commit-rejected`. Covers a commit in a history file whose line has no generation. No injected
+    /// bug tests it, since a simulated run records every generation.
+    COMMIT_WITHOUT_GENERATION: Unchecked = "commit-without-generation",
+        "the commit was recorded without its generation";
 }
 
 /// The generations of a group. They begin again when it expires or loses its records.
@@ -98,7 +100,7 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
             }
         }
     }
-    tally.verdict("no group took a commit with a known generation")
+    tally.verdict("no group accepted an offset commit with a known generation")
 }
 
 /// A commit that a group has accepted.

@@ -12,13 +12,14 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    CLIENT_WITHOUT_PLACE = "rebalance-ends/client-without-place", "a client has no place in its group in the end", tags: [Group];
+    CLIENT_WITHOUT_PLACE = "rebalance-ends/client-without-place",
+        "a consumer had not rejoined its group by the end of the run", tags: [Group];
 }
 
 reasons! {
-    /// Used by C-GRP-LIVE. Covers a member without a place whose last step was to leave. No injected bug tests it,
-    /// since such a member asks nothing of a broker.
-    MEMBER_LEFT: ByDesign = "member-left", "the member had left, and did not try to join again";
+    /// Used by `rebalance-ends`. Covers a consumer outside its group whose last action was to leave. No injected bug
+    /// tests this reason, since such a consumer sends no requests.
+    MEMBER_LEFT: ByDesign = "member-left", "the member left the group and did not try to rejoin";
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -39,12 +40,12 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             continue;
         }
         let why = match step.what {
-            GroupAct::Failed(code) => format!("the group refused it with {}", ErrorName(code)),
+            GroupAct::Failed(code) => format!("the coordinator rejected it with {}", ErrorName(code)),
             _ if is_heard => {
                 tally.judged += 1;
                 continue;
             }
-            _ => format!("it was a member for certain at {}", Seconds(step.heard_ns)),
+            _ => format!("it was last known to be a member at {}", Seconds(step.heard_ns)),
         };
         let has_left = (step.what == GroupAct::Left).then_some(MEMBER_LEFT);
         tally.count_violation(has_left.or_else(|| obstacle_of(run, &group.name)), || {

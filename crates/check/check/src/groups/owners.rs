@@ -20,36 +20,46 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    TWO_OWNERS = "one-owner/two-owners", "two members of a group owned one partition", tags: [Group];
-    READ_WITHOUT_OWNER = "one-owner/read-without-owner", "a group read a partition that no member owned", tags: [Group];
-    NO_OWNER = "all-owned/no-owner", "a partition has no owner, long after everything has healed";
+    TWO_OWNERS = "one-owner/two-owners",
+        "two members of a group owned the same partition at the same time", tags: [Group];
+    READ_WITHOUT_OWNER = "one-owner/read-without-owner",
+        "a group consumed from a partition that was not assigned to any member", tags: [Group];
+    NO_OWNER = "all-owned/no-owner",
+        "a partition was still not assigned to any group member long after the faults ended";
 }
 
 reasons! {
-    /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. Only
-    /// with KIP-848. A broker must have read the two heartbeats in that order. Tested by `full_heartbeat_releases`.
-    HEARTBEATS_REORDERED: Exemption = "heartbeats-reordered", "a heartbeat of the first owner arrived behind a later one";
-    /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. Only
-    /// with KIP-848, and although the first owner's heartbeats arrive. The coordinator must have written the member's
-    /// tombstone a rebalance timeout, by its own clock, after the record that took partitions from the member. Tested
-    /// by `revocation_ends_early`.
-    REVOCATION_TIMED_OUT: ByDesign = "revocation-timed-out", "the first owner was removed, since it had not given up partitions in time";
-    /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. The
-    /// assignment may be early by as much as the coordinator's monotonic clock gained in this session. Tested by
+    /// Used by `one-owner`. Covers one assignment of a partition that another member, the previous owner, still owns.
+    /// Only with KIP-848. A broker must have read the two heartbeats in that order. Tested by
+    /// `full_heartbeat_releases`.
+    HEARTBEATS_REORDERED: Exemption = "heartbeats-reordered",
+        "the previous partition owner's heartbeats arrived out of order";
+    /// Used by `one-owner`. Covers one assignment of a partition that another member, the previous owner, still owns.
+    /// Only with KIP-848, and although the previous owner's heartbeats arrive. The coordinator must have written the
+    /// member's tombstone a rebalance timeout, by its own clock, after the record that took partitions from the member.
+    /// Tested by `revocation_ends_early`.
+    REVOCATION_TIMED_OUT: ByDesign = "revocation-timed-out",
+        "the previous partition owner was evicted for not revoking its partitions in time";
+    /// Used by `one-owner`. Covers one assignment of a partition that another member, the previous owner, still owns.
+    /// The assignment may be early by as much as the coordinator's monotonic clock gained in this session. Tested by
     /// `sessions_end_early`.
-    COORDINATOR_CLOCK_FAST: Exemption = "coordinator-clock-fast", "the coordinator's clock had gained the rest of the session";
-    /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. The
-    /// assignment may come before the session has ended, if a member joined with a shorter `max.poll.interval.ms`.
+    COORDINATOR_CLOCK_FAST: Exemption = "coordinator-clock-fast",
+        "the coordinator's clock ran fast, so the member's session expired early";
+    /// Used by `one-owner`. Covers one assignment of a partition that another member, the previous owner, still owns.
+    /// The assignment may come before the session has ended, if a member joined with a shorter `max.poll.interval.ms`.
     /// Tested by `join_phase_ends_early`.
-    REBALANCE_TIMED_OUT: ByDesign = "rebalance-timed-out", "the rebalance timeout had passed since the first owner was heard";
-    /// Used by C-GRP-EXCL. Covers one assignment of a partition that another member, the first owner, still owns. The
-    /// first owner's heartbeats must have fallen into a time with two coordinators, or with a coordinator that was
-    /// loading. A coordinator that lacked a record of the group, other than an offset, counts too, until a coordinator
-    /// began that has the record. Tested by `successor_hears_anybody`.
-    STALE_COORDINATOR: Exemption = "stale-coordinator", "a former or a loading coordinator may have answered the heartbeats";
-    /// Used by C-GRP-COVER. Covers one partition that nobody was left to take. Only real clusters and histories need
+    REBALANCE_TIMED_OUT: ByDesign = "rebalance-timed-out",
+        "the rebalance timeout had passed since the previous partition owner's last heartbeat";
+    /// Used by `one-owner`. Covers one assignment of a partition that another member, the previous owner, still owns.
+    /// The previous owner's heartbeats must have fallen into a time with two coordinators, or with a coordinator that
+    /// was loading. A coordinator that lacked a record of the group, other than an offset, counts too, until a
+    /// coordinator began that has the record. Tested by `successor_hears_anybody`.
+    STALE_COORDINATOR: Exemption = "stale-coordinator",
+        "a stale or still loading coordinator may have answered the heartbeats";
+    /// Used by `all-owned`. Covers one partition that no member was left to own. Only real clusters and histories need
     /// this reason.
-    REVOKED_AFTER_END: Unchecked = "revoked-after-end", "its owner gave it up only after the groups had ended";
+    REVOKED_AFTER_END: Unchecked = "revoked-after-end",
+        "the partition was revoked only after the consumers began to shut down";
 }
 
 /// The session on which a member of a group can rely.

@@ -18,27 +18,30 @@ use crate::rule::rules;
 use crate::tally::Tally;
 
 rules! {
-    PASSED_OVER = "at-least-once/passed-over", "a group passed over a record", tags: [DataLoss, Group];
-    COMMIT_BEYOND_END = "at-least-once/commit-beyond-end", "a group committed an offset beyond the end of the log", tags: [Group, Offsets];
+    PASSED_OVER = "at-least-once/passed-over", "a consumer group skipped a record", tags: [DataLoss, Group];
+    COMMIT_BEYOND_END = "at-least-once/commit-beyond-end",
+        "a group committed an offset beyond the log end offset", tags: [Group, Offsets];
 }
 
 reasons! {
-    /// Used by C-GRP-LOSS, C-EOS. Covers a record that nobody got or copied, and a commit beyond the end of a log. An
-    /// election must have lost that offset. C-TXN-ISO prints the reason of that election instead. Tested by the
-    /// injected bugs of `unclean-election` and `elected-after-disk-loss`.
-    pub(crate) REPLACED: Exemption = "offset-reused-after-loss", "the log had lost the records at this offset";
-    /// Used by C-GRP-LOSS. Covers an unread record between the position that was out of range, or 0 after any other
-    /// reset, and the end of the log at which a member went on. The member must have reported that reset. This check
-    /// does not judge whether the broker was right to cause it. Tested by
+    /// Used by `at-least-once`, `exactly-once`. Covers a record that no consumer received or no pipeline processed, and
+    /// a commit beyond the end of a log. An election must have lost that offset. `read-committed` prints the reason of
+    /// that election instead. Tested by the injected bugs of `unclean-election` and `elected-after-disk-loss`.
+    pub(crate) REPLACED: Exemption = "offset-reused-after-loss",
+        "a leader election had lost the records at this offset";
+    /// Used by `at-least-once`. Covers an unread record between the position that was out of range, or 0 after any
+    /// other reset, and the end of the log at which a member resumed. The member must have reported that reset. This
+    /// check does not check whether the broker was right to cause it. Tested by
     /// `a_reset_covers_only_the_offsets_that_it_passed`.
     RESET: ByDesign = "offset-reset-to-latest", "auto.offset.reset=latest had moved the group past the record";
-    /// Used by C-GRP-LOSS, C-EOS. Covers a record of the read-back that nobody got or copied. A replica must have
-    /// deleted the record before the group's first read or commit behind it.
-    DELETED_BEFORE_CONSUMED: ByDesign = "deleted-before-consumed", "the log's start had passed the record before the group did";
-    /// Used by C-GRP-LOSS. Covers an unread record of a topic that was created again. The record must be below the
-    /// group's first read in the new topic, or below its position in the former topic. The run must have shown those
+    /// Used by `at-least-once`, `exactly-once`. Covers a record of the read-back that no consumer received or no
+    /// pipeline processed. A replica must have deleted the record before the group's first read or commit after it.
+    DELETED_BEFORE_CONSUMED: ByDesign = "deleted-before-consumed", "the record was deleted before the group reached it";
+    /// Used by `at-least-once`. Covers an unread record of a topic that was recreated. The record must be below the
+    /// group's first read in the new topic, or below its position in the previous topic. The run must have shown those
     /// reads. Tested by `offsets_ahead_after_deletion`.
-    OFFSET_FROM_EARLIER_TOPIC: ByDesign = "offset-from-earlier-topic", "the group went on at its offset in a former topic of this name";
+    OFFSET_FROM_EARLIER_TOPIC: ByDesign = "offset-from-earlier-topic",
+        "the topic was recreated, and the group resumed at its offset from the old topic";
 }
 
 /// An offset that a member has committed or read.
@@ -194,7 +197,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     let end = progress.end.0;
                     let mut violation = Violation::of(PASSED_OVER)
                         .with("record", format!("{partition} offset {}, group {group}", offset.0))
-                        .with("group", format!("it is at offset {end}, and no member got the record"));
+                        .with("group", format!("the group is at offset {end}, and no member received the record"));
                     violation.partition = Some(partition.clone());
                     violation
                 });

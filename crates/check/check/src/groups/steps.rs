@@ -10,11 +10,11 @@ use crate::obstacle::{may_be_home, obstacle};
 use crate::reason::Reason;
 
 /// Why there is nothing to check in a run without groups.
-pub const NO_GROUP: &str = "no load is in a group";
+pub const NO_GROUP: &str = "no workload uses a consumer group";
 
 /// The same for the checks of the end of a run.
 pub(crate) fn nothing_in_the_end(run: &Run<'_>) -> &'static str {
-    if run.history.groups.is_empty() { NO_GROUP } else { "no group had to go on until the end" }
+    if run.history.groups.is_empty() { NO_GROUP } else { "no consumer group was required to run until the end" }
 }
 
 /// The steps of each group's members, in order of time.

@@ -13,7 +13,8 @@ use crate::judge::{Findings, UNPROTECTED};
 use crate::reason::reasons;
 
 reasons! {
-    /// Used by C-ACK1. Covers counted records that are missing from the read-back.
+    /// Used by `acks-one`. In a run that counts records instead of storing each one, covers records that are missing
+    /// from the read-back.
     ELECTED: Exemption = "acks-one-lost-in-election", "a later leader epoch began at or below the record's offset";
 }
 

@@ -25,20 +25,28 @@ pub use acknowledged::check_acks_one;
 pub use model::{FOREIGN, Log, Observed, Reading, Run, Writer};
 
 rules! {
-    TWO_COUNTED_RECORDS = "one-value-per-offset/two-counted-records", "an offset has had two different records", tags: [DataLoss, Offsets];
-    READ_ABOVE = "reads-below-high-watermark/read-above", "a consumer has read a record above the high watermark", tags: [DataLoss];
+    TWO_COUNTED_RECORDS = "one-value-per-offset/two-counted-records",
+        "two different records were observed at the same offset", tags: [DataLoss, Offsets];
+    READ_ABOVE = "reads-below-high-watermark/read-above",
+        "a consumer read a record above the high watermark", tags: [DataLoss];
     SKIPPED_OFFSETS = "no-gap-no-step-back/skipped-offsets", "a consumer skipped offsets", tags: [DataLoss, Offsets];
-    NEVER_SENT = "no-phantom/never-sent", "a record was read that nobody has sent there", tags: [DataLoss];
-    FAILED_SEND = "no-phantom/failed-send", "a record was read whose send had certainly failed", tags: [DataLoss];
-    THERE_TWICE = "no-duplicate/there-twice", "a record is there twice", tags: [DataLoss];
-    BEHIND_LATER_RECORD = "producer-order/behind-later-record", "a record lies behind one that its producer sent later", tags: [DataLoss];
+    NEVER_SENT = "no-phantom/never-sent",
+        "a record was read that no producer had sent to that partition", tags: [DataLoss];
+    FAILED_SEND = "no-phantom/failed-send",
+        "a record was read although its send had definitely failed", tags: [DataLoss];
+    THERE_TWICE = "no-duplicate/there-twice", "a record appears twice in the log", tags: [DataLoss];
+    BEHIND_LATER_RECORD = "producer-order/behind-later-record",
+        "a record is stored after a record that its producer sent later", tags: [DataLoss];
 }
 
 reasons! {
-    /// Used by C-READ-HW. Covers counted records that were read above the high watermark of a response.
-    NEW_LEADER: Exemption = "read-before-leader-change", "a leader epoch began at or above the offset, and its high watermark may have been behind";
-    /// Used by C-DUP, C-ORD. Covers counted records that are duplicated or out of order.
-    REPEATED: Exemption = "retried-without-idempotence", "a producer without idempotence has sent the record again";
+    /// Used by `reads-below-high-watermark`. In a run that counts records instead of storing each one, covers records
+    /// that were read above the high watermark of a response.
+    NEW_LEADER: Exemption = "read-before-leader-change",
+        "a new leader's high watermark may not have reached the offset yet";
+    /// Used by `no-duplicate`, `producer-order`. In a run that counts records instead of storing each one, covers
+    /// records that are duplicated or out of order.
+    REPEATED: Exemption = "retried-without-idempotence", "a non-idempotent producer retried the record";
 }
 
 /// Runs the checks. Also returns how many acknowledged records are lost, even if no guarantee covers them.

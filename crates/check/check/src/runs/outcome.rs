@@ -8,8 +8,8 @@ use crate::premise::guards_records;
 use crate::reason::{Reason, reasons};
 
 reasons! {
-    /// Covers counted records that retention was allowed to delete.
-    EXPIRED: ByDesign = "deleted-by-retention", "it was old enough, or had enough bytes behind it, when the log start had passed it";
+    /// In a run that counts records instead of storing each one, covers records that retention was allowed to delete.
+    EXPIRED: ByDesign = "deleted-by-retention", "retention.ms or retention.bytes allowed the record to be deleted";
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -119,7 +119,8 @@ impl<'a> Facts<'a> {
         let violation = described(&self.run.history.transactions[by], violation);
         if upset == Some(UpsetBy::LateRequest) {
             let cause =
-                "allows this in version 1: a late request reached this transaction. Version 2 does not (KIP-890)";
+                "allows this with transaction.version 1: a delayed request reached this transaction. Version 2 \
+                 prevents it (KIP-890)";
             tallies.of(Check::Hole).record_violation(|| violation.clone().with("the protocol", cause));
         }
         tallies.of(check).count_violation(upset.map(upset_reason), || violation);
@@ -169,9 +170,9 @@ impl<'a> Facts<'a> {
 /// Adds what the producer knows of its transaction.
 fn described(by: &Transaction, mut violation: Violation) -> Violation {
     let outcome = match (by.asked_ns, by.committed_ns) {
-        (_, Some(at_ns)) => format!("heard at {} that it is committed", Seconds(at_ns)),
-        (Some(at_ns), None) => format!("asked to commit at {}, and heard of no success", Seconds(at_ns)),
-        (None, None) => "never asked to commit".to_owned(),
+        (_, Some(at_ns)) => format!("learned at {} that the commit succeeded", Seconds(at_ns)),
+        (Some(at_ns), None) => format!("requested a commit at {}, which was never confirmed", Seconds(at_ns)),
+        (None, None) => "never requested a commit".to_owned(),
     };
     let producer = match by.producer {
         (..0, _) => outcome,

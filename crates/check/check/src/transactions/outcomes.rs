@@ -15,21 +15,31 @@ use crate::rule::rules;
 
 rules! {
     STAYS_BEHIND = "lso-advances/stays-behind",
-        "a transaction hangs: the last stable offset stays behind", tags: [Offsets, Transaction], also_in: ["version-1-hole"];
+        "hanging transaction: the last stable offset does not advance",
+        tags: [Offsets, Transaction], also_in: ["version-1-hole"];
     HIDDEN_LATER = "txn-atomic/hidden-later",
-        "a record of a transaction was visible, and is hidden in the end", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    TORN = "txn-atomic/torn", "a transaction is torn: only a part of it is visible", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    ABORTED_VISIBLE = "txn-atomic/aborted-visible", "an aborted transaction is visible", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    COMMITTED_LOST = "txn-atomic/committed-lost", "a committed transaction is lost", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+        "a transactional record was visible to read_committed consumers, and later hidden",
+        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    TORN = "txn-atomic/torn",
+        "a transaction is not atomic: only some of its records are visible",
+        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    ABORTED_VISIBLE = "txn-atomic/aborted-visible",
+        "an aborted transaction is visible to read_committed consumers",
+        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    COMMITTED_LOST = "txn-atomic/committed-lost",
+        "a committed transaction was lost", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
     GROUP_OFFSET = "txn-atomic/group-offset",
-        "a group has the wrong offset after a transaction", tags: [DataLoss, Group, Offsets, Transaction], also_in: ["version-1-hole"];
-    NO_NEW_EPOCH = "producer-fenced/no-new-epoch", "the end of a transaction gave its producer no new epoch", tags: [Transaction];
-    RECORD_TAKEN = "producer-fenced/record-taken", "a leader took a record of a fenced producer", tags: [DataLoss];
-    COMMITTED = "producer-fenced/committed", "a fenced producer committed", tags: [DataLoss];
+        "a group's committed offset does not match the outcome of a transaction",
+        tags: [DataLoss, Group, Offsets, Transaction], also_in: ["version-1-hole"];
+    NO_NEW_EPOCH = "producer-fenced/no-new-epoch",
+        "the producer epoch was not bumped at the end of a transaction", tags: [Transaction];
+    RECORD_TAKEN = "producer-fenced/record-taken",
+        "a leader accepted a record from a fenced producer", tags: [DataLoss];
+    COMMITTED = "producer-fenced/committed", "a fenced producer committed a transaction", tags: [DataLoss];
 }
 
 reasons! {
-    /// Used by C-TXN-ATOM. Covers a missing offset. Tested by `aborted_offsets_kept_after_deletion`.
+    /// Used by `txn-atomic`. Covers a missing offset. Tested by `aborted_offsets_kept_after_deletion`.
     OFFSET_DELETED_WITH_TOPIC: ByDesign = "offset-deleted-with-topic", "the offset was deleted with its topic";
 }
 
@@ -118,8 +128,8 @@ fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> O
     (found != right).then(|| {
         let overwritten = shown(bookmark.overwritten);
         let violation = Violation::of(GROUP_OFFSET)
-            .with("written", format!("{} in the transaction, then {overwritten} by a plain commit", bookmark.written))
-            .with("found", format!("{} instead of {}", shown(found), shown(right)));
+            .with("written", format!("{} in the transaction, then {overwritten} by a non-transactional commit", bookmark.written))
+            .with("found", format!("got {}, expected {}", shown(found), shown(right)));
         let mut partitions = history.partitions.iter().zip(&history.gone);
         let is_deleted = found.is_none() && partitions.any(|(it, gone)| *gone && *it == bookmark.partition);
         let exemption = is_deleted.then_some(OFFSET_DELETED_WITH_TOPIC);

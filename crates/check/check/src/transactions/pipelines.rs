@@ -19,15 +19,21 @@ use crate::reason::{Reason, reasons};
 use crate::rule::rules;
 
 rules! {
-    COPIED_TWICE = "exactly-once/copied-twice", "a pipeline copied a record twice", tags: [DataLoss], also_in: ["version-1-hole"];
-    COPY_WITHOUT_OFFSET = "exactly-once/copy-without-offset", "a copy was committed without its offset", tags: [DataLoss, Offsets], also_in: ["version-1-hole"];
-    OFFSET_WITHOUT_COPY = "exactly-once/offset-without-copy", "an offset was committed without a copy of its record", tags: [DataLoss, Offsets];
+    COPIED_TWICE = "exactly-once/copied-twice",
+        "an exactly-once pipeline wrote two outputs for one input record",
+        tags: [DataLoss], also_in: ["version-1-hole"];
+    COPY_WITHOUT_OFFSET = "exactly-once/copy-without-offset",
+        "an exactly-once pipeline committed an output without its input offset",
+        tags: [DataLoss, Offsets], also_in: ["version-1-hole"];
+    OFFSET_WITHOUT_COPY = "exactly-once/offset-without-copy",
+        "an exactly-once pipeline committed an input offset without its output", tags: [DataLoss, Offsets];
 }
 
 reasons! {
-    /// Used by C-EOS. Covers a second copy of a record. The topic must have been deleted before the second copy. Tested
-    /// by `aborted_offsets_kept_after_deletion`.
-    INPUT_TOPIC_RECREATED: ByDesign = "input-topic-recreated", "a topic of this name was deleted with its offsets";
+    /// Used by `exactly-once`. Covers a duplicate of a record. The topic must have been deleted before the second copy.
+    /// Tested by `aborted_offsets_kept_after_deletion`.
+    INPUT_TOPIC_RECREATED: ByDesign = "input-topic-recreated",
+        "the input topic was recreated, which deleted its committed offsets";
 }
 
 /// The offsets of a partition that may have been copied, each with the last transaction that certainly did so.

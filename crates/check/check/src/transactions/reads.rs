@@ -18,13 +18,17 @@ use crate::reason::Reason;
 use crate::rule::rules;
 
 rules! {
-    PLAIN_RECORD_HIDDEN = "read-committed/plain-record-hidden", "read_committed hides a record that is in no transaction", tags: [DataLoss, Transaction];
+    PLAIN_RECORD_HIDDEN = "read-committed/plain-record-hidden",
+        "read_committed did not return a non-transactional record", tags: [DataLoss, Transaction];
     ABORTED_READ = "read-committed/aborted-read",
-        "read_committed returned a record of an aborted transaction", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+        "read_committed returned a record from an aborted transaction",
+        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
     OPEN_READ = "read-committed/open-read",
-        "read_committed returned a record of an open transaction", tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
-    SKIPPED = "read-committed/skipped", "a consumer skipped a record that it had to get", tags: [DataLoss];
-    CYCLE = "no-cycle/cycle", "transactions depend on each other in a circle";
+        "read_committed returned a record from an open transaction",
+        tags: [DataLoss, Transaction], also_in: ["version-1-hole"];
+    SKIPPED = "read-committed/skipped",
+        "a consumer skipped a record that is visible at its isolation level", tags: [DataLoss];
+    CYCLE = "no-cycle/cycle", "transactions have a dependency cycle";
 }
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
@@ -143,7 +147,7 @@ fn cycles(facts: &Facts<'_>, tallies: &mut Tallies) {
                 Some(next) if is_on_path[next] => {
                     let cycle = path.iter().skip_while(|it| **it != next).map(|it| &transactions[*it]);
                     let cycle: Vec<String> =
-                        cycle.take(8).map(|it| format!("{} of {}", it.id, Seconds(it.began_ns))).collect();
+                        cycle.take(8).map(|it| format!("{} begun at {}", it.id, Seconds(it.began_ns))).collect();
                     let violation = Violation::of(CYCLE).with("cycle", cycle.join(", "));
                     return facts.record_violation(tallies, Check::Cycle, next, violation);
                 }

@@ -39,7 +39,7 @@ pub fn suggestion<'a>(word: &str, known: impl Iterator<Item = &'a str> + Clone) 
     let word: String = word.chars().take(256).collect();
     match problem::most_like(&word, known.clone(), 0.8, |word| word.to_lowercase().replace(['_', '-'], "")) {
         Some(like) => format!("did you mean {}?", quoted(like)),
-        None if known.clone().next().is_none() => "there is none so far".to_owned(),
-        None => format!("known are {}", known.take(LISTED).map(quoted).collect::<Vec<_>>().join(", ")),
+        None if known.clone().next().is_none() => "none has been declared yet".to_owned(),
+        None => format!("expected one of {}", known.take(LISTED).map(quoted).collect::<Vec<_>>().join(", ")),
     }
 }

@@ -48,7 +48,7 @@ impl<'a> Visitor<'a> for Object {
     type Value = Vec<(Text<'a>, &'a RawValue)>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("one JSON object in each line")
+        f.write_str("one JSON object per line")
     }
 
     fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<Self::Value, A::Error> {
@@ -68,8 +68,8 @@ impl<'a> Fields<'a> {
             let at = (0..error.column().min(line.len() + 1)).rfind(|at| line.is_char_boundary(*at)).unwrap_or(0);
             let text = error.to_string();
             let what = text.rsplit_once(" at line ").map_or(&*text, |(what, _)| what);
-            let what = if error.is_data() { "this is not an object" } else { what };
-            Field { json: &line[at..], ..whole }.error(format!("{what}; a history has one JSON object in each line"))
+            let what = if error.is_data() { "this line is not a JSON object" } else { what };
+            Field { json: &line[at..], ..whole }.error(format!("{what}; a history file has one JSON object per line"))
         })?;
         Ok(Self { line: whole, fields, known: RefCell::new(Vec::with_capacity(24)) })
     }
@@ -130,10 +130,10 @@ impl<'a> Fields<'a> {
             let Some(place) = known.iter().position(|name| *name == key.0) else {
                 let advice = suggestion(&key.0, known.iter().copied());
                 let name = quoted(&key.0);
-                return Err(field.error(format!("unknown field {name} (your own begin with `_`); {advice}")));
+                return Err(field.error(format!("unknown field {name} (custom fields must start with `_`); {advice}")));
             };
             if seen & 1 << place != 0 {
-                return Err(field.error(format!("{} is there twice", quoted(&key.0))));
+                return Err(field.error(format!("duplicate field {}", quoted(&key.0))));
             }
             seen |= 1 << place;
         }

@@ -14,7 +14,7 @@ use crate::caller::{Caller, To};
 use crate::verdict::{default, demand};
 
 check::rules! {
-    WRONG_PASSWORD = "api-conduct/wrong-password", "a wrong password is accepted";
+    WRONG_PASSWORD = "api-conduct/wrong-password", "SASL authentication succeeded with a wrong password";
 }
 
 pub struct Logins {

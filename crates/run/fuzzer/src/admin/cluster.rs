@@ -21,11 +21,12 @@ use crate::topics::{TIMEOUT_MS, Topic, replicas};
 use crate::verdict::{default, demand, same};
 
 check::rules! {
-    CLUSTER_ERROR = "api-conduct/cluster-error", "a request about the cluster does not get its error";
-    CLUSTER_ID = "api-conduct/cluster-id", "a cluster has two ids";
+    CLUSTER_ERROR = "api-conduct/cluster-error", "a cluster-level admin request did not return the expected error code";
+    CLUSTER_ID = "api-conduct/cluster-id", "the cluster returned two different cluster ids";
     QUORUM_DESCRIPTION = "api-conduct/quorum-description",
-        "a quorum is not described with its voters, of which the leader has what is committed", tags: [Quorum];
-    UNREADABLE_REQUEST = "api-conduct/unreadable-request", "a request that cannot be read gets a response";
+        "DescribeQuorum omits a voter or the leader, or shows no voter at the high watermark", tags: [Quorum];
+    UNREADABLE_REQUEST = "api-conduct/unreadable-request",
+        "a broker responded to a malformed request instead of closing the connection";
 }
 
 /// The types of endpoints.
@@ -250,6 +251,6 @@ pub async fn send_unreadable(caller: &mut Caller, node: NodeId, (api_key, api_ve
     caller.judge(demand(
         outcome.is_err(),
         UNREADABLE_REQUEST,
-        format_args!("none to {} v{api_version}", api_key.name()),
+        format_args!("no response to {} v{api_version}", api_key.name()),
     ))
 }

@@ -17,13 +17,16 @@ use crate::topics::Topic;
 use crate::verdict::{among, default, demand};
 
 check::rules! {
-    CONFIG_OF_UNKNOWN_TOPIC = "api-conduct/config-of-unknown-topic", "an unknown topic is configured";
-    TOPIC_CONFIG_ERROR = "api-conduct/topic-config-error", "a change of a topic's configuration does not get its error";
-    TOPIC_CONFIG_DESCRIPTION = "api-conduct/topic-config-description", "the configuration of a topic cannot be described";
-    CONFIG_ERROR = "api-conduct/config-error", "a change of a configuration does not get its error";
-    CONFIG_DESCRIPTION = "api-conduct/config-description", "a configuration cannot be described";
-    REFUSED_CONFIG_SET = "api-conduct/refused-config-set", "a value is set that was refused or only validated";
-    RESOURCE_ERROR = "api-conduct/resource-error", "a request for a resource does not get its error";
+    CONFIG_OF_UNKNOWN_TOPIC = "api-conduct/config-of-unknown-topic",
+        "a config request for an unknown topic did not return the expected error code";
+    TOPIC_CONFIG_ERROR = "api-conduct/topic-config-error",
+        "a topic config change did not return the expected error code";
+    TOPIC_CONFIG_DESCRIPTION = "api-conduct/topic-config-description", "DescribeConfigs failed for an existing topic";
+    CONFIG_ERROR = "api-conduct/config-error", "a config change did not return the expected error code";
+    CONFIG_DESCRIPTION = "api-conduct/config-description", "DescribeConfigs failed for a valid resource";
+    REFUSED_CONFIG_SET = "api-conduct/refused-config-set", "a rejected or validate-only config change took effect";
+    RESOURCE_ERROR = "api-conduct/resource-error",
+        "a request for a config resource did not return the expected error code";
 }
 
 /// The types of resources.
@@ -220,7 +223,7 @@ pub async fn alter_others(caller: &mut Caller) -> Option<()> {
     caller.expect(result.error_code, &[ErrorCode::None], CONFIG_DESCRIPTION)?;
     let has_never =
         result.configs.iter().any(|it| it.name == key && it.value.as_deref() == Some(&(NEVER + 7).to_string()));
-    caller.judge(demand(!has_never, REFUSED_CONFIG_SET, format_args!("another {key}")))
+    caller.judge(demand(!has_never, REFUSED_CONFIG_SET, format_args!("a different value of {key}")))
 }
 
 /// Asks for resources that cannot be described or changed, and for the list of those that can.

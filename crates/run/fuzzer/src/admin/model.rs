@@ -11,8 +11,9 @@ use runtime::surprise::Excuse;
 use crate::verdict::{Unless, Verdict, demand, same};
 
 check::rules! {
-    TOPIC_CONFIG = "api-conduct/topic-config", "a topic has a configuration that was never acknowledged";
-    PARTITION_COUNT = "api-conduct/partition-count", "a topic has a number of partitions that was not acknowledged";
+    TOPIC_CONFIG = "api-conduct/topic-config", "a topic's configuration does not match the acknowledged changes";
+    PARTITION_COUNT = "api-conduct/partition-count",
+        "a topic's partition count does not match the acknowledged changes";
 }
 
 /// The property that has the number of the last change, above a size that no log reaches.

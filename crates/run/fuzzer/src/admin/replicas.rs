@@ -18,16 +18,21 @@ use crate::topics::{NO_PARTITION, TIMEOUT_MS, placement};
 use crate::verdict::{among, default, demand, same};
 
 check::rules! {
-    UNKNOWN_PARTITION_ADMINISTERED = "api-conduct/unknown-partition-administered", "an unknown partition is administered";
-    REASSIGNMENT_REFUSED = "api-conduct/reassignment-refused", "a reassignment is refused as a whole";
-    REASSIGNMENT_ERROR = "api-conduct/reassignment-error", "a reassignment does not get its error";
-    REASSIGNMENT_LIST = "api-conduct/reassignment-list", "reassignments cannot be listed";
-    REASSIGNMENT_TARGET = "api-conduct/reassignment-target", "a reassignment goes on towards other replicas than were acknowledged";
-    ELECTION_TYPE_ERROR = "api-conduct/election-type-error", "an election does not get the error of its type";
-    ELECTION_ERROR = "api-conduct/election-error", "an election gets an error that has no reason";
-    LOG_DIR_DESCRIPTION = "api-conduct/log-dir-description", "a log directory cannot be described";
-    EMPTY_LOG_SIZE = "api-conduct/empty-log-size", "a topic without records has a log with a size";
-    LOG_DIR_MOVE_ERROR = "api-conduct/log-dir-move-error", "a move to a log directory does not get its error";
+    UNKNOWN_PARTITION_ADMINISTERED = "api-conduct/unknown-partition-administered",
+        "an admin request for an unknown partition did not return the expected error code";
+    REASSIGNMENT_REFUSED = "api-conduct/reassignment-refused",
+        "AlterPartitionReassignments returned an unexpected top-level error";
+    REASSIGNMENT_ERROR = "api-conduct/reassignment-error",
+        "AlterPartitionReassignments did not return the expected error code for a partition";
+    REASSIGNMENT_LIST = "api-conduct/reassignment-list", "ListPartitionReassignments failed";
+    REASSIGNMENT_TARGET = "api-conduct/reassignment-target",
+        "an ongoing reassignment has different target replicas than were acknowledged";
+    ELECTION_TYPE_ERROR = "api-conduct/election-type-error",
+        "ElectLeaders did not return the expected error code for its election type";
+    ELECTION_ERROR = "api-conduct/election-error", "ElectLeaders returned an unexpected error code";
+    LOG_DIR_DESCRIPTION = "api-conduct/log-dir-description", "DescribeLogDirs failed";
+    EMPTY_LOG_SIZE = "api-conduct/empty-log-size", "DescribeLogDirs returned a non-zero size for an empty topic";
+    LOG_DIR_MOVE_ERROR = "api-conduct/log-dir-move-error", "AlterReplicaLogDirs did not return the expected error code";
 }
 
 impl ManagedTopic {

@@ -21,15 +21,20 @@ use crate::topics::{TIMEOUT_MS, TOPIC_NOT_CREATED, Topic, creatable, placed, pla
 use crate::verdict::{Unless, Verdict, among, default, demand, same};
 
 check::rules! {
-    INVALID_TOPIC_ERROR = "api-conduct/invalid-topic-error", "an invalid topic does not get its error";
-    UNKNOWN_TOPIC_DELETED = "api-conduct/unknown-topic-deleted", "a topic is deleted that does not exist";
-    REFUSED_TOPIC_EXISTS = "api-conduct/refused-topic-exists", "a topic exists that was refused or only validated";
-    TOPIC_GONE = "api-conduct/topic-gone", "a topic that was created is gone", tags: [DataLoss];
-    TOPIC_NOT_DELETED = "api-conduct/topic-not-deleted", "a topic cannot be deleted";
-    DELETED_TOPIC_BACK = "api-conduct/deleted-topic-back", "a topic that was deleted is back";
-    MORE_PARTITIONS_ERROR = "api-conduct/more-partitions-error", "a request for more partitions does not get its error";
-    TOPIC_DESCRIPTION = "api-conduct/topic-description", "a topic cannot be described";
-    DESCRIBED_PARTITIONS = "api-conduct/described-partitions", "a description does not have each partition once";
+    INVALID_TOPIC_ERROR = "api-conduct/invalid-topic-error",
+        "CreateTopics did not return the expected error code for an invalid topic";
+    UNKNOWN_TOPIC_DELETED = "api-conduct/unknown-topic-deleted",
+        "DeleteTopics did not return the expected error code for an unknown topic";
+    REFUSED_TOPIC_EXISTS = "api-conduct/refused-topic-exists",
+        "a rejected or validate-only CreateTopics request created the topic";
+    TOPIC_GONE = "api-conduct/topic-gone", "a successfully created topic no longer exists", tags: [DataLoss];
+    TOPIC_NOT_DELETED = "api-conduct/topic-not-deleted", "DeleteTopics failed for an existing topic";
+    DELETED_TOPIC_BACK = "api-conduct/deleted-topic-back", "a deleted topic reappeared";
+    MORE_PARTITIONS_ERROR = "api-conduct/more-partitions-error",
+        "CreatePartitions did not return the expected error code";
+    TOPIC_DESCRIPTION = "api-conduct/topic-description", "describing an existing topic failed";
+    DESCRIBED_PARTITIONS = "api-conduct/described-partitions",
+        "a topic description does not list each partition exactly once";
 }
 
 /// The most partitions of a topic.

@@ -20,12 +20,16 @@ use crate::topics::TIMEOUT_MS;
 use crate::verdict::{Unless, among, default, demand, same};
 
 check::rules! {
-    GROUP_OFFSETS_ERROR = "api-conduct/group-offsets-error", "a request about a group's offsets gets an error that has no reason", tags: [Group, Offsets];
-    OFFSET_WITHOUT_TRANSACTION = "api-conduct/offset-without-transaction", "an offset waits for a transaction that never was", tags: [Offsets, Transaction];
-    GROUP_DESCRIPTION = "api-conduct/group-description", "a group cannot be described", tags: [Group];
-    GROUP_LIST = "api-conduct/group-list", "groups cannot be listed";
-    GROUP_FILTER = "api-conduct/group-filter", "a list has a group that its filter excludes", tags: [Group];
-    GROUP_NOT_LISTED = "api-conduct/group-not-listed", "a group with a member is not listed", tags: [Group];
+    GROUP_OFFSETS_ERROR = "api-conduct/group-offsets-error",
+        "a request for a group's offsets returned an unexpected error code", tags: [Group, Offsets];
+    OFFSET_WITHOUT_TRANSACTION = "api-conduct/offset-without-transaction",
+        "OffsetFetch returned UNSTABLE_OFFSET_COMMIT for a group that never used transactions",
+        tags: [Offsets, Transaction];
+    GROUP_DESCRIPTION = "api-conduct/group-description",
+        "describing a group returned an unexpected error code", tags: [Group];
+    GROUP_LIST = "api-conduct/group-list", "ListGroups failed";
+    GROUP_FILTER = "api-conduct/group-filter", "ListGroups returned a group that its filter excludes", tags: [Group];
+    GROUP_NOT_LISTED = "api-conduct/group-not-listed", "ListGroups omitted a group that has a member", tags: [Group];
 }
 
 /// The most partitions of the topic that grows.

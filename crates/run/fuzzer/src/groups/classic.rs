@@ -20,13 +20,20 @@ use crate::plain::Plain;
 use crate::verdict::{COMMITTED, IN_MEMORY, Unless, among, default, demand, same};
 
 check::rules! {
-    CLASSIC_ERROR = "api-conduct/classic-error", "a classic member gets an error that has no reason", tags: [Member];
-    MEMBER_WITHOUT_SYNC = "api-conduct/member-without-sync", "a member that does not sync stays in its group", tags: [Group];
-    GROUP_PROTOCOL = "api-conduct/group-protocol", "a group has a protocol that a member does not support", tags: [Group];
-    MEMBER_LIST = "api-conduct/member-list", "the list of members is not the leader's alone, with its subscription";
-    SUBSCRIPTION_PROTOCOL = "api-conduct/subscription-protocol", "a leader got the subscription for another protocol";
-    MEMBER_WITHOUT_REJOIN = "api-conduct/member-without-rejoin", "a member that does not join again stays in its group", tags: [Group];
-    UNKNOWN_MEMBER_LEAVES = "api-conduct/unknown-member-leaves", "a member leaves that has never joined", tags: [Member];
+    CLASSIC_ERROR = "api-conduct/classic-error",
+        "a classic group member received an unexpected error code", tags: [Member];
+    MEMBER_WITHOUT_SYNC = "api-conduct/member-without-sync",
+        "a member that never sent SyncGroup was not evicted", tags: [Group];
+    GROUP_PROTOCOL = "api-conduct/group-protocol",
+        "JoinGroup selected a protocol that a member does not support", tags: [Group];
+    MEMBER_LIST = "api-conduct/member-list",
+        "JoinGroup returned the member list to a follower, or a wrong member list to the leader";
+    SUBSCRIPTION_PROTOCOL = "api-conduct/subscription-protocol",
+        "JoinGroup gave the group leader a subscription for a protocol that was not selected";
+    MEMBER_WITHOUT_REJOIN = "api-conduct/member-without-rejoin",
+        "a member that did not rejoin during a rebalance was not evicted", tags: [Group];
+    UNKNOWN_MEMBER_LEAVES = "api-conduct/unknown-member-leaves",
+        "LeaveGroup did not return UNKNOWN_MEMBER_ID for a member that never joined", tags: [Member];
 }
 
 pub const CONSUMER: &str = "consumer";

@@ -14,10 +14,12 @@ use crate::caller::ANY_VERSION;
 use crate::verdict::{COMMITTED, Unless, among, default, demand};
 
 check::rules! {
-    MEMBER_EPOCH_BACK = "api-conduct/member-epoch-back", "the epoch of a member goes back", tags: [Member];
-    FULL_HEARTBEAT = "api-conduct/full-heartbeat", "a heartbeat with all fields gets no assignment";
-    MEMBER_WITHOUT_REVOCATION = "api-conduct/member-without-revocation", "a member that does not revoke stays in its group", tags: [Group];
-    HEARTBEAT_ERROR = "api-conduct/heartbeat-error", "a heartbeat gets an error that has no reason";
+    MEMBER_EPOCH_BACK = "api-conduct/member-epoch-back", "a member epoch decreased", tags: [Member];
+    FULL_HEARTBEAT = "api-conduct/full-heartbeat",
+        "a full ConsumerGroupHeartbeat request did not return the member's assignment";
+    MEMBER_WITHOUT_REVOCATION = "api-conduct/member-without-revocation",
+        "a member that never revoked its partitions was not evicted", tags: [Group];
+    HEARTBEAT_ERROR = "api-conduct/heartbeat-error", "ConsumerGroupHeartbeat returned an unexpected error code";
 }
 
 /// The epochs with which a member leaves, and with which a static one leaves for a while.

@@ -13,7 +13,8 @@ use crate::caller::{Caller, To};
 use crate::verdict::default;
 
 check::rules! {
-    INVALID_MEMBER_REQUEST = "api-conduct/invalid-member-request", "an invalid request of a member does not get its error", tags: [Member];
+    INVALID_MEMBER_REQUEST = "api-conduct/invalid-member-request",
+        "an invalid group membership request did not return the expected error code", tags: [Member];
 }
 
 /// What RE2 does not take for an expression.

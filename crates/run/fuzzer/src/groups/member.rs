@@ -17,7 +17,7 @@ use crate::caller::{Caller, Question, To};
 use crate::verdict::{Span, Verdict, among, default};
 
 check::rules! {
-    COMMIT_ERROR = "api-conduct/commit-error", "a commit gets an error that has no reason", tags: [Offsets];
+    COMMIT_ERROR = "api-conduct/commit-error", "OffsetCommit returned an unexpected error code", tags: [Offsets];
 }
 
 /// The errors that tell a member that it is none.

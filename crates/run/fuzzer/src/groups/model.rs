@@ -16,21 +16,32 @@ use crate::plain::Plain;
 use crate::verdict::{COMMITTED, IN_MEMORY, PROMPT, Span, Unless, Verdict, demand};
 
 check::rules! {
-    INSTANCE_ID_TAKEN = "api-conduct/instance-id-taken", "a member took an instance id that another one has not released", tags: [Member];
-    FORMER_MEMBER_BACK = "api-conduct/former-member-back", "a member that has left or was replaced is back", tags: [Member];
-    MEMBER_LOST_PLACE = "api-conduct/member-lost-place", "a member that kept to its timeouts lost its place", tags: [Member];
-    WAITING_MEMBER_LOST_PLACE = "api-conduct/waiting-member-lost-place", "a member lost its place while it waited for a response", tags: [Member];
-    GROUP_TAKEN_FOR_EMPTY = "api-conduct/group-taken-for-empty", "a group with a member is taken for empty", tags: [Group];
-    GROUP_NOT_EMPTY = "api-conduct/group-not-empty", "a group that all members have left is not empty", tags: [Group];
+    INSTANCE_ID_TAKEN = "api-conduct/instance-id-taken",
+        "a member joined with a group.instance.id that another member had not released", tags: [Member];
+    FORMER_MEMBER_BACK = "api-conduct/former-member-back",
+        "a member that had left or been replaced reappeared in its group", tags: [Member];
+    MEMBER_LOST_PLACE = "api-conduct/member-lost-place",
+        "a member was evicted although it met all its timeouts", tags: [Member];
+    WAITING_MEMBER_LOST_PLACE = "api-conduct/waiting-member-lost-place",
+        "a member was evicted while its request was waiting at the coordinator", tags: [Member];
+    GROUP_TAKEN_FOR_EMPTY = "api-conduct/group-taken-for-empty",
+        "a group that has a member was treated as empty", tags: [Group];
+    GROUP_NOT_EMPTY = "api-conduct/group-not-empty",
+        "a group is not empty although all its members have left", tags: [Group];
     SUBSCRIBED_OFFSET_DELETED = "api-conduct/subscribed-offset-deleted",
-        "the offset of a topic is deleted to which a member is subscribed", tags: [Member, Offsets];
-    MEMBER_NOT_DESCRIBED = "api-conduct/member-not-described", "the description of a group lacks a member", tags: [Group];
-    OTHER_ASSIGNMENT = "api-conduct/other-assignment", "a member got another assignment than its leader gave it", tags: [Member];
-    UNSUBSCRIBED_TOPIC = "api-conduct/unsubscribed-topic", "a member got a partition of a topic to which it is not subscribed", tags: [Member];
-    PARTITION_STILL_OWNED = "api-conduct/partition-still-owned", "a member got a partition that another one still owns", tags: [Member];
-    ENDLESS_REBALANCE = "api-conduct/endless-rebalance", "a group goes on rebalancing without a reason", tags: [Group];
-    PARTITION_WITHOUT_OWNER = "api-conduct/partition-without-owner", "a group has settled without an owner for a partition", tags: [Group];
-    UNEVEN_ASSIGNMENT = "api-conduct/uneven-assignment", "a group has settled with an uneven assignment", tags: [Group];
+        "OffsetDelete succeeded for a topic that a member subscribes to", tags: [Member, Offsets];
+    MEMBER_NOT_DESCRIBED = "api-conduct/member-not-described", "a group description omits a member", tags: [Group];
+    OTHER_ASSIGNMENT = "api-conduct/other-assignment",
+        "SyncGroup returned a different assignment than the group leader sent", tags: [Member];
+    UNSUBSCRIBED_TOPIC = "api-conduct/unsubscribed-topic",
+        "a member was assigned a topic that it does not subscribe to", tags: [Member];
+    PARTITION_STILL_OWNED = "api-conduct/partition-still-owned",
+        "a member was assigned a partition that another member still owns", tags: [Member];
+    ENDLESS_REBALANCE = "api-conduct/endless-rebalance",
+        "a group kept rebalancing although nothing had changed", tags: [Group];
+    PARTITION_WITHOUT_OWNER = "api-conduct/partition-without-owner",
+        "a stable group left a partition unassigned", tags: [Group];
+    UNEVEN_ASSIGNMENT = "api-conduct/uneven-assignment", "a stable group has an unbalanced assignment", tags: [Group];
 }
 
 pub type Partitions = SortedSet<TopicPartition>;
@@ -176,7 +187,7 @@ impl GroupModel {
         let replaced = self.members.iter().find(|(other, old)| is_replaced(other, old)).map(|(other, _)| other.clone());
         if let Some((other, old)) = replaced.and_then(|other| self.members.remove_entry(&other)) {
             let is_held = !old.is_classic && !membership.is_classic && old.is_certain_at(membership.admitted.heard);
-            let verdict = demand(!is_held, INSTANCE_ID_TAKEN, format_args!("UNRELEASED_INSTANCE_ID: {other} has it"));
+            let verdict = demand(!is_held, INSTANCE_ID_TAKEN, format_args!("UNRELEASED_INSTANCE_ID, because {other} holds the instance id"));
             old.unless_moved(membership.admitted.heard, verdict)?;
             self.gone.insert(other, (membership.admitted, membership.is_durable));
         }
@@ -258,7 +269,7 @@ impl GroupModel {
     /// Checks a response that says whether the group has members.
     pub fn found_empty(&mut self, is_empty: bool, span: Span) -> Verdict {
         if let Some((id, membership)) = self.certain_members(span).next() {
-            let verdict = demand(!is_empty, GROUP_TAKEN_FOR_EMPTY, format_args!("a refusal: {id} is a member"));
+            let verdict = demand(!is_empty, GROUP_TAKEN_FOR_EMPTY, format_args!("an error, because {id} is a member"));
             return membership.unless_moved(span.heard, verdict);
         }
         if self.members.is_empty() && self.entering == 0 && self.disturbed + self.hold < span.proven {
@@ -436,7 +447,7 @@ impl GroupModel {
         let are_alike =
             self.members.values().all(|membership| !membership.is_classic && membership.topics == first.topics);
         let is_fair = !are_alike || is_even(None) || first.topics.iter().all(|topic| is_even(Some(topic)));
-        demand(is_fair, UNEVEN_ASSIGNMENT, format_args!("an even one, not {}", Plain(&owned)))
+        demand(is_fair, UNEVEN_ASSIGNMENT, format_args!("a balanced assignment, not {}", Plain(&owned)))
     }
 }
 

@@ -15,9 +15,11 @@ use crate::caller::{ANY_VERSION, To};
 use crate::verdict::{PROMPT, among, default};
 
 check::rules! {
-    UNKNOWN_GROUP_EPOCH = "api-conduct/unknown-group-epoch", "a request with an epoch that the group has never had is not refused", tags: [Group];
-    LEAVE_ERROR = "api-conduct/leave-error", "a member that leaves gets an error that has no reason", tags: [Member];
-    pub(super) SILENT_MEMBER = "api-conduct/silent-member", "a silent member stays in its group", tags: [Group];
+    UNKNOWN_GROUP_EPOCH = "api-conduct/unknown-group-epoch",
+        "a request with a generation or epoch that the group never had was not rejected", tags: [Group];
+    LEAVE_ERROR = "api-conduct/leave-error", "leaving a group returned an unexpected error code", tags: [Member];
+    pub(super) SILENT_MEMBER = "api-conduct/silent-member",
+        "a member that stopped sending heartbeats was not evicted", tags: [Group];
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

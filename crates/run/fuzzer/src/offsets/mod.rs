@@ -20,10 +20,14 @@ use model::OffsetModel;
 pub use model::Stored;
 
 check::rules! {
-    INVALID_COMMIT_PARTS = "api-conduct/invalid-commit-parts", "a commit does not refuse exactly its invalid parts", tags: [Offsets];
-    OFFSET_FETCH_REFUSED = "api-conduct/offset-fetch-refused", "a fetch of offsets is refused", tags: [Offsets];
-    OFFSET_REFUSED = "api-conduct/offset-refused", "a fetch of an offset is refused", tags: [Offsets];
-    UNKNOWN_OFFSET_DELETED = "api-conduct/unknown-offset-deleted", "the offset of an unknown partition is deleted", tags: [Offsets];
+    INVALID_COMMIT_PARTS = "api-conduct/invalid-commit-parts",
+        "an offset commit rejected a valid partition or mishandled an invalid one", tags: [Offsets];
+    OFFSET_FETCH_REFUSED = "api-conduct/offset-fetch-refused",
+        "OffsetFetch returned an unexpected error code for a group", tags: [Offsets];
+    OFFSET_REFUSED = "api-conduct/offset-refused",
+        "OffsetFetch returned an unexpected error code for a partition", tags: [Offsets];
+    UNKNOWN_OFFSET_DELETED = "api-conduct/unknown-offset-deleted",
+        "OffsetDelete did not return the expected error code for an unknown partition", tags: [Offsets];
 }
 
 /// One partition of a commit.
@@ -84,7 +88,7 @@ impl Offsets {
         for part in parts {
             let &(_, code) = caller.only(results.iter().filter(|(index, _)| *index == part.index))?;
             let is_right = if part.is_valid { *shared.get_or_insert(code) == code } else { code != 0 };
-            let expected = if part.is_valid { "the code of the other valid ones" } else { "an error" };
+            let expected = if part.is_valid { "the same error code as the other valid partitions" } else { "an error" };
             caller.judge(demand(
                 is_right,
                 INVALID_COMMIT_PARTS,

@@ -9,8 +9,9 @@ use crate::plain::Plain;
 use crate::verdict::{COMMITTED, Unless, Verdict, default, demand};
 
 check::rules! {
-    FETCHED_OFFSET = "api-conduct/fetched-offset", "a fetched offset is not the last committed one", tags: [DataLoss, Offsets];
-    OFFSET_GONE = "api-conduct/offset-gone", "a committed offset is gone", tags: [DataLoss, Offsets];
+    FETCHED_OFFSET = "api-conduct/fetched-offset",
+        "OffsetFetch returned an offset other than the last committed offset", tags: [DataLoss, Offsets];
+    OFFSET_GONE = "api-conduct/offset-gone", "a group's committed offset was lost", tags: [DataLoss, Offsets];
 }
 
 /// What a commit stores. No two commits have the same offset.

@@ -16,20 +16,28 @@ use crate::topics::{NO_PARTITION, Topic};
 use crate::verdict::{Unless, among, default, demand, same};
 
 check::rules! {
-    OFFSET_OUT_OF_RANGE = "api-conduct/offset-out-of-range", "an offset of the log is out of range", tags: [Offsets];
-    pub(crate) FETCH_ERROR = "api-conduct/fetch-error", "a fetch gets an error that has no reason";
-    FALSE_DIVERGENCE = "api-conduct/false-divergence", "a consumer is told that its log diverges";
-    FETCH_BEYOND_LOG = "api-conduct/fetch-beyond-log", "a fetch beyond the log is served";
-    EMPTY_FETCH = "api-conduct/empty-fetch", "a fetch below the high watermark gets no batch";
-    FETCH_SIZE = "api-conduct/fetch-size", "a fetch gets more than it has asked for";
-    FETCHED_BATCHES = "api-conduct/fetched-batches", "the batches of a fetch do not lead from its offset to the high watermark", tags: [DataLoss, Offsets];
-    SESSIONLESS_FETCH = "api-conduct/sessionless-fetch", "a fetch without a session is refused as a whole";
-    UNKNOWN_PARTITION_FETCH = "api-conduct/unknown-partition-fetch", "a fetch of an unknown partition does not get its error";
-    UNKNOWN_LEADER_EPOCH = "api-conduct/unknown-leader-epoch", "a fetch with an unknown leader epoch is served";
-    NEXT_SESSION_FETCH = "api-conduct/next-session-fetch", "the next fetch of a session is refused";
-    FORGOTTEN_PARTITION = "api-conduct/forgotten-partition", "a session has a partition that it was to forget";
-    SESSION_ERROR = "api-conduct/session-error", "a fetch outside its session does not get its error";
-    SESSION_WITHHOLDS = "api-conduct/session-withholds", "a session withholds committed records";
+    OFFSET_OUT_OF_RANGE = "api-conduct/offset-out-of-range",
+        "Fetch returned OFFSET_OUT_OF_RANGE for an offset inside the log", tags: [Offsets];
+    pub(crate) FETCH_ERROR = "api-conduct/fetch-error", "Fetch returned an unexpected error code";
+    FALSE_DIVERGENCE = "api-conduct/false-divergence", "Fetch returned an unexpected DivergingEpoch to a consumer";
+    FETCH_BEYOND_LOG = "api-conduct/fetch-beyond-log", "Fetch succeeded for an offset beyond the log end offset";
+    EMPTY_FETCH = "api-conduct/empty-fetch", "Fetch returned no records for an offset below the high watermark";
+    FETCH_SIZE = "api-conduct/fetch-size", "a Fetch response exceeds the request's size limit";
+    FETCHED_BATCHES = "api-conduct/fetched-batches",
+        "fetched batches are not contiguous from the fetch offset, or pass the high watermark",
+        tags: [DataLoss, Offsets];
+    SESSIONLESS_FETCH = "api-conduct/sessionless-fetch", "a sessionless Fetch returned an unexpected top-level error";
+    UNKNOWN_PARTITION_FETCH = "api-conduct/unknown-partition-fetch",
+        "Fetch did not return the expected error code for an unknown partition";
+    UNKNOWN_LEADER_EPOCH = "api-conduct/unknown-leader-epoch",
+        "Fetch did not return UNKNOWN_LEADER_EPOCH for a future leader epoch";
+    NEXT_SESSION_FETCH = "api-conduct/next-session-fetch", "a valid incremental Fetch was rejected";
+    FORGOTTEN_PARTITION = "api-conduct/forgotten-partition",
+        "Fetch returned a partition that the client had removed from the fetch session";
+    SESSION_ERROR = "api-conduct/session-error",
+        "Fetch did not return the expected error code for an invalid session id or epoch";
+    SESSION_WITHHOLDS = "api-conduct/session-withholds",
+        "an incremental Fetch did not return committed records that were available";
 }
 
 /// An offset that no log reaches, and an epoch or session epoch that none has.
@@ -139,7 +147,7 @@ impl Partition {
             let end = batch.header.next_offset().0;
             let follows = (base == next || place == 0 && base < next) && next < end && end <= data.high_watermark;
             caller.judge(
-                demand(follows, FETCHED_BATCHES, format_args!("one with {next}, not {base}..{end}"))
+                demand(follows, FETCHED_BATCHES, format_args!("a batch that contains {next}, not {base}..{end}"))
                     .unless(&[Excuse::Loss], since),
             )?;
             let mut records = batches::records(batch).into_iter();

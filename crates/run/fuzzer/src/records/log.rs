@@ -11,13 +11,16 @@ use crate::plain::Plain;
 use crate::verdict::{Unless, Verdict, demand, same};
 
 check::rules! {
-    REFUSED_BATCH_STORED = "api-conduct/refused-batch-stored", "a log has a record of a batch that was refused", tags: [DataLoss];
-    RECORD_CHANGED = "api-conduct/record-changed", "an offset has another record than before", tags: [DataLoss, Offsets];
-    LOG_END_BELOW_COMMIT = "api-conduct/log-end-below-commit", "a log ends below what is committed", tags: [DataLoss];
-    RECORDS_MISSING = "api-conduct/records-missing", "a log lacks records that nobody has deleted", tags: [DataLoss];
-    DELETED_RECORDS_BACK = "api-conduct/deleted-records-back", "deleted records are back", tags: [DataLoss];
-    LOOKUP_BY_TIME = "api-conduct/lookup-by-time", "a lookup by time does not find the first such record";
-    EPOCH_END = "api-conduct/epoch-end", "a leader epoch does not end behind its last record";
+    REFUSED_BATCH_STORED = "api-conduct/refused-batch-stored",
+        "a log contains a record from a rejected batch", tags: [DataLoss];
+    RECORD_CHANGED = "api-conduct/record-changed", "the record at an offset changed", tags: [DataLoss, Offsets];
+    LOG_END_BELOW_COMMIT = "api-conduct/log-end-below-commit",
+        "a log ends before its last committed record", tags: [DataLoss];
+    RECORDS_MISSING = "api-conduct/records-missing",
+        "a log is missing records that were never deleted", tags: [DataLoss];
+    DELETED_RECORDS_BACK = "api-conduct/deleted-records-back", "deleted records reappeared", tags: [DataLoss];
+    LOOKUP_BY_TIME = "api-conduct/lookup-by-time", "ListOffsets by timestamp did not return the first matching record";
+    EPOCH_END = "api-conduct/epoch-end", "the end offset of a leader epoch does not match the epoch's last record";
 }
 
 /// How many records the model remembers.
@@ -101,8 +104,8 @@ impl Log {
     pub fn starts_at(&self, start: i64) -> Verdict {
         let (least, sent) = self.start;
         let most = self.deleted_below;
-        demand(start <= most, RECORDS_MISSING, format_args!("a start of {most} or less"))?;
-        let verdict = demand(start >= least, DELETED_RECORDS_BACK, format_args!("a start of {least} or more"));
+        demand(start <= most, RECORDS_MISSING, format_args!("a log start offset of at most {most}"))?;
+        let verdict = demand(start >= least, DELETED_RECORDS_BACK, format_args!("a log start offset of at least {least}"));
         verdict.unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::Failover], sent)
     }
 
@@ -147,7 +150,7 @@ impl Log {
     /// Checks where a leader epoch is said to end.
     pub fn epoch_ends(&self, epoch: i32, end: i64) -> Verdict {
         let stray = self.present().find(|known| known.epoch.is_some_and(|of| (of <= epoch) != (known.offset < end)));
-        demand(stray.is_none(), EPOCH_END, format_args!("an end that agrees with {}", Plain(stray)))
+        demand(stray.is_none(), EPOCH_END, format_args!("an end offset consistent with {}", Plain(stray)))
             .unless(TAKEN, self.since)
     }
 }

@@ -19,14 +19,18 @@ use crate::topics::{NO_PARTITION, TIMEOUT_MS};
 use crate::verdict::{COMMITTED, Unless, among, default, same};
 
 check::rules! {
-    UNKNOWN_PARTITION_ERROR = "api-conduct/unknown-partition-error", "a request for an unknown partition does not get its error";
-    LIST_OFFSETS_ERROR = "api-conduct/list-offsets-error", "a request for an offset does not get its error", tags: [Offsets];
-    TIERED_OFFSET = "api-conduct/tiered-offset", "a log without tiered storage has such an offset", tags: [Offsets];
-    EPOCH_END_WITHHELD = "api-conduct/epoch-end-withheld", "a leader does not say where an epoch ends";
-    DELETION_BEYOND_LOG = "api-conduct/deletion-beyond-log", "records are deleted below an offset that the log lacks", tags: [Offsets];
-    DELETION_REFUSED = "api-conduct/deletion-refused", "committed records cannot be deleted";
-    PRODUCERS_DESCRIPTION = "api-conduct/producers-description", "the producers of a partition cannot be described";
-    DESCRIBED_PRODUCER = "api-conduct/described-producer", "a producer is not described by its last batch";
+    UNKNOWN_PARTITION_ERROR = "api-conduct/unknown-partition-error",
+        "a request for an unknown partition did not return the expected error code";
+    LIST_OFFSETS_ERROR = "api-conduct/list-offsets-error",
+        "ListOffsets did not return the expected error code", tags: [Offsets];
+    TIERED_OFFSET = "api-conduct/tiered-offset",
+        "ListOffsets returned a tiered offset for a log without tiered storage", tags: [Offsets];
+    EPOCH_END_WITHHELD = "api-conduct/epoch-end-withheld", "OffsetForLeaderEpoch returned an unexpected error code";
+    DELETION_BEYOND_LOG = "api-conduct/deletion-beyond-log",
+        "DeleteRecords did not reject an offset outside the log", tags: [Offsets];
+    DELETION_REFUSED = "api-conduct/deletion-refused", "DeleteRecords failed for committed records";
+    PRODUCERS_DESCRIPTION = "api-conduct/producers-description", "DescribeProducers failed";
+    DESCRIBED_PRODUCER = "api-conduct/described-producer", "DescribeProducers does not match the producer's last batch";
 }
 
 const LATEST: i64 = -1;

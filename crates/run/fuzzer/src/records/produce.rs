@@ -14,15 +14,22 @@ use crate::topics::{NO_PARTITION, Topic};
 use crate::verdict::{COMMITTED, Unless, among, default, demand, same};
 
 check::rules! {
-    INVALID_PRODUCE_ERROR = "api-conduct/invalid-produce-error", "an invalid part of a Produce request does not get its error";
-    VALID_BATCH_REFUSED = "api-conduct/valid-batch-refused", "a valid batch is refused";
-    ACKS_ERROR = "api-conduct/acks-error", "a Produce request does not get the error of its acks or of its missing id";
-    NO_PRODUCER_ID = "api-conduct/no-producer-id", "an idempotent producer gets no id";
-    NEXT_BATCH_REFUSED = "api-conduct/next-batch-refused", "the next batch of a producer is refused";
-    UNKNOWN_BATCH_TAKEN = "api-conduct/unknown-batch-taken", "a leader does not refuse a batch that it cannot know";
-    BATCH_FORGOTTEN = "api-conduct/batch-forgotten", "a leader has forgotten one of the last five batches";
-    REPEATED_BATCH_OFFSET = "api-conduct/repeated-batch-offset", "a repeated batch does not get its first offset", tags: [Offsets];
-    OUT_OF_ORDER_ERROR = "api-conduct/out-of-order-error", "a batch out of order does not get its error";
+    INVALID_PRODUCE_ERROR = "api-conduct/invalid-produce-error",
+        "Produce did not return the expected error code for an invalid partition or batch";
+    VALID_BATCH_REFUSED = "api-conduct/valid-batch-refused", "Produce rejected a valid batch";
+    ACKS_ERROR = "api-conduct/acks-error",
+        "Produce did not return the expected error for invalid acks or a missing transactional id";
+    NO_PRODUCER_ID = "api-conduct/no-producer-id", "InitProducerId failed for an idempotent producer";
+    NEXT_BATCH_REFUSED = "api-conduct/next-batch-refused",
+        "Produce rejected a batch with the correct next sequence number";
+    UNKNOWN_BATCH_TAKEN = "api-conduct/unknown-batch-taken",
+        "expected OUT_OF_ORDER_SEQUENCE_NUMBER for a retry older than the last five batches";
+    BATCH_FORGOTTEN = "api-conduct/batch-forgotten",
+        "a leader did not recognize a retry of one of the producer's last five batches";
+    REPEATED_BATCH_OFFSET = "api-conduct/repeated-batch-offset",
+        "a retried batch was not acknowledged with its original offset", tags: [Offsets];
+    OUT_OF_ORDER_ERROR = "api-conduct/out-of-order-error",
+        "Produce did not return the expected error code for an out-of-order batch";
 }
 
 /// How many batches of a producer a leader remembers.

@@ -16,15 +16,22 @@ use crate::topics::NO_PARTITION;
 use crate::verdict::{COMMITTED, Unless, Verdict, among, demand, same};
 
 check::rules! {
-    TRANSACTION_REQUEST_REFUSED = "api-conduct/transaction-request-refused", "a right request of a transaction is refused", tags: [Transaction];
-    NO_PRODUCER_EPOCH = "api-conduct/no-producer-epoch", "a producer gets no epoch";
-    NEW_PRODUCER_EPOCH = "api-conduct/new-producer-epoch", "a new producer does not get a later epoch";
-    REPEATED_INIT_PRODUCER_ID = "api-conduct/repeated-init-producer-id", "a repeated InitProducerId does not get the same epoch";
-    UNKNOWN_PARTITION_ADDED = "api-conduct/unknown-partition-added", "a partition joins a transaction together with an unknown one", tags: [Transaction];
-    BATCH_OVERTAKES = "api-conduct/batch-overtakes", "a batch overtakes one that was refused";
-    END_TXN_EPOCH = "api-conduct/end-txn-epoch", "the end of a transaction does not give the next epoch", tags: [Transaction];
-    REPEATED_END_TXN = "api-conduct/repeated-end-txn", "a repeated EndTxn does not get the first response";
-    OTHER_OUTCOME_ERROR = "api-conduct/other-outcome-error", "an EndTxn with the other outcome does not get its error";
+    TRANSACTION_REQUEST_REFUSED = "api-conduct/transaction-request-refused",
+        "a valid transactional request was rejected", tags: [Transaction];
+    NO_PRODUCER_EPOCH = "api-conduct/no-producer-epoch", "InitProducerId failed for a transactional producer";
+    NEW_PRODUCER_EPOCH = "api-conduct/new-producer-epoch",
+        "InitProducerId did not bump the epoch for a new producer instance";
+    REPEATED_INIT_PRODUCER_ID = "api-conduct/repeated-init-producer-id",
+        "a retried InitProducerId returned a different producer epoch";
+    UNKNOWN_PARTITION_ADDED = "api-conduct/unknown-partition-added",
+        "expected OPERATION_NOT_ATTEMPTED when AddPartitionsToTxn also lists an unknown partition", tags: [Transaction];
+    BATCH_OVERTAKES = "api-conduct/batch-overtakes",
+        "a batch was accepted although the producer's previous batch had been rejected";
+    END_TXN_EPOCH = "api-conduct/end-txn-epoch", "EndTxn did not return the next producer epoch", tags: [Transaction];
+    REPEATED_END_TXN = "api-conduct/repeated-end-txn",
+        "a retried EndTxn returned a different response than the first attempt";
+    OTHER_OUTCOME_ERROR = "api-conduct/other-outcome-error",
+        "EndTxn with the opposite outcome did not return the expected error code";
 }
 
 pub const NO_IDENTITY: Identity = (-1, -1);
@@ -92,7 +99,7 @@ impl Transactor {
         // Requests without a response may have used up further epochs.
         let is_newer =
             if got.0 == before.0 { got.1 > before.1 } else { before == NO_IDENTITY || before.1 > LAST_EPOCH / 2 };
-        let verdict = demand(is_newer, NEW_PRODUCER_EPOCH, format_args!("one after {}", Plain(before)));
+        let verdict = demand(is_newer, NEW_PRODUCER_EPOCH, format_args!("an epoch after {}", Plain(before)));
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
         self.identity = got;
         self.timeout_ms = timeout_ms;
@@ -204,7 +211,7 @@ impl Transactor {
             () if before.1 < LAST_EPOCH => next == (before.0, before.1 + 1),
             () => next.0 != before.0 && next.1 == 0,
         };
-        let verdict = demand(is_next, END_TXN_EPOCH, format_args!("the one after {}", Plain(before)));
+        let verdict = demand(is_next, END_TXN_EPOCH, format_args!("the next epoch after {}", Plain(before)));
         // Below version 2 a cluster has no new id after a timeout or a failover. The producer then starts over.
         if next == (before.0, i16::MAX) && !self.has_cluster_version_2() {
             instrument::sometimes!("last_epoch_without_new_id");

@@ -22,7 +22,8 @@ use course::NO_IDENTITY;
 use producer::{Open, Transactor};
 
 check::rules! {
-    MEMBERLESS_OFFSET = "api-conduct/memberless-offset", "an offset of a group without members cannot be changed", tags: [Group, Offsets];
+    MEMBERLESS_OFFSET = "api-conduct/memberless-offset",
+        "committing or deleting an offset failed for an empty group", tags: [Group, Offsets];
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -8,11 +8,16 @@ use crate::plain::Plain;
 use crate::verdict::{COMMITTED, Unless, Verdict, demand, same};
 
 check::rules! {
-    OFFSET_REUSED = "api-conduct/offset-reused", "a new record gets an offset that was read before", tags: [DataLoss, Offsets];
-    ACKNOWLEDGED_RECORD_CHANGED = "api-conduct/acknowledged-record-changed", "an offset has another record than was acknowledged", tags: [DataLoss, Offsets];
-    UNCOMMITTED_VISIBLE = "api-conduct/uncommitted-visible", "a record is visible that was not committed", tags: [DataLoss];
-    COMMITTED_ABORTED = "api-conduct/committed-aborted", "a record of a committed transaction is aborted", tags: [DataLoss, Transaction];
-    TRANSACTION_RECORD_GONE = "api-conduct/transaction-record-gone", "an acknowledged record of a transaction is gone", tags: [DataLoss, Transaction];
+    OFFSET_REUSED = "api-conduct/offset-reused",
+        "a new record was assigned an offset that had already been read", tags: [DataLoss, Offsets];
+    ACKNOWLEDGED_RECORD_CHANGED = "api-conduct/acknowledged-record-changed",
+        "the record at an offset differs from the record that was acknowledged there", tags: [DataLoss, Offsets];
+    UNCOMMITTED_VISIBLE = "api-conduct/uncommitted-visible",
+        "a record from an uncommitted transaction is visible", tags: [DataLoss];
+    COMMITTED_ABORTED = "api-conduct/committed-aborted",
+        "a record from a committed transaction is reported as aborted", tags: [DataLoss, Transaction];
+    TRANSACTION_RECORD_GONE = "api-conduct/transaction-record-gone",
+        "an acknowledged transactional record was lost", tags: [DataLoss, Transaction];
 }
 
 /// The bits of a record's number that count within its transaction. The others are the transaction's number.
@@ -115,7 +120,7 @@ impl TransactionModel {
             return Ok(());
         };
         let began = self.transactions[(number >> WITHIN) as usize].1;
-        demand(false, TRANSACTION_RECORD_GONE, format_args!("one at {offset}")).unless(COMMITTED, began)
+        demand(false, TRANSACTION_RECORD_GONE, format_args!("a record at {offset}")).unless(COMMITTED, began)
     }
 }
 

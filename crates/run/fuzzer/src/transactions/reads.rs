@@ -22,14 +22,22 @@ use crate::records::fetch::FETCH_ERROR;
 use crate::verdict::{COMMITTED, IN_MEMORY, PROMPT, Unless, among, default, demand, same};
 
 check::rules! {
-    HANGING_TRANSACTION = "api-conduct/hanging-transaction", "a transaction hangs: its coordinator has ended it", tags: [Transaction];
-    OFFSET_OF_ENDED_TRANSACTION = "api-conduct/offset-of-ended-transaction", "an offset waits for a transaction that has ended", tags: [Offsets, Transaction];
-    PENDING_OFFSET_SERVED = "api-conduct/pending-offset-served", "an offset is served while a transaction is about to replace it", tags: [Offsets, Transaction];
-    TRANSACTIONAL_ID_NOT_FOUND = "api-conduct/transactional-id-not-found", "a transactional id is not found";
-    TRANSACTION_DESCRIPTION = "api-conduct/transaction-description", "an open transaction is described as something else", tags: [Transaction];
-    TRANSACTION_LIST = "api-conduct/transaction-list", "transactions cannot be listed";
-    TRANSACTION_FILTER = "api-conduct/transaction-filter", "a list of transactions does not follow its filters";
-    COMMIT_AFTER_TIMEOUT = "api-conduct/commit-after-timeout", "a transaction is committed after its timeout", tags: [Transaction];
+    HANGING_TRANSACTION = "api-conduct/hanging-transaction",
+        "hanging transaction: the coordinator ended it, but it still blocks the last stable offset",
+        tags: [Transaction];
+    OFFSET_OF_ENDED_TRANSACTION = "api-conduct/offset-of-ended-transaction",
+        "OffsetFetch returned UNSTABLE_OFFSET_COMMIT after the transaction had ended", tags: [Offsets, Transaction];
+    PENDING_OFFSET_SERVED = "api-conduct/pending-offset-served",
+        "OffsetFetch did not return UNSTABLE_OFFSET_COMMIT during a transactional offset commit",
+        tags: [Offsets, Transaction];
+    TRANSACTIONAL_ID_NOT_FOUND = "api-conduct/transactional-id-not-found",
+        "DescribeTransactions did not find an existing transactional id";
+    TRANSACTION_DESCRIPTION = "api-conduct/transaction-description",
+        "DescribeTransactions does not match the open transaction", tags: [Transaction];
+    TRANSACTION_LIST = "api-conduct/transaction-list", "ListTransactions failed";
+    TRANSACTION_FILTER = "api-conduct/transaction-filter", "ListTransactions did not apply its filters correctly";
+    COMMIT_AFTER_TIMEOUT = "api-conduct/commit-after-timeout",
+        "a transaction was committed after it should have timed out", tags: [Transaction];
 }
 
 /// What a coordinator tells of a transaction.

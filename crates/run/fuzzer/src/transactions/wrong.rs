@@ -10,9 +10,11 @@ use crate::caller::To;
 use crate::verdict::{COMMITTED, Unless, among};
 
 check::rules! {
-    WRONG_PRODUCER = "api-conduct/wrong-producer", "a request with a wrong producer id or epoch is not refused";
-    UNFITTING_BATCH_ERROR = "api-conduct/unfitting-batch-error", "a batch that does not fit its transaction does not get its error", tags: [Transaction];
-    INVALID_TRANSACTION_REQUEST = "api-conduct/invalid-transaction-request", "an invalid request of a transactional producer does not get its error";
+    WRONG_PRODUCER = "api-conduct/wrong-producer", "a request with the wrong producer id or epoch was not rejected";
+    UNFITTING_BATCH_ERROR = "api-conduct/unfitting-batch-error",
+        "Produce did not return the expected error for a batch that is invalid in its transaction", tags: [Transaction];
+    INVALID_TRANSACTION_REQUEST = "api-conduct/invalid-transaction-request",
+        "an invalid transactional request did not return the expected error code";
 }
 
 /// Without it a leader does not ask the coordinator about the batches of version 1.

@@ -13,10 +13,11 @@ use crate::words::{Evidence, duration, share, shown};
 
 check::rules! {
     ACCEPT_BEFORE_COMMIT = "input-lost/accept-before-commit",
-        "Accept a record only after the transaction of its output is committed; else release it.", tags: [DataLoss];
+        "Accept a record only after the transaction with its output has committed. Otherwise release the record.",
+        tags: [DataLoss];
     EARLY_ACCEPT = "input-lost/early-accept",
-        "Accept a record only after its output is acknowledged; else release it. Without \
-         share.acknowledgement.mode=explicit, each poll accepts all records of the one before.", tags: [DataLoss];
+        "Accept a record only after its output is acknowledged. Otherwise release the record. Without \
+         share.acknowledgement.mode=explicit, each poll accepts all records from the previous poll.", tags: [DataLoss];
 }
 
 const SLUG: &str = "input-lost";
@@ -66,7 +67,7 @@ pub(crate) fn accepted<'a>(view: ProgramView<'a>, findings: &mut Findings) -> Ve
         }
         if let Some(first) = given_up.first() {
             findings.warn(format!(
-                "the share group {} gave up {} at share.delivery.count.limit, the first is {}",
+                "the share group {} discarded {} at share.delivery.count.limit, the first is {}",
                 shown(group),
                 counted(given_up.len(), "record"),
                 view.place(first)
@@ -117,7 +118,7 @@ pub(crate) fn inputs(copies: &Copies<'_>, findings: &mut Findings, accepted: &[A
         findings.report(SLUG, violation(copies, claim, lost.len(), first));
     } else if let Some(longest) = early.iter().max() {
         findings.warn(format!(
-            "it accepted {} up to {} before their outputs were stored, so a crash can lose them",
+            "the program accepted {} up to {} before their outputs were stored, so a crash can lose them",
             counted(early.len(), "input"),
             duration(*longest)
         ));

@@ -13,11 +13,14 @@ use crate::view::ProgramView;
 use crate::words::{Evidence, line, offsets, share};
 
 check::rules! {
-    BY_CLUSTER = "acked-lost/by-cluster", "This is no mistake of the program. If the faults destroy every copy, say keep = \"nothing\".", tags: [DataLoss];
-    ACKS = "acked-lost/acks", "Use acks=all: the leader then answers only when its followers have the records.", tags: [DataLoss];
+    BY_CLUSTER = "acked-lost/by-cluster",
+        "The cluster lost the records; the program is not at fault. If the faults destroy every replica, set keep = \
+         \"nothing\".", tags: [DataLoss];
+    ACKS = "acked-lost/acks",
+        "Use acks=all, so that the leader responds only after the in-sync replicas have the records.", tags: [DataLoss];
     SEQUENCE_REUSED = "acked-lost/sequence-reused",
-        "The broker took it for the retry of an earlier batch with its sequence number. A producer that gives a send \
-         up needs a new epoch.", tags: [DataLoss];
+        "The broker discarded the batch as a duplicate because its sequence number was reused. A producer must bump \
+         its epoch after it abandons a send.", tags: [DataLoss];
 }
 
 const SLUG: &str = "acked-lost";
@@ -91,7 +94,7 @@ fn taken_for_retries(view: ProgramView<'_>, findings: &mut Findings) {
         view.records[id].key_words()
     );
     let story =
-        view.with_incidents(vec![view.by(send.at, send.by, "sends it with a sequence number that it has used")]);
+        view.with_incidents(vec![view.by(send.at, send.by, "sends the record with a reused sequence number")]);
     findings.report(SLUG, Evidence { claim, count: lost.len(), at, story }.fix(SEQUENCE_REUSED));
 }
 

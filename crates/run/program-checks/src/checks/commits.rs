@@ -13,12 +13,13 @@ use crate::words::{Evidence, line, offsets, share, shown};
 
 check::rules! {
     pub(crate) OFFSET_RESET = "skipped/offset-reset",
-        "Set auto.offset.reset=earliest: without a committed offset, `latest` passes over what has come meanwhile.", tags: [DataLoss], also_in: ["input-lost"];
+        "Set auto.offset.reset=earliest. Without a committed offset, `latest` skips the records that are already in \
+         the partition.", tags: [DataLoss], also_in: ["input-lost"];
     pub(crate) SEEK = "skipped/seek",
-        "Go on at the committed offset, and commit only the offset behind the last record that was handled. If it \
+        "Resume from the committed offset, and commit only the offset after the last processed record. If the program \
          seeks forward on purpose, allow `skipped` in [expect].", tags: [DataLoss], also_in: ["input-lost"];
     REVOKED_PARTITION = "foreign-commit/revoked-partition",
-        "Forget the offsets of a partition when it is revoked or lost, and commit only for assigned partitions.";
+        "Discard a partition's pending offsets when it is revoked or lost, and commit only for assigned partitions.";
 }
 
 /// A commit that has moved the offset of a partition's owner back.
@@ -70,7 +71,7 @@ pub(crate) fn foreign(view: ProgramView<'_>, findings: &mut Findings) {
     else {
         if harmless > 0 {
             let commits = counted(harmless, "commit");
-            findings.warn(format!("it made {commits} for partitions of other members; none moved an offset back"));
+            findings.warn(format!("the program made {commits} for partitions assigned to other members; none moved an offset back"));
         }
         return;
     };
@@ -114,7 +115,7 @@ pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: 
         share(skipped.len(), checked, "record"),
         view.place(record)
     );
-    let never = format!("; nobody has fetched {}", offsets(gap.start, gap.end - 1));
+    let never = format!("; no member fetched {}", offsets(gap.start, gap.end - 1));
     let mut story = vec![view.commit_line(*commit, reading.log, &never)];
     story.extend(reading.goes_on(view, record.write.at, record.offset));
     let evidence = Evidence { claim, count: skipped.len(), at: commit.at, story: view.with_incidents(story) };

@@ -60,7 +60,7 @@ impl<'a> Copies<'a> {
         let Some(pipeline) = &view.subject().pipeline else {
             if view.own_sends().next().is_some() && view.is_reader() {
                 findings
-                    .unchecked("input-lost", "whether each input has its output; `copies` tells which belong together");
+                    .unchecked("input-lost", "whether each input record has an output; set `copies` to match inputs with outputs");
             }
             return None;
         };
@@ -68,14 +68,14 @@ impl<'a> Copies<'a> {
         if let Some(lossy_partition) = view.lossy_partition(&[from, to]) {
             findings.unchecked(
                 "input-lost",
-                format!("{lossy_partition} has lost committed records, so copies may be missing or repeated"),
+                format!("{lossy_partition} has lost committed records, so outputs may be missing or duplicated"),
             );
             return None;
         }
         if view.sends.crossed.contains(&view.index) {
             findings.unchecked(
                 "input-lost",
-                "a late request got into the next transaction, as transaction.version 1 allows",
+                "a delayed request became part of the next transaction, which transaction.version 1 allows",
             );
             return None;
         }
@@ -123,7 +123,7 @@ impl<'a> Copies<'a> {
         }
         if alike > 0 {
             let inputs = counted(alike, "input");
-            let why = format!("{inputs} share a {by}, so one output counts for several; `match` something unique");
+            let why = format!("{inputs} share a {by}, so one output counts for several; set `match` to a unique field");
             findings.unchecked("input-lost", why);
         }
     }

@@ -15,7 +15,9 @@ use crate::view::ProgramView;
 use crate::words::{Evidence, duration, last_words, shown};
 
 check::rules! {
-    RETRIABLE_ERROR = "crashed/retriable-error", "Try again after this error. If it exits on purpose, to be started again, allow `crashed` in [expect].";
+    RETRIABLE_ERROR = "crashed/retriable-error",
+        "Retry after this error. If the program exits on purpose in order to be restarted, allow `crashed` in \
+         [expect].";
 }
 
 const SLUG: &str = "crashed";

@@ -9,7 +9,7 @@ use crate::view::ProgramView;
 use crate::words::{Evidence, line, shown};
 
 check::rules! {
-    FAILED = "exit-code/failed", "Its own output says what has failed.";
+    FAILED = "exit-code/failed", "See the program's own output for the cause.";
 }
 
 const SLUG: &str = "exit-code";
@@ -30,7 +30,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
             // An instance without a command, whose clients come and go.
             (Exit::Code(0), true) if last_lines.is_empty() => {}
             (_, true) => {
-                findings.mark_inconclusive(SLUG, format!("{host} had to be stopped before it ended: see `patience`"))
+                findings.mark_inconclusive(SLUG, format!("{host} did not exit in time and was stopped; raise `patience` to wait longer"))
             }
             (_, false) => {
                 let lines: Vec<&str> = last_lines.lines().filter(|text| !text.trim().is_empty()).collect();

@@ -19,14 +19,17 @@ use crate::words::{Evidence, duration, offsets, share, shown};
 
 check::rules! {
     ABORTED_OUTPUT = "input-lost/aborted-output",
-        "Commit offsets in the transaction of their outputs, and after an abort go back to the committed offset.", tags: [DataLoss];
+        "Commit offsets in the same transaction as their outputs, and seek back to the committed offset after an \
+         abort.", tags: [DataLoss];
     pub(crate) ACKS = "input-lost/acks", "Write the outputs with acks=all.", tags: [DataLoss];
-    FAILED_SEND = "input-lost/failed-send", "Look at the result of each send, and commit an offset only after its output is acknowledged.", tags: [DataLoss];
+    FAILED_SEND = "input-lost/failed-send",
+        "Check the result of each send, and commit an offset only after its output is acknowledged.", tags: [DataLoss];
     NEVER_SENT = "input-lost/never-sent",
-        "It went on without sending the output. Commit an offset only after its output is acknowledged, also after \
-         an error or a rebalance. If it drops inputs on purpose, say `filters = true`.", tags: [DataLoss];
+        "The program never sent the output. Commit an offset only after its output is acknowledged, even after an \
+         error or a rebalance. If the program drops inputs on purpose, set `filters = true`.", tags: [DataLoss];
     EARLY_COMMIT = "input-lost/early-commit",
-        "Commit an offset only after its output is acknowledged (automatic commits do not wait for that).", tags: [DataLoss];
+        "Commit an offset only after its output is acknowledged. Auto-commit does not wait for the acknowledgement.",
+        tags: [DataLoss];
 }
 
 const SLUG: &str = "input-lost";
@@ -77,7 +80,7 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
     if under_way > 0 {
         findings.unchecked(
             SLUG,
-            format!("{} that may still be in a topic between its stages", counted(under_way, "input")),
+            format!("{} that may still be in an intermediate topic", counted(under_way, "input")),
         );
     }
     assert!(under_way + alike + lost.len() + early.len() <= checked, "an input is counted at most once");
@@ -87,7 +90,7 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
     }
     findings.count_checked(SLUG, checked);
     if checked == 0 {
-        let why = format!("{} has committed no offset behind a record of {} with a {by}", view.name(), pipeline.from);
+        let why = format!("{} has not committed past any record of {} with a {by}", view.name(), pipeline.from);
         findings.mark_inconclusive(SLUG, why);
     } else if let Some(first) = lost.iter().min_by_key(|(reading, input)| reading.passing(input.offset).at) {
         let claim = format!(
@@ -100,9 +103,9 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
     } else if let Some((longest, group)) = early.iter().max() {
         let host = view.instances.of(view.index).next().map_or("", |instance| &instance.host);
         findings.warn(format!(
-            "it committed {} up to {} before their outputs were stored, so a crash can lose them. To prove it: \
-             {{ late_message = \"OffsetCommit answers coordinator({}) -> {host}\", by = \"1ms\", label = \"commit\" }}, \
-             {{ on = \"struck(commit) + 1ms\", kill = \"{host}\" }}",
+            "the program committed {} up to {} before their outputs were stored, so a crash can lose them. To \
+             reproduce the loss, add: {{ late_message = \"OffsetCommit answers coordinator({}) -> {host}\", by = \
+             \"1ms\", label = \"commit\" }}, {{ on = \"struck(commit) + 1ms\", kill = \"{host}\" }}",
             counted(early.len(), "input"),
             duration(*longest),
             shown(group)

@@ -15,20 +15,32 @@ use crate::view::{ProgramView, StoredRecord};
 use crate::words::{Evidence, line, share};
 
 check::rules! {
-    SHARE_ISOLATION = "output-unfounded/share-isolation", "Give the group share.isolation.level=read_committed.", tags: [DataLoss];
-    UNCOMMITTED_INPUT = "output-unfounded/uncommitted-input", "Read with isolation.level=read_committed.", tags: [DataLoss];
-    NO_INPUT = "output-unfounded/no-input", "No record of {} has its {}. Keep that unchanged, or `match` something else.", tags: [DataLoss];
-    SHARE_GROUP = "output-twice/share-group", "A share group may deliver a record twice. Promise at-least-once, or read in a consumer group.", tags: [DataLoss];
-    NO_TRANSACTION = "output-twice/no-transaction", "Write the outputs and commit the offsets in one transaction, or promise at-least-once.", tags: [DataLoss];
-    OFFSETS_OUTSIDE = "output-twice/offsets-outside", "Commit the offsets in the transaction of their outputs (sendOffsetsToTransaction).", tags: [DataLoss];
+    SHARE_ISOLATION = "output-unfounded/share-isolation",
+        "Set share.isolation.level=read_committed for the share group.", tags: [DataLoss];
+    UNCOMMITTED_INPUT = "output-unfounded/uncommitted-input",
+        "Read with isolation.level=read_committed.", tags: [DataLoss];
+    NO_INPUT = "output-unfounded/no-input",
+        "No record in {} has the output's {}. Copy that field unchanged, or set `match` to another field.",
+        tags: [DataLoss];
+    SHARE_GROUP = "output-twice/share-group",
+        "A share group may deliver a record twice. Declare the program as at-least-once, or use a consumer group.",
+        tags: [DataLoss];
+    NO_TRANSACTION = "output-twice/no-transaction",
+        "Write the outputs and commit the offsets in one transaction, or declare the program as at-least-once.",
+        tags: [DataLoss];
+    OFFSETS_OUTSIDE = "output-twice/offsets-outside",
+        "Commit the offsets in the same transaction as their outputs (sendOffsetsToTransaction).", tags: [DataLoss];
     FORMER_OWNER = "output-twice/former-owner",
-        "Give the consumer's group metadata to sendOffsetsToTransaction, so that a former owner is fenced.", tags: [DataLoss];
+        "Pass the consumer's group metadata to sendOffsetsToTransaction, so that a partition's previous owner is \
+         fenced.", tags: [DataLoss];
     READ_AGAIN = "output-twice/read-again",
-        "Commit the offset behind the last input in each transaction, read with isolation.level=read_committed, and \
-         after an error or a rebalance go on at the committed offset.", tags: [DataLoss];
-    REORDERED_SHARE_GROUP = "reordered/share-group", "A share group keeps no order. Read in a consumer group.";
-    HANDLING = "reordered/handling", "Handle the inputs of a key one after the other, and do not go on after a send has failed.", tags: [DataLoss];
-    RETRY_OF_OUTPUT = "reordered/retry-of-output", "Enable idempotence, and handle the inputs of a key one after the other.", tags: [DataLoss];
+        "In each transaction, commit the offset after the last input. Read with isolation.level=read_committed, and \
+         resume from the committed offset after an error or a rebalance.", tags: [DataLoss];
+    REORDERED_SHARE_GROUP = "reordered/share-group", "A share group does not preserve order. Use a consumer group.";
+    HANDLING = "reordered/handling",
+        "Process records with the same key sequentially, and stop after a failed send.", tags: [DataLoss];
+    RETRY_OF_OUTPUT = "reordered/retry-of-output",
+        "Enable idempotence, and process records with the same key sequentially.", tags: [DataLoss];
 }
 
 /// A visible record that the program has written.
@@ -265,12 +277,12 @@ pub(crate) fn order(copies: &Copies<'_>, findings: &mut Findings) {
         let by = &copies.pipeline.by;
         findings.unchecked(
             "reordered",
-            format!("the promise `order` needs inputs with one key, each with a {by} of its own"),
+            format!("checking `order` needs several inputs with the same key, each with a unique {by}"),
         );
     }
     let Some(&(early, late)) = swapped.iter().min_by_key(|(early, _)| early.output.record.id) else { return };
     let claim = format!(
-        "{} wrote {} behind that of a later input of the same key, the first is for {}",
+        "{} wrote {} after the output of a later input with the same key, the first is for {}",
         view.name(),
         counted(swapped.len(), "output"),
         view.place(&early.input)

@@ -8,7 +8,8 @@ use crate::words::{Evidence, line, share};
 
 check::rules! {
     EARLY_POSITION = "input-lost/early-position",
-        "Store a position only when the outputs before it are acknowledged, and go on there after a restart.", tags: [DataLoss];
+        "Store a position only after all earlier outputs are acknowledged, and resume from that position after a \
+         restart.", tags: [DataLoss];
 }
 
 const SLUG: &str = "input-lost";

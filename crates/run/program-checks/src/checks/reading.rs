@@ -64,7 +64,7 @@ impl<'a> Reading<'a> {
     pub fn goes_on(&self, view: ProgramView<'_>, at: Time, offset: i64) -> Option<StoryLine> {
         let mut later = view.fetched(self.log)?.between(at, Time::NEVER);
         let next = later.find(|stretch| stretch.offsets.start > offset)?;
-        Some(view.by(next.at, next.by, format!("goes on at {}", next.offsets.start)))
+        Some(view.by(next.at, next.by, format!("resumes at {}", next.offsets.start)))
     }
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn readings<'a>(view: ProgramView<'a>, findings: &mut Findings) -> Ve
                 continue;
             }
             if group.has_others {
-                findings.unchecked("skipped", format!("the group {} has members that are no programs", shown(name)));
+                findings.unchecked("skipped", format!("the group {} has members other than the programs under test", shown(name)));
             } else if view.has_lost(*log) {
                 findings.unchecked("skipped", format!("{} has lost committed records", view.logs[*log].name()));
             } else if let Some(lossy_partition) = view.lossy_partition(&[]) {
@@ -179,7 +179,7 @@ fn required<'a>(view: ProgramView<'a>, findings: &mut Findings, reading: &Readin
     }
     if overtaken > 0 {
         findings.warn(format!(
-            "the group {} never got {} of {}: retention or DeleteRecords moved the start of the log past it",
+            "the group {} never received {} of {}: retention or DeleteRecords removed them first",
             shown(reading.name),
             counted(overtaken, "record"),
             log.name()

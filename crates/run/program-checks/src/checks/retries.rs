@@ -20,9 +20,9 @@ use crate::words::{Evidence, error, share};
 
 check::rules! {
     NO_IDEMPOTENCE = "retry-duplicate/no-idempotence",
-        "Enable idempotence (enable.idempotence=true, with acks=all): the broker then knows a retry.", tags: [DataLoss];
+        "Set enable.idempotence=true and acks=all, so that the broker can detect retries.", tags: [DataLoss];
     RETRY = "reordered/retry",
-        "Enable idempotence (enable.idempotence=true, with acks=all): the broker then knows a retry.", tags: [DataLoss];
+        "Set enable.idempotence=true and acks=all, so that the broker can detect retries.", tags: [DataLoss];
 }
 
 /// No client gives a request up sooner while its connection stands.
@@ -181,8 +181,8 @@ fn duplicates(view: ProgramView<'_>, findings: &mut Findings, topic: &str, sends
     findings.count_checked("retry-duplicate", stored);
     if despite > 0 {
         findings.warn(format!(
-            "{topic} has {} twice despite idempotence: a send was given up, and repeated as a new one. Only a \
-             transaction, or a longer delivery timeout, prevents that",
+            "{topic} has {} twice despite idempotence: the program sent a record again after its send had failed. \
+             Only a transaction or a longer delivery timeout prevents this",
             counted(despite, "record")
         ));
     }
@@ -215,7 +215,7 @@ fn duplicates(view: ProgramView<'_>, findings: &mut Findings, topic: &str, sends
 /// Why a client took a send for failed.
 pub(crate) fn why_failed(send: &Send) -> String {
     match send.response {
-        None if send.acks == 0 => "with acks=0 it asks for no response".to_owned(),
+        None if send.acks == 0 => "acks=0 requests get no response".to_owned(),
         None => "no response arrives".to_owned(),
         Some((_, 0)) => "the response comes late".to_owned(),
         Some((_, code)) => format!("the response is {}", error(code)),
@@ -274,12 +274,13 @@ fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &
     if despite > 0 {
         let records = counted(despite, "record");
         findings.warn(format!(
-            "{topic} has {records} behind later ones despite idempotence: failed sends were repeated as new ones"
+            "{topic} has {records} out of order despite idempotence: the program sent records again after their \
+             sends had failed"
         ));
     }
     let Some(first) = late.iter().min_by_key(|it| it.record.id) else { return };
     let claim = format!(
-        "{} stored {} behind later ones, the first is {}",
+        "{} stored {} out of order, the first is {}",
         view.name(),
         share(late.len(), checked, "record"),
         view.place(&first.record)

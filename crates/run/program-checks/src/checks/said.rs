@@ -20,13 +20,19 @@ use crate::view::{ProgramView, StoredRecord};
 use crate::words::{Evidence, share, shown};
 
 check::rules! {
-    BEFORE_COMMIT = "said-lost/before-commit", "Call a record accepted only after its transaction is committed.", tags: [DataLoss];
+    BEFORE_COMMIT = "said-lost/before-commit",
+        "Report a record as accepted only after its transaction has committed.", tags: [DataLoss];
     ACKS = "said-lost/acks", "Use acks=all, and wait for the delivery report.", tags: [DataLoss];
-    FAILED_SEND = "said-lost/failed-send", "Call a record accepted only if its delivery report has no error.", tags: [DataLoss];
-    BEFORE_REPORT = "said-lost/before-report", "Wait for the delivery report: until then a record may be only in the client's buffer.", tags: [DataLoss];
+    FAILED_SEND = "said-lost/failed-send",
+        "Report a record as accepted only if its delivery report has no error.", tags: [DataLoss];
+    BEFORE_REPORT = "said-lost/before-report",
+        "Wait for the delivery report: until then a record may be only in the client's buffer.", tags: [DataLoss];
     EARLY_COMMIT = "said-lost/early-commit",
-        "Commit an offset only after its record is done; automatic commits do not wait for that. Flush each line.", tags: [DataLoss];
-    EARLY_ACCEPT = "said-lost/early-accept", "Accept a record only after it is done; by default the next poll accepts it. Flush each line.", tags: [DataLoss];
+        "Commit an offset only after its record is processed; auto-commit does not wait for processing. Flush each \
+         printed line.", tags: [DataLoss];
+    EARLY_ACCEPT = "said-lost/early-accept",
+        "Accept a record only after it is processed; by default the next poll accepts it. Flush each printed line.",
+        tags: [DataLoss];
 }
 
 const SLUG: &str = "said-lost";
@@ -122,7 +128,8 @@ fn names(view: ProgramView<'_>, log: LogId, id: RecordId, offset: Option<i64>) -
 pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
     let Some(pattern) = &view.subject().says.accepted else {
         if view.own_sends().next().is_some() && !view.is_reader() {
-            findings.unchecked(SLUG, "records that died in its buffer; `says.accepted` tells which it took for stored");
+            findings.unchecked(SLUG, "records lost in the producer's buffer; set `says.accepted` to identify the records that the \
+                 program considers stored");
         }
         return;
     };
@@ -172,12 +179,13 @@ pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
             let records = counted(early.len(), "record");
             let host = view.instances.host(said.by);
             findings.warn(format!(
-                "it called {records} accepted before they were stored. To prove the danger: {{ kill = \"{host}\" }}"
+                "the program reported {records} as accepted before they were stored. To reproduce a loss, add: {{ \
+                 kill = \"{host}\" }}"
             ));
         }
         return;
     };
-    let claim = format!("{} lost {} that it called accepted", view.name(), share(lost.len(), claims.len(), "record"));
+    let claim = format!("{} lost {} that it had reported as accepted", view.name(), share(lost.len(), claims.len(), "record"));
     let written = sent.and_then(|send| view.write_of(send));
     let never = if sent.is_none() { "; the record is never sent" } else { "" };
     let mut story = vec![view.by(said.at, said.by, format!("prints `{}`{never}", shown(&said.text)))];
@@ -224,7 +232,8 @@ pub(crate) fn done(
     let Some(pattern) = &subject.says.done else {
         if subject.pipeline.is_none() && view.is_reader() {
             findings
-                .unchecked(SLUG, "whether it handled what it committed, since clients fetch ahead; `says.done` tells");
+                .unchecked(SLUG, "whether the program processed every record that it committed; set `says.done` to identify \
+                     processed records");
         }
         return;
     };
@@ -294,18 +303,18 @@ pub(crate) fn done(
     let evidence = |verb: &str, story| {
         let records = share(lost.len(), checked, "record");
         let place = view.place(record);
-        let claim = format!("{} {verb} {records} that it never called done, the first is {place}", view.name());
+        let claim = format!("{} {verb} {records} that it never reported as done, the first is {place}", view.name());
         Evidence { claim, count: lost.len(), at: first.at(), story: view.with_incidents(story) }
     };
     let violation = match first.settled {
         Settled::Commit(reading) => {
             let commit = reading.passing(record.offset);
             let mut story =
-                vec![view.commit_line(commit, record.log, &format!("; no line names offset {}", record.offset))];
+                vec![view.commit_line(commit, record.log, &format!("; no printed line mentions offset {}", record.offset))];
             story.extend(reading.what_followed(view, commit, record.offset));
             evidence("committed", story).fix(EARLY_COMMIT)
         }
-        Settled::Accept(accepted) => evidence("accepted", accepted.story(view, "no line names it")).fix(EARLY_ACCEPT),
+        Settled::Accept(accepted) => evidence("accepted", accepted.story(view, "no printed line mentions the record")).fix(EARLY_ACCEPT),
     };
     findings.report(SLUG, violation);
 }

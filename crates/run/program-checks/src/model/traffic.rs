@@ -95,7 +95,7 @@ impl Traffic {
             }
             Observation::FaultBegan { what, .. } => self.instances.incidents.push(line(at, "fault", what)),
             Observation::FaultStruck { label, what } => {
-                self.instances.incidents.push(line(at, "fault", format!("{label} strikes: {what}")));
+                self.instances.incidents.push(line(at, "fault", format!("{label} hits: {what}")));
             }
             _ => self.logs.observe(at, (host, node), what),
         }

@@ -19,11 +19,17 @@ use crate::words::{duration, line, shown};
 
 check::rules! {
     READS_AGAIN = "stalled/reads-again",
-        "It reads these records again and again. Handle a poll's records within max.poll.interval.ms (lower \
-         max.poll.records), and do not retry a record for ever.";
-    LEFT_GROUP = "stalled/left-group", "Keep polling after an error, and within max.poll.interval.ms. A process whose consumer has ended should exit.";
-    NO_FETCH = "stalled/no-fetch", "It fetches no more. Keep polling after an error, resume what was paused, or exit to be started again.";
-    NO_COMMIT = "stalled/no-commit", "Its client fetches, but nothing is committed: look for a loop that has ended, or a call that never returns.";
+        "The program keeps rereading these records. Process each poll within max.poll.interval.ms (lower \
+         max.poll.records), and do not retry a record forever.";
+    LEFT_GROUP = "stalled/left-group",
+        "Keep polling after an error, at least every max.poll.interval.ms. A process whose consumer has stopped \
+         should exit.";
+    NO_FETCH = "stalled/no-fetch",
+        "The program stopped fetching. Keep polling after an error, resume paused partitions, or exit in order to be \
+         restarted.";
+    NO_COMMIT = "stalled/no-commit",
+        "The consumer fetches but never commits. Look for a processing loop that has exited, or a call that never \
+         returns.";
 }
 
 /// So many commits show how a group commits.
@@ -274,7 +280,7 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     let (request_at, has_left) = group.last_request;
     let was_calm = view.ending.faults.iter().all(|fault| Time(fault.start_ns) > request_at);
     if has_left && !has_guarantee && (was_calm || is_in_another_group(view, group)) {
-        return Some(State::Unclear(format!("it left the group {name} before {left}; it may have finished")));
+        return Some(State::Unclear(format!("the program left the group {name} with {left} remaining; it may have finished")));
     }
     let times = &backlog.commit_times;
     let interval = backlog.commit_interval();
@@ -295,8 +301,8 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
         return Some(match backlog.jump {
             _ if !is_due && quiet < enough => State::Waiting,
             Some(Jump { log, committed: from, position: to }) => State::Unproved(format!(
-                "the group {name} has committed {} offset {from}, and goes on at {to}: its next commit skips records \
-                 that nobody has fetched. Longer phases would prove it",
+                "the group {name} committed {} offset {from} but resumed at {to}, so its next commit will skip \
+                 records that were never fetched. Use longer phases to confirm this",
                 view.logs[log].name()
             )),
             None if group.commits == Commits::Never => State::CaughtUp(None),
@@ -316,7 +322,7 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
         || !has_left && quiet < time_for_fetched(view, group, &backlog);
     let has_exemption = is_occupied && crash.is_none() && circle.is_none();
     if quiet < half.max(2 * interval) || has_exemption {
-        return Some(State::Unclear(format!("the group {name} was still {left} behind, and at work; see `patience`")));
+        return Some(State::Unclear(format!("the group {name} was still {left} behind and making progress; raise `patience` to wait longer")));
     }
     Some(State::Stalled(Box::new(violation(watched, (&name, group), &backlog, circle)?)))
 }
@@ -331,7 +337,7 @@ fn violation(
     let Watched { view, wait, .. } = watched;
     let (log, offset) = circle.or(backlog.firsts.first_key_value())?;
     let claim = format!(
-        "the group {name} of {} has not moved for {}, and is {} behind from {} offset {offset} on",
+        "the group {name} of {} has made no progress for {}, and is {} behind, starting at {} offset {offset}",
         view.name(),
         duration(wait.now - backlog.moved_at().max(wait.since)),
         backlog.size(),
@@ -340,7 +346,7 @@ fn violation(
     let (request_at, has_left) = group.last_request;
     let mut story = Vec::new();
     if let Some(at) = backlog.commit_times.last() {
-        story.push(line(*at, view.name(), "moves an offset for the last time"));
+        story.push(line(*at, view.name(), "advances a committed offset for the last time"));
     }
     if has_left {
         story.push(line(request_at, view.name(), "leaves the group"));

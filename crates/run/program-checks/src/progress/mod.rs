@@ -24,7 +24,9 @@ use crate::view::{Ending, ProgramView};
 use crate::words::{Evidence, duration, line};
 
 check::rules! {
-    WAITS_FOR_BROKER = "stalled/waits-for-broker", "It waits for a broker that is down. After a lost connection, ask again who leads and who coordinates.";
+    WAITS_FOR_BROKER = "stalled/waits-for-broker",
+        "The program is waiting for a broker that is down. After a lost connection, refresh metadata and find the \
+         coordinator again.";
 }
 
 const SLUG: &str = "stalled";
@@ -123,14 +125,14 @@ fn backoff(ending: Ending<'_>, wait: Wait) -> Duration {
 
 fn check_standstill(view: ProgramView<'_>, findings: &mut Findings, Standstill { since, until, story }: &Standstill) {
     let length = duration(*until - *since);
-    let claim = format!("{} did not work for {length} while one broker was down and the others served", view.name());
+    let claim = format!("{} made no progress for {length} while one broker was down and the others were available", view.name());
     if !has_kept_pace(view, Wait { since: *since, now: *until }, *since) {
         findings.was_machine_busy = true;
         return findings.mark_inconclusive(SLUG, format!("{claim}, but the machine was busy"));
     }
-    let mut lines = view.with_incidents(vec![line(*since, "", "the other brokers lead and coordinate")]);
+    let mut lines = view.with_incidents(vec![line(*since, "", "the other brokers have taken over as leaders and coordinators")]);
     lines.extend_from_slice(story);
-    lines.push(line(*until, "", "the broker starts again, and later the program catches up"));
+    lines.push(line(*until, "", "the broker restarts, and later the program catches up"));
     lines.stable_sort_by_key(|line| line.at_ns);
     findings.report(SLUG, Evidence { claim, count: 1, at: *since, story: lines }.fix(WAITS_FOR_BROKER));
 }

@@ -12,7 +12,8 @@ use crate::progress::watched::{State, Watched};
 use crate::words::{duration, line, shown};
 
 check::rules! {
-    NO_ACKNOWLEDGEMENT = "stalled/no-acknowledgement", "Its client fetches, but nothing is acknowledged. Accept, release or reject each record.";
+    NO_ACKNOWLEDGEMENT = "stalled/no-acknowledgement",
+        "The share consumer fetches but never acknowledges. Accept, release or reject each record.";
 }
 
 /// How long records may stay with a member that is gone: until its partitions are assigned again and its locks end.
@@ -56,10 +57,10 @@ pub(super) fn state(watched: Watched<'_>, name: &str, queue: &Queue) -> Option<S
     let quiet = wait.now - membership.acknowledged_at.unwrap_or(Time::ZERO).max(wait.since);
     let crash = watched.crash_loop();
     if crash.is_none() && (quiet < wait.length() / 2 || is_blocked) {
-        return Some(State::Unclear(format!("the share group {} was still at work; see `patience`", shown(name))));
+        return Some(State::Unclear(format!("the share group {} was still making progress; raise `patience` to wait longer", shown(name))));
     }
     let claim = format!(
-        "{} has acknowledged nothing for {}, and the share group {} is {} behind from {} offset {offset} on",
+        "{} has acknowledged nothing for {}, and the share group {} is {} behind, starting at {} offset {offset}",
         view.name(),
         duration(quiet),
         shown(name),

@@ -10,7 +10,8 @@ use crate::progress::watched::{State, Watched};
 use crate::words::{duration, line};
 
 check::rules! {
-    pub(crate) NO_POSITION = "stalled/no-position", "It reads no further. Keep fetching after an error, or exit to be started again.";
+    pub(crate) NO_POSITION = "stalled/no-position",
+        "The program stopped consuming. Keep fetching after an error, or exit in order to be restarted.";
 }
 
 /// A program that has read everything and has sent nothing for so long has done its work.
@@ -47,7 +48,7 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
         _ if !is_due => State::Waiting,
         Some((log, position)) if crash.is_some() || quiet >= wait.length() / 2 && !is_blocked => {
             let claim = format!(
-                "{} has read nothing new for {}, and is {} behind from {} offset {position} on",
+                "{} has read nothing new for {}, and is {} behind, starting at {} offset {position}",
                 view.name(),
                 duration(quiet),
                 counted(unread, "record"),
@@ -59,6 +60,6 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
                 None => watched.evidence(claim, story).fix(NO_POSITION),
             }))
         }
-        _ => State::Unclear("it was still at work; see `patience`".to_owned()),
+        _ => State::Unclear("the program was still making progress; raise `patience` to wait longer".to_owned()),
     })
 }

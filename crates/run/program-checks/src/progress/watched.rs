@@ -11,7 +11,8 @@ use crate::view::ProgramView;
 use crate::words::{Evidence, last_words, line, shown};
 
 check::rules! {
-    CRASH_LOOP = "stalled/crash-loop", "It fails again after each start. Its last lines say why.";
+    CRASH_LOOP = "stalled/crash-loop",
+        "The program crashes after every restart. See the end of its output for the cause.";
 }
 
 /// The time since all faults have ended and the cluster is whole.
@@ -70,7 +71,7 @@ impl Watched<'_> {
             self.view.instances.incidents.iter().find(|it| Time(it.at_ns) > at && Time(it.at_ns) < self.wait.since);
         let mut story = self.view.with_incidents(story);
         story.extend(next.cloned());
-        story.push(line(self.wait.since, "", "all faults have ended, and the cluster is whole"));
+        story.push(line(self.wait.since, "", "all faults have ended, and the cluster has recovered"));
         story.extend(last_requests::of_program(self.view));
         story.stable_sort_by_key(|line| line.at_ns);
         Evidence { claim, count: 1, at, story }

@@ -14,8 +14,8 @@ use crate::words::{duration, line};
 
 check::rules! {
     NO_WRITE = "stalled/no-write",
-        "Go on after a failed send; after a fatal error, make a new producer or exit. If its work has an end, let it \
-         exit and say `once = true`.";
+        "Keep producing after a failed send. After a fatal error, create a new producer or exit. If the program is \
+         meant to finish, let it exit and set `once = true`.";
 }
 
 /// So many acknowledged requests make a steady writer.
@@ -76,7 +76,7 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
         (None, _) => {
             let during = fault.map_or(String::new(), |fault| format!(" during `{}`", fault.what));
             return Some(State::Unclear(format!(
-                "it fell silent{during}, {silent} ago; it may have finished, or hang"
+                "the program stopped producing{during}, {silent} ago; it may have finished or be stuck"
             )));
         }
     };
@@ -114,7 +114,7 @@ fn of_partitions(Watched { view, wait, is_due }: Watched<'_>) -> State {
         None => State::CaughtUp(None),
         Some((_, send)) if !is_due && send.at < wait.since + Duration::from_secs(1) => State::Waiting,
         Some((times, send)) => State::Unclear(format!(
-            "{} has refused its last {times} sends: {}",
+            "{} rejected the program's last {times} sends: {}",
             view.logs[send.log].name(),
             why_failed(send)
         )),

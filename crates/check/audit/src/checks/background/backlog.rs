@@ -18,13 +18,15 @@ use crate::model::Model;
 use crate::snapshot::StateSnapshot;
 
 check::reasons! {
-    /// Used by C-OWED, which derives pending work from the committed metadata.
-    FORKED: Unchecked = "metadata-log-diverged", "the nodes have not applied one sound metadata log";
-    /// Used by C-OWED. Covers pending work that ended before its deadline: the log was truncated; a role, a setting or
-    /// a clock changed; or the process ended or began to stop.
-    NOT_DUE: ByDesign = "work-not-due", "the work was not due yet when its circumstances changed or the run ended";
-    /// Used by C-OWED. Like `work-not-due`, but only a fault had kept the work from becoming due.
-    HINDERED: Unchecked = "work-delayed-by-fault", "a fault held the work up until its circumstances changed or the run ended";
+    /// Used by `work-done`, which derives pending work from the committed metadata.
+    FORKED: Unchecked = "metadata-log-diverged", "the nodes applied inconsistent metadata logs";
+    /// Used by `work-done`. Covers pending work that ended before its deadline: the log was truncated; a role, a
+    /// setting or a clock changed; or the process ended or began to stop.
+    NOT_DUE: ByDesign = "work-not-due",
+        "the background work was not yet due when its conditions changed or the run ended";
+    /// Used by `work-done`. Like `work-not-due`, but only a fault had kept the work from becoming due.
+    HINDERED: Unchecked = "work-delayed-by-fault",
+        "a fault delayed the background work until its conditions changed or the run ended";
 }
 
 /// How long a host that nothing hinders may work on what has become due.
@@ -296,7 +298,7 @@ impl<'a> Worker<'a> {
             .with("undone", detail.to_string())
             .with(
                 "due",
-                format!("on {} at {}, and still at {}", self.host, Seconds((since + period).0), Seconds(now.0)),
+                format!("on {} at {}; still pending at {}", self.host, Seconds((since + period).0), Seconds(now.0)),
             )
             .at(&Undone { worker: self, detail });
         let has_failed = self
@@ -315,7 +317,7 @@ struct Undone<'a> {
 impl Event for Undone<'_> {
     fn story_line(&self) -> StoryLine {
         let Worker { snapshot, host, .. } = self.worker;
-        let text = format!("has not acted: {}", self.detail);
+        let text = format!("misses a deadline: {}", self.detail);
         StoryLine { id: snapshot.after, at_ns: snapshot.at.0, host: Arc::clone(host), text }
     }
 

@@ -69,6 +69,6 @@ impl Checker for WorkDone {
     fn finish(&mut self, _: &Model, _run: &RunEnd) -> Vec<Judgement> {
         let backlog = self.backlog.get_mut();
         backlog.close_all();
-        vec![backlog.tally.verdict("no work of a node became due")]
+        vec![backlog.tally.verdict("no background work became due")]
     }
 }

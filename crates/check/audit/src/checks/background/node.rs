@@ -22,10 +22,10 @@ use crate::model::replica::maintenance::Maintenance;
 use crate::snapshot::{HostSnapshot, StateSnapshot};
 
 check::reasons! {
-    /// Used by C-OWED. Covers overdue work if the process may have read corrupt bytes of the log or checkpoint.
-    pub DAMAGED: Unchecked = "work-needs-corrupt-file", "a fault has changed bytes that the work may need";
-    /// Used by C-OWED. Covers overdue work that needs a file descriptor, if `hardware.open_files` is set.
-    pub FEW_FILES: Unchecked = "file-descriptors-limited", "the process may have had no file descriptor left";
+    /// Used by `work-done`. Covers overdue work if the process may have read corrupt bytes of the log or checkpoint.
+    pub DAMAGED: Unchecked = "work-needs-corrupt-file", "a fault corrupted data that the background work may need";
+    /// Used by `work-done`. Covers overdue work that needs a file descriptor, if `hardware.open_files` is set.
+    pub FEW_FILES: Unchecked = "file-descriptors-limited", "the process may have run out of file descriptors";
 }
 
 /// The longest pause between two attempts to connect: `reconnect.backoff.max.ms` with its jitter.

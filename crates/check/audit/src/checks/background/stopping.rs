@@ -6,8 +6,8 @@ use crate::checks::background::backlog::Worker;
 use crate::model::metadata::settings::Settings;
 
 check::rules! {
-    /// Period: `broker.session.timeout.ms` and 7 s, from when the process has closed a listener.
-    STOP = "work-done/stop", "a process that has begun to stop does not end";
+    /// Deadline: `broker.session.timeout.ms` plus 7 s after the process closes a listener.
+    STOP = "work-done/stop", "a node began to shut down but did not exit in time";
 }
 
 /// How long a leader of the quorum looks for a successor, and the listeners wait for their last responses.
@@ -16,5 +16,5 @@ const LAST_STEPS: Duration = Duration::from_secs(7);
 /// A controller also waits up to a session for the brokers that stop with it.
 pub fn stop(worker: &Worker<'_>, settings: Settings<'_>) {
     let period = settings.time("broker.session.timeout.ms", 9_000) + LAST_STEPS;
-    worker.must_finish(period, STOP, format_args!("it has closed a listener"));
+    worker.must_finish(period, STOP, format_args!("the process closed a listener and is still running"));
 }

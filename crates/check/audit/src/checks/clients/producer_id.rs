@@ -12,7 +12,7 @@ use crate::model::Model;
 use crate::run_end::RunEnd;
 
 check::rules! {
-    GIVEN_TWICE = "producer-id-unique/given-twice", "two clients were given one producer id";
+    GIVEN_TWICE = "producer-id-unique/given-twice", "two clients were given the same producer id";
 }
 
 #[derive(Default)]

@@ -15,8 +15,9 @@ use crate::model::partition::committed::CommittedState;
 use crate::run_end::RunEnd;
 
 check::reasons! {
-    /// Used by C-LIVE. Covers one partition and its sends. Tested by `idle_follower_leaves_isr_after_damage`.
-    OUT_OF_SYNC_REPLICA_CORRUPT: Exemption = "out-of-sync-replica-corrupt", "a replica outside the ISR cannot start from its damaged disk";
+    /// Used by `progress`. Covers one partition and its sends. Tested by `idle_follower_leaves_isr_after_damage`.
+    OUT_OF_SYNC_REPLICA_CORRUPT: Exemption = "out-of-sync-replica-corrupt",
+        "an out-of-sync replica cannot start because its disk is corrupt";
 }
 
 impl CommittedState {

@@ -24,9 +24,10 @@ use crate::model::clock::SLACK;
 use crate::model::partition::committed::CommittedLog;
 
 check::reasons! {
-    /// Used by C-API. Covers one response that a loss would explain. The border must have been open at some time since
-    /// the client relied on the partition.
-    DATA_LOSS: Unchecked = "client-partition-lost-data", "a partition that the client relied on has had a border";
+    /// Used by `api-conduct`. Covers one response that data loss would explain. A permitted data-loss event must have
+    /// been in effect at some time since the client began to rely on the partition.
+    DATA_LOSS: Unchecked = "client-partition-lost-data",
+        "a partition that the client relied on had a permitted data-loss event";
 }
 
 /// What has happened to the requests of one host. Each time is that of the last such event.

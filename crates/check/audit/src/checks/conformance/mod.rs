@@ -26,31 +26,32 @@ use crate::model::clock::wall::LEADER_CLOCK_WRONG;
 use crate::run_end::RunEnd;
 
 check::reasons! {
-    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
-    /// event.
-    CLIENT_STATE_EXPIRED: Exemption = "client-state-expired", "what the client relied on had expired";
-    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
-    /// event.
-    REQUESTS_REORDERED: Exemption = "requests-reordered", "a request arrived behind a later one";
-    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
-    /// event.
-    SLOW_REQUEST: Exemption = "slow-request", "a request was long on its way";
-    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
-    /// event.
-    REQUEST_FORWARDED_TWICE: Exemption = "request-forwarded-twice", "a controller got a forwarded request twice";
-    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
-    /// event.
-    STALE_LEADER_RESPONDED: Exemption = "stale-leader-responded", "a leader that had been replaced responded";
-    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
-    /// event.
-    NEW_LEADER_BEHIND: Exemption = "new-leader-behind", "the high watermark of a new leader was behind";
-    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
-    /// event.
-    STATE_LOST_IN_FAILOVER: Exemption = "state-lost-in-failover", "a failover took what was only in memory";
-    /// Used by C-API. Covers one response by which a member has lost its place or its partitions. Since the member's
-    /// admission, the coordinator must have written GROUP_MAX_SIZE_REACHED in response to a JoinGroup with that
-    /// member's id, and no fault may have forced that error. Whether the group was full is not checked.
-    GROUP_FULL: Exemption = "group-full", "a full group had refused the JoinGroup of that member";
+    /// Used by `api-conduct`. Covers one unexpected response, if the protocol fuzzer lists this event as a possible
+    /// cause and the event occurred in the run.
+    CLIENT_STATE_EXPIRED: Exemption = "client-state-expired",
+        "the broker-side state that the client relied on had expired";
+    /// Used by `api-conduct`. Covers one unexpected response, if the protocol fuzzer lists this event as a possible
+    /// cause and the event occurred in the run.
+    REQUESTS_REORDERED: Exemption = "requests-reordered", "two requests arrived out of order";
+    /// Used by `api-conduct`. Covers one unexpected response, if the protocol fuzzer lists this event as a possible
+    /// cause and the event occurred in the run.
+    SLOW_REQUEST: Exemption = "slow-request", "a request was delayed in transit";
+    /// Used by `api-conduct`. Covers one unexpected response, if the protocol fuzzer lists this event as a possible
+    /// cause and the event occurred in the run.
+    REQUEST_FORWARDED_TWICE: Exemption = "request-forwarded-twice", "the controller received a forwarded request twice";
+    /// Used by `api-conduct`. Covers one unexpected response, if the protocol fuzzer lists this event as a possible
+    /// cause and the event occurred in the run.
+    STALE_LEADER_RESPONDED: Exemption = "stale-leader-responded", "the response came from a stale leader";
+    /// Used by `api-conduct`. Covers one unexpected response, if the protocol fuzzer lists this event as a possible
+    /// cause and the event occurred in the run.
+    NEW_LEADER_BEHIND: Exemption = "new-leader-behind", "the new leader's high watermark had not caught up yet";
+    /// Used by `api-conduct`. Covers one unexpected response, if the protocol fuzzer lists this event as a possible
+    /// cause and the event occurred in the run.
+    STATE_LOST_IN_FAILOVER: Exemption = "state-lost-in-failover", "in-memory state was lost in a failover";
+    /// Used by `api-conduct`. Covers one response that shows that a member lost its membership or its partitions. Since
+    /// the member joined, the coordinator must have returned GROUP_MAX_SIZE_REACHED for a JoinGroup with that member
+    /// id, and no fault may have forced that error. Whether the group was full is not checked.
+    GROUP_FULL: Exemption = "group-full", "the member's JoinGroup was rejected with GROUP_MAX_SIZE_REACHED";
 }
 
 #[derive(Default)]
@@ -128,6 +129,6 @@ impl Checker for ApiConformance {
     }
 
     fn finish(&mut self, _: &Model, _: &RunEnd) -> Vec<Judgement> {
-        vec![self.tally.verdict("no unusual client got a response")]
+        vec![self.tally.verdict("the protocol fuzzer received no response")]
     }
 }

@@ -11,14 +11,16 @@ use runtime::surprise::{Exchange, Excuse, Surprise};
 use crate::checks::conformance::violation::violation;
 
 check::reasons! {
-    /// Used by C-API on a real cluster. Covers one unexpected response.
-    CHANGED: Unchecked = "possible-leader-change", "a change of leaders would explain the response, and there may have been one";
-    /// Used by C-API on a real cluster. Covers one unexpected response.
-    DAMAGED: Unchecked = "possible-data-loss", "a loss of data would explain the response, and a fault may have caused one";
-    /// Used by C-API on a real cluster. Covers one unexpected response.
-    DELAYED: Unchecked = "possible-delay", "a delay would explain the response, and the client has seen one";
-    /// Used by C-API on a real cluster. Covers one unexpected response.
-    EXPIRED: Unchecked = "possible-expiry", "an expiry would explain the response, and the scenario shortens a lifetime";
+    /// Used by `api-conduct` on a real cluster. Covers one unexpected response.
+    CHANGED: Unchecked = "possible-leader-change",
+        "a leader change may have happened, which would explain the response";
+    /// Used by `api-conduct` on a real cluster. Covers one unexpected response.
+    DAMAGED: Unchecked = "possible-data-loss", "a fault may have caused data loss, which would explain the response";
+    /// Used by `api-conduct` on a real cluster. Covers one unexpected response.
+    DELAYED: Unchecked = "possible-delay", "the client observed a delay, which would explain the response";
+    /// Used by `api-conduct` on a real cluster. Covers one unexpected response.
+    EXPIRED: Unchecked = "possible-expiry",
+        "the scenario shortens an expiration time, which would explain the response";
 }
 
 /// What may have happened in a real cluster beside the requests of its clients.
@@ -49,7 +51,7 @@ pub fn check_from_outside(
         let doubt = surprise.breach.excuses.iter().find_map(|exemption| doubt(*exemption, surprise, at_ns, changes));
         let violation = violation(client, at_ns, surprise);
         match doubt {
-            Some(reason) => text += &format!("not judged: {} ({})\n", violation.claim, reason.why),
+            Some(reason) => text += &format!("not checked: {} ({})\n", violation.claim, reason.why),
             None => text += &format!("FAIL: {}\n", violation.claim),
         }
         for (label, words) in violation.details() {
@@ -57,7 +59,7 @@ pub fn check_from_outside(
         }
         tally.violation_unless(doubt, || violation);
     }
-    let judgement = tally.verdict("no unusual client got a response");
+    let judgement = tally.verdict("the protocol fuzzer received no response");
     findings.add("C-API", judgement, tally.excused);
     text
 }

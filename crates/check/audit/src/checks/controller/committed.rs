@@ -9,9 +9,10 @@ use crate::disk::metadata_records::{self, Batch, ReadError, Snapshot};
 use crate::run_end::{HostDisk, RunEnd};
 
 check::reasons! {
-    /// Used by C-META, C-ISR. Covers the states behind the part of the log that can be read. Tested by
+    /// Used by `metadata-same`, `isr-sound`. Covers the states after the readable part of the metadata log. Tested by
     /// `snapshot_lacks_last_change_after_damage`.
-    pub(super) METADATA_LOG_INCOMPLETE: Unchecked = "metadata-log-incomplete", "no disk has the committed metadata log that far";
+    pub(super) METADATA_LOG_INCOMPLETE: Unchecked = "metadata-log-incomplete",
+        "no disk holds the committed metadata log up to that offset";
 }
 
 /// The committed batches of the metadata log, and whether these are all.

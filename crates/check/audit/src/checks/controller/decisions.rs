@@ -15,12 +15,15 @@ use crate::model::metadata::replay::MetadataPartition;
 use crate::model::metadata::settings::millis;
 
 check::rules! {
-    /// Period: none, or the interval of unclean elections. The election of the last known leader is left to C-LIVE.
-    ELECTION = "work-done/election", "the controller elects no leader although there is a candidate";
-    /// Period: `leader.imbalance.check.interval.seconds`.
-    PREFERRED_LEADER = "work-done/preferred-leader", "the controller does not elect a preferred leader";
-    /// Period: none.
-    REASSIGNMENT = "work-done/reassignment", "the controller does not end a reassignment that is complete";
+    /// Due immediately, or after the unclean election interval. `progress` checks the election of the last known
+    /// leader.
+    ELECTION = "work-done/election", "the controller did not elect a leader although an eligible replica was available";
+    /// Deadline: `leader.imbalance.check.interval.seconds`.
+    PREFERRED_LEADER = "work-done/preferred-leader",
+        "the controller did not move leadership back to the preferred replica";
+    /// Due immediately.
+    REASSIGNMENT = "work-done/reassignment",
+        "the controller did not complete a reassignment whose target replicas were in sync";
 }
 
 pub fn decide(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)]) {
@@ -62,7 +65,7 @@ fn elect(node: &Node<'_>, worker: &Worker<'_>, partition: &TopicPartition, state
         }
         _ => return,
     };
-    let detail = format_args!("the partition has no leader, and {} may lead", node_name(NodeId(candidate)));
+    let detail = format_args!("the partition has no leader, and {} is eligible", node_name(NodeId(candidate)));
     worker.in_state(&[changed]).must_finish(period, ELECTION, detail);
 }
 
@@ -72,7 +75,7 @@ fn balance(node: &Node<'_>, worker: &Worker<'_>, state: &MetadataPartition) {
     if may_lead && node.settings.is_on("auto.leader.rebalance.enable", true) {
         let seconds = node.settings.number("leader.imbalance.check.interval.seconds", 300);
         let [preferred, leader] = [preferred, state.leader].map(|id| node_name(NodeId(id)));
-        let detail = format_args!("{leader} leads, and {preferred} is in sync");
+        let detail = format_args!("{leader} is the leader, and the preferred replica {preferred} is in sync");
         worker.must_finish(millis(seconds.saturating_mul(1_000)), PREFERRED_LEADER, detail);
     }
 }
@@ -82,6 +85,6 @@ fn end_reassignment(worker: &Worker<'_>, state: &MetadataPartition) {
     let is_complete = state.replicas.iter().all(|id| members.contains(id) || state.removing.contains(id));
     // An election makes an ISR of one replica, and Kafka looks at the reassignment before it elects.
     if is_complete && members.len() > 1 && state.adding.len() + state.removing.len() > 0 {
-        worker.must_finish(Duration::ZERO, REASSIGNMENT, format_args!("all replicas that are to stay are in sync"));
+        worker.must_finish(Duration::ZERO, REASSIGNMENT, format_args!("all target replicas are in sync"));
     }
 }

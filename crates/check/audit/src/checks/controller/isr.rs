@@ -34,12 +34,15 @@ use crate::topics::Topics;
 use crate::words::{hosts, hosts_of};
 
 check::rules! {
-    OLDER_STATE = "isr-sound/older-state", "a broker went back to an older state of a partition";
-    TWO_LEADERS = "isr-sound/two-leaders", "two brokers lead a partition in one epoch";
-    MEMBER_NOT_COUNTED = "isr-sound/member-not-counted", "a leader does not count a member of the controller's ISR";
-    COMMITTED_ISR = "isr-sound/committed-isr", "the controller committed an ISR that is not sound";
-    FORMER_PROCESS = "isr-sound/former-process", "a broker joined an ISR because of its former process";
-    UNCOMMITTED_STATE = "isr-sound/uncommitted-state", "a broker applied a state of a partition that the controller never committed";
+    OLDER_STATE = "isr-sound/older-state", "a broker reverted to an older leader epoch or partition epoch";
+    TWO_LEADERS = "isr-sound/two-leaders", "two brokers led the same partition in the same leader epoch";
+    MEMBER_NOT_COUNTED = "isr-sound/member-not-counted",
+        "a leader's maximal ISR omits a replica that is in the controller's ISR";
+    COMMITTED_ISR = "isr-sound/committed-isr", "the controller committed an invalid ISR";
+    FORMER_PROCESS = "isr-sound/former-process",
+        "a restarted broker was added to the ISR by a request sent before its restart";
+    UNCOMMITTED_STATE = "isr-sound/uncommitted-state",
+        "a broker applied a partition state that the controller never committed";
 }
 
 /// What a broker's replica reported last, within the life of its process.
@@ -340,8 +343,8 @@ impl IsrSound {
         state.returned.iter().find_map(|replay::Returned { id, former, epoch }| {
             let marker = self.proofs.get(&(*id, *epoch))?;
             (partition.elr.contains(id) && *marker != Some(*former)).then(|| match marker {
-                None => format!("broker {id} is eligible and has returned without the marker of a clean shutdown"),
-                Some(other) => format!("broker {id}, epoch {former}, is eligible for a marker of epoch {other}"),
+                None => format!("broker {id} is still in the ELR after it restarted without a clean-shutdown marker"),
+                Some(other) => format!("broker {id} (epoch {former}) is in the ELR, but its clean-shutdown marker has epoch {other}"),
             })
         })
     }
@@ -377,7 +380,7 @@ impl IsrSound {
                                 .with(
                                     "member",
                                     format!(
-                                        "{}, broker epoch {epoch}, whose process began at {}",
+                                        "{}, broker epoch {epoch}, started at {}",
                                         HostOf(*member),
                                         Seconds(since.0)
                                     ),
@@ -466,23 +469,23 @@ fn unsound(
     let members = partition.members();
     let all: Vec<i32> = members.iter().chain(&partition.elr).copied().collect();
     if let Some(stranger) = all.iter().find(|member| !partition.replicas.contains(member)) {
-        return Some(format!("{stranger} has no copy"));
+        return Some(format!("{stranger} is not a replica"));
     }
     if (1..all.len()).any(|at| all[..at].contains(&all[at])) {
-        return Some("a broker is in it twice, or is also eligible".to_owned());
+        return Some("a broker is in the ISR twice, or in both the ISR and the ELR".to_owned());
     }
     if partition.leader != -1 && !members.contains(&partition.leader) {
-        return Some("its leader is not in sync".to_owned());
+        return Some("the leader is not in the ISR".to_owned());
     }
 
     if members.is_empty() && !has_elr {
-        return Some("its ISR is empty".to_owned());
+        return Some("the ISR is empty".to_owned());
     }
     if !members.is_empty() && has_elr && partition.leader == -1 {
         return Some("there are in-sync replicas but no leader".to_owned());
     }
     if !partition.elr.is_empty() && (!has_elr || members.len() >= state.min_isr(topic)) {
-        return Some("brokers are eligible although enough are in sync".to_owned());
+        return Some("the ELR is not empty although the ISR meets min.insync.replicas".to_owned());
     }
     if !partition.elr.is_empty() && topic.partitions.get(&0).is_some_and(|it| it.replicas.len() <= members.len()) {
         instrument::sometimes!("elr_beside_smaller_first_partition");
@@ -500,7 +503,7 @@ fn unsound(
             return Some(format!("broker {member} is shutting down"));
         }
         let epoch = broker.epoch;
-        let joined = || format!("broker {member} joined with epoch {since} and has registered again, epoch {epoch}");
+        let joined = || format!("broker {member} joined the ISR with epoch {since}, then registered again with epoch {epoch}");
         (epoch != *since).then(joined)
     })
 }

@@ -8,9 +8,12 @@ use crate::model::metadata::replay::MetadataPartition;
 use crate::words::hosts_of;
 
 check::rules! {
-    FORGOTTEN_REPLICA = "isr-sound/forgotten-replica", "a reassignment no longer waits for a new replica that is not in sync";
-    EARLY_REASSIGNMENT = "isr-sound/early-reassignment", "a reassignment ended before its replicas were in sync";
-    LAST_REPLICA_REMOVED = "isr-sound/last-replica-removed", "a reassignment removed the last replica that could be elected";
+    FORGOTTEN_REPLICA = "isr-sound/forgotten-replica",
+        "a reassignment stopped waiting for a new replica that was not yet in sync";
+    EARLY_REASSIGNMENT = "isr-sound/early-reassignment",
+        "a reassignment completed before its target replicas were in sync";
+    LAST_REPLICA_REMOVED = "isr-sound/last-replica-removed",
+        "a reassignment removed the last replica that could be elected";
 }
 
 /// The violation if the step from one state to the next stops waiting for a replica too early. A new replica must be

@@ -17,17 +17,21 @@ use crate::words::{Both, Or};
 rules! {
     /// Applies to BrokerRegistration, BrokerHeartbeat, AlterPartition, AllocateProducerIds. Checks the controller's
     /// role.
-    NOT_CONTROLLER = "stale-refused/not-controller", "a node that does not lead the quorum acted as the controller", tags: [Quorum];
+    NOT_CONTROLLER = "stale-refused/not-controller",
+        "a node that is not the quorum leader acted as the active controller", tags: [Quorum];
     /// Applies to BrokerRegistration, BrokerHeartbeat, AlterPartition, AllocateProducerIds, and each member of a new
     /// ISR. Checks the broker epoch.
-    BROKER_EPOCH = "stale-refused/broker-epoch", "the controller accepted a broker epoch that is not the registered one";
-    /// Applies to blocks of producer ids. The blocks do not overlap.
-    PRODUCER_ID_BLOCK = "epoch-steps/producer-id-block", "the controller gave a block of producer ids that overlaps another one";
+    BROKER_EPOCH = "stale-refused/broker-epoch",
+        "the controller accepted a broker epoch that differs from the registered epoch";
+    /// Applies to AllocateProducerIds.
+    PRODUCER_ID_BLOCK = "epoch-steps/producer-id-block", "the controller allocated overlapping producer id blocks";
     /// Applies to AlterPartition. Checks leader, leader epoch and partition epoch.
-    ISR_CHANGE = "stale-refused/isr-change", "the controller changed an ISR for a leader with old epochs";
-    /// Applies to a broker epoch, a new ISR, a block of producer ids. Must not run ahead of the quorum's high
-    /// watermark.
-    CONTROLLER_RESPONSE = "committed-first/controller-response", "the controller responded before its record was committed";
+    ISR_CHANGE = "stale-refused/isr-change",
+        "the controller accepted AlterPartition with a stale leader epoch or partition epoch";
+    /// Applies to responses with a broker epoch, a new ISR or a producer id block. The record must be below the
+    /// quorum's high watermark.
+    CONTROLLER_RESPONSE = "committed-first/controller-response",
+        "the controller responded before its metadata record was committed";
 }
 
 /// The committed states of one thing, by the offsets of their records.
@@ -126,7 +130,7 @@ impl Controller {
         x.require(
             self.given.contains(&(broker, epoch)) && known.is_none_or(|known| known.epoch <= epoch),
             BROKER_EPOCH,
-            format_args!("epoch {epoch} of broker {broker}, which is {}", Or(known, "not registered")),
+            format_args!("accepted epoch {epoch} for broker {broker}; registered epoch: {}", Or(known, "not registered")),
         );
     }
 
@@ -150,7 +154,7 @@ impl Controller {
             before.is_none_or(|(_, end)| *end <= start),
             PRODUCER_ID_BLOCK,
             format_args!(
-                "the block has start {start} and end {end}; the other has {}",
+                "the new block has start {start} and end {end}; an earlier block has {}",
                 Or(before.map(|block| Both(["start", "end"], block)), "none")
             ),
         );
@@ -182,7 +186,7 @@ impl Controller {
                 known.is_none_or(is_current) && result.leader_epoch >= asked.leader_epoch && matches!(steps, 0 | 1),
                 ISR_CHANGE,
                 format_args!(
-                    "{} in leader epoch {} and partition epoch {} got partition epoch {}; it was {}",
+                    "{} sent leader epoch {} and partition epoch {}, and got partition epoch {}; the partition was {}",
                     HostOf(request.broker_id),
                     asked.leader_epoch,
                     asked.partition_epoch,

@@ -17,11 +17,11 @@ use crate::words::Listed;
 
 check::rules! {
     LOG_UNREADABLE = "metadata-same/log-unreadable", "the metadata log cannot be read";
-    CONTRADICTION = "metadata-same/contradiction", "a metadata record contradicts those before it";
-    SNAPSHOT = "metadata-same/snapshot", "a snapshot does not hold what the log says";
-    INSIDE_BATCH = "metadata-same/inside-batch", "a node's metadata end inside a batch";
-    IMAGE = "metadata-same/image", "a node's metadata do not match the log";
-    HALF_CREATED_TOPIC = "metadata-same/half-created-topic", "a topic is half created";
+    CONTRADICTION = "metadata-same/contradiction", "a metadata record contradicts earlier records";
+    SNAPSHOT = "metadata-same/snapshot", "a metadata snapshot does not match the metadata log";
+    INSIDE_BATCH = "metadata-same/inside-batch", "a node applied only part of a metadata batch";
+    IMAGE = "metadata-same/image", "a node's metadata image does not match the metadata log";
+    HALF_CREATED_TOPIC = "metadata-same/half-created-topic", "a topic was created with some of its partitions missing";
 }
 
 /// Why a snapshot does not hold what the log says.
@@ -31,7 +31,7 @@ enum SnapshotError {
     Unreadable(#[from] metadata_records::ReadError),
     #[error(transparent)]
     Contradictory(#[from] replay::ApplyError),
-    #[error("it builds {built}, the log below its end {log}")]
+    #[error("the snapshot has {built}; replaying the log gives {log}")]
     Differs { built: String, log: String },
 }
 
@@ -65,7 +65,7 @@ impl SameMetadata {
     }
 
     pub(super) fn finish(&mut self, run: &RunEnd, log: &CommittedBatches, archive: &mut Archive) -> Judgement {
-        let nothing = "no node put up an image of the metadata";
+        let nothing = "no node published a metadata image";
         let tally = &mut self.tally;
         if self.claims.is_empty() || run.disks.is_empty() {
             return tally.verdict(nothing);
@@ -152,7 +152,7 @@ fn holds(snapshot: &Snapshot, state: &MetadataState) -> Result<(), SnapshotError
 fn differs(claim: &Claim) -> Violation {
     Violation::of(IMAGE)
         .with("node", format!("{}: its {} at offset {}", claim.event.host, claim.what, claim.offset.0))
-        .with("not", "the replay of the log up to there".to_owned())
+        .with("not", "the state from replaying the log up to that point".to_owned())
         .at(&claim.event)
 }
 

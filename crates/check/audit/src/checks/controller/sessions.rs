@@ -17,23 +17,29 @@ use crate::model::track::Track;
 use crate::reasons::UNANSWERED;
 
 rules! {
-    /// Applies to BrokerHeartbeat. A heartbeat, or a new controller, gives the broker a whole session.
-    BROKER_FENCED = "valid-accepted/broker-fenced", "the controller fenced a broker before its session had ended";
-    /// Time limit for a silent broker: 9/8 `broker.session.timeout.ms`.
-    BROKER_SESSION = "answered-in-time/broker-session", "the controller does not fence a broker whose session has ended";
-    /// Applies to the end of a controlled shutdown. Must not run ahead of the metadata of the other brokers.
-    EARLY_SHUTDOWN = "committed-first/shutdown", "a broker may shut down before the others know that its partitions have moved";
-    /// Time limit for a controlled shutdown: the next heartbeat after all brokers know the new leaders.
-    LATE_SHUTDOWN = "answered-in-time/shutdown", "a broker must wait with its shutdown although all others know that its partitions have moved";
-    /// Time limit for a fenced broker: the first heartbeat with which the broker has read all records about itself, and
-    /// asks for neither fencing nor a shutdown. Unjudged if metadata were committed during the request.
-    UNFENCING = "answered-in-time/unfencing", "the controller keeps a broker fenced that has caught up";
+    /// Applies to BrokerHeartbeat. Each heartbeat and each controller failover restarts the session timeout.
+    BROKER_FENCED = "valid-accepted/broker-fenced",
+        "the controller fenced a broker before broker.session.timeout.ms had passed";
+    /// Deadline for a silent broker: 9/8 times `broker.session.timeout.ms`.
+    BROKER_SESSION = "answered-in-time/broker-session",
+        "the controller did not fence a broker whose session had expired";
+    /// The other brokers must have applied the leader changes first.
+    EARLY_SHUTDOWN = "committed-first/shutdown",
+        "a controlled shutdown was approved before the other brokers knew the new leaders";
+    /// Deadline for a controlled shutdown: the next heartbeat after all brokers know the new leaders.
+    LATE_SHUTDOWN = "answered-in-time/shutdown",
+        "a controlled shutdown was not approved although all brokers knew the new leaders";
+    /// Due at the first heartbeat in which the broker has read all metadata records about itself and requests neither
+    /// fencing nor shutdown. Not checked if metadata was committed during the request.
+    UNFENCING = "answered-in-time/unfencing",
+        "the controller did not unfence a broker that had caught up with the metadata log";
 }
 
 check::reasons! {
-    /// Used by C-VALID. Covers one fencing before the end of a session. The registration must have been in the log that
-    /// the voter opened, and the voter must have read no heartbeat with that epoch.
-    OWN_FORMER: Exemption = "only-voter-restarted", "the only voter had started again, and the broker was its own former process";
+    /// Used by `valid-accepted`. Covers one fencing before the end of a session. The registration must have been in the
+    /// log that the voter opened, and the voter must have read no heartbeat with that epoch.
+    OWN_FORMER: Exemption = "only-voter-restarted",
+        "the only controller restarted and fenced the previous broker registration of its own node";
 }
 
 /// What one controller has heard from one registration of a broker.
@@ -148,7 +154,7 @@ impl BrokerSessions {
             has_asked || judge.clock().has_passed(renewed_at, limits.broker_session, written_at),
             is_own_former.then_some(OWN_FORMER),
             BROKER_FENCED,
-            format_args!("renewed at {}, fenced at {}", Seconds(renewed_at.0), Seconds(written_at.0)),
+            format_args!("session renewed at {}, broker fenced at {}", Seconds(renewed_at.0), Seconds(written_at.0)),
         );
         Ok(())
     }
@@ -174,7 +180,7 @@ impl BrokerSessions {
                     heard_at,
                     bound,
                     BROKER_SESSION,
-                    format_args!("{} was last heard at {}", HostOf(id.0), Seconds(heard_at.0)),
+                    format_args!("the last heartbeat from {} arrived at {}", HostOf(id.0), Seconds(heard_at.0)),
                 );
             }
         }
@@ -228,7 +234,7 @@ impl Term {
                 !all.iter().all(|session| session.is_some_and(|it| it.offset.always(x.read_at, is_enough))),
                 all.iter().flatten().any(|it| !it.has_shown(x.read_at, is_enough)).then_some(UNANSWERED),
                 LATE_SHUTDOWN,
-                format_args!("{} had given them up below offset {moved_below}", HostOf(leaving.0)),
+                format_args!("the leader changes for {} are all below metadata offset {moved_below}", HostOf(leaving.0)),
             );
         }
         Ok(())
@@ -249,7 +255,7 @@ fn check_unfencing(x: &Exchange<'_>, controller: &Controller, request: &BrokerHe
         holds,
         UNFENCING,
         format_args!(
-            "{} has read offset {}; its last record is {newest}",
+            "{} has read metadata offset {}; the last record about this broker is at {newest}",
             HostOf(id.0),
             request.current_metadata_offset
         ),

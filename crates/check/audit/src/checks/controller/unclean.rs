@@ -10,7 +10,8 @@ use crate::model::metadata::replay::{MetadataPartition, MetadataState};
 use crate::topics::Topics;
 
 check::rules! {
-    NEEDLESS_UNCLEAN_ELECTION = "isr-sound/needless-unclean-election", "an unclean leader was elected although a complete replica could lead";
+    NEEDLESS_UNCLEAN_ELECTION = "isr-sound/needless-unclean-election",
+        "an unclean leader was elected although an ISR or ELR member was available";
 }
 
 /// The violations of the last batch. `history` has every state of every partition so far. `is_proposed` says whether

@@ -11,14 +11,16 @@ use crate::model::replica::Replica;
 
 rules! {
     /// Applies to SyncGroup. Checks the assignment.
-    ASSIGNMENT = "responses-match-state/assignment", "a group's assignment is not the one that its leader sent", tags: [Group];
+    ASSIGNMENT = "responses-match-state/assignment",
+        "a group's assignment differs from the one that the group leader sent in SyncGroup", tags: [Group];
 }
 
 check::reasons! {
-    /// Used by C-STATE. Covers the one record with the generation and assignment of a SyncGroup that got
-    /// COORDINATOR_NOT_AVAILABLE. At that response, the node must have applied a leader epoch that its replica had not
-    /// begun. The record must come within 50 ms of the replica's next role.
-    LATE: Exemption = "sync-group-timed-out", "the SyncGroup had timed out while the log was beginning an epoch";
+    /// Used by `responses-match-state`. Covers the one record with the generation and assignment of a SyncGroup that
+    /// got COORDINATOR_NOT_AVAILABLE. At that response, the node must have applied a leader epoch that its replica had
+    /// not begun. The record must come within 50 ms of the replica's next role.
+    LATE: Exemption = "sync-group-timed-out",
+        "SyncGroup timed out while the coordinator's partition was changing leader epoch";
 }
 
 /// The requests that have timed out while their records waited for the log, with the times of their responses.

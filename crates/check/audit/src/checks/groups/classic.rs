@@ -20,46 +20,58 @@ use crate::model::partition::lineage::View;
 use crate::words::Listed;
 
 rules! {
-    /// Applies to a generation. The generation rises by one when a join phase ends. An empty group may have been
-    /// removed, and begin again with 0.
-    STEP_GENERATION = "epoch-steps/generation", "a generation did not rise by one at the end of a join phase, or changed at another time", tags: [Group];
-    /// Applies to classic groups. A rebalance has a cause; a new coordinator also begins a rebalance for a group beyond
-    /// `group.max.size`.
-    NEEDLESS_REBALANCE = "valid-accepted/needless-rebalance", "a group rebalances although no member has joined, left or timed out", tags: [Group];
-    /// Applies to the generation in the log. The generation never falls.
-    RECORDED_GENERATION = "epoch-steps/recorded-generation", "the generation in a group's record went back", tags: [Group];
+    /// The generation rises by one when a join phase ends. An empty group may be deleted and restart at 0.
+    STEP_GENERATION = "epoch-steps/generation",
+        "a group's generation must rise by one when a join phase ends, but changed differently", tags: [Group];
+    /// Applies to classic groups. A new coordinator may also rebalance a group that exceeds `group.max.size`.
+    NEEDLESS_REBALANCE = "valid-accepted/needless-rebalance",
+        "a group rebalanced although no member had joined, left or timed out", tags: [Group];
+    /// Applies to classic groups.
+    RECORDED_GENERATION = "epoch-steps/recorded-generation",
+        "a group's generation decreased in __consumer_offsets", tags: [Group];
     /// Applies to Heartbeat, SyncGroup, OffsetCommit, TxnOffsetCommit. Checks the generation.
-    STALE_GENERATION = "stale-refused/generation", "a coordinator accepted a request of another generation", tags: [Group];
+    STALE_GENERATION = "stale-refused/generation",
+        "a group coordinator accepted a request with the wrong generation", tags: [Group];
     /// Applies to Heartbeat, SyncGroup, OffsetCommit, TxnOffsetCommit. Checks the member id.
-    NO_MEMBER = "stale-refused/no-member", "a coordinator accepted a request of no member", tags: [Member];
-    /// Applies to Heartbeat, SyncGroup, commits. REBALANCE_IN_PROGRESS only in a rebalance.
-    NEEDLESS_REJOIN = "valid-accepted/needless-rejoin", "a coordinator told a member of a stable group to join again", tags: [Group];
-    /// Applies to Heartbeat, SyncGroup, commits. ILLEGAL_GENERATION only for another generation.
-    PRESENT_GENERATION = "valid-accepted/present-generation", "a coordinator refused the present generation", tags: [Group];
-    /// Applies to Heartbeat, commits. A member stays for its session and rebalance timeouts.
-    CLASSIC_MEMBER_REMOVED = "valid-accepted/classic-member-removed", "a coordinator removed a member of a classic group before its timeout", tags: [Group];
+    NO_MEMBER = "stale-refused/no-member",
+        "a group coordinator accepted a request with an unknown member id", tags: [Member];
+    /// Applies to Heartbeat, SyncGroup and offset commits.
+    NEEDLESS_REJOIN = "valid-accepted/needless-rejoin",
+        "a group coordinator returned REBALANCE_IN_PROGRESS for a stable group", tags: [Group];
+    /// Applies to Heartbeat, SyncGroup and offset commits.
+    PRESENT_GENERATION = "valid-accepted/present-generation",
+        "a group coordinator returned ILLEGAL_GENERATION for the current generation", tags: [Group];
+    /// Applies to Heartbeat and offset commits. Only the session timeout or the rebalance timeout may evict a member.
+    CLASSIC_MEMBER_REMOVED = "valid-accepted/classic-member-removed",
+        "a classic group member was evicted before its session or rebalance timeout", tags: [Group];
     /// Applies to Heartbeat. Checks the rebalance.
-    HEARTBEAT_IN_REBALANCE = "responses-match-state/heartbeat-in-rebalance", "a heartbeat did not tell a member that its group rebalances", tags: [Group];
-    /// Applies to SyncGroup. Must not run ahead of the group's record.
-    CLASSIC_ASSIGNMENT = "committed-first/classic-assignment", "a member got an assignment that is not committed for its generation", tags: [Group];
+    HEARTBEAT_IN_REBALANCE = "responses-match-state/heartbeat-in-rebalance",
+        "Heartbeat did not return REBALANCE_IN_PROGRESS during a rebalance", tags: [Group];
+    /// Applies to SyncGroup. The group's record must be committed first.
+    CLASSIC_ASSIGNMENT = "committed-first/classic-assignment",
+        "SyncGroup returned an assignment that was not committed to __consumer_offsets", tags: [Group];
     /// Applies to JoinGroup. Checks generation, protocol, leader and members.
     JOIN_RESPONSE = "responses-match-state/join-response",
-        "a JoinGroup response does not agree with its generation, or with the other responses", tags: [Group];
+        "a JoinGroup response contradicts the group's state or the other members' responses", tags: [Group];
     /// Applies to JoinGroup. Checks a new member id.
-    UNKNOWN_TO_LEADER = "responses-match-state/unknown-to-leader", "a member entered a generation whose leader does not know it", tags: [Group];
-    /// Applies to JoinGroup of a static member that returns. Must not run ahead of the group's record.
-    STATIC_MEMBER_ID = "committed-first/static-member-id", "a static member got its new id before that was committed", tags: [Member];
+    UNKNOWN_TO_LEADER = "responses-match-state/unknown-to-leader",
+        "a new member joined a generation after the group leader had received the member list", tags: [Group];
+    /// Applies to JoinGroup of a static member that returns. The group's record must be committed first.
+    STATIC_MEMBER_ID = "committed-first/static-member-id",
+        "a static member received its new member id before the id was committed", tags: [Member];
     /// Applies to LeaveGroup. Checks the rebalance.
     MEMBER_LEFT = "responses-match-state/member-left", "a group did not rebalance when a member left", tags: [Group];
-    /// Time limit for a silent member of a stable classic group: the member's session.
-    CLASSIC_SESSION = "answered-in-time/classic-session", "a coordinator keeps a member of a classic group whose session has ended", tags: [Group];
+    /// Deadline for a silent member of a stable classic group: the member's session timeout.
+    CLASSIC_SESSION = "answered-in-time/classic-session",
+        "a classic group member was not evicted after its session timeout", tags: [Group];
 }
 
 check::reasons! {
-    /// Used by C-STEP. Covers one step from CompletingRebalance to Stable with one member in the next generation, which
-    /// is the epoch of the upgraded group. The coordinator must have read, and not answered, a ConsumerGroupHeartbeat
-    /// of that group with epoch 0 and the instance id of a member of that generation.
-    STATIC_MEMBER_UPGRADES_GROUP: ByDesign = "static-member-upgrades-group", "a static member of KIP-848 was joining the classic group";
+    /// Used by `epoch-steps`. Covers one step from CompletingRebalance to Stable with one member in the next
+    /// generation, which is the epoch of the upgraded group. The coordinator must have read, and not answered, a
+    /// ConsumerGroupHeartbeat of that group with epoch 0 and the instance id of a member of that generation.
+    STATIC_MEMBER_UPGRADES_GROUP: ByDesign = "static-member-upgrades-group",
+        "a static member was joining the classic group with the KIP-848 protocol";
 }
 
 /// The state that a coordinator reports of a group.
@@ -169,7 +181,7 @@ impl Classic {
                 generation == old + step || is_new,
                 is_upgraded.then_some(STATIC_MEMBER_UPGRADES_GROUP),
                 STEP_GENERATION,
-                format_args!("it was {before} in generation {old}"),
+                format_args!("the group was {before} in generation {old}"),
             );
         }
         if before.is_some_and(|(phase, _)| phase == Phase::Stable) && !known.members.is_empty() {
@@ -182,7 +194,7 @@ impl Classic {
             judge.require(
                 is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(&judge)),
                 NEEDLESS_REBALANCE,
-                format_args!("its members are {}", Listed(known.members.keys())),
+                format_args!("the members are {}", Listed(known.members.keys())),
             );
         }
         known.phase.set(judge.now, Some((phase, generation)));
@@ -335,7 +347,7 @@ impl Classic {
                 x.require(
                     member.may_be_removed(x) || known.began_at >= x.read_at,
                     CLASSIC_MEMBER_REMOVED,
-                    format_args!("{detail}; its session was renewed at {}", Seconds(member.renewed_at.0)),
+                    format_args!("{detail}; the session was renewed at {}", Seconds(member.renewed_at.0)),
                 );
             }
             _ => {}
@@ -412,7 +424,7 @@ impl Classic {
         let state = InPhase(*known.phase.now());
         let protocol = response.protocol_name.as_ref().map(Str::detached);
         let announced = Announced { generation, protocol, leader: response.leader.detached() };
-        let detail = format_args!("it names {announced}, while the group is {state}");
+        let detail = format_args!("the response has {announced}, while the group is {state}");
         let is_returning = request.member_id.is_empty() && request.group_instance_id.is_some();
         let others = known.announced.take().filter(|others| others.generation == generation && !is_returning);
         let is_offered = request.protocols.iter().any(|it| Some(&it.name) == response.protocol_name.as_ref());
@@ -453,7 +465,7 @@ impl Classic {
             known.joins.left(id);
             if known.members.contains_key(id) {
                 let stays = known.always(x.read_at, |phase, _| phase == Phase::Stable);
-                let detail = format_args!("it is {}", InPhase(*known.phase.now()));
+                let detail = format_args!("the group is {}", InPhase(*known.phase.now()));
                 x.require(!stays, MEMBER_LEFT, detail);
                 known.left.insert(id.detached(), x.now);
             }
@@ -478,7 +490,7 @@ impl Classic {
                 heard_at,
                 millis(member.session_timeout),
                 CLASSIC_SESSION,
-                format_args!("it was last heard at {}", Seconds(heard_at.0)),
+                format_args!("the member's session was last renewed at {}", Seconds(heard_at.0)),
             );
         }
         Ok(())

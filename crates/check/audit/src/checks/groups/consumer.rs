@@ -14,16 +14,21 @@ use crate::model::node::limits::millis;
 use crate::words::Or;
 
 rules! {
-    /// Applies to ConsumerGroupHeartbeat. Checks the member epoch, or the one before after a lost response.
-    HEARTBEAT_EPOCH = "stale-refused/heartbeat-epoch", "a coordinator accepted a heartbeat with a wrong member epoch", tags: [Member];
-    /// Applies to ConsumerGroupHeartbeat. Must not run ahead of the member's record.
-    CONSUMER_ASSIGNMENT = "committed-first/consumer-assignment", "a member got an epoch or an assignment that is not committed", tags: [Member];
-    /// Applies to ConsumerGroupHeartbeat. The right epoch is accepted.
-    MEMBER_EPOCH = "valid-accepted/member-epoch", "a coordinator fenced a member that has the right epoch", tags: [Member];
-    /// Time limit for a silent member of a consumer group: `group.consumer.session.timeout.ms`.
-    CONSUMER_SESSION = "answered-in-time/consumer-session", "a coordinator keeps a member of a consumer group whose session has ended", tags: [Group];
-    /// Time limit for a revocation: the member's rebalance timeout.
-    REVOCATION = "answered-in-time/revocation", "a coordinator keeps a member that does not give up its partitions in time", tags: [Member];
+    /// The previous member epoch is also valid after a lost response.
+    HEARTBEAT_EPOCH = "stale-refused/heartbeat-epoch",
+        "a group coordinator accepted ConsumerGroupHeartbeat with the wrong member epoch", tags: [Member];
+    /// Applies to ConsumerGroupHeartbeat. The member's record must be committed first.
+    CONSUMER_ASSIGNMENT = "committed-first/consumer-assignment",
+        "ConsumerGroupHeartbeat returned an uncommitted member epoch or assignment", tags: [Member];
+    /// Applies to ConsumerGroupHeartbeat.
+    MEMBER_EPOCH = "valid-accepted/member-epoch",
+        "a group coordinator fenced a member that sent the correct member epoch", tags: [Member];
+    /// Deadline for a silent member of a consumer group: `group.consumer.session.timeout.ms`.
+    CONSUMER_SESSION = "answered-in-time/consumer-session",
+        "a consumer group member was not evicted after group.consumer.session.timeout.ms", tags: [Group];
+    /// Deadline for a revocation: the member's rebalance timeout.
+    REVOCATION = "answered-in-time/revocation",
+        "a member did not revoke its partitions within the rebalance timeout but was not evicted", tags: [Member];
 }
 
 /// The errors after which a member gives up its partitions.
@@ -75,7 +80,7 @@ impl Groups {
             epoch == state.epoch || epoch == state.previous_epoch && epoch < state.epoch && owns_no_more()
         };
         let detail = format_args!(
-            "{error} and epoch {} for epoch {epoch}; the member has {}",
+            "returned {error} and epoch {} for request epoch {epoch}; the member has {}",
             response.member_epoch,
             Or(states.newest(), "no assignment")
         );
@@ -125,7 +130,7 @@ impl Group {
                 session,
                 gone,
                 CONSUMER_SESSION,
-                format_args!("it was last heard at {}", Seconds(heard_at.0)),
+                format_args!("the member's session was last renewed at {}", Seconds(heard_at.0)),
             );
             if !assignment.revoking.is_empty() {
                 let timeout = millis(subscription.rebalance_timeout_ms);

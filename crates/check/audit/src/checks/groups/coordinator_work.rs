@@ -13,14 +13,18 @@ use crate::model::coordinators::table::{Item, value};
 use crate::model::node::coordinator::{Coordinator, Decision};
 
 check::rules! {
-    /// Period: none.
-    COORDINATOR_LOAD = "work-done/coordinator-load", "a new coordinator does not load its partition";
-    /// Each marker must be sent until it is confirmed. Period: link, twice `request.timeout.ms` and 1.3 s.
-    MARKER = "work-done/marker", "a coordinator does not send a marker that is missing", tags: [Transaction];
-    /// Period: 100 ms.
-    TRANSACTION_COMPLETION = "work-done/transaction-completion", "a coordinator does not complete a transaction that has all its markers", tags: [Transaction];
-    /// Not checked: offsets of transactions.
-    OFFSET_OF_DELETED_TOPIC = "work-done/offset-of-deleted-topic", "a coordinator keeps an offset of a deleted topic", tags: [Offsets];
+    /// Due immediately.
+    COORDINATOR_LOAD = "work-done/coordinator-load", "a new coordinator did not load its state partition";
+    /// Each marker must be retried until it is acknowledged. Deadline: the reconnect time, plus twice
+    /// `request.timeout.ms`, plus 1.3 s.
+    MARKER = "work-done/marker",
+        "a transaction coordinator did not send or retry an outstanding transaction marker", tags: [Transaction];
+    /// Deadline: 100 ms.
+    TRANSACTION_COMPLETION = "work-done/transaction-completion",
+        "a coordinator did not complete a transaction after all its markers were written", tags: [Transaction];
+    /// Not checked: transactional offset commits.
+    OFFSET_OF_DELETED_TOPIC = "work-done/offset-of-deleted-topic",
+        "a group coordinator kept a committed offset for a deleted topic", tags: [Offsets];
 }
 
 /// The pause before a coordinator repeats a marker or a record.
@@ -43,7 +47,7 @@ pub fn coordinate<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>) {
         loading => {
             let reads = loading.map_or(0, |coordinator| coordinator.reads);
             let worker = log.worker.in_state(&[log.epoch.0.into(), reads]).unless(log.is_damaged, DAMAGED);
-            let detail = format_args!("it leads epoch {}, and neither reads its log nor serves", log.epoch);
+            let detail = format_args!("the broker leads epoch {}, but is neither loading the log nor serving requests", log.epoch);
             worker.must_finish(Duration::ZERO, COORDINATOR_LOAD, detail);
         }
     }
@@ -61,7 +65,7 @@ fn end_transaction<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>, id: &S
             && let Some(leader) = nodes.get(&NodeId(target.state.leader))
             && let Some(reached_from) = node.reaches_from(leader)
         {
-            let detail = format_args!("{partition} has not confirmed the marker of {id}, which was sent {sent} times");
+            let detail = format_args!("{partition} has not acknowledged the marker for {id}, which was sent {sent} times");
             if leader.name() == node.name() && node.model.disturbed_at(node.name(), node.name()) == Some(worker.now()) {
                 instrument::sometimes!("marker_waits_for_own_broker");
             }
@@ -80,7 +84,7 @@ fn end_transaction<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>, id: &S
         worker.in_state(&[decision.refusals]).must_finish(
             BACKOFF,
             TRANSACTION_COMPLETION,
-            format_args!("that of {id} is only decided"),
+            format_args!("the transaction of {id} is still in PrepareCommit or PrepareAbort"),
         );
     }
 }
@@ -100,7 +104,7 @@ fn remove_offsets(node: &Node<'_>, log: &Log<'_>, coordinator: &Coordinator) {
             // An offset without the id of its topic belongs to any topic of that name.
             let of = value::<OffsetCommitValue>(&offset.value).map_or(Uuid::ZERO, |value| value.topic_id);
             if of.is_zero() || of == *id {
-                let detail = format_args!("group {} still has an offset of {partition}", key.name);
+                let detail = format_args!("group {} still has a committed offset for {partition}", key.name);
                 let worker = log.worker.named(&key.name).named(&partition.topic).unless(log.is_damaged, DAMAGED);
                 let worker = worker.in_state(&[partition.partition.into(), deleted_at.0]);
                 worker.must_finish(Duration::ZERO, OFFSET_OF_DELETED_TOPIC, detail);

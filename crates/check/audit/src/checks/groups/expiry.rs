@@ -30,6 +30,6 @@ impl Checker for Expiry {
 
     fn finish(&mut self, model: &Model, _: &RunEnd) -> Vec<Judgement> {
         let (_, tally) = self.id_and_tally(model);
-        vec![tally.clone().verdict("the run ended before a coordinator looked for what has expired")]
+        vec![tally.clone().verdict("the run ended before any coordinator ran its expiration check")]
     }
 }

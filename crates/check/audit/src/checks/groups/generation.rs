@@ -25,7 +25,7 @@ impl fmt::Display for InPhase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Some((phase, generation)) => write!(f, "{phase} in generation {generation}"),
-            None => f.write_str("in no known state"),
+            None => f.write_str("in an unknown state"),
         }
     }
 }

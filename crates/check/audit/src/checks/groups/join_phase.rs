@@ -14,9 +14,10 @@ use crate::model::node::limits::millis;
 use crate::reasons::UNANSWERED;
 
 rules! {
-    /// Time limit for the join phase of a group that was stable: when all members have joined, and the clients that
-    /// have only got an id have left or timed out.
-    JOIN_PHASE = "answered-in-time/join-phase", "a join phase went on although all members had joined";
+    /// Applies to a group that was stable. Due when all members have joined, and all pending members (which have only
+    /// received a member id) have left or timed out.
+    JOIN_PHASE = "answered-in-time/join-phase",
+        "a rebalance kept waiting for JoinGroup requests although all members had joined";
 }
 
 /// From this version of JoinGroup on, a new dynamic member first gets its id, and then joins with it.
@@ -78,7 +79,7 @@ impl JoinPhase {
                 last.bound,
                 unseen,
                 JOIN_PHASE,
-                format_args!("nobody was missing after {}", Seconds((last.since + last.bound).0)),
+                format_args!("all members had joined by {}", Seconds((last.since + last.bound).0)),
             );
         }
     }

@@ -10,9 +10,10 @@ use crate::checks::requests::ruling::{Ruling, Skip};
 
 rules! {
     /// Applies to JoinGroup of a static member, from version 9. Checks the leader (KIP-814).
-    FORMER_ID_LEADS = "responses-match-state/former-id-leads", "a static member was told that its former id leads", tags: [Member];
-    /// Applies to the id of a member of a classic group. The id is new, also for a static member that returns.
-    MEMBER_ID = "epoch-steps/member-id", "a member got an id that was given before", tags: [Member];
+    FORMER_ID_LEADS = "responses-match-state/former-id-leads",
+        "JoinGroup named a static member's previous member id as the group leader", tags: [Member];
+    /// Applies to classic groups. A static member that rejoins must also get a new member id.
+    MEMBER_ID = "epoch-steps/member-id", "a group coordinator reused a member id", tags: [Member];
 }
 
 /// From this version of JoinGroup on, a static leader that returns is told that it leads (KIP-814).

@@ -18,23 +18,33 @@ use crate::reasons::{COMPACTED_AND_LOST, DELETED};
 use crate::words::{Listed, Or};
 
 rules! {
-    /// Applies to OffsetCommit, TxnOffsetCommit. Must not run ahead of the offset's record.
-    OFFSET_COMMIT = "committed-first/offset-commit", "a commit of an offset was confirmed before its record was committed", tags: [Offsets];
+    /// Applies to OffsetCommit, TxnOffsetCommit. The offset's record must be committed first.
+    OFFSET_COMMIT = "committed-first/offset-commit",
+        "an offset commit was acknowledged before its __consumer_offsets record was committed", tags: [Offsets];
     /// Applies to OffsetCommit, TxnOffsetCommit. Checks the member epoch, or an epoch since which the member has owned
     /// the partitions (KIP-1251).
-    COMMIT_EPOCH = "stale-refused/commit-epoch", "a coordinator accepted a commit with a stale member epoch", tags: [Member, Offsets];
-    /// Applies to OffsetCommit, TxnOffsetCommit. The owner may commit.
-    COMMIT_OF_OWNER = "valid-accepted/commit-of-owner", "a coordinator refused a commit of the member that owns its partitions", tags: [Member, Offsets];
+    COMMIT_EPOCH = "stale-refused/commit-epoch",
+        "a group coordinator accepted an offset commit with a stale member epoch", tags: [Member, Offsets];
+    /// Applies to OffsetCommit, TxnOffsetCommit.
+    COMMIT_OF_OWNER = "valid-accepted/commit-of-owner",
+        "a group coordinator rejected an offset commit from the partition's owner", tags: [Member, Offsets];
     /// Applies to OffsetFetch. Checks the member epoch.
-    STALE_OFFSET_FETCH_EPOCH = "stale-refused/offset-fetch-epoch", "a coordinator answered an OffsetFetch with a stale member epoch", tags: [Member];
-    /// Applies to OffsetFetch. The right epoch is accepted.
-    VALID_OFFSET_FETCH_EPOCH = "valid-accepted/offset-fetch-epoch", "a coordinator refused an OffsetFetch with the right member epoch", tags: [Member];
+    STALE_OFFSET_FETCH_EPOCH = "stale-refused/offset-fetch-epoch",
+        "a group coordinator accepted OffsetFetch with a stale member epoch", tags: [Member];
+    /// Applies to OffsetFetch.
+    VALID_OFFSET_FETCH_EPOCH = "valid-accepted/offset-fetch-epoch",
+        "a group coordinator rejected OffsetFetch with the correct member epoch", tags: [Member];
     /// Applies to OffsetFetch. Checks the offset.
-    FETCHED_OFFSET = "responses-match-state/fetched-offset", "OffsetFetch returned an offset that is not the committed one", tags: [DataLoss, Offsets];
-    /// Applies to OffsetFetch with `RequireStable`. Must not run ahead of the end of transactions.
-    PENDING_OFFSET = "committed-first/pending-offset", "OffsetFetch returned an offset that an open transaction may replace", tags: [Offsets, Transaction];
-    /// Applies to OffsetFetch. UNSTABLE_OFFSET_COMMIT only while a transaction has an offset.
-    OFFSET_FETCH_WAITS = "valid-accepted/offset-fetch-waits", "OffsetFetch waits for a transaction although none has an offset", tags: [Offsets, Transaction];
+    FETCHED_OFFSET = "responses-match-state/fetched-offset",
+        "OffsetFetch returned an offset other than the last committed offset", tags: [DataLoss, Offsets];
+    /// Applies to OffsetFetch with `RequireStable`.
+    PENDING_OFFSET = "committed-first/pending-offset",
+        "OffsetFetch did not return UNSTABLE_OFFSET_COMMIT during a transactional offset commit",
+        tags: [Offsets, Transaction];
+    /// Applies to OffsetFetch.
+    OFFSET_FETCH_WAITS = "valid-accepted/offset-fetch-waits",
+        "OffsetFetch returned UNSTABLE_OFFSET_COMMIT with no transactional offset commit pending",
+        tags: [Offsets, Transaction];
 }
 
 /// The errors that tell a member of a consumer group that its epoch is over.
@@ -315,7 +325,7 @@ impl Possible {
 
     fn judge(&self, x: &Exchange<'_>, asked: (&TopicPartition, Uuid), (offset, error): (i64, ErrorCode), stable: bool) {
         let (partition, id) = asked;
-        let pending = if self.was_pending { ", and one in a transaction" } else { "" };
+        let pending = if self.was_pending { ", and a pending transactional commit" } else { "" };
         let detail =
             format_args!("{error} and offset {offset} for {partition}; the log has {}{pending}", Listed(&self.offsets));
         if error.is_ok() {

@@ -18,7 +18,7 @@ use crate::model::Model;
 use crate::run_end::RunEnd;
 
 check::rules! {
-    LONG_WAIT = "rebalance-ends/long-wait", "a group waited too long for its members", tags: [Group];
+    LONG_WAIT = "rebalance-ends/long-wait", "a rebalance lasted longer than the members' timeouts allow", tags: [Group];
 }
 
 const JOIN_PHASE: &str = "PreparingRebalance";
@@ -103,7 +103,7 @@ impl RebalanceEnds {
             self.tally.record_violation(|| {
                 let took = format!("{}, the timeouts allow {}", Seconds(nanos(at - since)), Seconds(nanos(most)));
                 Violation::of(LONG_WAIT)
-                    .with("took", format!("{took}; the host's stopwatch {deadline}"))
+                    .with("took", format!("{took}; the fault-adjusted timer {deadline}"))
                     .at(&waiting.since)
             });
         }

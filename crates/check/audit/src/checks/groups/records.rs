@@ -24,24 +24,32 @@ use crate::model::partition::lineage::View;
 use crate::words::{Listed, Or};
 
 rules! {
-    /// Applies to a group epoch. The epoch rises by one with each record.
-    GROUP_EPOCH = "epoch-steps/group-epoch", "the epoch of a consumer group did not rise by one", tags: [Group];
+    /// Each group metadata record must raise the group epoch by one.
+    GROUP_EPOCH = "epoch-steps/group-epoch", "a consumer group's epoch did not increase by exactly one", tags: [Group];
     /// Applies to consumer groups. Checks the target assignment.
-    TARGET_TWO_OWNERS = "responses-match-state/target-two-owners", "a target assignment gives a partition to two members";
+    TARGET_TWO_OWNERS = "responses-match-state/target-two-owners",
+        "a target assignment gives the same partition to two members";
     /// Applies to consumer groups. Checks the target assignment.
-    TARGET_UNBALANCED = "responses-match-state/target-unbalanced", "a target assignment is not balanced among members with one subscription";
-    /// Applies to a member epoch. The epoch rises, up to the epoch of the target assignment.
-    MEMBER_EPOCH = "epoch-steps/member-epoch", "the epoch of a member went back, or passed that of the target assignment", tags: [Member];
-    /// Applies to the assignment of a partition. Must not run ahead of the partition's release.
-    PARTITION_STILL_OWNED = "committed-first/partition-still-owned", "a member got a partition that another one still owns", tags: [Member];
+    TARGET_UNBALANCED = "responses-match-state/target-unbalanced",
+        "a target assignment is unbalanced among members with the same subscription";
+    /// Applies to consumer groups (KIP-848).
+    MEMBER_EPOCH = "epoch-steps/member-epoch",
+        "a member epoch decreased or exceeded the target assignment epoch", tags: [Member];
+    /// The previous owner must release the partition first.
+    PARTITION_STILL_OWNED = "committed-first/partition-still-owned",
+        "a member was assigned a partition that another member still owns", tags: [Member];
     /// Applies to consumer groups. Checks a member's assignment.
-    UNSUBSCRIBED_TOPIC = "responses-match-state/unsubscribed-topic", "a member got a topic to which it is not subscribed", tags: [Member];
-    /// Applies to the release of a partition. Must not run ahead of the member's list of what it owns.
-    REVOCATION = "committed-first/revocation", "a coordinator took a partition from a member that has not given it up", tags: [Member];
-    /// Applies to consumer groups. A member stays for its session and rebalance timeouts.
-    CONSUMER_MEMBER_REMOVED = "valid-accepted/consumer-member-removed", "a coordinator removed a member of a consumer group before its timeout", tags: [Group];
-    /// Applies to a group epoch. The epoch rises when a member names other topics or drops its regular expression.
-    SUBSCRIPTION_CHANGE = "epoch-steps/subscription-change", "a member changed its subscription, and the epoch of its group stayed", tags: [Group];
+    UNSUBSCRIBED_TOPIC = "responses-match-state/unsubscribed-topic",
+        "a member was assigned a topic that it does not subscribe to", tags: [Member];
+    /// The member must first send a heartbeat that no longer lists the partition as owned.
+    REVOCATION = "committed-first/revocation",
+        "a group coordinator released a partition before its owner had revoked it", tags: [Member];
+    /// Applies to consumer groups (KIP-848).
+    CONSUMER_MEMBER_REMOVED = "valid-accepted/consumer-member-removed",
+        "a consumer group member was evicted before its session or rebalance timeout", tags: [Group];
+    /// The group epoch must rise when a member subscribes to different topics or drops its regular expression.
+    SUBSCRIPTION_CHANGE = "epoch-steps/subscription-change",
+        "the group epoch did not increase when a member changed its subscription", tags: [Group];
 }
 
 impl Groups {
@@ -82,7 +90,7 @@ impl Groups {
                     && let Some((_, old)) = judge.count(stored(Guarantee::Step, group.epoch.newest(view)))
                 {
                     let exemption = if new <= *old { group.epoch.why_gone(view, |_| true) } else { None };
-                    judge.require_unless(new == old + 1, exemption, GROUP_EPOCH, format_args!("{new} after {old}"));
+                    judge.require_unless(new == old + 1, exemption, GROUP_EPOCH, format_args!("changed from {old} to {new}"));
                 }
                 group.epoch.push(stamp, new);
             }
@@ -186,7 +194,7 @@ impl Group {
             most - least <= topics || shares.iter().any(|(subscription, ..)| *subscription != shares[0].0),
             if are_known_balanced { why } else { None },
             TARGET_UNBALANCED,
-            format_args!("they get between {least} and {most} partitions of {topics} topics"),
+            format_args!("members get between {least} and {most} partitions of {topics} topics"),
         );
         Ok(())
     }
@@ -213,7 +221,7 @@ impl Group {
                 owner.is_none(),
                 exemption,
                 PARTITION_STILL_OWNED,
-                format_args!("{} of {}", key(*partition), Or(owner, "nobody")),
+                format_args!("{} begun at {}", key(*partition), Or(owner, "nobody")),
             );
             // A static member that returns takes over what it had, in the epoch 0.
             let topic = if !has_regex && new.epoch > 0 { judge.model.topics.get(&partition.0) } else { None };
@@ -265,7 +273,7 @@ impl Group {
             is_too_slow || judge.has_passed(renewed_at, session_timeout),
             gone,
             CONSUMER_MEMBER_REMOVED,
-            format_args!("its session was renewed at {}", Seconds(renewed_at.0)),
+            format_args!("the session was renewed at {}", Seconds(renewed_at.0)),
         );
         Ok(())
     }
@@ -281,7 +289,7 @@ fn check_subscription(judge: &Judge<'_>, old: &Subscription, new: &Subscription,
         has_group_epoch || !has_changed,
         SUBSCRIPTION_CHANGE,
         format_args!(
-            "{} without a new epoch, after {} and the expression `{}`",
+            "the subscription became {} in the same epoch; it was {} with the regex `{}`",
             Listed(after),
             Listed(before),
             old.subscribed_topic_regex.as_deref().unwrap_or_default()

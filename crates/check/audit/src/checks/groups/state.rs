@@ -49,7 +49,7 @@ impl fmt::Display for Assignment {
         let since = |(partition, epoch): (&Partition, &i32)| format!("{} since epoch {epoch}", key(*partition));
         write!(f, "epoch {epoch} (before: {previous_epoch}) with {}", Listed(assigned.iter().map(since)))?;
         if !revoking.is_empty() {
-            write!(f, " and {} to give up", Listed(revoking.iter().map(since)))?;
+            write!(f, " and {} pending revocation", Listed(revoking.iter().map(since)))?;
         }
         Ok(())
     }

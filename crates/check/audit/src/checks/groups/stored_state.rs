@@ -32,14 +32,15 @@ use crate::model::coordinators::table::{Item, Key, Table, value};
 use crate::run_end::RunEnd;
 
 check::rules! {
-    LOG_UNREADABLE = "coordinator-state/log-unreadable", "the log of groups cannot be read";
-    RECORD_UNREADABLE = "coordinator-state/record-unreadable", "a record of groups cannot be read";
-    RESPONSE_DIFFERS = "coordinator-state/response-differs", "a coordinator's response differs from its log";
+    LOG_UNREADABLE = "coordinator-state/log-unreadable", "cannot read a __consumer_offsets log";
+    RECORD_UNREADABLE = "coordinator-state/record-unreadable", "cannot decode a __consumer_offsets record";
+    RESPONSE_DIFFERS = "coordinator-state/response-differs",
+        "a group coordinator's response does not match the state in __consumer_offsets";
 }
 
 check::reasons! {
-    /// Used by C-GRP-FOLD. Covers the partitions of a topic that one response does not name at all, if all else is
-    /// equal.
+    /// Used by `coordinator-state`. Covers the partitions of a topic that one response does not name at all, if all
+    /// else is equal.
     DESCRIBED_TOPIC_DELETED: ByDesign = "described-topic-deleted", "a topic was deleted before the group was described";
 }
 

@@ -16,18 +16,20 @@ use crate::reasons::REMOVED;
 
 rules! {
     /// Applies to Fetch with `read_committed`. Checks the header of each batch, and each marker.
-    UNREADABLE_BATCH = "responses-match-state/unreadable-batch", "a Fetch response has a batch that cannot be read", tags: [DataLoss];
+    UNREADABLE_BATCH = "responses-match-state/unreadable-batch",
+        "a Fetch response contains a batch that cannot be decoded", tags: [DataLoss];
     /// Applies to Fetch. Checks the aborted transactions, each by its marker in the replica's log.
     COMMITTED_LISTED_ABORTED = "responses-match-state/committed-listed-aborted",
         "a Fetch response lists a committed transaction as aborted", tags: [DataLoss, Transaction];
     /// Applies to Fetch. Checks the aborted transactions: for each transaction of the response, by its marker in the
     /// replica's log.
-    ABORTED_NOT_LISTED = "responses-match-state/aborted-not-listed", "a Fetch response does not list an aborted transaction", tags: [DataLoss, Transaction];
+    ABORTED_NOT_LISTED = "responses-match-state/aborted-not-listed",
+        "a Fetch response omits an aborted transaction from AbortedTransactions", tags: [DataLoss, Transaction];
 }
 
 check::reasons! {
-    /// Used by C-STATE. Covers one transaction in the list of aborted transactions of a Fetch response.
-    CUT: Exemption = "truncated-during-fetch", "the replica cut its log at or below the marker during the Fetch";
+    /// Used by `responses-match-state`. Covers one transaction in the list of aborted transactions of a Fetch response.
+    CUT: Exemption = "truncated-during-fetch", "the replica truncated the transaction marker during the Fetch";
 }
 
 /// Reads a response to a Fetch at this offset as a consumer does, and checks for each of its transactions that this
@@ -61,7 +63,7 @@ pub fn judge(x: &Exchange<'_>, replica: &Replica, offset: Offset, data: &Partiti
             continue;
         }
         let Some(written) = Written::of(&batch) else {
-            return check_unreadable(x, replica, header.base_offset, &"it lacks the producer or the marker");
+            return check_unreadable(x, replica, header.base_offset, &"the batch has no producer id or no marker");
         };
         if let Kind::Marker { commits, .. } = written.kind {
             if !commits {

@@ -24,41 +24,51 @@ use crate::reasons::REMOVED;
 use crate::words::{Or, hosts};
 
 rules! {
-    /// Time limit for any Fetch: `MaxWaitMs`.
-    FETCH_WAIT = "answered-in-time/fetch-wait", "a Fetch waited longer than it allows";
-    /// Time limit for a Fetch of idle partitions: not before `MaxWaitMs` or 100 ms.
-    EARLY_EMPTY_FETCH = "answered-in-time/early-empty-fetch", "a Fetch was answered with nothing before its wait was over";
+    /// Deadline for any Fetch: `MaxWaitMs`.
+    FETCH_WAIT = "answered-in-time/fetch-wait", "a Fetch request was held for longer than its MaxWaitMs";
+    /// A Fetch for idle partitions must wait for `MaxWaitMs` or 100 ms, whichever is shorter.
+    EARLY_EMPTY_FETCH = "answered-in-time/early-empty-fetch",
+        "Fetch returned an empty response before MaxWaitMs had passed";
     /// Applies to Fetch. Checks the offset.
-    OFFSET_OUTSIDE_LOG = "responses-match-state/offset-outside-log", "a replica served an offset outside its log", tags: [DataLoss, Offsets];
-    /// Applies to Fetch. OFFSET_OUT_OF_RANGE only outside the log.
-    OFFSET_IN_RANGE = "valid-accepted/offset-in-range", "an offset inside the log was out of range", tags: [Offsets];
+    OFFSET_OUTSIDE_LOG = "responses-match-state/offset-outside-log",
+        "Fetch did not return OFFSET_OUT_OF_RANGE for an offset outside the log", tags: [DataLoss, Offsets];
+    /// Applies to Fetch.
+    OFFSET_IN_RANGE = "valid-accepted/offset-in-range",
+        "Fetch returned OFFSET_OUT_OF_RANGE for an offset inside the log", tags: [Offsets];
     /// Applies to Fetch. Checks the high watermark.
-    FETCH_HIGH_WATERMARK = "responses-match-state/fetch-high-watermark", "a Fetch response has a high watermark that the replica did not have";
-    /// Applies to Fetch. Checks the log start.
-    FETCH_LOG_START = "responses-match-state/fetch-log-start", "a Fetch response has a log start that the replica did not have";
+    FETCH_HIGH_WATERMARK = "responses-match-state/fetch-high-watermark",
+        "Fetch returned a high watermark that differs from the replica's";
+    /// Applies to Fetch. Checks the log start offset.
+    FETCH_LOG_START = "responses-match-state/fetch-log-start",
+        "Fetch returned a log start offset that differs from the replica's";
     /// Applies to Fetch. Checks the preferred replica.
-    READ_REPLICA = "responses-match-state/read-replica", "a consumer was sent to a replica outside the ISR";
+    READ_REPLICA = "responses-match-state/read-replica",
+        "Fetch returned a preferred read replica that is not in the ISR";
     /// Applies to Fetch. Checks the diverging epoch.
-    DIVERGENCE_MISSED = "responses-match-state/divergence-missed", "a leader served a fetcher whose log diverges";
+    DIVERGENCE_MISSED = "responses-match-state/divergence-missed",
+        "Fetch did not return DivergingEpoch although the fetcher's log had diverged";
     /// Applies to Fetch. Checks the diverging epoch.
-    FALSE_DIVERGENCE = "responses-match-state/false-divergence", "a leader said that a matching log diverges";
-    /// Applies to Fetch. Checks at least one batch.
-    EMPTY_FETCH = "responses-match-state/empty-fetch", "a Fetch got no batch although there were records to read";
+    FALSE_DIVERGENCE = "responses-match-state/false-divergence",
+        "Fetch returned DivergingEpoch although the fetcher's log matched the leader's";
+    /// Fetch must return at least one batch.
+    EMPTY_FETCH = "responses-match-state/empty-fetch", "Fetch returned no records although records were available";
     /// Applies to Fetch. Checks the first batch.
-    FIRST_BATCH = "responses-match-state/first-batch", "a Fetch response does not begin with a whole batch at its offset", tags: [Offsets];
+    FIRST_BATCH = "responses-match-state/first-batch",
+        "a Fetch response does not start with a complete batch at the fetch offset", tags: [Offsets];
     /// Applies to Fetch. Checks the size limits.
-    FETCH_SIZE = "responses-match-state/fetch-size", "a Fetch response has more records than its request allows";
+    FETCH_SIZE = "responses-match-state/fetch-size", "a Fetch response exceeds the request's size limit";
     /// Applies to Fetch. Checks the last batch.
     BEYOND_LAST_STABLE = "responses-match-state/beyond-last-stable",
-        "a consumer with read_committed got records beyond the last stable offset", tags: [DataLoss, Offsets];
-    /// Time limit for a waiting Fetch: when there are records.
-    WAITING_FETCH = "answered-in-time/waiting-fetch", "a waiting Fetch was not answered when its records came";
+        "a read_committed Fetch returned records beyond the last stable offset", tags: [DataLoss, Offsets];
+    /// Due as soon as records are available.
+    WAITING_FETCH = "answered-in-time/waiting-fetch", "a delayed Fetch was not completed when records became available";
 }
 
 check::reasons! {
-    /// Used by C-PROMPT. Covers a Fetch whose session was gone when it was woken, and that is answered early with
-    /// nothing. The reason ends when that replica has its role.
-    WOKEN: Exemption = "new-epoch-in-evicted-session", "the broker had learnt of a new leader epoch of a partition in the evicted fetch session";
+    /// Used by `answered-in-time`. Covers a Fetch whose session was gone when it was woken, and that is answered early
+    /// with nothing. The reason ends when that replica has its role.
+    WOKEN: Exemption = "new-epoch-in-evicted-session",
+        "a leader epoch change woke a Fetch whose session had been evicted";
 }
 
 /// A broker that is short of memory lets no Fetch wait longer.
@@ -103,7 +113,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
             x.has_passed(x.read_at, max_wait.min(SCARCE_WAIT)),
             why_woken(x, fetched),
             EARLY_EMPTY_FETCH,
-            format_args!("it allows {}", Seconds(nanos(max_wait))),
+            format_args!("the request's time limit is {}", Seconds(nanos(max_wait))),
         );
     }
 }
@@ -145,7 +155,7 @@ impl Part<'_> {
     fn check_range(&self, error: ErrorCode) {
         let Self { x, replica, asked, .. } = self;
         let offset = asked.offset;
-        let detail = format_args!("{error} for offset {offset} of {}..{}", replica.start.now(), replica.end.now());
+        let detail = format_args!("{error} for offset {offset}; the log range is {}..{}", replica.start.now(), replica.end.now());
         let above_start = |start: &Offset| *start <= offset;
         let below_end = |end: &Offset| offset <= *end;
         if is_plain(self.data) {
@@ -164,12 +174,12 @@ impl Part<'_> {
         x.require(
             replica.high_watermark.ever(x.read_at, |it| it.0 == data.high_watermark),
             FETCH_HIGH_WATERMARK,
-            format_args!("{} instead of {}", data.high_watermark, replica.high_watermark.now()),
+            format_args!("got {}, expected {}", data.high_watermark, replica.high_watermark.now()),
         );
         x.require(
             x.request.version < 5 || replica.start.ever(x.read_at, |it| it.0 == data.log_start_offset),
             FETCH_LOG_START,
-            format_args!("{} instead of {}", data.log_start_offset, replica.start.now()),
+            format_args!("got {}, expected {}", data.log_start_offset, replica.start.now()),
         );
         let high_watermark = Offset(data.high_watermark);
         x.count(check_last_stable(x, replica, Offset(data.last_stable_offset), high_watermark..=high_watermark));
@@ -177,7 +187,7 @@ impl Part<'_> {
             x.require(
                 replica.isr.ever(x.read_at, |isr| isr.contains(&NodeId(data.preferred_read_replica))),
                 READ_REPLICA,
-                format_args!("to {}; the ISR is {}", HostOf(data.preferred_read_replica), hosts(replica.isr.now())),
+                format_args!("redirected to {}; the ISR is {}", HostOf(data.preferred_read_replica), hosts(replica.isr.now())),
             );
         }
     }
@@ -242,7 +252,7 @@ impl Part<'_> {
             FIRST_BATCH,
             format_args!(
                 "offset {offset}; the first batch ends at {}",
-                Or(first.map(|first| first.last_offset()), "no offset: none is whole")
+                Or(first.map(|first| first.last_offset()), "an unknown position (it is incomplete)")
             ),
         );
         let limit = room.min(usize::try_from(asked.max_bytes).unwrap_or(0));
@@ -250,7 +260,7 @@ impl Part<'_> {
             records.len() <= limit || is_first && first.is_some_and(|first| first.total_size() == records.len()),
             exemption,
             FETCH_SIZE,
-            format_args!("{} bytes instead of {limit}", records.len()),
+            format_args!("got {} bytes, expected at most {limit}", records.len()),
         );
         if reader.reads_committed
             && let Some(last) = batches.last().or(first)
@@ -259,7 +269,7 @@ impl Part<'_> {
                 last.base_offset.0 < data.last_stable_offset,
                 exemption,
                 BEYOND_LAST_STABLE,
-                format_args!("offset {}; the last stable one is {}", last.base_offset, data.last_stable_offset),
+                format_args!("offset {}; the last stable offset is {}", last.base_offset, data.last_stable_offset),
             );
         }
     }

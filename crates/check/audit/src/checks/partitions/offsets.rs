@@ -19,29 +19,35 @@ use crate::words::Both;
 rules! {
     /// Applies to Fetch, ListOffsets. Checks the last stable offset.
     LAST_STABLE_BEHIND = "responses-match-state/last-stable-behind",
-        "the last stable offset stays behind although no transaction is open there", tags: [Offsets, Transaction];
+        "the last stable offset did not advance although no open transaction held it back",
+        tags: [Offsets, Transaction];
     /// Applies to Fetch, ListOffsets. Checks the last stable offset.
     LAST_STABLE_AHEAD = "responses-match-state/last-stable-ahead",
         "the last stable offset passed an open transaction or the high watermark", tags: [Offsets, Transaction];
     /// Applies to Fetch, OffsetForLeaderEpoch. Checks the end of an epoch.
-    EPOCH_END = "responses-match-state/epoch-end", "a leader named a wrong end of an epoch";
+    EPOCH_END = "responses-match-state/epoch-end", "a leader returned the wrong end offset for a leader epoch";
     /// Applies to ListOffsets. Checks the earliest and the latest offset.
-    LIST_OFFSETS = "responses-match-state/list-offsets", "ListOffsets returned a start or an end that the replica did not have";
-    /// Applies to a lookup by time. Must not run ahead of the high watermark, and with `read_committed` the last stable
-    /// offset.
-    LOOKUP_BY_TIME = "committed-first/lookup-by-time", "a lookup by time found a record that its consumer may not read yet";
-    /// Applies to the end in ListOffsets (KIP-207). Must not run ahead of the commit of former epochs.
-    END_OF_NEW_LEADER = "committed-first/end-of-new-leader", "a new leader named the end of its log before it had committed the former epochs";
-    /// Applies to ListOffsets. OFFSET_NOT_AVAILABLE only below the start of the epoch.
-    LOG_END_WITHHELD = "valid-accepted/log-end-withheld", "a leader withheld the end of its log without a reason";
-    /// Applies to DeleteRecords. OFFSET_OUT_OF_RANGE only above the high watermark.
-    VALID_DELETE_RECORDS = "valid-accepted/delete-records", "DeleteRecords refused an offset that is committed", tags: [Offsets];
-    /// Applies to DeleteRecords. Must not run ahead of the log starts of the ISR.
-    EARLY_DELETE_RECORDS = "committed-first/delete-records", "DeleteRecords was answered before the replicas in sync had deleted";
-    /// Applies to leader epochs in Metadata. The epochs are at least those of the broker's replicas.
-    METADATA_LEADER_EPOCH = "epoch-steps/metadata-leader-epoch", "Metadata has an older leader epoch than the broker's own replica";
+    LIST_OFFSETS = "responses-match-state/list-offsets", "ListOffsets returned the wrong earliest or latest offset";
+    /// The offset must be below the high watermark, or below the last stable offset with `read_committed`.
+    LOOKUP_BY_TIME = "committed-first/lookup-by-time",
+        "ListOffsets by timestamp returned an offset that is not yet visible to the consumer";
+    /// A new leader must return OFFSET_NOT_AVAILABLE until the records of earlier epochs are committed (KIP-207).
+    END_OF_NEW_LEADER = "committed-first/end-of-new-leader",
+        "a new leader answered ListOffsets(latest) before its high watermark had caught up";
+    /// The error is valid only while the high watermark is below the start offset of the leader epoch.
+    LOG_END_WITHHELD = "valid-accepted/log-end-withheld",
+        "ListOffsets returned OFFSET_NOT_AVAILABLE although the high watermark had caught up";
+    /// OFFSET_OUT_OF_RANGE is valid only above the high watermark.
+    VALID_DELETE_RECORDS = "valid-accepted/delete-records",
+        "DeleteRecords rejected an offset at or below the high watermark", tags: [Offsets];
+    /// Applies to DeleteRecords.
+    EARLY_DELETE_RECORDS = "committed-first/delete-records",
+        "DeleteRecords succeeded before all in-sync replicas had advanced their log start offset";
+    /// Applies to Metadata.
+    METADATA_LEADER_EPOCH = "epoch-steps/metadata-leader-epoch",
+        "Metadata returned an older leader epoch than the broker's own replica has";
     /// Applies to Metadata. Checks the leader of an epoch.
-    METADATA_LEADER = "responses-match-state/metadata-leader", "Metadata names a broker that did not lead that epoch";
+    METADATA_LEADER = "responses-match-state/metadata-leader", "Metadata returned the wrong leader for a leader epoch";
 }
 
 const LATEST: i64 = -1;
@@ -72,7 +78,7 @@ pub fn check_last_stable(
     let (log, view) = steady_log(x, Guarantee::State, replica)?;
     let last_stable = |end| log.last_stable(view, end).or_unchecked(Guarantee::State, Unknown::Log);
     if let Some(least) = x.count(last_stable(*high_watermark.start())) {
-        x.require(said >= least, LAST_STABLE_BEHIND, format_args!("{said} instead of {least}"));
+        x.require(said >= least, LAST_STABLE_BEHIND, format_args!("got {said}, expected at least {least}"));
     }
     // A log that was opened or cut does not wait for the commit of markers that it has.
     let open = last_stable(*replica.end.now())?.max(*replica.start.now());
@@ -80,7 +86,7 @@ pub fn check_last_stable(
         said <= open.min(*high_watermark.end()),
         log.is_removed(open.plus(-1)).then_some(REMOVED),
         LAST_STABLE_AHEAD,
-        format_args!("{said}, although the log is stable below {open} and committed below {}", high_watermark.end()),
+        format_args!("got {said}, but the log is stable below {open} and committed below {}", high_watermark.end()),
     );
     Ok(())
 }
@@ -120,7 +126,7 @@ pub fn check_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, 
         said.0 == epoch && end.map_or(replica.end.ever(x.read_at, |end| *end == said.1), |end| end == said.1),
         EPOCH_END,
         format_args!(
-            "asked for epoch {asked}: {} instead of epoch {epoch} and end {}",
+            "requested epoch {asked}: got {}, expected epoch {epoch} and end {}",
             Both(["epoch", "end"], said),
             end.unwrap_or(*replica.end.now())
         ),
@@ -174,7 +180,7 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
         x.require(
             track.ever(x.read_at, |offset| *offset == said),
             LIST_OFFSETS,
-            format_args!("{said} instead of {} for timestamp {}", track.now(), asked.timestamp),
+            format_args!("got {said}, expected {} for timestamp {}", track.now(), asked.timestamp),
         );
     }
     Ok(())
@@ -188,7 +194,7 @@ fn check_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_commit
     let committed = *replica.high_watermark.now();
     let end = open.map_or(committed, |open| open.min(committed));
     let exemption = (found < committed && log.is_removed(end.plus(-1))).then_some(REMOVED);
-    x.require_unless(found < end, exemption, LOOKUP_BY_TIME, format_args!("offset {found}; it may read below {end}"));
+    x.require_unless(found < end, exemption, LOOKUP_BY_TIME, format_args!("got offset {found}; the consumer may only read below {end}"));
     Ok(())
 }
 
@@ -199,7 +205,7 @@ fn check_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) -> Rul
         return Err(Skip::Unchecked(Guarantee::Early, Unknown::Change));
     }
     let start = led.view.epoch.start;
-    let detail = format_args!("{error} with high watermark {}; its epoch begins at {start}", led.view.epoch.committed);
+    let detail = format_args!("{error} with high watermark {}; the leader epoch starts at {start}", led.view.epoch.committed);
     if error.is_ok() {
         x.require(led.view.epoch.committed >= start, END_OF_NEW_LEADER, detail);
     } else if error == ErrorCode::OffsetNotAvailable {

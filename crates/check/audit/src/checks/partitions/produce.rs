@@ -22,24 +22,32 @@ use crate::model::partition::written::{Kind, Written, WrittenLog};
 use crate::model::replica::Replica;
 
 rules! {
-    /// Applies to Produce. REQUEST_TIMED_OUT only after the timeout.
-    PRODUCE_TIMEOUT = "valid-accepted/produce-timeout", "a Produce request timed out before its timeout";
-    /// Time limit for Produce: when its batches are committed, or the leader is replaced.
-    WAITING_PRODUCE = "answered-in-time/waiting-produce", "a waiting Produce request was not answered when its outcome was decided";
-    /// Applies to Produce with `acks=1`. Must not run ahead of the completed append.
-    ACK_BEFORE_WRITE = "committed-first/ack-before-write", "a batch was acknowledged before the leader had written it", tags: [DataLoss];
-    /// Applies to Produce with `acks=all`, also of a repeated batch. Must not run ahead of the leader's high watermark.
-    ACK_BEFORE_COMMIT = "committed-first/ack-before-commit", "a batch with acks=all was acknowledged before it was committed", tags: [DataLoss];
-    /// Applies to Produce. INVALID_PRODUCER_EPOCH only for an old epoch.
-    PRODUCER_FENCED = "valid-accepted/producer-fenced", "a leader fenced a producer although it has no later epoch of it";
-    /// Applies to Produce. The next sequence number is accepted.
-    NEXT_BATCH = "valid-accepted/next-batch", "a leader refused the next batch of a producer as out of order";
+    /// Applies to Produce.
+    PRODUCE_TIMEOUT = "valid-accepted/produce-timeout",
+        "Produce returned REQUEST_TIMED_OUT before the request's timeout had passed";
+    /// Deadline for Produce: when its batches are committed, or the leader is replaced.
+    WAITING_PRODUCE = "answered-in-time/waiting-produce",
+        "a delayed Produce was not completed after its batches committed or the leader changed";
+    /// Applies to Produce with `acks=1`.
+    ACK_BEFORE_WRITE = "committed-first/ack-before-write",
+        "a batch was acknowledged before the leader had written it", tags: [DataLoss];
+    /// Applies to Produce with `acks=all`, including duplicate batches.
+    ACK_BEFORE_COMMIT = "committed-first/ack-before-commit",
+        "an acks=all batch was acknowledged before the high watermark had passed it", tags: [DataLoss];
+    /// Applies to Produce.
+    PRODUCER_FENCED = "valid-accepted/producer-fenced",
+        "Produce returned INVALID_PRODUCER_EPOCH although the leader knew no newer epoch";
+    /// Applies to Produce.
+    NEXT_BATCH = "valid-accepted/next-batch",
+        "a leader rejected a batch as out of order although it had the next sequence number";
     /// Applies to Produce, TxnOffsetCommit, WriteTxnMarkers. Checks the producer's epoch.
-    PRODUCER_EPOCH = "stale-refused/producer-epoch", "a leader appended an old epoch of a producer";
+    PRODUCER_EPOCH = "stale-refused/producer-epoch", "a leader appended a batch with a stale producer epoch";
     /// Applies to WriteTxnMarkers. Checks the coordinator epoch.
-    COORDINATOR_EPOCH = "stale-refused/coordinator-epoch", "a leader appended a marker of a former coordinator", tags: [Transaction];
-    /// Applies to Produce. Checks the sequence number, also behind a marker of the same epoch.
-    SEQUENCE = "stale-refused/sequence", "a leader appended a batch out of sequence", tags: [DataLoss];
+    COORDINATOR_EPOCH = "stale-refused/coordinator-epoch",
+        "a leader appended a transaction marker with a stale coordinator epoch", tags: [Transaction];
+    /// Applies to Produce. Checks the sequence number, including after a marker of the same epoch.
+    SEQUENCE = "stale-refused/sequence",
+        "a leader appended a batch with an out-of-order sequence number", tags: [DataLoss];
 }
 
 const ALL: i16 = -1;
@@ -70,7 +78,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
             ErrorCode::RequestTimedOut if is_appended => x.require(
                 x.has_passed(x.read_at, millis(request.timeout_ms)),
                 PRODUCE_TIMEOUT,
-                format_args!("it allows {}", Seconds(nanos(millis(request.timeout_ms)))),
+                format_args!("the request's time limit is {}", Seconds(nanos(millis(request.timeout_ms)))),
             ),
             _ => {}
         }
@@ -120,14 +128,14 @@ fn check_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Of
         x.require(
             replica.end.ever(x.read_at, |written| *written >= end),
             ACK_BEFORE_WRITE,
-            format_args!("it ends at {end}, and the log at {}", replica.end.now()),
+            format_args!("the batch ends at {end}, but the log ends at {}", replica.end.now()),
         );
     } else {
         let led = x.led(replica)?;
         x.require(
             led.view.epoch.committed >= end,
             ACK_BEFORE_COMMIT,
-            format_args!("it ends at {end}, and the leader's high watermark is {}", led.view.epoch.committed),
+            format_args!("the batch ends at {end}, but the high watermark is {}", led.view.epoch.committed),
         );
     }
     Ok(())
@@ -175,7 +183,7 @@ pub fn submitted(
     let (stamp, last) = stored(Guarantee::Fence, log.last_of(view, producer, Offset(i64::MAX)))?;
     let exemption = log.why_forgotten(producer, stamp);
     let detail = format_args!(
-        "producer {producer}: {new}, from sequence {}, behind {last} at offset {}",
+        "producer {producer}: appended {new}, base sequence {}, after {last} at offset {}",
         batch.base_sequence, stamp.offset
     );
     if new.epoch < last.epoch {

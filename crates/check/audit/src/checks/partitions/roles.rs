@@ -21,19 +21,22 @@ use crate::model::replica::{Replica, Role};
 use crate::words::Or;
 
 rules! {
-    /// Applies to the APIs of partitions. A leader serves clients for as long as it commits in its epoch. It may pass
-    /// on the UNKNOWN_TOPIC_OR_PARTITION of a transaction coordinator.
-    OWN_EPOCH = "valid-accepted/own-epoch", "a leader sent a request of its own epoch elsewhere";
+    /// Applies to the partition APIs. A leader serves clients for as long as it commits in its epoch. It may pass on
+    /// the UNKNOWN_TOPIC_OR_PARTITION of a transaction coordinator.
+    OWN_EPOCH = "valid-accepted/own-epoch",
+        "the current leader rejected a request as if it were not the leader of that epoch";
     /// Applies to Produce, Fetch, ListOffsets, OffsetForLeaderEpoch, DeleteRecords, WriteTxnMarkers. Checks the
     /// replica's role.
-    ROLE = "stale-refused/role", "a broker served a partition without the role for it";
+    ROLE = "stale-refused/role",
+        "a broker served a request without being the partition's leader or a permitted follower";
     /// Applies to Fetch, ListOffsets, OffsetForLeaderEpoch. Checks the leader epoch.
-    LEADER_EPOCH = "stale-refused/leader-epoch", "a replica served a request of another leader epoch";
+    LEADER_EPOCH = "stale-refused/leader-epoch", "a replica served a request with the wrong leader epoch";
     /// Applies to Produce, Fetch. Checks the topic id.
-    TOPIC_ID = "stale-refused/topic-id", "a replica served a request for another topic id";
+    TOPIC_ID = "stale-refused/topic-id", "a replica served a request with the wrong topic id";
     /// Applies to Fetch, ListOffsets, OffsetForLeaderEpoch and Produce, at a leader. Checks the leader epoch in the
-    /// broker's own metadata, 50 ms after the broker has got them.
-    ENDED_EPOCH = "stale-refused/ended-epoch", "a leader served in an epoch that its broker knows to be over";
+    /// broker's own metadata, 50 ms after the broker has received the change.
+    ENDED_EPOCH = "stale-refused/ended-epoch",
+        "a leader kept serving requests after its broker had learned of a newer leader epoch";
 }
 
 /// What a request demands of a replica.
@@ -113,7 +116,7 @@ impl Roles {
         let is_of_topic = |role: &Role| topic.is_none_or(|topic| *topic == role.topic);
         let ever = |holds: &dyn Fn(&Role) -> bool| replica.is_some_and(|replica| replica.role.ever(x.read_at, holds));
         let role = replica.map(|replica| replica.role.now());
-        let detail = format_args!("{error} for epoch {}, while it is {}", demand.epoch, Or(role, "no replica"));
+        let detail = format_args!("{error} for epoch {}, while the broker is {}", demand.epoch, Or(role, "not a replica"));
         if !error.is_ok() {
             let is_right = |role: &Role| role.leads() && demand.is_met_by(role) && is_of_topic(role);
             if let Some(replica) = replica
@@ -142,7 +145,7 @@ impl Roles {
                 judge.require(
                     x.clock().is_in_time(x.read_at, since, Duration::ZERO),
                     ENDED_EPOCH,
-                    format_args!("{detail}; its metadata have had a later one since {}", Seconds(since.0)),
+                    format_args!("{detail}; its metadata has had a newer epoch since {}", Seconds(since.0)),
                 );
             }
         }

@@ -23,24 +23,29 @@ use crate::words::{Both, Or};
 
 rules! {
     /// Applies to Fetch. Checks the session's id.
-    UNKNOWN_SESSION = "stale-refused/unknown-session", "a broker served a fetch session that it never began";
-    /// The next epoch is accepted.
-    NEXT_EPOCH = "fetch-sessions/next-epoch", "a broker refused the next epoch of a fetch session";
+    UNKNOWN_SESSION = "stale-refused/unknown-session", "a broker accepted a fetch session id that it never created";
+    /// Applies to Fetch.
+    NEXT_EPOCH = "fetch-sessions/next-epoch", "a broker rejected the correct next fetch session epoch";
     /// Applies to Fetch. Checks the session's epoch.
-    SESSION_EPOCH = "stale-refused/session-epoch", "a broker served a wrong epoch of a fetch session";
-    /// A partition that was forgotten or never listed is in no response.
-    FOREIGN_PARTITION = "fetch-sessions/foreign-partition", "a response has a partition that is not in its fetch session";
+    SESSION_EPOCH = "stale-refused/session-epoch", "a broker accepted the wrong fetch session epoch";
+    /// A response must not include a partition that the client removed from the session or never added.
+    FOREIGN_PARTITION = "fetch-sessions/foreign-partition",
+        "a Fetch response includes a partition that is not in the fetch session";
     /// Partitions with records take turns. A partition waits for at most 2n + 2 responses, where n is the largest size
     /// of the session during the wait.
-    STARVATION = "fetch-sessions/starvation", "a partition of a fetch session starves while others get records";
-    /// A response has each partition with records, an error, a diverging epoch, or a new high watermark or log start.
-    NEWS_LEFT_OUT = "fetch-sessions/news-left-out", "a fetch session left out a partition that had news";
+    STARVATION = "fetch-sessions/starvation",
+        "a partition in a fetch session was starved while other partitions returned records";
+    /// A response must include each partition that has records, an error, a diverging epoch, a new high watermark or a
+    /// new log start offset.
+    NEWS_LEFT_OUT = "fetch-sessions/news-left-out",
+        "an incremental Fetch response omitted a partition that had changed";
 }
 
 check::reasons! {
-    /// Used by C-SESSION. Covers one Fetch that is answered without any partition. The response may be early, but never
-    /// late. C-QUOTA judges the wait.
-    FETCH_THROTTLED_BY_QUOTA: ByDesign = "fetch-throttled-by-quota", "a quota gave the Fetch a wait in place of its partitions";
+    /// Used by `fetch-sessions`. Covers one Fetch that is answered without any partition. The response may be early,
+    /// but never late. `quotas-kept` checks the throttle time.
+    FETCH_THROTTLED_BY_QUOTA: ByDesign = "fetch-throttled-by-quota",
+        "a quota throttled the Fetch, so the response was empty";
 }
 
 /// How many of the partitions that a response leaves out are examined. They take turns.
@@ -332,7 +337,7 @@ impl Session {
                 !has_records || wait.passed_over <= most,
                 (wait.passed_over - wait.throttled <= most).then_some(THROTTLED),
                 STARVATION,
-                format_args!("{} responses had nothing of offset {offset}", wait.passed_over),
+                format_args!("{} responses in a row omitted offset {offset}", wait.passed_over),
             );
             if entry.answered == self.responses {
                 continue;

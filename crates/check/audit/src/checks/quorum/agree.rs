@@ -13,9 +13,12 @@ use crate::model::metadata::logs::QuorumBatch;
 use crate::run_end::RunEnd;
 
 check::rules! {
-    TWO_BATCHES = "quorum-logs-equal/two-batches", "one offset and epoch of the metadata log holds two batches", tags: [DataLoss, Offsets];
-    LOGS_DIFFER = "quorum-logs-equal/logs-differ", "two logs of the quorum differ below both high watermarks", tags: [DataLoss, Quorum];
-    CUT_BELOW_HIGH_WATERMARK = "quorum-logs-equal/cut-below-high-watermark", "a node cut its metadata log below its own high watermark", tags: [DataLoss];
+    TWO_BATCHES = "quorum-logs-equal/two-batches",
+        "two different metadata batches have the same offset and epoch", tags: [DataLoss, Offsets];
+    LOGS_DIFFER = "quorum-logs-equal/logs-differ",
+        "two nodes' metadata logs differ below both high watermarks", tags: [DataLoss, Quorum];
+    CUT_BELOW_HIGH_WATERMARK = "quorum-logs-equal/cut-below-high-watermark",
+        "a node truncated its metadata log below its own high watermark", tags: [DataLoss];
 }
 
 #[derive(Debug, Default)]
@@ -99,7 +102,7 @@ impl Checker for LogsEqual {
             let known = model.metadata_logs.node(event.node).map_or(Offset::NONE, |log| log.high_watermark);
             if end < known {
                 let violation = Violation::of(CUT_BELOW_HIGH_WATERMARK)
-                    .with("node", format!("{} cut to {end}, its high watermark was {known}", event.host));
+                    .with("node", format!("{} truncated to {end}; its high watermark was {known}", event.host));
                 self.tally.record_violation(|| violation.at(event));
             }
         }

@@ -12,8 +12,10 @@ use crate::event::Stamped;
 use crate::model::Model;
 
 check::rules! {
-    VOTES_NOT_DURABLE = "one-quorum-leader/votes-not-durable", "the quorum elected a leader with votes that were not durable", tags: [Quorum];
-    OLDER_LOG = "one-quorum-leader/older-log", "a voter elected a leader whose log is older than its own";
+    VOTES_NOT_DURABLE = "one-quorum-leader/votes-not-durable",
+        "a quorum leader was elected with votes that were not yet persisted", tags: [Quorum];
+    OLDER_LOG = "one-quorum-leader/older-log",
+        "a quorum leader was elected by a voter whose log was more up to date than the leader's";
 }
 
 /// The epoch of a log's last batch, and the log's end.
@@ -90,7 +92,7 @@ impl Ballots {
             return Some(
                 violation
                     .with("election", election)
-                    .with("durable", format!("{} of {}", votes().count(), voters.len())),
+                    .with("durable", format!("{} begun at {}", votes().count(), voters.len())),
             );
         }
         let own = log_below(model, leader, base)?;

@@ -14,12 +14,17 @@ use crate::model::metadata::voter_sets::VoterSet;
 use crate::words::hosts;
 
 check::rules! {
-    OBSERVER_STANDS = "one-quorum-leader/observer-stands", "a node that is no voter stands for election";
-    OTHER_VOTERS = "one-quorum-leader/other-voters", "an epoch of the quorum begins with other voters than its log has", tags: [Quorum];
-    REMOVED_VOTER_REJOINS = "one-quorum-leader/removed-voter-rejoins", "a removed voter asks to be added again without a restart";
-    CHANGE_NOT_COMMITTED = "one-quorum-leader/change-not-committed", "a change of the voters was confirmed and is not committed";
-    TWO_CHANGES = "one-quorum-leader/two-changes", "more than one voter changes at once";
-    OVERLAPPING_CHANGES = "one-quorum-leader/overlapping-changes", "the voters change before the last ones are committed";
+    OBSERVER_STANDS = "one-quorum-leader/observer-stands",
+        "a node that is not a voter became a candidate in a quorum election";
+    OTHER_VOTERS = "one-quorum-leader/other-voters",
+        "a quorum epoch started with a voter set that differs from the one in the log", tags: [Quorum];
+    REMOVED_VOTER_REJOINS = "one-quorum-leader/removed-voter-rejoins",
+        "a removed voter tried to rejoin the quorum without restarting";
+    CHANGE_NOT_COMMITTED = "one-quorum-leader/change-not-committed",
+        "a voter set change was acknowledged before it was committed";
+    TWO_CHANGES = "one-quorum-leader/two-changes", "a single voter set change added or removed more than one voter";
+    OVERLAPPING_CHANGES = "one-quorum-leader/overlapping-changes",
+        "a voter set change started before the previous change was committed";
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -91,7 +96,7 @@ impl Changes {
         match &fact.what {
             Fact::VotersWritten { epoch, base, voters } => {
                 let violation = self.written(fact.node, *epoch, *base, model)?;
-                return Some(at(violation, fact, format!("names the voters {} at offset {base}", names(voters))));
+                return Some(at(violation, fact, format!("writes the voter set {} at offset {base}", names(voters))));
             }
             Fact::VotersAdopted { .. } if model.voters.holds_itself_for_voter(fact.node) => {
                 _ = self.have_voted.insert(fact.node)

@@ -13,8 +13,10 @@ use crate::run_end::RunEnd;
 use crate::words::hosts;
 
 check::rules! {
-    NOT_ON_MAJORITY = "quorum-durable/not-on-majority", "a committed metadata record is not durable on a majority", tags: [DataLoss];
-    MISSING_AT_END = "quorum-durable/missing-at-end", "a committed metadata record is missing from the disks at the end", tags: [DataLoss];
+    NOT_ON_MAJORITY = "quorum-durable/not-on-majority",
+        "a committed metadata record is not persisted on a majority of voters", tags: [DataLoss];
+    MISSING_AT_END = "quorum-durable/missing-at-end",
+        "a committed metadata record is missing from the voters' disks at the end of the run", tags: [DataLoss];
 }
 
 #[derive(Default)]
@@ -97,7 +99,7 @@ impl Checker for Durable {
         match event.what {
             Observation::QuorumHighWatermark { offset } => self.committed_to(model, event, offset),
             Observation::QuorumTruncated { .. } | Observation::QuorumOpened { .. } => {
-                self.judge(model, event, "after this log was cut or lost its end");
+                self.judge(model, event, "after this log was truncated or lost its tail");
             }
             _ => {}
         }

@@ -16,16 +16,19 @@ use crate::model::{Change, Model};
 use crate::run_end::RunEnd;
 
 check::rules! {
-    EPOCH_BACK = "one-quorum-leader/epoch-back", "a node's quorum epoch went back", tags: [Quorum];
-    VOTE_FORGOTTEN = "one-quorum-leader/vote-forgotten", "a vote was forgotten";
-    TWO_VOTES = "one-quorum-leader/two-votes", "a node voted twice in one epoch";
-    LEADS_AFTER_RESTART = "one-quorum-leader/leads-after-restart", "a node leads an epoch of the quorum again after a restart", tags: [Quorum];
-    TWO_LEADERS = "one-quorum-leader/two-leaders", "two nodes lead one epoch of the quorum", tags: [Quorum];
+    EPOCH_BACK = "one-quorum-leader/epoch-back", "a node's quorum epoch decreased", tags: [Quorum];
+    VOTE_FORGOTTEN = "one-quorum-leader/vote-forgotten",
+        "a voter lost the vote that it had cast in the current quorum epoch";
+    TWO_VOTES = "one-quorum-leader/two-votes", "a voter voted for two candidates in the same quorum epoch";
+    LEADS_AFTER_RESTART = "one-quorum-leader/leads-after-restart",
+        "a node resumed leadership of the same quorum epoch after a restart", tags: [Quorum];
+    TWO_LEADERS = "one-quorum-leader/two-leaders", "the quorum had two leaders in the same epoch", tags: [Quorum];
 }
 
 check::reasons! {
-    /// Used by C-RAFT-ELECT. Covers the epoch and the votes of one node. Tested by `vote_not_persisted_after_wipe`.
-    QUORUM_STATE_LOST: Exemption = "quorum-state-lost", "the file with a node's epoch and vote was damaged or replaced";
+    /// Used by `one-quorum-leader`. Covers the epoch and the votes of one node. Tested by
+    /// `vote_not_persisted_after_wipe`.
+    QUORUM_STATE_LOST: Exemption = "quorum-state-lost", "the node's quorum-state file was corrupted or replaced";
 }
 
 #[derive(Debug, Default)]

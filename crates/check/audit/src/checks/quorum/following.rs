@@ -16,18 +16,20 @@ use crate::checks::requests::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::event::MessageTimes;
 
 rules! {
-    /// Applies to a follower in the quorum. Each response of the leader without an error gives the follower a whole
-    /// `controller.quorum.fetch.timeout.ms`, unless an EndQuorumEpoch of that epoch or a later one comes.
-    LEADER_GIVEN_UP = "valid-accepted/leader-given-up", "a voter gave up its leader before its fetch timeout";
-    /// Applies to a response to a follower in the quorum. A response with a top-level error has no partition without an
-    /// error.
-    REFUSED_AND_SERVED = "valid-accepted/refused-and-served", "a response of the quorum refuses a request and serves its partition", tags: [Quorum];
+    /// Each successful response from the leader restarts the follower's `controller.quorum.fetch.timeout.ms`, unless an
+    /// EndQuorumEpoch arrives for that epoch or a later one.
+    LEADER_GIVEN_UP = "valid-accepted/leader-given-up",
+        "a voter abandoned the quorum leader before controller.quorum.fetch.timeout.ms";
+    /// Applies to responses to a quorum follower.
+    REFUSED_AND_SERVED = "valid-accepted/refused-and-served",
+        "a quorum response has a top-level error but reports success for its partition", tags: [Quorum];
 }
 
 check::reasons! {
     /// The request is older than the voter's role as a follower, or than the fetch timeout by the voter's own clock.
     /// The previous response still counts.
-    GIVEN_UP: Unchecked = "voter-request-abandoned", "the voter may have given up the request before it read the response";
+    GIVEN_UP: Unchecked = "voter-request-abandoned",
+        "the voter may have abandoned the request before the response arrived";
 }
 
 /// A node that follows in one epoch.
@@ -56,7 +58,7 @@ impl Followers {
         judge.require(
             judge.has_passed(heard_at, judge.limits(Guarantee::Valid)?.quorum_fetch),
             LEADER_GIVEN_UP,
-            format_args!("the leader had last answered it at {}", Seconds(heard_at.0)),
+            format_args!("the leader's last response arrived at {}", Seconds(heard_at.0)),
         );
         Ok(())
     }
@@ -107,7 +109,7 @@ fn served_epoch(judge: &Judge<'_>, request: &WireMessage, response: &WireMessage
         judge.require(
             partition_error != Some(0),
             REFUSED_AND_SERVED,
-            format_args!("its error is {}", ErrorCode::from_code(error)),
+            format_args!("the top-level error is {}", ErrorCode::from_code(error)),
         );
         return Err(Skip::NoItem);
     }

@@ -13,9 +13,11 @@ use crate::model::Model;
 use crate::run_end::RunEnd;
 
 check::rules! {
-    BACK = "quorum-high-watermark/back", "the quorum leader's high watermark went back", tags: [Quorum];
-    OLDER_EPOCH = "quorum-high-watermark/older-epoch", "the quorum's leader committed a record of an older epoch by counting", tags: [Quorum];
-    ABOVE_MAJORITY = "quorum-high-watermark/above-majority", "the quorum's high watermark is above the logs of a majority", tags: [Quorum];
+    BACK = "quorum-high-watermark/back", "the quorum leader's high watermark decreased", tags: [Quorum];
+    OLDER_EPOCH = "quorum-high-watermark/older-epoch",
+        "the quorum leader advanced the high watermark before committing a record of its own epoch", tags: [Quorum];
+    ABOVE_MAJORITY = "quorum-high-watermark/above-majority",
+        "the quorum's high watermark passed records that a majority of voters do not have", tags: [Quorum];
 }
 
 #[derive(Default)]
@@ -43,7 +45,7 @@ impl TrueHighWatermark {
         if have <= voters.len() / 2 {
             let violation = Violation::of(ABOVE_MAJORITY)
                 .with("high watermark", format!("{offset} on {}", event.host))
-                .with("logs", format!("{have} of {} voters have that much", voters.len()));
+                .with("logs", format!("{have} of {} voters have reached it", voters.len()));
             self.tally.record_violation(|| violation.at(event));
         }
     }

@@ -11,17 +11,17 @@ use crate::checks::background::node::{DAMAGED, Node};
 use crate::checks::storage::removal;
 
 check::rules! {
-    /// Not checked: how soon the broker fetches the metadata before the faults heal (afterwards C-LIVE applies).
-    METADATA_APPLIED = "work-done/metadata-applied", "a node does not apply the metadata that it knows to be committed";
-    /// A snapshot is due by bytes and by time.
-    METADATA_SNAPSHOT = "work-done/metadata-snapshot", "a node writes no snapshot of the metadata when one is due";
-    /// Period: 60 s, or `wavetank.world.upkeep.ms`. Not checked: `metadata.max.retention.ms`.
-    METADATA_RETENTION = "work-done/metadata-retention", "a node keeps a snapshot of the metadata beyond their retention";
+    /// Not checked: how soon the broker fetches the metadata before the faults heal (afterwards `progress` applies).
+    METADATA_APPLIED = "work-done/metadata-applied", "a node did not apply committed metadata records";
+    /// Both the byte threshold and the time threshold apply.
+    METADATA_SNAPSHOT = "work-done/metadata-snapshot", "a node did not write a metadata snapshot when one was due";
+    /// Deadline: 60 s, or `wavetank.world.upkeep.ms`. Not checked: `metadata.max.retention.ms`.
+    METADATA_RETENTION = "work-done/metadata-retention", "a node kept a metadata snapshot beyond the retention limit";
 }
 
 check::reasons! {
-    /// Used by C-OWED. Covers one overdue metadata snapshot.
-    FAILED: Unchecked = "snapshot-may-have-failed", "an error of the disk may have ended the snapshot";
+    /// Used by `work-done`. Covers one overdue metadata snapshot.
+    FAILED: Unchecked = "snapshot-may-have-failed", "a disk error may have aborted the metadata snapshot";
 }
 
 fn directory_name() -> String {
@@ -36,7 +36,7 @@ pub fn apply(node: &Node<'_>) {
     let next = node.process.applied.plus(1);
     let committed = node.process.quorum_high_watermark;
     if next < committed {
-        let detail = format_args!("it has applied them below {next}, and its high watermark is {committed}");
+        let detail = format_args!("records are applied below {next}, but the high watermark is {committed}");
         worker(node).in_state(&[next.0]).must_finish(Duration::ZERO, METADATA_APPLIED, detail);
     }
 }
@@ -50,7 +50,7 @@ pub fn write_snapshots(node: &Node<'_>) {
     let has_failed = unsaved.since < node.model.clocks.of(node.name()).failing_until();
     if (unsaved.bytes >= bytes || is_old) && !node.model.metadata.state.in_transaction() {
         let since = history::Seconds(unsaved.since.0);
-        let detail = format_args!("it has written none since {since}, and has applied {} bytes", unsaved.bytes);
+        let detail = format_args!("no snapshot since {since}, although {} bytes were applied", unsaved.bytes);
         worker(node).in_state(&[unsaved.since.0.cast_signed()]).unless(has_failed, FAILED).must_finish(
             Duration::ZERO,
             METADATA_SNAPSHOT,
@@ -81,7 +81,7 @@ pub fn remove_old_files(node: &Node<'_>) {
     let bytes = of_log + snapshots.iter().map(|(_, file)| file.size).sum::<i64>();
     let limit = node.settings.number("metadata.max.retention.bytes", 100 << 20);
     if (0..bytes).contains(&limit) || end < node.process.quorum_start {
-        let detail = format_args!("{} is still there, with {bytes} bytes from it on", oldest.path);
+        let detail = format_args!("{} still exists, with {bytes} bytes retained from there on", oldest.path);
         worker.in_state(&[oldest.id]).tried_once_in(directory.name).must_finish(interval, METADATA_RETENTION, detail);
     }
 }

@@ -12,13 +12,15 @@ use crate::model::metadata::voter_sets::VoterSets;
 use crate::words::hosts;
 
 check::rules! {
-    NEEDLESS_ELECTION = "one-quorum-leader/needless-election", "a voter began a new epoch although no majority had lost the leader";
+    NEEDLESS_ELECTION = "one-quorum-leader/needless-election",
+        "a voter started an election although a majority had not lost contact with the leader";
 }
 
 check::reasons! {
-    /// Used by C-RAFT-ELECT. Covers an epoch that a leader begins itself while the log does not name the voters, until
-    /// that process has committed again as the next leader. Tested by `no_prevote_after_naming`.
-    KRAFT_VERSION_UPGRADE: Exemption = "kraft-version-upgrade", "the leader was ordered to name the voters in the log";
+    /// Used by `one-quorum-leader`. Covers an epoch that a leader begins itself while the log does not name the voters,
+    /// until that process has committed again as the next leader. Tested by `no_prevote_after_naming`.
+    KRAFT_VERSION_UPGRADE: Exemption = "kraft-version-upgrade",
+        "the quorum leader started a new epoch to upgrade kraft.version";
 }
 
 #[derive(Debug, Default)]
@@ -100,8 +102,8 @@ impl PreVotes {
         let attached: Vec<NodeId> = voting.filter(|it| it.is_attached && it.since < lost_at).map(|it| it.id).collect();
         (2 * attached.len() >= asked.len()).then(|| {
             let violation = Violation::of(NEEDLESS_ELECTION)
-                .with("voter", format!("{} lost it at {}", event.host, Seconds(lost_at.0)))
-                .with("others", format!("{} have had it all the time", hosts(&attached)))
+                .with("voter", format!("{} lost contact at {}", event.host, Seconds(lost_at.0)))
+                .with("others", format!("{} never lost contact", hosts(&attached)))
                 .at(event);
             (violation, names.then_some(KRAFT_VERSION_UPGRADE))
         })

@@ -21,26 +21,35 @@ use crate::words::{Both, Or};
 
 rules! {
     /// Applies to Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchSnapshot. Checks the quorum epoch.
-    STALE_QUORUM_EPOCH = "stale-refused/quorum-epoch", "a voter accepted a request of an old quorum epoch", tags: [Quorum];
-    /// Applies to the APIs of the quorum. FENCED_LEADER_EPOCH only for an old epoch.
-    VALID_QUORUM_EPOCH = "valid-accepted/quorum-epoch", "a voter fenced a quorum epoch without a later one that is durable", tags: [Quorum];
+    STALE_QUORUM_EPOCH = "stale-refused/quorum-epoch",
+        "a voter accepted a request with a stale quorum epoch", tags: [Quorum];
+    /// Applies to the quorum APIs.
+    VALID_QUORUM_EPOCH = "valid-accepted/quorum-epoch",
+        "a voter returned FENCED_LEADER_EPOCH without having persisted a newer epoch", tags: [Quorum];
     /// Applies to Fetch, FetchSnapshot. Checks the voter's role.
-    STALE_METADATA_FETCH = "stale-refused/metadata-fetch", "a node served the metadata log in an epoch that it does not lead";
+    STALE_METADATA_FETCH = "stale-refused/metadata-fetch",
+        "a node served the metadata log in an epoch that it does not lead";
     /// Applies to Vote, also a pre-vote. Checks the candidate's log.
-    VOTE_FOR_OLDER_LOG = "stale-refused/vote-for-older-log", "a voter granted its vote to an older log";
-    /// Applies to a vote. Must not run ahead of `quorum-state`.
-    VOTE = "committed-first/vote", "a voter granted its vote before that was durable";
-    /// Applies to the high watermark in the quorum's Fetch. Must not run ahead of the leader's own high watermark.
-    QUORUM_HIGH_WATERMARK = "committed-first/quorum-high-watermark", "the quorum's leader named a high watermark that it has not reached", tags: [Quorum];
-    /// Time limit for the quorum's Fetch: when there are records, or `MaxWaitMs`.
-    LATE_METADATA_FETCH = "answered-in-time/metadata-fetch", "a Fetch of the metadata log waited beyond its records or its time";
-    /// Applies to a voter's Fetch. Must not run ahead of the voter's fsync.
-    VOTER_FETCH = "committed-first/voter-fetch", "a voter fetched beyond what it has fsynced";
-    /// Applies to Vote and BeginQuorumEpoch requests. Must not run ahead of `quorum-state`.
-    EARLY_QUORUM_EPOCH = "committed-first/quorum-epoch", "a voter announced a quorum epoch before that was durable", tags: [Quorum];
-    /// Time limit for a quorum leader without a majority: 1.5 `controller.quorum.fetch.timeout.ms`; twice that with
+    VOTE_FOR_OLDER_LOG = "stale-refused/vote-for-older-log",
+        "a voter voted for a candidate whose log is less up to date than its own";
+    /// Applies to Vote.
+    VOTE = "committed-first/vote", "a voter granted a vote before persisting it in quorum-state";
+    /// Applies to Fetch for the metadata log.
+    QUORUM_HIGH_WATERMARK = "committed-first/quorum-high-watermark",
+        "the quorum leader returned a high watermark that it had not reached", tags: [Quorum];
+    /// Due as soon as records are available, or after `MaxWaitMs`.
+    LATE_METADATA_FETCH = "answered-in-time/metadata-fetch",
+        "a metadata log Fetch was still held after records arrived or MaxWaitMs passed";
+    /// Applies to a voter's Fetch.
+    VOTER_FETCH = "committed-first/voter-fetch",
+        "a voter sent a fetch offset beyond the fsynced end of its metadata log";
+    /// Applies to Vote and BeginQuorumEpoch requests.
+    EARLY_QUORUM_EPOCH = "committed-first/quorum-epoch",
+        "a voter announced a quorum epoch before persisting it in quorum-state", tags: [Quorum];
+    /// Deadline for a quorum leader without a majority: 1.5 times `controller.quorum.fetch.timeout.ms`; twice that with
     /// more than three voters.
-    CHECK_QUORUM = "answered-in-time/check-quorum", "the quorum's leader stays although no majority fetches", tags: [Quorum];
+    CHECK_QUORUM = "answered-in-time/check-quorum",
+        "the quorum leader did not resign after a majority of voters stopped fetching", tags: [Quorum];
 }
 
 /// The first partition of a message, which is the only one in the quorum. One that is refused as a whole has none.
@@ -76,13 +85,13 @@ pub fn answered(x: &Exchange<'_>) -> Ruling {
 }
 
 /// What a voter has until its process has read `quorum-state`.
-const UNREAD: &str = "a state that it has not read";
+const UNREAD: &str = "not loaded its state";
 
 fn check_epoch(x: &Exchange<'_>, epoch: i32, code: i16) {
     let error = ErrorCode::from_code(code);
     let election = &x.node.voter.election;
     let is_old = |known: &Option<Election>| known.is_some_and(|known| known.epoch.0 > epoch);
-    let detail = format_args!("{error} for epoch {epoch}, while it has {}", Or(*election.now(), UNREAD));
+    let detail = format_args!("{error} for epoch {epoch}, while the voter has {}", Or(*election.now(), UNREAD));
     if error.is_ok() {
         x.require(!election.always(x.read_at, is_old), STALE_QUORUM_EPOCH, detail);
     } else if error == ErrorCode::FencedLeaderEpoch {
@@ -95,7 +104,7 @@ fn check_leader(x: &Exchange<'_>, epoch: i32, code: i16) {
     x.require(
         code != 0 || x.node.voter.leads.ever(x.read_at, |leads| *leads == Some(LeaderEpoch(epoch))),
         STALE_METADATA_FETCH,
-        format_args!("epoch {epoch}, while the epoch that it leads is {}", Or(*x.node.voter.leads.now(), "none")),
+        format_args!("requested epoch {epoch}; epoch led by this node: {}", Or(*x.node.voter.leads.now(), "none")),
     );
 }
 
@@ -138,7 +147,7 @@ fn fetch(x: &Exchange<'_>) -> Ruling {
     x.require(
         data.high_watermark <= voter.high_watermark.now().0,
         QUORUM_HIGH_WATERMARK,
-        format_args!("{} instead of {}", data.high_watermark, voter.high_watermark.now()),
+        format_args!("got {}, expected {}", data.high_watermark, voter.high_watermark.now()),
     );
     let has_records_since = voter.end.holds_since(x.free_at, |end| end.0 > asked.fetch_offset);
     let (since, bound) = has_records_since.map_or((x.free_at, millis(request.max_wait_ms)), |at| (at, Duration::ZERO));
@@ -205,7 +214,7 @@ impl Contacts {
             since,
             if needed > 1 { 2 * timeout } else { timeout },
             CHECK_QUORUM,
-            format_args!("in epoch {epoch} none has since {}", Seconds(since.0)),
+            format_args!("in epoch {epoch}, no majority has fetched since {}", Seconds(since.0)),
         );
         Ok(())
     }

@@ -15,14 +15,18 @@ use crate::run_end::{RunEnd, is_metadata_dir};
 use crate::words::Listed;
 
 check::rules! {
-    MISSING = "snapshot-at-start/missing", "no snapshot stands for what a metadata log has not", tags: [DataLoss];
-    LEADER_REPLACED_LOG = "snapshot-at-start/leader-replaced-log", "a leader of the quorum replaced its log by a snapshot", tags: [Quorum];
-    MISSING_AT_END = "snapshot-at-start/missing-at-end", "no snapshot stands for what a metadata log has not at the end", tags: [DataLoss];
+    MISSING = "snapshot-at-start/missing",
+        "no snapshot covers the records before the start of a metadata log", tags: [DataLoss];
+    LEADER_REPLACED_LOG = "snapshot-at-start/leader-replaced-log",
+        "the quorum leader replaced its own log with a snapshot", tags: [Quorum];
+    MISSING_AT_END = "snapshot-at-start/missing-at-end",
+        "at the end of the run, no snapshot covers the records before the start of a metadata log", tags: [DataLoss];
 }
 
 check::reasons! {
-    /// Used by C-RAFT-CFG. Covers one start of a metadata log. The twin is a duplicate broker.
-    SNAPSHOTS_BEFORE_TAKEOVER: Exemption = "snapshots-before-takeover", "the process wrote snapshots before it took over from its twin";
+    /// Used by `snapshot-at-start`. Covers one metadata log start offset.
+    SNAPSHOTS_BEFORE_TAKEOVER: Exemption = "snapshots-before-takeover",
+        "the process wrote snapshots before it took over from another process with its node id";
 }
 
 #[derive(Debug, Default)]
@@ -50,7 +54,7 @@ impl SnapshotAtStart {
             let is_trimmed = matches!(event.what, Observation::QuorumTrimmed { .. });
             let exemption = (is_unseen && is_trimmed).then_some(SNAPSHOTS_BEFORE_TAKEOVER);
             let violation = Violation::of(MISSING)
-                .with("log", format!("that of {} begins at {}", event.host, start.0))
+                .with("log", format!("the log on {} starts at {}", event.host, start.0))
                 .with("snapshots", format!("end at {}", Listed(&*known)));
             self.tally.violation_unless(exemption, || violation.at(event));
         }
@@ -99,10 +103,10 @@ impl Checker for SnapshotAtStart {
                 let mut dirs = disk.damage.iter().filter_map(|damage| Some(damage.path.rsplit_once('/')?.0));
                 let exemption = dirs.any(is_metadata_dir).then_some(DAMAGED);
                 self.tally.violation_unless(exemption, || {
-                    Violation::of(MISSING_AT_END).with("log", format!("that of {} begins at {}", disk.host, first.0))
+                    Violation::of(MISSING_AT_END).with("log", format!("the log on {} starts at {}", disk.host, first.0))
                 });
             }
         }
-        vec![self.tally.verdict("every metadata log was whole")]
+        vec![self.tally.verdict("no metadata log was trimmed")]
     }
 }

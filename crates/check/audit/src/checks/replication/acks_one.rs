@@ -16,15 +16,19 @@ use crate::model::Model;
 use crate::model::partition::Partition;
 
 check::rules! {
-    NOT_IN_LOG = "acks-one/not-in-log", "a batch was acknowledged with acks=1 that its leader's log did not have", tags: [DataLoss];
-    GONE_WITHOUT_REASON = "acks-one/gone-without-reason", "a record acknowledged with acks=1 is gone without a reason", tags: [DataLoss];
+    NOT_IN_LOG = "acks-one/not-in-log",
+        "a leader acknowledged an acks=1 batch that was not in its log", tags: [DataLoss];
+    GONE_WITHOUT_REASON = "acks-one/gone-without-reason",
+        "an acknowledged acks=1 record was lost, and no leader change explains the loss", tags: [DataLoss];
 }
 
 check::reasons! {
-    /// Used by C-ACK1. Covers an uncommitted record. Tested by `wrong_offset_with_acks_one`.
-    ACKNOWLEDGEMENT_NOT_OBSERVED: Unchecked = "acknowledgement-not-observed", "no leader was seen to acknowledge it";
-    /// Used by C-ACK1. Covers an uncommitted record. Tested by `wrong_offset_with_acks_one`.
-    ELECTED_BEFORE_REPLICATION: ByDesign = "elected-before-replication", "a leader was elected before it had copied the record";
+    /// Used by `acks-one`. Covers an uncommitted record. Tested by `wrong_offset_with_acks_one`.
+    ACKNOWLEDGEMENT_NOT_OBSERVED: Unchecked = "acknowledgement-not-observed",
+        "no leader was observed acknowledging the record";
+    /// Used by `acks-one`. Covers an uncommitted record. Tested by `wrong_offset_with_acks_one`.
+    ELECTED_BEFORE_REPLICATION: ByDesign = "elected-before-replication",
+        "a replica became leader before it had replicated the acks=1 record";
 }
 
 /// Whether a record with `acks=1` may be gone.
@@ -100,13 +104,13 @@ impl Replication {
         let Some(&acked) = timely.find(|acked| acked.last >= offset) else { return unseen };
         let Some(log) = model.committed_log(send.partition) else { return unseen };
         if log.led.get(&acked.epoch).is_some_and(|(_, high_watermark)| *high_watermark > offset) {
-            return Absence::Wrong(acked, "its leader's high watermark had passed it");
+            return Absence::Wrong(acked, "the leader's high watermark had passed the record");
         }
         let mut later = log.began.iter().filter(|(epoch, _)| **epoch > acked.epoch);
         if later.any(|(_, began)| *began <= (acked.epoch, offset)) {
             instrument::sometimes!("acks_one_lost");
             return Absence::Exempted(ELECTED_BEFORE_REPLICATION);
         }
-        Absence::Wrong(acked, "every leader since has had it")
+        Absence::Wrong(acked, "every later leader had the record")
     }
 }

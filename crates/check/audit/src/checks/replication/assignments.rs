@@ -13,12 +13,13 @@ use crate::model::metadata::Registered;
 use crate::model::node::host::directory_of;
 
 check::rules! {
-    /// A broker must take each role and epoch of the metadata.
-    ROLE = "work-done/role", "a broker does not take the role that its metadata give it";
-    /// Period: `log.segment.delete.delay.ms`. Stray directories stay, as in Kafka.
-    REPLICA_DIRECTORY = "work-done/replica-directory", "the directory of a removed replica is not deleted";
+    /// A broker must apply each role change and leader epoch in its metadata.
+    ROLE = "work-done/role", "a broker did not become leader or follower as its metadata requires";
+    /// Deadline: `log.segment.delete.delay.ms`. Stray directories stay, as in Kafka.
+    REPLICA_DIRECTORY = "work-done/replica-directory", "a broker did not delete the directory of a removed replica";
     /// A broker must remove logs that were deleted or moved.
-    UNASSIGNED_LOG = "work-done/unassigned-log", "a broker keeps a log that its metadata do not assign to it";
+    UNASSIGNED_LOG = "work-done/unassigned-log",
+        "a broker kept the log of a partition that is no longer assigned to it";
 }
 
 pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)]) {
@@ -51,13 +52,13 @@ pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>
         let worker = node.worker.on(log.map_or(&in_history, |log| log.partition)).in_state(&[changed.0]);
         match log {
             Some(log) => {
-                let detail = format_args!("its replica is in epoch {}, its metadata in {epoch}", log.epoch);
+                let detail = format_args!("the replica is in epoch {}, but the metadata has epoch {epoch}", log.epoch);
                 worker.must_finish(Duration::ZERO, ROLE, detail);
             }
             None => worker
                 .unless(node.is_damaged(&directory_of(partition)), DAMAGED)
                 .unless(node.host.has_file_limit, FEW_FILES)
-                .must_finish(Duration::ZERO, ROLE, format_args!("it has not opened its log for epoch {epoch}")),
+                .must_finish(Duration::ZERO, ROLE, format_args!("the broker has not opened the log for epoch {epoch}")),
         }
     }
 }
@@ -71,7 +72,7 @@ pub fn remove_logs(node: &Node<'_>) {
             worker.tried_once_in(name).must_finish(
                 node.settings.delete_delay(),
                 REPLICA_DIRECTORY,
-                format_args!("{name} is still there"),
+                format_args!("{name} still exists"),
             );
         } else if let Some(partition) = partition_of(name).filter(|it| it.topic != METADATA_TOPIC) {
             let changed = match metadata.named(&partition.topic, partition.partition) {
@@ -81,7 +82,7 @@ pub fn remove_logs(node: &Node<'_>) {
             };
             if node.has_read(changed) {
                 let worker = worker.on(&partition).in_state(&[directory.files[0].id]);
-                worker.must_finish(Duration::ZERO, UNASSIGNED_LOG, format_args!("{name} is still there"));
+                worker.must_finish(Duration::ZERO, UNASSIGNED_LOG, format_args!("{name} still exists"));
             }
         }
     }

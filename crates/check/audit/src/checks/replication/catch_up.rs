@@ -11,22 +11,29 @@ use crate::checks::background::node::{DAMAGED, FEW_FILES, Log, Node, Nodes};
 use crate::disk::damage::CUT_IN_GAP;
 
 check::rules! {
-    /// A follower must truncate and replicate. Period: link and a fetch. Not checked: the rate of a throttle.
-    COPY = "work-done/copy", "a follower does not copy its leader's log";
-    /// Period: link and a fetch. Not checked from a truncation until the leader's high watermark moves.
-    FOLLOWER_HIGH_WATERMARK = "work-done/follower-high-watermark", "the high watermark of a follower stays behind that of its leader";
-    /// Period: link and a fetch.
-    FOLLOWER_LOG_START = "work-done/follower-log-start", "the log start of a follower stays behind that of its leader";
-    /// Period: link, a fetch, and 1.5 times `replica.lag.time.max.ms` if a replica is out of sync.
-    COMMIT = "work-done/commit", "a leader does not commit what all replicas in sync have", tags: [Offsets];
+    /// A follower must truncate and replicate. Deadline: the reconnect time plus one fetch cycle. Not checked: the rate
+    /// of a throttle.
+    COPY = "work-done/copy", "a follower stopped replicating from its leader";
+    /// Deadline: the reconnect time plus one fetch cycle. Not checked from a truncation until the leader's high
+    /// watermark moves.
+    FOLLOWER_HIGH_WATERMARK = "work-done/follower-high-watermark",
+        "a follower's high watermark did not catch up with the leader's";
+    /// Deadline: the reconnect time plus one fetch cycle.
+    FOLLOWER_LOG_START = "work-done/follower-log-start",
+        "a follower's log start offset did not catch up with the leader's";
+    /// Deadline: the reconnect time plus one fetch cycle, plus 1.5 times `replica.lag.time.max.ms` if a replica is out
+    /// of sync.
+    COMMIT = "work-done/commit",
+        "a leader did not advance the high watermark although all in-sync replicas had the records", tags: [Offsets];
 }
 
 check::reasons! {
-    /// Used by C-OWED. Covers overdue replication. The throttle's rate is not checked.
-    THROTTLED: Unchecked = "replication-throttled", "the replication of the topic is throttled";
-    /// Used by C-OWED. A follower takes no high watermark from a response with a diverging epoch, and a fetch session
-    /// does not send the value again.
-    TOLD_ONCE: ByDesign = "high-watermark-sent-with-divergence", "the leader's high watermark has not moved since it told of a divergence";
+    /// Used by `work-done`. Covers overdue replication. The throttle's rate is not checked.
+    THROTTLED: Unchecked = "replication-throttled", "replication is throttled for the topic";
+    /// Used by `work-done`. A follower takes no high watermark from a response with a diverging epoch, and a fetch
+    /// session does not send the value again.
+    TOLD_ONCE: ByDesign = "high-watermark-sent-with-divergence",
+        "the leader's high watermark has not changed since it returned DivergingEpoch";
 }
 
 /// How long a partition may wait for the turn of each other one of its follower.
@@ -77,7 +84,7 @@ pub fn follow<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
     let peers = [name];
     let worker = between(log.worker.with_peers(&peers), node, log, &leader);
     if log.end != theirs.end {
-        let detail = format_args!("its log ends at {}, that of {name} at {}", log.end, theirs.end);
+        let detail = format_args!("the follower's log ends at {}; the log on {name} ends at {}", log.end, theirs.end);
         // Behind the leader's last batch there is nothing to copy, until it appends again.
         let cleaned = log.batches.and_then(|batches| batches.cleaned);
         let has_later_batch = leader.log.directory.segments.iter().any(|it| it.base >= log.end && it.size > 0);
@@ -86,14 +93,14 @@ pub fn follow<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
         let worker = worker.in_state(&[log.end.0, ends_in_gap.into()]).unless(ends_in_gap, CUT_IN_GAP);
         worker.must_finish(fetch_period(node), COPY, detail);
     } else if log.high_watermark < theirs.high_watermark {
-        let detail = format_args!("it has {}, and {name} has {}", log.high_watermark, theirs.high_watermark);
+        let detail = format_args!("the follower has {}, but {name} has {}", log.high_watermark, theirs.high_watermark);
         let was_told =
             log.maintenance.cut_to.is_some() && theirs.maintenance.high_watermark_at <= log.maintenance.cut_at;
         let worker = worker.in_state(&[log.high_watermark.0, was_told.into()]);
         worker.unless(was_told, TOLD_ONCE).must_finish(fetch_period(node), FOLLOWER_HIGH_WATERMARK, detail);
     }
     if log.start < theirs.start && theirs.start <= log.high_watermark {
-        let detail = format_args!("it has {}, and {name} has {}", log.start, theirs.start);
+        let detail = format_args!("the follower has {}, but {name} has {}", log.start, theirs.start);
         worker.in_state(&[log.start.0]).must_finish(fetch_period(node), FOLLOWER_LOG_START, detail);
     }
 }
@@ -121,7 +128,7 @@ pub fn commit<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
         period += node.settings.time("replica.lag.time.max.ms", 30_000) * 3 / 2;
     }
     if log.high_watermark < copied {
-        let detail = format_args!("the high watermark is {}, and all have the log below {copied}", log.high_watermark);
+        let detail = format_args!("the high watermark is {}, but all in-sync replicas have reached {copied}", log.high_watermark);
         worker.with_peers(&peers).must_finish(period, COMMIT, detail);
     }
 }

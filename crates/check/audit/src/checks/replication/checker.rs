@@ -22,9 +22,10 @@ use crate::model::{Change, Model};
 use crate::run_end::RunEnd;
 
 check::reasons! {
-    /// Used by C-LOGMATCH. Covers the batches of one replica when a duplicate broker or the original takes over. It
+    /// Used by `log-matching`. Covers the batches of one replica when a duplicate broker or the original takes over. It
     /// begins at the first batch that this process was seen to hold in another epoch.
-    pub(super) OTHER_DISK: Exemption = "takeover-with-other-batch", "a process took over whose disk had another batch there";
+    pub(super) OTHER_DISK: Exemption = "takeover-with-other-batch",
+        "another process with the same node id took over, with a different batch at that offset";
 }
 
 /// A batch that a leader acknowledged.
@@ -170,7 +171,7 @@ pub(super) fn committed(base: Offset, mark: HeldBatch) -> String {
 pub(super) fn shown(held: Held) -> String {
     match held {
         Held::Batch(mark) => format!("up to {}, epoch {}, crc {:08x}", mark.last.0, mark.epoch, mark.crc),
-        Held::Unseen => "found at the log's opening".to_owned(),
+        Held::Unseen => "found when the log was opened".to_owned(),
         Held::Nothing => "no batch begins there".to_owned(),
     }
 }

@@ -11,8 +11,9 @@ use crate::model::partition::committed::Contradiction;
 use crate::model::partition::data_loss::Elected;
 
 check::rules! {
-    LACKS_RECORDS = "leader-complete/lacks-records", "a new leader lacks committed records", tags: [DataLoss];
-    OTHER_RECORDS = "leader-complete/other-records", "a new leader holds other records than those committed", tags: [DataLoss];
+    LACKS_RECORDS = "leader-complete/lacks-records", "a new leader is missing committed records", tags: [DataLoss];
+    OTHER_RECORDS = "leader-complete/other-records",
+        "a new leader's log differs from the committed records", tags: [DataLoss];
 }
 
 impl Replication {

@@ -23,14 +23,17 @@ use crate::model::partition::Partition;
 use crate::model::replica::stored::Held;
 
 check::rules! {
-    REPEAT_REFUSED = "no-duplicate/repeat-refused", "a leader refused a repeat of a batch that it had to know";
-    PRODUCER_FORGOTTEN = "no-duplicate/producer-forgotten", "a replica forgot a producer before its time";
+    REPEAT_REFUSED = "no-duplicate/repeat-refused",
+        "a leader rejected a retry of one of the producer's last five batches";
+    PRODUCER_FORGOTTEN = "no-duplicate/producer-forgotten",
+        "a replica expired a producer's state before producer.id.expiration.ms";
 }
 
 check::reasons! {
-    /// Used by C-DUP. Covers one refusal of a batch that begins like one of its producer's last five batches. The batch
-    /// is no repeat.
-    DIFFERENT_LAST_SEQUENCE: ByDesign = "different-last-sequence", "the refused batch had another last sequence number";
+    /// Used by `no-duplicate`. Covers one rejected batch with the same base sequence as one of its producer's last five
+    /// batches. Such a batch is not a duplicate.
+    DIFFERENT_LAST_SEQUENCE: ByDesign = "different-last-sequence",
+        "the rejected batch was not a retry: its last sequence number differed";
 }
 
 /// The default of `producer.id.expiration.ms`.
@@ -121,7 +124,7 @@ impl Replication {
                     "batch",
                     format!("of producer {} epoch {}, sequence {}", batch.id, batch.epoch, batch.base_sequence),
                 )
-                .with("there", format!("at {partition} offset {}, among the last five of its producer", at.0))
+                .with("there", format!("at {partition} offset {}, among the producer's last five batches", at.0))
                 .at(event)
         });
     }
@@ -167,7 +170,7 @@ impl Replication {
                     ..Violation::of(PRODUCER_FORGOTTEN)
                         .with_place("batch", (send.partition, offset))
                         .with("sent", format!("at {}", Seconds(send.intended_ns)))
-                        .with("expired", format!("on {} at {}, not after {limit_ms} ms", host_of(*node), Seconds(at.0)))
+                        .with("expired", format!("on {} at {}, before {limit_ms} ms had passed", host_of(*node), Seconds(at.0)))
                 });
             }
         }

@@ -22,33 +22,35 @@ use crate::model::replica::Replica;
 use crate::words::hosts;
 
 rules! {
-    /// Time limit for a follower outside the ISR: when the follower fetches at the high watermark and the start of the
+    /// Deadline for a follower outside the ISR: when the follower fetches at the high watermark and the start of the
     /// epoch. No other change may be under way, and the leader must have known for 50 ms that the follower's broker is
     /// unfenced and not shutting down.
-    ISR_EXPAND = "answered-in-time/isr-expand", "a leader does not add a follower to the ISR that has caught up";
-    /// Applies to a leader's partition epoch. The epoch never falls.
-    PARTITION_EPOCH = "epoch-steps/partition-epoch", "a leader's partition epoch went back";
-    /// Applies to a smaller maximal ISR (KIP-497). Must not run ahead of the controller's decision.
-    MAXIMAL_ISR = "committed-first/maximal-isr", "a leader stopped waiting for a replica that the controller may still add";
-    /// Applies to a larger ISR (KAFKA-7128). Must not run ahead of a Fetch at the high watermark and the start of the
-    /// epoch.
-    ISR_JOIN = "committed-first/isr-join", "a leader adds a follower to the ISR that may lack committed records";
-    /// Applies to AlterPartition. A follower stays for `replica.lag.time.max.ms`, and while it has everything.
-    FOLLOWER_REMOVED = "valid-accepted/follower-removed", "a leader removes a follower from the ISR that is caught up";
-    /// Time limit for a follower that lags: 1.5 `replica.lag.time.max.ms`, and at least half of that lag after the
-    /// controller has refused another change.
-    ISR_SHRINK = "answered-in-time/isr-shrink", "a leader keeps a follower in the ISR that lags";
-    /// Applies to a follower's Fetch. Must not run ahead of the follower's completed appends.
-    FOLLOWER_FETCH = "committed-first/follower-fetch", "a follower fetched beyond what it has written";
+    ISR_EXPAND = "answered-in-time/isr-expand", "a leader did not add a caught-up follower to the ISR";
+    /// Applies to the partition epoch that a leader holds in memory.
+    PARTITION_EPOCH = "epoch-steps/partition-epoch", "a leader's partition epoch decreased";
+    /// The maximal ISR (KIP-497) may shrink only after the controller has decided.
+    MAXIMAL_ISR = "committed-first/maximal-isr",
+        "a leader stopped waiting for a replica whose addition to the ISR was still pending";
+    /// The follower must first fetch at or above both the high watermark and the epoch's start offset (KAFKA-7128).
+    ISR_JOIN = "committed-first/isr-join", "a leader added a follower to the ISR before the follower had caught up";
+    /// Applies to AlterPartition. A follower may be removed only after it has lagged for `replica.lag.time.max.ms`.
+    FOLLOWER_REMOVED = "valid-accepted/follower-removed", "a leader removed a caught-up follower from the ISR";
+    /// Deadline for a follower that lags: 1.5 times `replica.lag.time.max.ms`, and at least half of that lag after the
+    /// controller has rejected another change.
+    ISR_SHRINK = "answered-in-time/isr-shrink", "a leader did not remove a lagging follower from the ISR";
+    /// Applies to a follower's Fetch. Only completed appends count.
+    FOLLOWER_FETCH = "committed-first/follower-fetch", "a follower sent a fetch offset beyond its own log end offset";
     /// Applies to a follower's Fetch. Checks the follower's broker epoch in the leader's metadata, 50 ms after the
-    /// leader has got them (KIP-903).
-    FOLLOWER_BROKER_EPOCH = "stale-refused/follower-broker-epoch", "a leader served a follower with an old broker epoch";
+    /// leader has received the change (KIP-903).
+    FOLLOWER_BROKER_EPOCH = "stale-refused/follower-broker-epoch",
+        "a leader accepted a follower's Fetch with a stale broker epoch";
 }
 
 check::reasons! {
-    /// Used by C-PROMPT. Covers a follower at the leader's end that is not added to the ISR, until the follower has
-    /// [dropped these records](docs/broker/compatibility.md#replication).
-    FOLLOWER_BELOW_LOG_START: ByDesign = "follower-below-log-start", "the follower's records were all below the leader's log start and first epoch";
+    /// Used by `answered-in-time`. Covers a follower at the leader's end that is not added to the ISR, until the
+    /// follower has [dropped these records](docs/broker/compatibility.md#replication).
+    FOLLOWER_BELOW_LOG_START: ByDesign = "follower-below-log-start",
+        "all of the follower's records precede the leader's log start offset and earliest epoch";
 }
 
 /// A follower's Fetch that got a response.
@@ -115,7 +117,7 @@ impl Leader {
                 x.is_in_time(x.now, since, Duration::ZERO),
                 exemption,
                 ISR_EXPAND,
-                format_args!("{} has had all that it needs since {}", HostOf(from.0), Seconds(since.0)),
+                format_args!("{} has been caught up since {}", HostOf(from.0), Seconds(since.0)),
             );
         }
     }
@@ -244,7 +246,7 @@ impl Leaders {
             judge.on(partition).require(
                 highest >= needed,
                 ISR_JOIN,
-                format_args!("{} has fetched at offset {highest}; it needs all below {needed}", HostOf(id.0)),
+                format_args!("{} fetched at offset {highest}, but must reach {needed}", HostOf(id.0)),
             );
         }
         let lag = judge.limits(Guarantee::Valid)?.replica_lag;
@@ -264,7 +266,7 @@ impl Leaders {
                 !has_all && !was_recent,
                 FOLLOWER_REMOVED,
                 format_args!(
-                    "{} was caught up at {}; the lag may be {}",
+                    "{} was caught up at {}; the allowed lag is {}",
                     HostOf(id.0),
                     Seconds(caught_up_at.0),
                     Seconds(nanos(lag))
@@ -328,7 +330,7 @@ pub fn check_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fe
         x.require(
             x.clock().is_in_time(x.read_at, since, Duration::ZERO),
             FOLLOWER_BROKER_EPOCH,
-            format_args!("epoch {epoch} of {}; a later one is known since {}", HostOf(replica.0), Seconds(since.0)),
+            format_args!("broker epoch {epoch} from {}; a newer epoch has been known since {}", HostOf(replica.0), Seconds(since.0)),
         );
     }
 }

@@ -9,7 +9,7 @@ use crate::event::Stamped;
 use crate::model::partition::Partition;
 
 check::rules! {
-    HIGH_WATERMARK = "latest-never-back/high-watermark", "a leader's high watermark went back within its epoch";
+    HIGH_WATERMARK = "latest-never-back/high-watermark", "a leader's high watermark decreased within one leader epoch";
 }
 
 impl Replication {

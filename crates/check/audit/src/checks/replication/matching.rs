@@ -14,8 +14,10 @@ use crate::model::partition::committed::FirstAppend;
 use crate::model::replica::stored::{Held, HeldBatch};
 
 check::rules! {
-    OTHER_BYTES = "log-matching/other-bytes", "two batches have the same offset and the same leader epoch but different bytes", tags: [DataLoss, Offsets];
-    REPLICAS_DIFFER = "log-matching/replicas-differ", "two replicas differ below the high watermark of both", tags: [DataLoss];
+    OTHER_BYTES = "log-matching/other-bytes",
+        "two batches have the same offset and the same leader epoch but different bytes", tags: [DataLoss, Offsets];
+    REPLICAS_DIFFER = "log-matching/replicas-differ",
+        "two replicas' logs differ below both high watermarks", tags: [DataLoss];
 }
 
 impl Replication {

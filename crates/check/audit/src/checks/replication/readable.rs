@@ -16,9 +16,12 @@ use crate::model::partition::Partition;
 use crate::model::partition::committed::Contradiction;
 
 check::rules! {
-    SERVED_ABOVE = "reads-below-high-watermark/served-above", "a consumer was given records above the high watermark of who served it", tags: [DataLoss];
-    UNCOMMITTED = "reads-below-high-watermark/uncommitted", "a consumer got records that no leader has committed", tags: [DataLoss];
-    OTHER_RECORDS = "reads-below-high-watermark/other-records", "a consumer got other records than those that were committed", tags: [DataLoss];
+    SERVED_ABOVE = "reads-below-high-watermark/served-above",
+        "a replica served a consumer records above its high watermark", tags: [DataLoss];
+    UNCOMMITTED = "reads-below-high-watermark/uncommitted",
+        "a consumer received records that no leader had committed", tags: [DataLoss];
+    OTHER_RECORDS = "reads-below-high-watermark/other-records",
+        "a consumer received records that differ from the committed records", tags: [DataLoss];
 }
 
 impl Replication {

@@ -14,22 +14,28 @@ use crate::model::partition::committed::CommittedState;
 use crate::words::hosts;
 
 check::rules! {
-    PASSED_MEMBER = "high-watermark-safe/passed-member", "the high watermark passed what a member of the maximal ISR does not have";
-    BELOW_MIN_ISR = "high-watermark-safe/below-min-isr", "the high watermark advanced with fewer in-sync replicas than min.insync.replicas";
-    COMMITTED_CUT = "high-watermark-safe/committed-cut", "a member of the ISR cut committed records", tags: [DataLoss];
-    INCOMPLETE_MEMBER = "high-watermark-safe/incomplete-member", "a replica came into the ISR without all that is committed";
+    PASSED_MEMBER = "high-watermark-safe/passed-member",
+        "the high watermark passed the log end offset of a current or pending ISR member";
+    BELOW_MIN_ISR = "high-watermark-safe/below-min-isr",
+        "the high watermark advanced with fewer in-sync replicas than min.insync.replicas";
+    COMMITTED_CUT = "high-watermark-safe/committed-cut",
+        "an in-sync replica truncated committed records", tags: [DataLoss];
+    INCOMPLETE_MEMBER = "high-watermark-safe/incomplete-member",
+        "a replica joined the ISR without all committed records";
 }
 
 check::reasons! {
-    /// Used by C-HWSAFE. Covers a member of the ISR that lacks committed offsets. Tested by
+    /// Used by `high-watermark-safe`. Covers a member of the ISR that lacks committed offsets. Tested by
     /// `diverging_fetch_counts_after_wipe`.
-    LOST: Exemption = "isr-member-lost-disk", "the member had the offsets until its disk lost them";
-    /// Used by C-HWSAFE. Covers a member of the ISR that lacks committed offsets. Tested by
+    LOST: Exemption = "isr-member-lost-disk", "the in-sync replica had the records until a disk fault destroyed them";
+    /// Used by `high-watermark-safe`. Covers a member of the ISR that lacks committed offsets. Tested by
     /// `diverging_fetch_counts_after_wipe`.
-    ISR_MEMBER_REMOVED: Exemption = "isr-member-removed", "the member's replica was removed";
-    /// Used by C-HWSAFE. Covers a member whose duplicate broker lacks committed offsets. The former process must have
-    /// appended them in the leader's epoch after the takeover, and the controller's ISR must be without that node.
-    FORMER: Exemption = "copied-by-former-process", "the member's former process had copied the offsets";
+    ISR_MEMBER_REMOVED: Exemption = "isr-member-removed", "the in-sync replica had been removed from its broker";
+    /// Used by `high-watermark-safe`. Covers a member whose duplicate broker lacks committed offsets. The previous
+    /// process must have appended them in the leader's epoch after the takeover, and the controller's ISR must be
+    /// without that node.
+    FORMER: Exemption = "copied-by-former-process",
+        "an earlier process with the same node id had replicated the records";
 }
 
 impl Replication {
@@ -76,7 +82,7 @@ impl Replication {
         if let Some((exemption, node, end)) = behind.min() {
             self.safe.violation_unless(exemption, || {
                 Violation::of(PASSED_MEMBER)
-                    .with("advance", format!("{partition} to {} at {} in epoch {epoch}", to.0, event.host))
+                    .with("advance", format!("{partition} to {} on {} in epoch {epoch}", to.0, event.host))
                     .with("member", format!("{}, whose log ends at {}", HostOf(node.0), end.0))
                     .at(event)
             });
@@ -109,7 +115,7 @@ impl Replication {
             self.safe.violation_unless(replica.stored.is_damaged().then_some(DAMAGED), || {
                 Violation::of(COMMITTED_CUT)
                     .with("member", format!("{partition}: {} in epoch {}", event.host, replica.stored.leader_epoch))
-                    .with("log", format!("cut to {}, offsets below {} are committed", to.0, committed.0))
+                    .with("log", format!("truncated to {}; offsets below {} are committed", to.0, committed.0))
                     .at(event)
             });
         }

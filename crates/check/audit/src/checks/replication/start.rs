@@ -29,26 +29,32 @@ use crate::model::partition::Partition;
 use crate::run_end::{HostDisk, RunEnd};
 
 check::rules! {
-    BACK_OVER_CLEAN_STOP = "log-start-monotone/back-over-clean-stop", "a log start went back over a clean stop";
-    ABOVE_HIGH_WATERMARK = "log-start-monotone/above-high-watermark", "a log start lies above the replica's high watermark";
-    DELETED_RECORDS_BACK = "log-start-monotone/deleted-records-back", "records that were deleted are there again", tags: [DataLoss];
-    DELETION_FORGOTTEN = "log-start-monotone/deletion-forgotten", "a leader forgot a deletion that it had confirmed", tags: [DataLoss];
-    BACK = "log-start-monotone/back", "a log start went back";
+    BACK_OVER_CLEAN_STOP = "log-start-monotone/back-over-clean-stop",
+        "a log start offset decreased across a clean restart";
+    ABOVE_HIGH_WATERMARK = "log-start-monotone/above-high-watermark",
+        "a log start offset is above the replica's high watermark";
+    DELETED_RECORDS_BACK = "log-start-monotone/deleted-records-back", "deleted records reappeared", tags: [DataLoss];
+    DELETION_FORGOTTEN = "log-start-monotone/deletion-forgotten",
+        "a leader lost the log start offset that it had acknowledged in DeleteRecords", tags: [DataLoss];
+    BACK = "log-start-monotone/back", "a log start offset decreased";
 }
 
 check::reasons! {
-    /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
-    /// `log_start_not_stored`. This never covers the leader that confirmed the deletion.
-    UNCLEAN_STOP: Exemption = "log-start-lost-in-crash", "the replica had forgotten its log start in an unclean stop";
-    /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
-    /// `log_start_not_stored`. No replica may have served the record since.
-    FETCHED_BEFORE_DELETION: Exemption = "fetched-before-deletion", "the consumer had fetched the record before it was deleted";
-    /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
-    /// `log_start_not_stored`.
-    OUT_OF_SYNC_DURING_DELETION: Exemption = "out-of-sync-during-deletion", "the replica was not in sync when the records were deleted";
-    /// Used by C-START. Covers a log start that goes back, and deleted records that come from that replica. Tested by
-    /// `log_start_not_stored`.
-    LOG_CHANGED_SINCE_DELETION: Exemption = "log-changed-since-deletion", "the replica's log was damaged, replaced or cut since";
+    /// Used by `log-start-monotone`. Covers a log start offset that decreases, and deleted records that come from that
+    /// replica. Tested by `log_start_not_stored`. This never covers the leader that confirmed the deletion.
+    UNCLEAN_STOP: Exemption = "log-start-lost-in-crash", "the replica lost its log start offset in an unclean shutdown";
+    /// Used by `log-start-monotone`. Covers a log start offset that decreases, and deleted records that come from that
+    /// replica. Tested by `log_start_not_stored`. No replica may have served the record since.
+    FETCHED_BEFORE_DELETION: Exemption = "fetched-before-deletion",
+        "the consumer had fetched the record before it was deleted";
+    /// Used by `log-start-monotone`. Covers a log start offset that decreases, and deleted records that come from that
+    /// replica. Tested by `log_start_not_stored`.
+    OUT_OF_SYNC_DURING_DELETION: Exemption = "out-of-sync-during-deletion",
+        "the replica was not in sync when the records were deleted";
+    /// Used by `log-start-monotone`. Covers a log start offset that decreases, and deleted records that come from that
+    /// replica. Tested by `log_start_not_stored`.
+    LOG_CHANGED_SINCE_DELETION: Exemption = "log-changed-since-deletion",
+        "the replica's log was corrupted, replaced or truncated after the deletion";
 }
 
 /// A deletion that was confirmed.
@@ -173,7 +179,7 @@ impl Replication {
                 *before = *last;
                 *last = Time(read.at_ns);
             }
-            look(run.history.partition_of(read), read.offset, *before, Time(read.at_ns), "a consumer was given offset");
+            look(run.history.partition_of(read), read.offset, *before, Time(read.at_ns), "a consumer received offset");
         }
         for (partition, read) in &run.read_back.partitions {
             look(partition, read.start, Time(run.ended_ns), Time(run.ended_ns), "the log begins at");
@@ -245,7 +251,7 @@ impl Replication {
     pub(super) fn report_lowered_start(&mut self, now: Time) {
         if let Some((before, event)) = self.starts.back.take_if(|(_, event)| event.at() < now) {
             self.log_start
-                .record_violation(|| Violation::of(BACK).with("start", format!("it was {}", before.0)).at(&event));
+                .record_violation(|| Violation::of(BACK).with("start", format!("previously {}", before.0)).at(&event));
         }
     }
 }

@@ -44,10 +44,10 @@ use crate::model::partition::written;
 use crate::run_end::RunEnd;
 
 check::reasons! {
-    /// Used by C-VALID. Covers one response that [`force_error`](docs/reference/faults.md#forced-errors) has made. The other
-    /// rules pass over the response and its request. For the checks of groups and transactions that request exempts
-    /// nothing, since no coordinator saw it.
-    FORCED_RESPONSE: Unchecked = "forced-response", "a fault forced the response";
+    /// Used by `valid-accepted`. Covers one response injected by
+    /// [`force_error`](docs/reference/faults.md#forced-errors). The other rules ignore the response and its request.
+    /// The request exempts nothing in the group and transaction checks, since no coordinator saw it.
+    FORCED_RESPONSE: Unchecked = "forced-response", "the error response was injected by a fault";
 }
 
 /// How often the rules look for what is overdue.
@@ -57,23 +57,23 @@ const TICK: Duration = Duration::from_millis(250);
 const CHECKS: [RuleCheck; 19] = [
     RuleCheck { guarantee: Guarantee::Fence, id: "C-FENCE", nothing: "no node accepted a request" },
     RuleCheck { guarantee: Guarantee::Valid, id: "C-VALID", nothing: "no node answered a request" },
-    RuleCheck { guarantee: Guarantee::Early, id: "C-EARLY", nothing: "no node confirmed anything" },
-    RuleCheck { guarantee: Guarantee::Step, id: "C-STEP", nothing: "no epoch was changed or named" },
-    RuleCheck { guarantee: Guarantee::Prompt, id: "C-PROMPT", nothing: "nothing waited" },
-    RuleCheck { guarantee: Guarantee::Session, id: "C-SESSION", nothing: "no broker began a fetch session" },
+    RuleCheck { guarantee: Guarantee::Early, id: "C-EARLY", nothing: "no node acknowledged anything" },
+    RuleCheck { guarantee: Guarantee::Step, id: "C-STEP", nothing: "no epoch was changed or sent" },
+    RuleCheck { guarantee: Guarantee::Prompt, id: "C-PROMPT", nothing: "no request or timer had to wait" },
+    RuleCheck { guarantee: Guarantee::Session, id: "C-SESSION", nothing: "no broker created a fetch session" },
     RuleCheck { guarantee: Guarantee::State, id: "C-STATE", nothing: "no replica or coordinator answered a request" },
-    RuleCheck { guarantee: Guarantee::Acl, id: "C-ACL", nothing: "no ordinary user made a request to an authorizer" },
+    RuleCheck { guarantee: Guarantee::Acl, id: "C-ACL", nothing: "no request from a non-superuser reached an authorizer" },
     RuleCheck { guarantee: Guarantee::Login, id: "C-LOGIN", nothing: "no listener has SASL" },
     RuleCheck { guarantee: Guarantee::Quota, id: "C-QUOTA", nothing: "no client had a quota" },
-    RuleCheck { guarantee: Guarantee::ShareDone, id: "C-SHR-DONE", nothing: "no share group got a record" },
-    RuleCheck { guarantee: Guarantee::ShareExclusive, id: "C-SHR-EXCL", nothing: "no share group got a record" },
+    RuleCheck { guarantee: Guarantee::ShareDone, id: "C-SHR-DONE", nothing: "no share group received a record" },
+    RuleCheck { guarantee: Guarantee::ShareExclusive, id: "C-SHR-EXCL", nothing: "no share group received a record" },
     RuleCheck { guarantee: Guarantee::ShareOwner, id: "C-SHR-OWNER", nothing: "no share group acknowledged a record" },
-    RuleCheck { guarantee: Guarantee::ShareCount, id: "C-SHR-COUNT", nothing: "no share group got a record" },
+    RuleCheck { guarantee: Guarantee::ShareCount, id: "C-SHR-COUNT", nothing: "no share group received a record" },
     RuleCheck { guarantee: Guarantee::ShareComplete, id: "C-SHR-ALL", nothing: "no share group fetched" },
     RuleCheck { guarantee: Guarantee::ShareStart, id: "C-SHR-START", nothing: "no share group stored a start offset" },
-    RuleCheck { guarantee: Guarantee::ShareTrue, id: "C-SHR-TRUE", nothing: "no share group got a record" },
-    RuleCheck { guarantee: Guarantee::ShareWindow, id: "C-SHR-WINDOW", nothing: "no share group got a record" },
-    RuleCheck { guarantee: Guarantee::ShareReplay, id: "C-SHR-REPLAY", nothing: "no share group has a stored state" },
+    RuleCheck { guarantee: Guarantee::ShareTrue, id: "C-SHR-TRUE", nothing: "no share group received a record" },
+    RuleCheck { guarantee: Guarantee::ShareWindow, id: "C-SHR-WINDOW", nothing: "no share group received a record" },
+    RuleCheck { guarantee: Guarantee::ShareReplay, id: "C-SHR-REPLAY", nothing: "no share group has stored state" },
 ];
 
 /// The check under which the rules of a guarantee are reported.

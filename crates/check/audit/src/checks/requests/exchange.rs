@@ -19,14 +19,16 @@ use crate::reasons::TOO_LARGE;
 use crate::words::Or;
 
 rules! {
-    /// Applies to the APIs of partitions, groups and transactions. No UNKNOWN_SERVER_ERROR, except for a compressed
-    /// batch that does not expand and a change that is too large for its coordinator's log. A replica gives no error of
-    /// coordinators, and a coordinator none of replicas.
-    UNKNOWN_ERROR = "valid-accepted/unknown-error", "a response has an error that clients of its API cannot handle";
-    /// Applies to the APIs with lists of partitions. Each partition has one result.
-    PARTITIONS_OF_RESPONSE = "valid-accepted/partitions-of-response", "a response does not name each partition of its request once";
-    /// Applies to the APIs of groups and transactions. Checks the coordinator's role.
-    NOT_COORDINATOR = "stale-refused/not-coordinator", "a broker that is not the coordinator accepted a request";
+    /// Applies to the partition, group and transaction APIs. UNKNOWN_SERVER_ERROR is valid only for a batch that cannot
+    /// be decompressed, or a change that is too large for the coordinator's log. Replicas must not return coordinator
+    /// errors, and coordinators must not return replica errors.
+    UNKNOWN_ERROR = "valid-accepted/unknown-error", "a response has an error code that is not valid for its API";
+    /// Applies to the APIs with lists of partitions.
+    PARTITIONS_OF_RESPONSE = "valid-accepted/partitions-of-response",
+        "a response does not list each requested partition exactly once";
+    /// Applies to the group and transaction APIs. Checks the coordinator's role.
+    NOT_COORDINATOR = "stale-refused/not-coordinator",
+        "a broker accepted a group or transaction request without being the coordinator";
 }
 
 /// What a request and its response say of one partition.
@@ -156,7 +158,7 @@ impl<'a> Exchange<'a> {
             self.require(
                 replica.is_some_and(|replica| replica.role.ever(self.read_at, Role::leads)),
                 NOT_COORDINATOR,
-                format_args!("it does not lead {home}"),
+                format_args!("the broker does not lead {home}"),
             );
         }
         self.led(replica.or_no_item()?)

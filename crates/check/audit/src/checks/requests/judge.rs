@@ -20,8 +20,8 @@ use crate::model::replica::Replica;
 pub use crate::model::clock::SLACK;
 
 check::reasons! {
-    /// Used by C-PROMPT. Covers a step that comes late while the disk is full.
-    DISK_FULL: Unchecked = "disk-full", "a wait has no bound while the host's disk is full";
+    /// Used by `answered-in-time`. Covers an action that is late while the disk is full.
+    DISK_FULL: Unchecked = "disk-full", "deadlines do not apply while the host's disk is full";
 }
 
 /// The checks of this folder.
@@ -225,7 +225,7 @@ impl<'a> Judge<'a> {
             return self.require(true, rule, detail);
         }
         let deadline = self.deadline(since, bound);
-        let detail = format_args!("{detail}; due at {}; the host's stopwatch {deadline}", Seconds((since + bound).0));
+        let detail = format_args!("{detail}; due at {}; the fault-adjusted timer {deadline}", Seconds((since + bound).0));
         self.require_unless(false, exemption, rule, detail);
     }
 
@@ -295,13 +295,13 @@ impl Event for StampedFact {
             Fact::BatchWritten { partition, base, leader_epoch, .. } => {
                 format!("writes {partition} offset {base} in epoch {leader_epoch}")
             }
-            Fact::IsrProposed { partition, isr } => format!("asks for isr {partition} {}", nodes(isr)),
+            Fact::IsrProposed { partition, isr } => format!("proposes isr {partition} {}", nodes(isr)),
             Fact::CheckpointWritten { file, .. } => format!("writes {file}"),
-            Fact::CleanerGaveUp { partition, .. } => format!("gives up the cleaning of {partition}"),
+            Fact::CleanerGaveUp { partition, .. } => format!("marks {partition} as uncleanable"),
             Fact::Coordinator { partition, .. } => format!("acts as the coordinator of {partition}"),
             Fact::Share { step: ShareStep::Acquired { member, offsets, delivery_count, .. }, .. } => {
                 let last = offsets.end.plus(-1);
-                format!("gives offsets {} to {last} to {member} as delivery {delivery_count}", offsets.start)
+                format!("delivers offsets {} to {last} to {member} with delivery count {delivery_count}", offsets.start)
             }
             // No rule checks the other facts.
             _ => "acts".to_owned(),

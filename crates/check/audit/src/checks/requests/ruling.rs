@@ -13,34 +13,40 @@ use crate::model::partition::written::WrittenLog;
 use crate::model::replica::Replica;
 
 check::reasons! {
-    /// The log was there before the run, a duplicate broker leads before it has copied a batch, a damaged replica has
+    /// The log was there before the run, a duplicate broker leads before it has copied a batch, a corrupt replica has
     /// led, or the key has had more than 128 values since.
-    LOG_CONTENT_UNKNOWN: Unchecked = "log-content-unknown", "it is not known which batches the log had there";
+    LOG_CONTENT_UNKNOWN: Unchecked = "log-content-unknown", "the log's contents at that offset are unknown";
     /// See `corrupt-file-read`.
-    STATE_FROM_CORRUPT_FILE: Unchecked = "state-from-corrupt-file", "the replica had derived its state from damaged bytes";
-    /// The rule needs one state for the whole window.
-    CHANGED_DURING_REQUEST: Unchecked = "changed-during-request", "a role, a log, a protocol or a quota changed during the step";
-    /// Nothing tells which partition stores the group or producer.
-    COORDINATOR_PARTITION_UNKNOWN: Unchecked = "coordinator-partition-unknown", "no record of the group or the producer had been written";
-    /// For the transaction's entry in the list of aborted ones. The rules of the last stable offset judge that the
-    /// transaction was served.
-    MARKER_UNKNOWN: Unchecked = "marker-unknown", "the replica has no marker of the transaction";
-    /// From a failed append of the group's coordinator to the group's next rebalance.
-    GROUP_PHASE_UNKNOWN: Unchecked = "group-phase-unknown", "the phase of the classic group is not known";
-    /// For the rest of that session.
-    FETCH_SESSION_UNKNOWN: Unchecked = "fetch-session-unknown", "requests of the fetch session overlapped, or one got no response";
+    STATE_FROM_CORRUPT_FILE: Unchecked = "state-from-corrupt-file",
+        "the replica had loaded its state from a corrupt file";
+    /// The rule applies only if the state is the same from the request until the response.
+    CHANGED_DURING_REQUEST: Unchecked = "changed-during-request",
+        "a replica role, log, group protocol or quota changed during the request";
+    /// Without such a record, the check cannot tell which partition stores the group or producer.
+    COORDINATOR_PARTITION_UNKNOWN: Unchecked = "coordinator-partition-unknown",
+        "the coordinator had not yet written a record for the group or producer";
+    /// Covers the transaction's entry in AbortedTransactions. The last stable offset rules still check whether the
+    /// transaction may be served.
+    MARKER_UNKNOWN: Unchecked = "marker-unknown", "the replica has no commit or abort marker for the transaction";
+    /// Applies from a failed append by the group coordinator until the group's next rebalance.
+    GROUP_PHASE_UNKNOWN: Unchecked = "group-phase-unknown", "the classic group's rebalance state is unknown";
+    /// Applies for the rest of that fetch session.
+    FETCH_SESSION_UNKNOWN: Unchecked = "fetch-session-unknown",
+        "requests in the fetch session overlapped, or one got no response";
     /// The message has no topic id, or an id that no record has. Or a response of the quorum names no partition and no
     /// error.
-    TOPIC_UNKNOWN: Unchecked = "topic-unknown", "it is not known which topic the message means";
-    /// For example, when the other partitions of a Produce request were refused.
-    EARLIER_STEP_UNKNOWN: Unchecked = "earlier-step-unknown", "the step on which the rule rests was not observed";
+    TOPIC_UNKNOWN: Unchecked = "topic-unknown", "the topic of the request or response could not be identified";
+    /// For example, when the other partitions of a Produce request were rejected.
+    EARLIER_STEP_UNKNOWN: Unchecked = "earlier-step-unknown",
+        "an earlier event that the rule depends on was not observed";
     /// Covers one message or record that a protocol rule needs.
     UNDECODABLE: Unchecked = "undecodable", "the message or the record cannot be decoded";
     /// Covers a protocol rule that needs a timeout or a limit of the node.
-    NODE_PROPERTIES_UNKNOWN: Unchecked = "node-properties-unknown", "the properties of the node are not known";
+    NODE_PROPERTIES_UNKNOWN: Unchecked = "node-properties-unknown", "the node's configuration is unknown";
     /// An acknowledgement of a share group has failed in its write or at a change of leaders, or the response lacks its
     /// partition.
-    REQUEST_OUTCOME_UNKNOWN: Unchecked = "request-outcome-unknown", "the response does not tell whether the request has acted";
+    REQUEST_OUTCOME_UNKNOWN: Unchecked = "request-outcome-unknown",
+        "the response does not show whether the request took effect";
 }
 
 pub type Ruling<T = ()> = Result<T, Skip>;

@@ -14,9 +14,9 @@ use crate::event::MessageTimes;
 use crate::model::node::limits::millis;
 
 rules! {
-    /// Time limit for a request whose connection is closed: `MaxWaitMs`; the timeout of DeleteRecords, and of Produce
+    /// Deadline for a request whose connection is closed: `MaxWaitMs`; the timeout of DeleteRecords, and of Produce
     /// outside transactions; 500 ms if the request waits for no other node.
-    NO_RESPONSE = "answered-in-time/no-response", "a request got no response in its time";
+    NO_RESPONSE = "answered-in-time/no-response", "a broker did not respond to a request in time";
 }
 
 /// The connection of a request ends. `free_at` is when the client had read all earlier responses.
@@ -42,7 +42,7 @@ pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_at: Time) -> Ruling 
         | ApiKey::FetchSnapshot => Duration::from_millis(500),
         _ => return Err(Skip::NoItem),
     };
-    let detail = format_args!("it may wait for {}", Seconds(nanos(bound)));
+    let detail = format_args!("the time limit is {}", Seconds(nanos(bound)));
     judge.within(free_at.max(read_at), bound, NO_RESPONSE, detail);
     Ok(())
 }

@@ -20,14 +20,16 @@ use crate::event::MessageTimes;
 use crate::words::Listed;
 
 rules! {
-    /// A request between handshake and login gets ILLEGAL_SASL_STATE.
-    DURING_LOGIN = "authenticated/during-login", "a node served a connection in the middle of its login";
-    /// Only ApiVersions and SASL come before the login.
-    WITHOUT_LOGIN = "authenticated/without-login", "a node served a connection without a login";
-    /// Only ApiVersions and SASL come later than `connections.max.reauth.ms` after the login.
-    AFTER_SESSION = "authenticated/after-session", "a node served a connection after the end of its session";
-    /// SCRAM has the users and salts of the node's metadata.
-    CREDENTIAL = "authenticated/credential", "a node has another credential of a user than its metadata";
+    /// A request between SaslHandshake and the end of authentication must get ILLEGAL_SASL_STATE.
+    DURING_LOGIN = "authenticated/during-login",
+        "a node served a request while SASL authentication was still in progress";
+    /// Only ApiVersions and the SASL APIs are allowed before authentication.
+    WITHOUT_LOGIN = "authenticated/without-login", "a node served a request on an unauthenticated connection";
+    /// Only ApiVersions and the SASL APIs are allowed once `connections.max.reauth.ms` has passed.
+    AFTER_SESSION = "authenticated/after-session",
+        "a node served a request after the connection's SASL session had expired";
+    /// SCRAM must use the users and salts in the node's metadata.
+    CREDENTIAL = "authenticated/credential", "a node used a SCRAM credential that differs from its metadata";
 }
 
 /// SASL on one connection, as its messages show it.
@@ -98,16 +100,16 @@ impl Login {
                 x.require(
                     codes == [ErrorCode::IllegalSaslState.code()].into(),
                     DURING_LOGIN,
-                    format_args!("the codes are {}", Listed(codes.iter().copied().map(ErrorCode::from_code))),
+                    format_args!("the error codes are {}", Listed(codes.iter().copied().map(ErrorCode::from_code))),
                 );
             }
             (_, None) => {
-                x.require(false, WITHOUT_LOGIN, format_args!("it has no user"));
+                x.require(false, WITHOUT_LOGIN, format_args!("the connection has no principal"));
             }
             (_, Some((user, since))) => x.about("user", user).require(
                 client.limits.login.is_zero() || x.shown(x.read_at) <= x.shown(*since) + client.limits.login + SLACK,
                 AFTER_SESSION,
-                format_args!("its last login was at {}, for {}", Seconds(since.0), Seconds(nanos(client.limits.login))),
+                format_args!("last authenticated at {}, with a session lifetime of {}", Seconds(since.0), Seconds(nanos(client.limits.login))),
             ),
         }
         Ok(())
@@ -122,7 +124,7 @@ impl Login {
         x.about("user", &user).require(
             known.any(|known| known.map(|it| &it[..]) == salt.as_deref()),
             CREDENTIAL,
-            format_args!("{}", if salt.is_some() { "its challenge has another salt" } else { "it refused the user" }),
+            format_args!("{}", if salt.is_some() { "the SCRAM challenge has a different salt" } else { "the node rejected the user" }),
         );
         Ok(())
     }

@@ -40,11 +40,11 @@ use crate::model::track::Track;
 use crate::words::Or;
 
 rules! {
-    /// The connection is muted during the wait.
-    SERVED_EARLY = "quotas-kept/served-early", "a throttled connection was served before its wait was over";
-    /// A broker's metadata have its own registration.
-    BEFORE_ACLS = "authorized/before-acls", "a broker served a client before it had the ACLs of its start";
-    /// Records with acks=0 have their right.
+    /// The connection must stay muted for the throttle time.
+    SERVED_EARLY = "quotas-kept/served-early", "a throttled connection was served before its throttle time had passed";
+    /// A broker must have applied the metadata log up to its own registration.
+    BEFORE_ACLS = "authorized/before-acls", "a starting broker served a client before it had loaded the ACLs";
+    /// Applies to Produce with acks=0, which has no response to check.
     FORBIDDEN_APPEND = "authorized/forbidden-append", "a leader appended a batch that the ACLs forbid";
 }
 
@@ -99,7 +99,7 @@ impl Access {
     /// The end of the last wait of the request's connection for a quota.
     pub fn unmuted(&self, judge: &Judge<'_>, request: &WireMessage) -> Option<Restart> {
         let ends_at = *self.muted.get(&request.route.connection)?.end();
-        Some(Restart { at: judge.clock().timers.true_time(ends_at), why: "a wait for a quota" })
+        Some(Restart { at: judge.clock().timers.true_time(ends_at), why: "quota throttling" })
     }
 
     /// A property of a group in the metadata that a host has now.
@@ -232,7 +232,7 @@ impl Access {
             x.require(
                 x.shown(x.now) >= ends_at,
                 SERVED_EARLY,
-                format_args!("it ends at {}", Seconds(x.clock().timers.true_time(ends_at).0)),
+                format_args!("throttling ends at {}", Seconds(x.clock().timers.true_time(ends_at).0)),
             );
         }
         if self.is_restricted(&client.user) {
@@ -243,7 +243,7 @@ impl Access {
             let ruling = needs::parts(x, &mut |permissions, code| {
                 if registered.is_none() || applied < registered {
                     let detail = format_args!(
-                        "its metadata end at {}, and its registration is at {}",
+                        "the broker's metadata ends at {}, and its registration is at {}",
                         Or(*applied, "no offset"),
                         Or(*registered, "no offset")
                     );
@@ -287,7 +287,7 @@ impl Access {
                 judge.on(partition).about("user", &self.user(&request)).require(
                     self.may_write(judge, &request, Resource::Topic(name_of(&partition.topic)))?,
                     FORBIDDEN_APPEND,
-                    format_args!("it came with acks=0 from {}", request.route.from),
+                    format_args!("the batch was sent with acks=0 by {}", request.route.from),
                 );
             }
             _ => {}

@@ -11,16 +11,16 @@ use crate::reasons::REFUSED_FIRST;
 use crate::words::Listed;
 
 rules! {
-    /// A part is denied only if a right is missing.
-    DENIED = "authorized/denied", "a node denied what its ACLs allow";
-    /// A part that is not denied has its rights, and so has each name in a list.
-    FORBIDDEN_REQUEST = "authorized/forbidden-request", "a node served what the ACLs forbid";
+    /// A resource in a request may be denied only if a permission is missing.
+    DENIED = "authorized/denied", "a node denied an operation that its ACLs allow";
+    /// The user must have permission for each resource that is served, and for each name that a listing returns.
+    FORBIDDEN_REQUEST = "authorized/forbidden-request", "a node allowed an operation that the ACLs forbid";
 }
 
 check::reasons! {
-    /// Used by C-ACL. Covers one right that the committed ACLs lacked. The ACLs up to the offset that the node had
-    /// applied must allow it. Tested by `snapshot_keeps_acls`.
-    BEHIND: ByDesign = "acl-change-not-applied", "the node had not yet applied the change of the ACLs";
+    /// Used by `authorized`. Covers one permission that the committed ACLs lacked. The ACLs up to the offset that the
+    /// node had applied must allow it. Tested by `snapshot_keeps_acls`.
+    BEHIND: ByDesign = "acl-change-not-applied", "the node had not yet applied the ACL change";
 }
 
 const fn denial(resource: Resource<'_>) -> ErrorCode {
@@ -68,7 +68,7 @@ impl Client<'_> {
             judge.require(
                 meant.any(|right| self.versions.clone().any(|version| !self.has(version, right))),
                 DENIED,
-                format_args!("{code}, but none of {} explains that", Listed(permissions)),
+                format_args!("got {code}, but the user has the required permissions {}", Listed(permissions)),
             );
         } else {
             for right @ Right(operation, resource, _) in permissions {
@@ -78,7 +78,7 @@ impl Client<'_> {
                     is_allowed_here && (*self.versions.start() >= in_force || is_allowed()),
                     is_allowed_here.then_some(BEHIND).or(self.why_undecided(permissions, code)),
                     FORBIDDEN_REQUEST,
-                    format_args!("the code is {code}, but the user lacks {operation} on {resource}"),
+                    format_args!("got {code}, but the user lacks {operation} on {resource}"),
                 );
             }
         }

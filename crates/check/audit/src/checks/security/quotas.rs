@@ -22,10 +22,11 @@ use crate::model::clock::TIMER_STEP;
 use crate::model::node::limits::millis;
 
 rules! {
-    /// A wait is at most the time that the client's own bytes of 12 s take, and for Produce 10 s less. A wait for
-    /// request time is at most 1 s. Without a quota there is no wait.
-    THROTTLED_TOO_MUCH = "quotas-kept/throttled-too-much", "a client was throttled for more than it had used";
-    /// The bytes keep to the bound of the quota; in a Fetch, only a single batch may exceed it.
+    /// The throttle time must not exceed the time that the client's last 12 s of traffic takes at the quota rate (10 s
+    /// less for Produce). The request quota may throttle for at most 1 s. A client without a quota must not be
+    /// throttled.
+    THROTTLED_TOO_MUCH = "quotas-kept/throttled-too-much", "a client was throttled for longer than its usage justifies";
+    /// Traffic must stay within the quota's limit. A Fetch may exceed the limit only by a single batch.
     THROTTLED_TOO_LITTLE = "quotas-kept/throttled-too-little", "a client above its quota was not throttled enough";
 }
 
@@ -161,7 +162,7 @@ impl QuotaUsage {
                 most.is_some_and(|most| wait <= most.saturating_add(TIMER_STEP)),
                 THROTTLED_TOO_MUCH,
                 format_args!(
-                    "it waits {}, and owes at most {}",
+                    "the throttle time is {}, expected at most {}",
                     Seconds(nanos(wait)),
                     Seconds(nanos(most.unwrap_or_default()))
                 ),
@@ -189,7 +190,7 @@ impl QuotaUsage {
             wait >= required_end,
             THROTTLED_TOO_LITTLE,
             format_args!(
-                "{} bytes in {} at a {key} of {quota}, and it waits {}",
+                "{} bytes in {} with a {key} of {quota}, but the throttle time is {}",
                 before + bytes,
                 Seconds(nanos(window)),
                 Seconds(nanos(wait))

@@ -14,10 +14,12 @@ use crate::checks::share_groups::subject::Subject;
 
 rules! {
     /// Offsets that the start offset may have passed are ignored.
-    FOREIGN = "share-owner/foreign", "an acknowledgement succeeded for a record that its member did not hold", tags: [Member];
-    /// With INVALID_RECORD_STATE. For all other rules such a request has changed nothing, like one that is malformed,
-    /// lacks a right or has no session.
-    REFUSED = "share-owner/refused", "an acknowledgement was refused although its member held all its records", tags: [Member];
+    FOREIGN = "share-owner/foreign",
+        "a share group member successfully acknowledged a record that it had not acquired", tags: [Member];
+    /// Applies to INVALID_RECORD_STATE. All other rules assume that such a request changed nothing, like a request that
+    /// is malformed, unauthorized or without a session.
+    REFUSED = "share-owner/refused",
+        "a share acknowledgement was rejected although the member held all the record locks", tags: [Member];
 }
 
 /// Adds a range of a request, which has one type for all its offsets or one for each.

@@ -19,31 +19,37 @@ use crate::model::partition::versions::States;
 use crate::words::Or;
 
 rules! {
-    /// Since its last tombstone.
-    NO_SNAPSHOT = "share-replay/no-snapshot", "an update of a share-partition has no snapshot before it";
-    /// Each DeleteShareGroupState allows one tombstone to the process that has read it. After a timeout that is
-    /// unjudged.
-    DELETED = "share-replay/deleted", "the state of a share-partition was deleted without a request, and its topic exists";
+    /// Only snapshots since the share-partition's last tombstone count.
+    NO_SNAPSHOT = "share-replay/no-snapshot", "a ShareUpdate record has no preceding ShareSnapshot record";
+    /// Each DeleteShareGroupState request allows the process that received it to write one tombstone. Not checked after
+    /// a timeout.
+    DELETED = "share-replay/deleted", "share-partition state for an existing topic was deleted without a request";
     /// See KAFKA-19456.
-    LEADER_EPOCH = "share-replay/leader-epoch", "the stored leader epoch changed without a read that raises it";
+    LEADER_EPOCH = "share-replay/leader-epoch",
+        "a share-partition's leader epoch changed without a ReadShareGroupState that raises it";
     /// See KAFKA-19456.
-    STATE_EPOCH = "share-replay/state-epoch", "the state epoch changed without an initialization that raises it";
-    /// In the records of `__share_group_state`.
-    FELL = "share-start/fell", "the stored start offset fell within a state epoch", tags: [Offsets];
+    STATE_EPOCH = "share-replay/state-epoch",
+        "a share-partition's state epoch changed without an initialization that raises it";
+    /// Applies to the records in `__share_group_state`.
+    FELL = "share-start/fell",
+        "a share-partition's stored start offset decreased within one state epoch", tags: [Offsets];
     /// The higher delivery count wins, then the higher state.
-    WRONG_SNAPSHOT = "share-replay/snapshot", "a snapshot of a share-partition lacks a state that was stored";
-    /// `latest` holds only from the first write on.
-    PASSED = "share-start/passed", "the stored start offset passed a record that is not finished", tags: [DataLoss, Offsets];
-    /// A gap that its holder reports counts as a reject.
-    FINISHED_EARLY = "share-complete/finished-early", "a record was stored as finished without an accept, a reject or its last delivery", tags: [DataLoss];
-    /// The last committed one of each share-partition.
-    PRUNED = "share-replay/pruned", "the start of the state topic passed a snapshot that is still needed";
-    /// The fold of all records, also of the pruned ones.
-    READ = "share-replay/read", "a share coordinator returned another state than its log has";
-    /// Leader epoch or state epoch.
-    UNFENCED = "share-replay/unfenced", "a share coordinator accepted a write with an old epoch";
-    /// Its states and its start offset, below the high watermark.
-    EARLY = "share-replay/early", "a share coordinator confirmed a write that is not committed";
+    WRONG_SNAPSHOT = "share-replay/snapshot", "a ShareSnapshot record omits delivery state that was stored earlier";
+    /// An offset reset to `latest` is binding only from the first state write.
+    PASSED = "share-start/passed",
+        "a share-partition's stored start offset passed a record whose delivery was not finished",
+        tags: [DataLoss, Offsets];
+    /// A gap that the lock holder reports counts as a rejection.
+    FINISHED_EARLY = "share-complete/finished-early",
+        "a share group stored a record as finished before an accept, reject or final delivery", tags: [DataLoss];
+    /// The last committed snapshot of each share-partition must be kept.
+    PRUNED = "share-replay/pruned", "__share_group_state was pruned past a snapshot that is still needed";
+    /// The expected state comes from replaying all records, including pruned records.
+    READ = "share-replay/read", "a share coordinator returned state that does not match its log";
+    /// Applies to the leader epoch and the state epoch.
+    UNFENCED = "share-replay/unfenced", "a share coordinator accepted a write with a stale epoch";
+    /// The records with the write's delivery states and start offset must be below the high watermark.
+    EARLY = "share-replay/early", "a share coordinator acknowledged a write before it was committed";
 }
 
 /// The kind of a record's key.
@@ -192,7 +198,7 @@ fn check_epochs(subject: &Subject<'_>, share: &SharePartition, before: Option<&S
             subject.require(
                 new == old || new > old && share.asked_leader_epochs.contains(&new),
                 LEADER_EPOCH,
-                format_args!("{new} after {old}"),
+                format_args!("changed from {old} to {new}"),
             );
         }
         _ => {
@@ -237,7 +243,7 @@ pub fn pruned(subject: &Subject<'_>, share: &SharePartition, view: View<'_>, sta
     subject.require(
         start <= state.snapshot.offset,
         PRUNED,
-        format_args!("it is {start}, and the last committed snapshot is at {}", state.snapshot.offset),
+        format_args!("the log starts at {start}, but the last committed snapshot is at {}", state.snapshot.offset),
     );
     Ok(state.snapshot)
 }

@@ -16,25 +16,30 @@ use crate::checks::share_groups::subject::Subject;
 use crate::checks::share_groups::{acknowledgements, progress};
 
 rules! {
-    /// Lock time, limit, window and isolation level, by the metadata that the leader has applied.
-    PROPERTIES = "share-exclusive/properties", "a leader delivers records under other properties than their group has", tags: [Group];
+    /// Compares the lock duration, delivery limit, lock limit and isolation level with the metadata that the leader has
+    /// applied.
+    PROPERTIES = "share-exclusive/properties",
+        "a leader delivered records with settings that differ from the share group's configuration", tags: [Group];
     /// A leader of an earlier epoch than the confirming one may deliver it. Records below the log's start, and those
     /// whose last lock had ended, are confirmed without a write and do not count.
-    DELIVERED_AGAIN = "share-done/delivered-again", "a record was delivered again after its accept or reject was confirmed";
-    /// Within one load of the share-partition, by its leader's clock.
-    LOCKED = "share-exclusive/locked", "a record was delivered while a member had its lock", tags: [Member];
-    /// Unless its lock has ended (KAFKA-18084).
-    IN_TRANSITION = "share-exclusive/in-transition", "a record was delivered again while its release was being written";
-    /// `share.delivery.count.limit`.
-    LIMIT = "share-count/limit", "a delivery count is not between 1 and the limit";
-    /// Within one load.
-    STEP = "share-count/step", "a delivery count did not rise by one";
-    /// At the first delivery after a load.
+    DELIVERED_AGAIN = "share-done/delivered-again",
+        "a share group record was redelivered after it was successfully accepted or rejected";
+    /// Applies until the share-partition is reloaded. Lock time is measured on the leader's clock.
+    LOCKED = "share-exclusive/locked",
+        "a share group record was redelivered while a member still held its acquisition lock", tags: [Member];
+    /// Redelivery is allowed once the lock has expired (KAFKA-18084).
+    IN_TRANSITION = "share-exclusive/in-transition",
+        "a share group record was redelivered before its release was persisted";
+    /// Applies to each delivery.
+    LIMIT = "share-count/limit", "a delivery count is not between 1 and share.delivery.count.limit";
+    /// Applies until the share-partition is reloaded.
+    STEP = "share-count/step", "a redelivery did not increase the delivery count by exactly one";
+    /// Applies to the first delivery after the share-partition is loaded.
     INVENTED = "share-count/invented", "a delivery count includes deliveries that did not happen";
-    /// Other counts may repeat after a load.
-    FORGOTTEN = "share-count/forgotten", "a delivery count is not above that of a confirmed release";
-    /// `share.partition.max.record.locks`, from the first record that cannot be finished.
-    EXCEEDED = "share-window/exceeded", "a batch was delivered that begins beyond the window of record locks";
+    /// Other delivery counts may repeat after the share-partition is reloaded.
+    FORGOTTEN = "share-count/forgotten", "a record's delivery count did not increase after a successful release";
+    /// The window starts at the first record whose delivery cannot have finished.
+    EXCEEDED = "share-window/exceeded", "a leader delivered a batch beyond the share.partition.max.record.locks window";
 }
 
 pub struct Acquired<'a> {
@@ -94,7 +99,7 @@ fn check_settings(subject: &Subject<'_>, used: ShareLimits) {
     subject.require_always(
         used == set,
         PROPERTIES,
-        format_args!("it uses {}, the group has {}", InWords(used), InWords(set)),
+        format_args!("the leader uses {}; the group is configured with {}", InWords(used), InWords(set)),
     );
 }
 
@@ -129,7 +134,7 @@ fn check_locks(subject: &Subject<'_>, leader: &Leader, acquired: &Acquired<'_>) 
         let lock = before.lock;
         let is_given_up = before.releases > 0 || before.is_returned || before.has_session_ended;
         let detail = format_args!(
-            "{} got the lock of {} at {} for {}",
+            "{} acquired {} at {} for {}",
             before.member,
             Shown(&offsets),
             Seconds(before.locked_earliest.0),
@@ -184,6 +189,6 @@ fn check_window(subject: &Subject<'_>, leader: &Leader, term: &Term, acquired: &
         base - start < window,
         || subject.why_replaced(start).or_else(|| subject.why_replaced(base)),
         EXCEEDED,
-        format_args!("it begins at {base}, offset {start} is not finished, and the window has {window} records"),
+        format_args!("the batch starts at {base}, offset {start} is unfinished, and the window is {window} records"),
     );
 }

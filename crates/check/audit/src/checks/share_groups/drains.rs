@@ -21,12 +21,14 @@ use crate::run_end::RunEnd;
 use crate::words::Listed;
 
 check::rules! {
-    /// For the group of a load, whose members accept everything in the end. Not if the partition or one of the
-    /// coordinators has not recovered, or is damaged at its leader. Another partition that the group reads exempts only
-    /// a lag that is not reported.
-    NOT_DRAINED = "share-complete/not-drained", "the lag of a share group did not reach 0 after the faults", tags: [Group];
+    /// Applies to a workload's share group, whose members eventually accept every record. Does not apply if the
+    /// partition or a coordinator has not recovered, or if its leader's log is corrupt. Trouble in another partition
+    /// that the group reads exempts only an unreported lag.
+    NOT_DRAINED = "share-complete/not-drained",
+        "a share group's lag did not reach 0 after the faults ended", tags: [Group];
     /// Checked together with `share-complete/not-drained`.
-    LEFT_OVER = "share-complete/left-over", "a share group has no lag although a record is not finished", tags: [DataLoss, Group];
+    LEFT_OVER = "share-complete/left-over",
+        "a share group reports no lag although a record's delivery is not finished", tags: [DataLoss, Group];
 }
 
 /// What is known at the end of a run.

@@ -11,10 +11,11 @@ use crate::checks::share_groups::subject::Subject;
 use crate::words::Listed;
 
 rules! {
-    /// Else an earlier write is not fenced (KAFKA-20910).
-    RESET = "share-start/reset", "an altered start offset was not stored with a new state epoch", tags: [Offsets];
-    /// In DescribeShareGroupOffsets.
-    LAG = "share-complete/lag", "a share group has a lag although all its records are done", tags: [Group];
+    /// Without a new state epoch, an earlier write is not fenced (KAFKA-20910).
+    RESET = "share-start/reset",
+        "AlterShareGroupOffsets did not store the new start offset with a new state epoch", tags: [Offsets];
+    /// Applies to DescribeShareGroupOffsets.
+    LAG = "share-complete/lag", "a share group reports lag although all its deliveries are finished", tags: [Group];
 }
 
 /// A change of the start offset is confirmed. Only a new state epoch fences the writes from before it (KAFKA-20910).

@@ -17,10 +17,11 @@ use crate::checks::share_groups::state::{Leader, PassedOver, Term};
 use crate::checks::share_groups::subject::Subject;
 
 rules! {
-    /// The write must begin as soon as no other is under way.
-    SESSION_END = "share-complete/session-end", "a leader does not release a record whose member's session has ended", tags: [Member];
-    /// Fetches get later records or none for 1 s, although no lock and no write holds it.
-    PASSED_OVER = "share-complete/passed-over", "a leader does not deliver a record that is available";
+    /// The state write must begin as soon as no other write is in progress.
+    SESSION_END = "share-complete/session-end",
+        "a leader did not release a member's records after its share session ended", tags: [Member];
+    /// For 1 s, ShareFetch returns later records or nothing, although no lock or state write blocks the record.
+    PASSED_OVER = "share-complete/passed-over", "a leader did not deliver an available record to a share group";
 }
 
 /// How long a leader may pass over a record that is available. Another member's fetch may be reading it.
@@ -99,7 +100,7 @@ pub fn passed_over(subject: &Subject<'_>, leader: &mut Leader, term: &Term, end:
         judge.is_in_time(asked_at, since, GRACE),
         || damage.or(subject.why_deleted()).or_else(|| subject.why_replaced(offset)),
         PASSED_OVER,
-        format_args!("fetches have passed over offset {offset} since {}, after {count} deliveries", Seconds(since.0)),
+        format_args!("fetches have skipped offset {offset} since {}, after {count} deliveries", Seconds(since.0)),
     );
 }
 

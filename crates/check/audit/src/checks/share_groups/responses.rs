@@ -16,18 +16,23 @@ use crate::model::replica::Replica;
 use crate::reasons::REMOVED;
 
 rules! {
-    /// Also with another delivery count.
-    NOT_ACQUIRED = "share-exclusive/not-acquired", "a ShareFetch response delivers records that were not acquired for its member", tags: [Member];
+    /// A different delivery count also violates this rule.
+    NOT_ACQUIRED = "share-exclusive/not-acquired",
+        "ShareFetch returned records that were not acquired for the requesting member", tags: [Member];
     /// The high watermark is that of the partition's leader.
-    UNCOMMITTED = "share-true/uncommitted", "a share group got a record that is not below the high watermark", tags: [DataLoss, Group];
-    /// By first offset and checksum.
-    OTHER_BATCH = "share-true/other-batch", "a share group got another batch than the log has at its offset", tags: [DataLoss, Group, Offsets];
+    UNCOMMITTED = "share-true/uncommitted",
+        "ShareFetch returned a record at or above the high watermark", tags: [DataLoss, Group];
+    /// Batches are compared by base offset and checksum.
+    OTHER_BATCH = "share-true/other-batch",
+        "ShareFetch returned a batch that differs from the batch in the log", tags: [DataLoss, Group, Offsets];
     /// The member would report a gap (KAFKA-19808).
-    ABSENT = "share-true/absent", "a ShareFetch response lacks a record that it names as acquired", tags: [DataLoss];
+    ABSENT = "share-true/absent",
+        "a ShareFetch response lists a record as acquired but does not contain it", tags: [DataLoss];
     /// Only acquired batches count.
-    UNSTABLE = "share-true/unstable", "a share group with read_committed got a record beyond the last stable offset", tags: [Group, Offsets];
+    UNSTABLE = "share-true/unstable",
+        "a read_committed share group received a record beyond the last stable offset", tags: [Group, Offsets];
     /// Only acquired batches count.
-    ABORTED = "share-true/aborted", "a share group with read_committed got an aborted record", tags: [DataLoss, Group];
+    ABORTED = "share-true/aborted", "a read_committed share group received an aborted record", tags: [DataLoss, Group];
 }
 
 /// A later delivery may have taken the records before the response leaves.
@@ -83,7 +88,7 @@ pub fn check_records(subject: &Subject<'_>, term: &Term, data: &PartitionData, r
         missing.within(ALL).flat_map(|(offsets, ())| source.records(offsets, term)),
         |absent| replica.damage.at(Offset(absent), read_at),
         ABSENT,
-        format_args!("which is in none of its batches"),
+        format_args!("which is not in any returned batch"),
     );
 }
 
@@ -100,7 +105,7 @@ fn check_isolation(subject: &Subject<'_>, source: Source<'_>, replica: &Replica,
         base < stable,
         || harm.or_else(|| subject.why_replaced(stable.0)),
         UNSTABLE,
-        format_args!("offset {base}; the last stable one is {stable}"),
+        format_args!("offset {base}; the last stable offset is {stable}"),
     );
     if !batch.is_transactional() || batch.count == 0 {
         return;

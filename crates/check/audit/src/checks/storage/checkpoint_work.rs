@@ -10,11 +10,11 @@ use crate::model::node::host::directory_of;
 use crate::words::Or;
 
 check::rules! {
-    /// Applies to the high watermark, the recovery point and the log start. Period: the file's interval. Not checked:
-    /// the checkpoints of a clean stop.
-    CHECKPOINT = "work-done/checkpoint", "a checkpoint stays behind its log";
-    /// Period: the file's interval.
-    CHECKPOINT_ENTRY = "work-done/checkpoint-entry", "a checkpoint keeps the entry of a log that is gone";
+    /// Applies to the high watermark, the recovery point and the log start offset. Deadline: the file's checkpoint
+    /// interval. Not checked: the checkpoints of a clean stop.
+    CHECKPOINT = "work-done/checkpoint", "an offset checkpoint file was not updated in time";
+    /// Deadline: the file's checkpoint interval.
+    CHECKPOINT_ENTRY = "work-done/checkpoint-entry", "an offset checkpoint file still lists a deleted log";
 }
 
 const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
@@ -66,7 +66,7 @@ pub fn write(node: &Node<'_>) {
             let restored = restored(file, log, stored);
             if let Some(due) = missing(file, log, restored) {
                 let worker = worker.on_log(log.partition, log.maintenance.cut_at);
-                let detail = format_args!("{file} has {}, the log {due}", Or(stored, "nothing"));
+                let detail = format_args!("{file} has {}, expected {due}", Or(stored, "nothing"));
                 // After a cut the log passes the stored offset again, and the file may get just that once more.
                 worker
                     .in_state(&[stored.map_or(-1, |offset| offset.0), restored.0, i64::from(stored < Some(due))])
@@ -76,7 +76,7 @@ pub fn write(node: &Node<'_>) {
         for partition in offsets.keys() {
             if !node.directories.contains_key(directory_of(partition).as_str()) {
                 let worker = worker.on(partition).unless(node.is_damaged(file), DAMAGED);
-                worker.must_finish(interval, CHECKPOINT_ENTRY, format_args!("{file} names {partition}"));
+                worker.must_finish(interval, CHECKPOINT_ENTRY, format_args!("{file} lists {partition}"));
             }
         }
     }

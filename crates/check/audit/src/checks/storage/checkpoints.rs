@@ -11,12 +11,13 @@ use crate::disk::damage::DAMAGED;
 use crate::model::node::misread::{LOG_STARTS, RECOVERY_POINTS};
 
 rules! {
-    /// Applies to the checkpoints of high watermarks, recovery points, log starts and the cleaner. Must not run ahead
-    /// of commits, fsyncs and deletions.
-    CHECKPOINT = "committed-first/checkpoint", "a checkpoint has an offset that its replica has never reached", tags: [Offsets];
-    /// Applies to the high watermark of a follower, or of a replica that begins. Must not run ahead of the high
-    /// watermark of a leader.
-    REPLICA_HIGH_WATERMARK = "committed-first/replica-high-watermark", "a replica has a high watermark that no leader has reached";
+    /// Applies to the high watermark, recovery point, log start offset and cleaner checkpoints. A checkpoint must not
+    /// be ahead of the commit, fsync or deletion that it records.
+    CHECKPOINT = "committed-first/checkpoint",
+        "a checkpoint file contains an offset that the replica never reached", tags: [Offsets];
+    /// Applies to followers and to replicas that are starting.
+    REPLICA_HIGH_WATERMARK = "committed-first/replica-high-watermark",
+        "a replica has a high watermark that no leader has reached";
 }
 
 pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition, Offset>) {
@@ -49,7 +50,7 @@ pub fn adopted(judge: &Judge<'_>, partition: &TopicPartition, high_watermark: Of
         high_watermark <= known,
         (Some(high_watermark) <= log.misread_committed).then_some(DAMAGED),
         REPLICA_HIGH_WATERMARK,
-        format_args!("{high_watermark}, although no more is committed than below {known}"),
+        format_args!("the high watermark is {high_watermark}, but only offsets below {known} are committed"),
     );
     Ok(())
 }

@@ -9,8 +9,8 @@ use crate::checks::requests::ruling::{OrSkip, Ruling, Unknown};
 use crate::disk::damage::DISK_FAILED;
 
 rules! {
-    /// Applies to the cleaner. The cleaner gives up a log only after damage of that log, or an error of the disk.
-    CLEANER_GAVE_UP = "valid-accepted/cleaner-gave-up", "the cleaner gave up a sound log";
+    /// Only corruption of the log or a disk error may make a log uncleanable.
+    CLEANER_GAVE_UP = "valid-accepted/cleaner-gave-up", "the log cleaner marked a healthy log as uncleanable";
 }
 
 /// Checks that the cleaner has given up a log, `after` this time of work on it.

@@ -9,18 +9,20 @@ use crate::checks::storage::checkpoint_work;
 use crate::disk::reader::checkpointed;
 
 check::rules! {
-    /// The cleaner must compact by `min.cleanable.dirty.ratio` and `max.compaction.lag.ms`, and advance its checkpoint.
-    /// Period: `log.cleaner.backoff.ms` and a cleaning, also after the cleaner has given up another log, or could have
-    /// cleaned one that was removed or truncated. Not checked: that tombstones and markers go in the end.
-    COMPACTION = "work-done/compaction", "a log is not compacted when that is due";
+    /// The cleaner must compact as `min.cleanable.dirty.ratio` and `max.compaction.lag.ms` require, and advance its
+    /// checkpoint. Deadline: `log.cleaner.backoff.ms` plus one cleaner pass. The deadline restarts when the cleaner
+    /// marks another log as uncleanable, or could have cleaned a log that was removed or truncated. Not checked: that
+    /// tombstones and markers are eventually removed.
+    COMPACTION = "work-done/compaction", "a log was not compacted when compaction was due";
 }
 
 check::reasons! {
-    /// Used by C-OWED. Covers the compaction of a log that the cleaner has given up. C-VALID checks that decision.
-    GIVEN_UP: ByDesign = "log-uncleanable", "the cleaner leaves a log alone after an error";
-    /// Used by C-OWED. Covers a log while the cleaner has been busy with others in the last 0.5 s. The log's period
-    /// then begins again, at most three times since a dirtier log was last due.
-    OTHERS_FIRST: ByDesign = "cleaner-busy", "the cleaner was busy with other logs";
+    /// Used by `work-done`. Covers the compaction of a log that the cleaner has marked as uncleanable. `valid-accepted`
+    /// checks that decision.
+    GIVEN_UP: ByDesign = "log-uncleanable", "the log cleaner marked the log as uncleanable after an error";
+    /// Used by `work-done`. Covers a log while the cleaner has been busy with others in the last 0.5 s. The log's
+    /// deadline then restarts, at most three times since a dirtier log was last due.
+    OTHERS_FIRST: ByDesign = "cleaner-busy", "the log cleaner was busy with other logs";
 }
 
 /// A log whose compaction is due.

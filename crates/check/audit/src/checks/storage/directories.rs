@@ -13,29 +13,33 @@ use crate::model::node::host::directory_of;
 use crate::snapshot::DirectorySnapshot;
 
 check::rules! {
-    /// A broker with several log directories must serve all that is not on a failed disk.
-    DIRECTORY_OFFLINE = "work-done/directory-offline", "a broker does not serve a log directory whose disk has refused nothing";
-    /// Period: `log.dir.failure.timeout.ms`.
-    DIRECTORY_UNREPORTED = "work-done/directory-unreported", "a broker neither reports a failed log directory nor ends";
-    /// Period: link, `controller.socket.timeout.ms` and 1.2 s. Not checked: the rate of moves, and the move of an
-    /// offline replica.
-    DIRECTORY_MOVE = "work-done/directory-move", "a move between log directories neither goes on nor is called off";
-    /// Not checked: a replica without a log while a directory is offline, and one whose former directory failed before
-    /// the end of a move.
-    REPLICA_OFFLINE = "work-done/replica-offline", "a broker does not serve a replica whose log directory is online";
-    /// Period: link, `controller.socket.timeout.ms` and 1.2 s.
-    OFFLINE_IN_SYNC = "work-done/offline-in-sync", "a replica in a failed log directory stays in sync";
-    /// C-DISK compares the log that the broker opens with the one that must serve. Not checked: the log of a former
-    /// replica, which a reassignment took away, in an offline directory.
-    SECOND_LOG = "work-done/second-log", "a broker has a second log of a replica in another directory";
-    /// Period: link, `controller.socket.timeout.ms` and 1.2 s. Not checked: which directory a new replica gets.
-    DIRECTORY_ASSIGNMENT = "work-done/directory-assignment", "a broker does not tell the controller the log directory of a replica";
+    /// A broker with several log directories must serve every directory that is not on a failed disk.
+    DIRECTORY_OFFLINE = "work-done/directory-offline",
+        "a broker took a log directory offline although its disk had no error";
+    /// Deadline: `log.dir.failure.timeout.ms`.
+    DIRECTORY_UNREPORTED = "work-done/directory-unreported",
+        "a broker neither reported a failed log directory to the controller nor shut down";
+    /// Deadline: the reconnect time, plus `controller.socket.timeout.ms`, plus 1.2 s. Not checked: the rate of moves,
+    /// and the move of an offline replica.
+    DIRECTORY_MOVE = "work-done/directory-move", "a replica move between log directories stalled and was not cancelled";
+    /// Not checked: a replica without a log while a directory is offline, and one whose previous directory failed
+    /// before the end of a move.
+    REPLICA_OFFLINE = "work-done/replica-offline", "a replica is offline although its log directory is online";
+    /// Deadline: the reconnect time, plus `controller.socket.timeout.ms`, plus 1.2 s.
+    OFFLINE_IN_SYNC = "work-done/offline-in-sync", "a replica in a failed log directory was not removed from the ISR";
+    /// `recovery-sound` compares the log that the broker opens with the one that must serve. Not checked: the log of a
+    /// previous replica, which a reassignment took away, in an offline directory.
+    SECOND_LOG = "work-done/second-log", "a broker has logs for the same replica in two log directories";
+    /// Deadline: the reconnect time, plus `controller.socket.timeout.ms`, plus 1.2 s. Not checked: which directory a
+    /// new replica gets.
+    DIRECTORY_ASSIGNMENT = "work-done/directory-assignment",
+        "a broker did not report a replica's log directory to the controller";
 }
 
 check::reasons! {
-    /// Used by C-OWED. Covers a former replica's log in an offline directory, a replica whose former directory failed
-    /// before the end of a move, and the move of an offline replica.
-    OUT_OF_REACH: ByDesign = "log-directory-failed", "the work needs a log directory that has failed";
+    /// Used by `work-done`. Covers a previous replica's log in an offline directory, a replica whose previous directory
+    /// failed before the end of a move, and the move of an offline replica.
+    OUT_OF_REACH: ByDesign = "log-directory-failed", "the background work needs a failed log directory";
 }
 
 /// A broker with several log directories.
@@ -133,7 +137,7 @@ impl Broker<'_> {
                 asking.named(name).unless(true, OUT_OF_REACH).must_finish(
                     self.patience,
                     DIRECTORY_MOVE,
-                    format_args!("{name} stays"),
+                    format_args!("{name} still exists"),
                 );
                 continue;
             }
@@ -145,7 +149,7 @@ impl Broker<'_> {
             worker.tried_once_in(name).must_finish(
                 self.patience,
                 DIRECTORY_MOVE,
-                format_args!("{name} does not change"),
+                format_args!("{name} makes no progress"),
             );
         }
     }
@@ -214,7 +218,7 @@ impl Broker<'_> {
                     asking.must_finish(
                         self.patience,
                         DIRECTORY_ASSIGNMENT,
-                        format_args!("{name} is in {}, the metadata say otherwise", only.name),
+                        format_args!("{name} is in {}, but the metadata has another directory", only.name),
                     );
                 }
             }

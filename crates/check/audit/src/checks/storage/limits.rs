@@ -8,16 +8,18 @@ use crate::checks::background::node::{DAMAGED, Log, Node};
 use crate::model::replica::maintenance::{Acts, Watched};
 
 check::rules! {
-    /// A broker must follow each change of a setting, also one that takes a value back. Not checked: the first cleaning
-    /// after a change.
-    COMPACTION_WITHOUT_POLICY = "work-done/compaction-without-policy", "a log is compacted although its policy does not say so";
+    /// A broker must apply each configuration change, including one that restores an earlier value. Not checked: the
+    /// first cleaner pass after a change.
+    COMPACTION_WITHOUT_POLICY = "work-done/compaction-without-policy",
+        "a log was compacted although its cleanup.policy does not include compact";
     /// Not checked: the first 0.5 s after a change; deletions after a DeleteRecords, and those of a share coordinator
-    /// (`share-replay`); which of two short retentions applies (C-ACK takes the shorter).
-    DELETION_WITHOUT_LIMIT = "work-done/deletion-without-limit", "a leader deletes records although its topic keeps them";
+    /// (`share-replay`); which of two short retentions applies (`acked-durable` takes the shorter).
+    DELETION_WITHOUT_LIMIT = "work-done/deletion-without-limit",
+        "a leader deleted records although no retention limit applies to the topic";
     /// Not checked: the first 0.5 s after a change, and batches of transactions and of coordinators.
-    BATCH_LIMIT = "work-done/batch-limit", "a leader takes a batch beyond the limit of its topic";
+    BATCH_LIMIT = "work-done/batch-limit", "a leader accepted a batch larger than max.message.bytes";
     /// Not checked: the first 0.5 s after a change.
-    MINIMUM_ISR = "work-done/minimum-isr", "a leader commits with a lower minimum ISR than its topic has";
+    MINIMUM_ISR = "work-done/minimum-isr", "a leader used a lower min.insync.replicas than the topic's configuration";
 }
 
 const HOUR_MS: i64 = 3_600_000;
@@ -46,7 +48,7 @@ pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
     log.maintenance.acts.set(acts);
 
     if acts.has_compacted && !settings.is_compacted {
-        worker.must_finish(Duration::ZERO, COMPACTION_WITHOUT_POLICY, format_args!("cleanup.policy has no `compact`"));
+        worker.must_finish(Duration::ZERO, COMPACTION_WITHOUT_POLICY, format_args!("cleanup.policy does not include `compact`"));
     }
     // Short limits are left to C-ACK, which knows the age of each record.
     let may_expire = settings.retention_ms >= 0
@@ -56,18 +58,18 @@ pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
     let may_delete = settings.deletes && (settings.retention_bytes >= 0 || may_expire);
     // A share coordinator moves the start of its own log. C-SHR-REPLAY checks how far.
     if acts.has_deleted_unasked && !may_delete && log.partition.topic != SHARE_GROUPS_TOPIC {
-        worker.must_finish(Duration::ZERO, DELETION_WITHOUT_LIMIT, format_args!("the log begins at {} now", log.start));
+        worker.must_finish(Duration::ZERO, DELETION_WITHOUT_LIMIT, format_args!("the log now starts at {}", log.start));
     }
     if acts.largest_batch > settings.max_message_bytes {
         let limit = settings.max_message_bytes;
-        let detail = format_args!("it took a batch of {} bytes, and max.message.bytes is {limit}", acts.largest_batch);
+        let detail = format_args!("accepted a batch of {} bytes, but max.message.bytes is {limit}", acts.largest_batch);
         worker.must_finish(Duration::ZERO, BATCH_LIMIT, detail);
     }
     if let Some(used) = acts.least_min_isr
         && used < settings.min_isr.min(replicas)
     {
         let detail =
-            format_args!("it has committed with a minimum of {used}, and min.insync.replicas is {}", settings.min_isr);
+            format_args!("the leader used {used}, but min.insync.replicas is {}", settings.min_isr);
         worker.must_finish(Duration::ZERO, MINIMUM_ISR, detail);
     }
 }

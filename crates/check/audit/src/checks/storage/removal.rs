@@ -11,18 +11,19 @@ use crate::checks::background::directory::{Directory, numbered};
 use crate::checks::background::node::{DAMAGED, Log, Node};
 
 check::rules! {
-    /// Period: `file.delete.delay.ms`; none for an index without a segment.
-    UNUSED_FILE = "work-done/unused-file", "a file that is out of use is not deleted";
-    /// Also applies to the metadata log. Period: `log.retention.check.interval.ms` and a cleaning.
-    SEGMENT_BELOW_START = "work-done/segment-below-start", "a segment below the start of its log is not removed";
-    /// Period: a cleaning.
-    CLEANING_FILES = "work-done/cleaning-files", "a cleaning leaves its files behind";
-    /// Applies to retention by time and by size. Period: `log.retention.check.interval.ms` and a cleaning. Not checked
-    /// by time: segments behind a later or missing timestamp.
-    RETENTION = "work-done/retention", "a segment stays beyond the retention of its topic";
-    /// Period: `producer.id.expiration.check.interval.ms`. Not checked: producers that a truncation restores, and old
+    /// Deadline: `file.delete.delay.ms`. An index without a segment must be deleted immediately.
+    UNUSED_FILE = "work-done/unused-file", "a broker did not delete an obsolete file";
+    /// Also applies to the metadata log. Deadline: `log.retention.check.interval.ms` plus one cleaner pass.
+    SEGMENT_BELOW_START = "work-done/segment-below-start",
+        "a broker did not delete a segment below the log start offset";
+    /// Deadline: a cleaner pass.
+    CLEANING_FILES = "work-done/cleaning-files", "the log cleaner left temporary files behind";
+    /// Applies to retention by time and by size. Deadline: `log.retention.check.interval.ms` plus one cleaner pass. Not
+    /// checked by time: segments after a later or missing timestamp.
+    RETENTION = "work-done/retention", "a broker kept a segment beyond retention.ms or retention.bytes";
+    /// Deadline: `producer.id.expiration.check.interval.ms`. Not checked: producers that a truncation restores, and old
     /// producer snapshots.
-    PRODUCER_EXPIRY = "work-done/producer-expiry", "a replica keeps a producer that has expired";
+    PRODUCER_EXPIRY = "work-done/producer-expiry", "a replica kept a producer's state beyond producer.id.expiration.ms";
 }
 
 /// A cleaner reads and writes at least so many bytes in a second, unless it is throttled.
@@ -55,7 +56,7 @@ pub fn delete_marked(worker: &Worker<'_>, directory: &Directory<'_>, delay: Dura
         worker.named(kind).in_state(&[file.id]).tried_once_in(directory.name).must_finish(
             period,
             UNUSED_FILE,
-            format_args!("{} is still there", file.path),
+            format_args!("{} still exists", file.path),
         );
     }
 }
@@ -65,7 +66,7 @@ pub fn remove_below(worker: &Worker<'_>, directory: &Directory<'_>, start: Offse
     if let Some(first) = directory.segments.first()
         && first.end.is_some_and(|end| end <= start)
     {
-        let detail = format_args!("segment {} is still there, and the log starts at {start}", first.base);
+        let detail = format_args!("segment {} still exists, but the log starts at {start}", first.base);
         worker.in_state(&[first.id]).must_finish(period, SEGMENT_BELOW_START, detail);
     }
 }
@@ -104,7 +105,7 @@ impl<'a> Upkeep<'a> {
         for file in log.directory.files {
             if file.path.ends_with(".cleaned") || file.path.ends_with(".swap") {
                 let worker = log.by_settings().in_state(&[file.id]).tried_once_in(log.directory.name);
-                worker.must_finish(self.cleaning, CLEANING_FILES, format_args!("{} is still there", file.path));
+                worker.must_finish(self.cleaning, CLEANING_FILES, format_args!("{} still exists", file.path));
             }
         }
     }

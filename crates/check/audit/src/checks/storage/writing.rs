@@ -9,10 +9,10 @@ use crate::model::partition::bounds::ROUNDING_MS;
 use crate::model::replica::maintenance::SeenSegment;
 
 check::rules! {
-    /// Period: `flush.ms`; none after `flush.messages` or a roll.
-    FLUSH = "work-done/flush", "a log is not flushed when that is due";
+    /// Deadline: `flush.ms`. Due immediately after `flush.messages` records or a segment roll.
+    FLUSH = "work-done/flush", "a log was not flushed when a flush was due";
     /// Not checked: full indexes and jitter.
-    ROLL = "work-done/roll", "a segment takes records beyond its limits";
+    ROLL = "work-done/roll", "a segment was not rolled at segment.bytes or segment.ms";
 }
 
 pub fn flush(log: &Log<'_>) {
@@ -25,9 +25,9 @@ pub fn flush(log: &Log<'_>) {
     let are_many = are_many && log.maintenance.metadata_at_append.0 > log.settings.changed;
     let has_rolled = log.directory.segments.last().is_some_and(|active| from < active.base);
     let (period, why) = if are_many {
-        (Duration::ZERO, "they are flush.messages or more")
+        (Duration::ZERO, "flush.messages was reached")
     } else if has_rolled {
-        (Duration::ZERO, "their segment has ended")
+        (Duration::ZERO, "their segment was rolled")
     } else {
         (log.settings.flush, "flush.ms has passed")
     };

@@ -25,21 +25,28 @@ use crate::model::coordinators::table::value;
 use crate::run_end::{HostDisk, RunEnd};
 
 check::rules! {
-    EPOCH_BACK = "markers/epoch-back", "the epoch of a producer goes back in a log";
-    FORMER_COORDINATOR = "markers/former-coordinator", "a log took the marker of a former coordinator", tags: [Transaction];
-    NO_MARKER = "lso-advances/no-marker", "a transaction hangs: no marker follows its batch", tags: [Transaction], also_in: ["version-1-hole"];
+    EPOCH_BACK = "markers/epoch-back", "a producer epoch decreases within a log";
+    FORMER_COORDINATOR = "markers/former-coordinator",
+        "a log contains a transaction marker with a stale coordinator epoch", tags: [Transaction];
+    NO_MARKER = "lso-advances/no-marker",
+        "hanging transaction: no commit or abort marker follows a transactional batch",
+        tags: [Transaction], also_in: ["version-1-hole"];
     WRONG_OUTCOME = "markers/wrong-outcome",
-        "the marker behind a batch has the wrong outcome", tags: [DataLoss, Transaction], also_in: ["compaction-keeps-view", "version-1-hole"];
-    IMPOSSIBLE_STEP = "markers/impossible-step", "a transaction took a step that does not exist", tags: [Transaction];
-    NEVER_COMPLETE = "lso-advances/never-complete", "a transaction hangs: it is decided and never complete", tags: [Transaction];
+        "a commit or abort marker contradicts the transaction's outcome",
+        tags: [DataLoss, Transaction], also_in: ["compaction-keeps-view", "version-1-hole"];
+    IMPOSSIBLE_STEP = "markers/impossible-step",
+        "__transaction_state contains an invalid state transition", tags: [Transaction];
+    NEVER_COMPLETE = "lso-advances/never-complete",
+        "hanging transaction: it never left PrepareCommit or PrepareAbort", tags: [Transaction];
 }
 
 check::reasons! {
-    /// Used by C-TXN-MARK. Covers one batch whose epoch goes back. A replica must have forgotten that producer between
+    /// Used by `markers`. Covers one batch whose epoch decreases. A replica must have forgotten that producer between
     /// the two batches. Tested by `short_expiry_takes_any_marker`.
-    PRODUCER_EXPIRED_BETWEEN_BATCHES: ByDesign = "producer-expired-between-batches", "the producer had expired between the two batches";
-    /// Used by C-TXN-LSO. Covers one log, or an open transaction in it. Tested by `markers_wait_for_all_brokers`.
-    DOWN: Exemption = "node-cannot-start", "the replica's node cannot start, because its disk is damaged";
+    PRODUCER_EXPIRED_BETWEEN_BATCHES: ByDesign = "producer-expired-between-batches",
+        "the producer's state had expired between the two batches";
+    /// Used by `lso-advances`. Covers one log, or an open transaction in it. Tested by `markers_wait_for_all_brokers`.
+    DOWN: Exemption = "node-cannot-start", "the replica's broker cannot start because its disk is corrupt";
 }
 
 /// The last record of a transactional id.

@@ -26,18 +26,23 @@ use crate::words::{Or, with_epoch};
 
 rules! {
     /// Applies to a transaction's first batch in a log (KIP-890). Must not run ahead of AddPartitionsToTxn.
-    VERIFICATION = "committed-first/verification", "a leader began a transaction in its log before the coordinator had confirmed it", tags: [Transaction];
-    /// Applies to the record that a transaction is complete. Must not run ahead of the responses to all its markers.
+    VERIFICATION = "committed-first/verification",
+        "a leader appended a transactional batch before the coordinator verified the partition", tags: [Transaction];
+    /// The coordinator may write CompleteCommit or CompleteAbort only after all WriteTxnMarkers responses.
     TRANSACTION_COMPLETE = "committed-first/transaction-complete",
-        "a transaction is complete although a partition has not confirmed its marker", tags: [Transaction];
-    /// Applies to a marker's coordinator epoch. The epoch is a leader epoch of the sender.
-    COORDINATOR_EPOCH = "epoch-steps/coordinator-epoch", "a coordinator sent a marker with a coordinator epoch that is not its own", tags: [Transaction];
-    /// Applies to a WriteTxnMarkers request. Must not run ahead of the record of the outcome.
-    MARKER_SENT = "committed-first/marker-sent", "a coordinator sent a marker that is not the committed outcome of its transaction", tags: [Transaction];
-    /// Applies to a WriteTxnMarkers response. Must not run ahead of the leader's high watermark.
-    MARKER_CONFIRMED = "committed-first/marker-confirmed", "a leader confirmed a marker before it was committed", tags: [Transaction];
-    /// Applies to WriteTxnMarkers. A repeated marker is accepted.
-    MARKER = "valid-accepted/marker", "a leader refused a marker although it has no later transaction of the producer", tags: [Transaction];
+        "a transaction was completed before all partitions had acknowledged their markers", tags: [Transaction];
+    /// The coordinator epoch must be an epoch in which the sender led the `__transaction_state` partition.
+    COORDINATOR_EPOCH = "epoch-steps/coordinator-epoch",
+        "a coordinator sent WriteTxnMarkers with the wrong coordinator epoch", tags: [Transaction];
+    /// The PrepareCommit or PrepareAbort record must be committed first.
+    MARKER_SENT = "committed-first/marker-sent",
+        "WriteTxnMarkers does not match the outcome committed in __transaction_state", tags: [Transaction];
+    /// Applies to WriteTxnMarkers responses.
+    MARKER_CONFIRMED = "committed-first/marker-confirmed",
+        "a leader acknowledged a transaction marker before the high watermark had passed it", tags: [Transaction];
+    /// Applies to WriteTxnMarkers. A duplicate marker must be accepted.
+    MARKER = "valid-accepted/marker",
+        "a leader rejected a transaction marker although the producer had no later transaction", tags: [Transaction];
 }
 
 /// A producer in a partition, as one node knows it.
@@ -159,7 +164,7 @@ fn check_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableT
     judge.require(
         state.is_some_and(|state| state.is_of(producer) && state.phase == outcome),
         MARKER_SENT,
-        format_args!("{outcome} of {}; committed is {}", with_epoch(producer), Or(state, "nothing")),
+        format_args!("sent {outcome} for {}; the committed state is {}", with_epoch(producer), Or(state, "nothing")),
     );
     Ok(())
 }

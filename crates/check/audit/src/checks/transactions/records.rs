@@ -17,20 +17,25 @@ use crate::model::clock::wall::LEADER_CLOCK_WRONG;
 use crate::model::partition::versions::Versions;
 
 rules! {
-    /// Applies to a transaction's state. The state follows Kafka's table of transitions.
-    TRANSACTION_STATE = "epoch-steps/transaction-state", "a transaction got a state that cannot follow its last one", tags: [Transaction];
-    /// Applies to a producer's epoch. The epoch rises by one for a new producer and, in version 2, for each
-    /// transaction. A new id comes only after the last epoch.
-    PRODUCER_EPOCH = "epoch-steps/producer-epoch", "a producer's epoch took a step that the protocol does not have";
-    /// Applies to a transaction's partitions. The partitions stay until the transaction is complete.
-    TRANSACTION_PARTITIONS = "epoch-steps/transaction-partitions", "an open transaction lost a partition", tags: [Transaction];
-    /// Applies to the record of an outcome. Checks an EndTxn of that epoch, or else an abort with a new epoch.
+    /// Only the state transitions of Apache Kafka's transaction coordinator are valid.
+    TRANSACTION_STATE = "epoch-steps/transaction-state",
+        "a transaction coordinator made an invalid state transition", tags: [Transaction];
+    /// The epoch rises by one for each new producer instance and, with `transaction.version` 2, for each transaction.
+    /// The producer id changes only when the epoch is exhausted.
+    PRODUCER_EPOCH = "epoch-steps/producer-epoch",
+        "a transaction coordinator changed a producer epoch in a way that the protocol forbids";
+    /// A partition must stay in a transaction until the transaction is complete.
+    TRANSACTION_PARTITIONS = "epoch-steps/transaction-partitions",
+        "a partition was dropped from an open transaction", tags: [Transaction];
+    /// A transaction ends either through an EndTxn with its producer epoch, or through an abort that bumps the epoch.
     UNASKED_END = "stale-refused/unasked-end",
-        "a transaction was ended in its producer's epoch although no request of that epoch asked for it", tags: [Transaction];
-    /// Applies to transactions. Only a new producer or the timeout aborts.
-    TRANSACTION_ABORTED = "valid-accepted/transaction-aborted", "a coordinator aborted a transaction before its timeout", tags: [Transaction];
-    /// Time limit for an open transaction: the transaction's timeout and one check.
-    TRANSACTION_TIMEOUT = "answered-in-time/transaction-timeout", "a coordinator does not abort a transaction whose timeout is over", tags: [Transaction];
+        "a transaction was ended without an EndTxn request and without a producer epoch bump", tags: [Transaction];
+    /// A coordinator may abort on its own only for a new producer instance or after the timeout.
+    TRANSACTION_ABORTED = "valid-accepted/transaction-aborted",
+        "a coordinator aborted a transaction before transaction.timeout.ms had passed", tags: [Transaction];
+    /// Deadline: the transaction timeout plus one interval of the coordinator's timeout check.
+    TRANSACTION_TIMEOUT = "answered-in-time/transaction-timeout",
+        "a coordinator did not abort a transaction after transaction.timeout.ms", tags: [Transaction];
 }
 
 impl Transactions {
@@ -96,7 +101,7 @@ impl Transactions {
 
 /// `gone` says why the coordinator may lack the `old` state.
 fn check_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction, gone: Option<Reason>) {
-    let detail = format_args!("{new} after {old}");
+    let detail = format_args!("changed from {old} to {new}");
     let is_idle = matches!(old.phase, Phase::Empty | Phase::Complete(_));
     let may_follow = match new.phase {
         Phase::Empty => is_idle,

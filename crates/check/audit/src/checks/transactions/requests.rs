@@ -16,21 +16,22 @@ use crate::model::partition::versions::States;
 use crate::words::{Or, with_epoch};
 
 rules! {
-    /// Applies to the APIs of transactions. The present producer is not fenced, and a repeated EndTxn succeeds.
-    PRESENT_PRODUCER = "valid-accepted/present-producer", "a coordinator refused a valid request of the present producer for good";
+    /// Applies to the transaction APIs. The current producer must not be fenced, and a retried EndTxn must succeed.
+    PRESENT_PRODUCER = "valid-accepted/present-producer",
+        "a coordinator returned a fatal error for a valid request from the current producer";
     /// Applies to InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn. Checks producer id, epoch and outcome.
     TRANSACTION_REQUEST = "stale-refused/transaction-request",
-        "a coordinator accepted a request that does not fit the producer's epoch or transaction", tags: [Transaction];
-    /// Applies to InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn. Must not run ahead of the transaction's
-    /// record.
+        "a coordinator accepted a request with the wrong producer id, epoch or transaction outcome",
+        tags: [Transaction];
+    /// Applies to InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn. The transaction's record must be
+    /// committed first.
     TRANSACTION_RESPONSE = "committed-first/transaction-response",
-        "a coordinator responded to a producer before the state of its transaction was committed", tags: [Transaction];
-    /// Time limit for CONCURRENT_TRANSACTIONS for an id whose committed state has no transaction: 1 s from the first
-    /// such response.
+        "a transaction coordinator responded before the state change was committed", tags: [Transaction];
+    /// Deadline: 1 s after the first such response for a transactional id whose committed state has no transaction.
     IDLE_TRANSACTIONAL_ID = "answered-in-time/idle-transactional-id",
-        "a coordinator lets a producer wait although its last transaction has ended", tags: [Transaction];
-    /// Applies to the epoch in EndTxn's response. The epoch is the producer's next one.
-    END_TXN_EPOCH = "epoch-steps/end-txn-epoch", "EndTxn did not give the producer its next epoch";
+        "a coordinator kept returning CONCURRENT_TRANSACTIONS after the transaction had ended", tags: [Transaction];
+    /// Applies to the producer epoch in the EndTxn response.
+    END_TXN_EPOCH = "epoch-steps/end-txn-epoch", "EndTxn did not return the next producer epoch";
 }
 
 /// The errors that end a producer or its transaction.

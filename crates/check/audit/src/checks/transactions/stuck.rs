@@ -11,9 +11,10 @@ use crate::model::Model;
 use crate::run_end::HostDisk;
 
 check::reasons! {
-    /// Used by C-TXN-LSO. Covers one open transaction of a follower. The transaction's marker must be committed beyond
-    /// the end of the follower's log.
-    MARKER_BEHIND_CORRUPT_SEGMENT: Exemption = "marker-behind-corrupt-segment", "the follower's log ends in a damaged segment of its leader, which has the marker";
+    /// Used by `lso-advances`. Covers one open transaction of a follower. The transaction's marker must be committed
+    /// beyond the end of the follower's log.
+    MARKER_BEHIND_CORRUPT_SEGMENT: Exemption = "marker-behind-corrupt-segment",
+        "a corrupt segment on the leader keeps the follower from fetching the transaction marker";
 }
 
 /// The exemption for a transaction that is `open` from its first batch to the end of a replica's log.

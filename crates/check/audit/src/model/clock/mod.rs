@@ -81,9 +81,9 @@ pub struct Deadline {
 impl fmt::Display for Deadline {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(Restart { at, why }) = self.restart {
-            write!(f, "started again at {} after {why}, then ", Seconds(at.0))?;
+            write!(f, "restarted at {} after {why}, then ", Seconds(at.0))?;
         }
-        write!(f, "{}, and ran out at {}", self.stood, Seconds(self.at.0))
+        write!(f, "{}, and expired at {}", self.stood, Seconds(self.at.0))
     }
 }
 
@@ -91,8 +91,8 @@ impl AdjustedClock {
     /// The deadline of a wait that began at `since` and may take `bound`. `own` has the restarts that concern only
     /// this wait.
     pub fn deadline(&self, since: Time, bound: Duration, own: impl IntoIterator<Item = Restart>) -> Deadline {
-        let started = Restart { at: self.started_at, why: "the start of the process" };
-        let failed = Restart { at: self.failing_until(), why: "an error of the disk" };
+        let started = Restart { at: self.started_at, why: "a process start" };
+        let failed = Restart { at: self.failing_until(), why: "a disk error" };
         let last = own.into_iter().chain([started, failed]).max_by_key(|restart| restart.at);
         let restart = last.filter(|restart| restart.at > since);
         let true_time = Timers::default();
@@ -119,8 +119,8 @@ impl AdjustedClock {
     pub fn restart_of(&self, partition: &TopicPartition) -> Option<Restart> {
         let changes = self.partitions.get(partition)?;
         match changes.refused_at.map(|at| self.retry_after(at)) {
-            Some(at) if Some(at) > changes.ready_at => Some(Restart { at, why: "a refused write" }),
-            _ => Some(Restart { at: changes.ready_at?, why: "a new role in a partition" }),
+            Some(at) if Some(at) > changes.ready_at => Some(Restart { at, why: "a rejected write" }),
+            _ => Some(Restart { at: changes.ready_at?, why: "a replica role change" }),
         }
     }
 

@@ -25,12 +25,12 @@ pub(super) enum Cause {
 }
 
 const WORDS: [(Cause, &str); 6] = [
-    (Cause::Pause, "a pause"),
-    (Cause::DiskStall, "a stall of the disk"),
-    (Cause::DiskWork, "work of the disk"),
-    (Cause::DiskError, "an error of the disk"),
+    (Cause::Pause, "a process pause"),
+    (Cause::DiskStall, "a disk stall"),
+    (Cause::DiskWork, "disk I/O"),
+    (Cause::DiskError, "a disk error"),
     (Cause::Cores, "busy cores"),
-    (Cause::Forgotten, "events too long ago to be kept"),
+    (Cause::Forgotten, "older events that are no longer recorded"),
 ];
 
 /// A set of causes.
@@ -60,9 +60,9 @@ impl Stood {
 impl fmt::Display for Stood {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.length.is_zero() {
-            return f.write_str("did not stand");
+            return f.write_str("was never suspended");
         }
-        write!(f, "stood for {}", history::Seconds(protocol::run_time::nanos(self.length)))?;
+        write!(f, "was suspended for {}", history::Seconds(protocol::run_time::nanos(self.length)))?;
         let mut separator = " because of ";
         for (cause, words) in WORDS {
             if self.causes.0 & Causes::only(cause).0 != 0 {

@@ -13,11 +13,11 @@ use crate::event::StampedFact;
 use crate::known;
 
 check::reasons! {
-    /// C-API exempts one unexpected response, if the client's model names this event for it and the run shows the
-    /// event. The protocol rules exempt the abort of a transaction before its timeout. The timeout must be over by the
-    /// timestamps of the transaction's record, and either the timestamps are of two hosts or the clock stepped forward.
-    /// They also exempt an abort that is late by at most the timeout and one check.
-    pub LEADER_CLOCK_WRONG: Exemption = "leader-clock-wrong", "the wall clock of a leader was wrong";
+    /// `api-conduct` exempts one unexpected response, if the protocol fuzzer lists a wrong clock as a possible cause
+    /// and a clock was wrong. The protocol rules exempt the abort of a transaction before its timeout. The timeout must
+    /// be over by the timestamps of the transaction's record, and either the timestamps are of two hosts or the clock
+    /// stepped forward. They also exempt an abort that is late by at most the timeout and one check.
+    pub LEADER_CLOCK_WRONG: Exemption = "leader-clock-wrong", "a leader's wall clock was wrong";
 }
 
 /// From `at` on a clock is `ahead_ns` ahead, and gains `drift_ppm`.

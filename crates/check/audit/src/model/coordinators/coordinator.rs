@@ -25,15 +25,15 @@ use crate::model::coordinators::table::{Item, Key, StoredOffset, Table, value};
 
 check::rules! {
     EARLY = "offsets-expire/early", "{} expired too early", tags: [DataLoss];
-    LATE = "offsets-expire/late", "{} does not expire", also_in: ["ids-expire"];
+    LATE = "offsets-expire/late", "{} did not expire when it was due", also_in: ["ids-expire"];
     ID_EARLY = "ids-expire/early", "{} expired too early";
 }
 
 check::reasons! {
-    /// Used by C-GRP-EXP. Covers one batch of tombstones that are not due. This coordinator, in this epoch, must have
-    /// answered the deletion with COORDINATOR_NOT_AVAILABLE, or the client must have closed the connection. No
+    /// Used by `offsets-expire`. Covers one batch of tombstones that are not due. This coordinator, in this epoch, must
+    /// have answered the deletion with COORDINATOR_NOT_AVAILABLE, or the client must have closed the connection. No
     /// tombstone may have been written for that deletion before. Any other response to the deletion ends the reason.
-    TIMED_OUT: ByDesign = "deletion-timed-out", "a deletion had timed out while its tombstones waited for the log";
+    TIMED_OUT: ByDesign = "deletion-timed-out", "a delete request timed out before its tombstones were written";
 }
 
 /// Something is overdue if it was due at the ends of so many intervals in a row.
@@ -249,7 +249,7 @@ impl Coordinator {
         let now_ms = step.now.wall.0.max(self.woke_ms);
         Some(match due {
             Due::At(due_ms) => {
-                (now_ms < due_ms).then(|| format!("it was due {} ms later by this clock", due_ms - now_ms))
+                (now_ms < due_ms).then(|| format!("expiration was due {} ms later by the coordinator's clock", due_ms - now_ms))
             }
             Due::Stays(why) => Some(why.to_owned()),
         })
@@ -297,7 +297,7 @@ impl Coordinator {
                     self.overdue.insert(key.clone(), intervals);
                     if intervals == INTERVALS {
                         let violation = Violation::of(LATE).naming(kind(key));
-                        let since = format!("for {} times {}ms", INTERVALS - 1, self.interval.as_millis());
+                        let since = format!("for {} check intervals of {}ms", INTERVALS - 1, self.interval.as_millis());
                         tally.record_violation(|| self.described(violation, key, step).with("due", since));
                     }
                 }
@@ -329,7 +329,7 @@ pub struct Step<'a> {
 const fn kind(key: &Key) -> &'static str {
     match key.item {
         Item::Transaction => "a transactional id",
-        Item::Offset(_) => "an offset",
+        Item::Offset(_) => "a committed offset",
         _ => "a group",
     }
 }

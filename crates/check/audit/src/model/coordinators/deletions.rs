@@ -9,9 +9,9 @@ use protocol::{ApiKey, ErrorCode, Str};
 use runtime::WireMessage;
 
 check::reasons! {
-    /// Used by C-GRP-EXP. Covers one batch of tombstones that are not due. The deletion's connection, the process or
-    /// the run must have ended before a response.
-    UNANSWERED: Unchecked = "deletion-unanswered", "the deletion that asked for the tombstones got no response";
+    /// Used by `offsets-expire`. Covers one batch of tombstones that are not due. The deletion's connection, the
+    /// process or the run must have ended before a response.
+    UNANSWERED: Unchecked = "deletion-unanswered", "the delete request that caused the tombstones got no response";
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -16,11 +16,11 @@ use crate::words::hosts_of;
 /// How a record contradicts those before it.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
-    #[error("a transaction within another")]
+    #[error("a metadata transaction begins inside another")]
     NestedTransaction,
-    #[error("the end of a transaction that never began")]
+    #[error("a metadata transaction ends without having begun")]
     EndWithoutBegin,
-    #[error("the abort of a transaction that never began")]
+    #[error("a metadata transaction is aborted without having begun")]
     AbortWithoutBegin,
     #[error("topic {name} is created twice")]
     TopicExists { name: String },
@@ -30,11 +30,11 @@ pub enum ApplyError {
     UnknownTopic { number: i32, topic: Uuid },
     #[error("partition {number} of {topic} {why}")]
     Partition { number: i32, topic: String, why: PartitionError },
-    #[error("producer ids below {next} are given out, after those below {before}")]
+    #[error("the next producer id changes from {before} to {next}")]
     ProducerIdsGoBack { next: i64, before: i64 },
     #[error("the unknown broker {id} is changed")]
     UnknownBroker { id: i32 },
-    #[error("broker {id} has epoch {epoch}, changed is {changed}")]
+    #[error("broker {id} has epoch {epoch}, but the change is for epoch {changed}")]
     OtherBrokerEpoch { id: i32, epoch: i64, changed: i64 },
 }
 

@@ -11,8 +11,8 @@ use crate::event::Stamped;
 
 check::reasons! {
     /// Covers the responses and batches of a process that a duplicate broker has replaced. What that process commits as
-    /// a leader still counts for its followers. For C-OWED the process counts as one item.
-    pub SUPERSEDED: Unchecked = "process-superseded", "another process had taken the node's id";
+    /// a leader still counts for its followers. For `work-done` the process counts as one item.
+    pub SUPERSEDED: Unchecked = "process-superseded", "another process had taken over the node id";
 }
 
 /// Whether a broker can see that an operator has exchanged one of its disks.

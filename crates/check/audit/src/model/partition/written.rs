@@ -27,7 +27,7 @@ impl fmt::Display for Written {
         match self.kind {
             Kind::Records { next_sequence, is_transactional } => {
                 let kind = if is_transactional { "transactional records" } else { "records" };
-                write!(f, "{kind} of epoch {epoch} before sequence {next_sequence}")
+                write!(f, "{kind} with epoch {epoch} (next sequence {next_sequence})")
             }
             Kind::Marker { commits, coordinator_epoch } => {
                 let kind = if commits { "a commit marker" } else { "an abort marker" };

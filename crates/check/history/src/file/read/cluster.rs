@@ -21,7 +21,7 @@ const TOMBSTONES_MS: u64 = 86_400_000;
 pub fn header(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let version = fields.need("version")?;
     if version.amount()? != VERSION {
-        return Err(version.error(format!("this build reads version {VERSION} of the format only")));
+        return Err(version.error(format!("only version {VERSION} of the history format is supported")));
     }
     reader.has_begun = true;
     reader.run.log_facts.to_mut().are_complete = fields.flag("all_facts")?;
@@ -42,7 +42,7 @@ pub fn topic(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let first = u32::try_from(reader.history.partitions.len()).expect("the limit");
     let count: u32 = fields.need("partitions")?.within(1..=PARTITIONS_MAX.into())?;
     if first + count > PARTITIONS_MAX {
-        return Err(fields.error(format!("all topics together may have {PARTITIONS_MAX} partitions")));
+        return Err(fields.error(format!("a history may have at most {PARTITIONS_MAX} partitions in total")));
     }
     let topic = protocol::Str::from(&*name);
     if reader.topics.insert(topic.clone(), (first, count)).is_some() {
@@ -73,7 +73,7 @@ pub fn topic(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 pub fn load(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let field = fields.need("name")?;
     let name = field.text()?.into_owned();
-    let index = u16::try_from(reader.history.loads.len()).map_err(|_| fields.error("there may be 65536 loads"))?;
+    let index = u16::try_from(reader.history.loads.len()).map_err(|_| fields.error("a history may declare at most 65536 workloads"))?;
     if reader.loads.insert(name.clone(), index).is_some() {
         return Err(field.error(format!("the load {} has a line already", quoted(&name))));
     }

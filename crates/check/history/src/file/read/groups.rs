@@ -17,7 +17,7 @@ const WITH_OFFSET: &str = "[topic, partition, offset]";
 fn step(reader: &mut Reader, fields: &Fields<'_>, what: GroupAct, heard_ns: u64) -> Read<()> {
     let client = reader.client(fields)?;
     if reader.history.group_of(client.load).is_none() {
-        return Err(fields.need("load")?.error("the line of this load names no `group`"));
+        return Err(fields.need("load")?.error("this workload's `load` line has no `group`"));
     }
     let step = GroupStep {
         load: client.load,
@@ -34,7 +34,7 @@ fn step(reader: &mut Reader, fields: &Fields<'_>, what: GroupAct, heard_ns: u64)
 pub fn reset(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let member = reader.client(fields)?;
     if reader.history.group_of(member.load).is_none() {
-        return Err(fields.need("load")?.error("the line of this load names no `group`"));
+        return Err(fields.need("load")?.error("this workload's `load` line has no `group`"));
     }
     let reset = Reset {
         member,
@@ -105,7 +105,7 @@ pub fn group(reader: &Reader, fields: &Fields<'_>) -> Read<String> {
     if groups.any(|group| group.name == name) {
         Ok(name.into_owned())
     } else {
-        Err(field.wrong("the `group` of a line `load` before this one"))
+        Err(field.wrong("the `group` of an earlier `load` line"))
     }
 }
 

@@ -115,11 +115,11 @@ fn text(number: u64, bytes: &[u8]) -> Read<&str> {
     let refuse = |problem: &str| Err(ReadError::in_line(number, problem));
     match bytes {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [b'{', 0, ..] | [0, b'{', ..] => {
-            refuse("this is UTF-16 or UTF-32; save it as UTF-8")
+            refuse("the file is UTF-16 or UTF-32; save it as UTF-8")
         }
-        [0x1f, 0x8b, ..] | [0x28, 0xb5, 0x2f, 0xfd, ..] => refuse("this is compressed; unpack it first"),
+        [0x1f, 0x8b, ..] | [0x28, 0xb5, 0x2f, 0xfd, ..] => refuse("the file is compressed; decompress it first"),
         _ if bytes.len() as u64 > LINE_MAX => {
-            refuse("the line is longer than 16 MiB; write one JSON object in each line")
+            refuse("the line is longer than 16 MiB; write one JSON object per line")
         }
         _ => match str::from_utf8(bytes) {
             Ok(text) => Ok(text.trim_start_matches('\u{feff}').trim_end()),
@@ -128,7 +128,7 @@ fn text(number: u64, bytes: &[u8]) -> Read<&str> {
                 Err(ReadError::Invalid {
                     line: number,
                     column,
-                    problem: "this is not UTF-8; save it as UTF-8".to_owned(),
+                    problem: "invalid UTF-8; save the file as UTF-8".to_owned(),
                 })
             }
         },
@@ -140,7 +140,7 @@ fn take(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     match (reader.has_begun, is_header) {
         (false, false) => Err(fields.error(FIRST_LINE)),
         (true, true) => Err(fields.error("a second history begins here; a file has one")),
-        _ if reader.end.is_some() => Err(fields.error("this line is behind the line `end`, which must be the last")),
+        _ if reader.end.is_some() => Err(fields.error("this line follows the `end` line; a history must have exactly one `end` line, as its last line")),
         _ => fields.need("type")?.word(TYPES)?(reader, fields),
     }
 }

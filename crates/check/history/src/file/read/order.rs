@@ -35,7 +35,7 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
         let partition = history.partitions[index as usize].clone();
         if !view.is_described {
             let how = if is_committed { " with `read_committed`" } else { "" };
-            return Err(ReadError::in_line(view.line, format!("{partition} has no line `read_back`{how}")));
+            return Err(ReadError::in_line(view.line, format!("{partition} has no `read_back` line{how}")));
         }
         let range = view.item.start..view.item.end;
         if let Some((offset, _)) = view.item.records.iter().find(|(offset, _)| !range.contains(offset)) {
@@ -55,7 +55,7 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
     transactions.stable_sort_by_key(|(_, named)| (named.item.began_ns, named.line));
     for (name, mut named) in transactions {
         if !named.is_described {
-            return Err(ReadError::in_line(named.line, format!("the transaction {name} has no line `transaction`")));
+            return Err(ReadError::in_line(named.line, format!("the transaction {name} has no `transaction` line")));
         }
         for id in &mut named.item.sends {
             *id = numbers[*id as usize];

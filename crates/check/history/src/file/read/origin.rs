@@ -22,7 +22,7 @@ pub fn settle(reader: &mut Reader, last_line: u64) -> Read<()> {
         }
     });
     if latest_ns.saturating_sub(origin_ns) > TIME_MAX.cast_unsigned() {
-        let problem = "the times are more than 2^62 ns apart; all must be those of one clock";
+        let problem = "the timestamps are more than 2^62 ns apart; they must all come from the same clock";
         return Err(ReadError::in_line(last_line, problem));
     }
     times(reader, &mut |at_ns| {

@@ -37,11 +37,11 @@ pub fn send(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let id = number_of(&mut reader.values, value)?;
     reader.sent_in.resize(reader.values.len(), 0);
     if let before @ 1.. = std::mem::replace(&mut reader.sent_in[id as usize], fields.number()) {
-        return Err(value.error(format!("line {before} has sent this value already; each send needs one of its own")));
+        return Err(value.error(format!("line {before} already sent this value; each send needs a unique value")));
     }
     let order = fields.maybe("order", Field::amount)?;
     if *reader.has_order.entry(client.load).or_insert(order.is_some()) != order.is_some() {
-        return Err(fields.error("either all sends of a load have an `order`, or none"));
+        return Err(fields.error("`order` must be set on all sends of a workload, or on none"));
     }
     reader.order.resize(reader.values.len(), 0);
     reader.order[id as usize] = order.unwrap_or(0);
@@ -123,7 +123,7 @@ fn view<'r>(reader: &'r mut Reader, fields: &Fields<'_>) -> Read<&'r mut Named<P
 pub fn read_back(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let view = view(reader, fields)?;
     if std::mem::replace(&mut view.is_described, true) {
-        return Err(fields.error("this partition has a line `read_back` already"));
+        return Err(fields.error("this partition already has a `read_back` line"));
     }
     view.item.start = fields.need("start")?.offset()?;
     let end = fields.need("end")?;
@@ -141,7 +141,7 @@ pub fn record(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     records.push((fields.need("offset")?.offset()?, value));
     times.extend(fields.maybe("timestamp", timestamp)?);
     if !times.is_empty() && times.len() != records.len() {
-        return Err(fields.error("either all records of a partition have a `timestamp`, or none"));
+        return Err(fields.error("`timestamp` must be set on all records of a partition, or on none"));
     }
     Ok(())
 }

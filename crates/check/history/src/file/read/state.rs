@@ -100,7 +100,7 @@ impl Reader {
         let name = field.text()?;
         self.topics.get(&*name).copied().ok_or_else(|| {
             let advice = suggestion(&name, self.topics.keys().map(|known| &**known));
-            field.error(format!("the topic {} has no line `topic` before this one; {advice}", quoted(&name)))
+            field.error(format!("the topic {} is not declared by an earlier `topic` line; {advice}", quoted(&name)))
         })
     }
 
@@ -121,7 +121,7 @@ impl Reader {
         let name = field.text()?;
         let load = self.loads.get(&*name).ok_or_else(|| {
             let advice = suggestion(&name, self.loads.keys().map(String::as_str));
-            field.error(format!("the load {} has no line `load` before this one; {advice}", quoted(&name)))
+            field.error(format!("the workload {} is not declared by an earlier `load` line; {advice}", quoted(&name)))
         })?;
         let client = fields.maybe("client", |field| field.within(0..=u16::MAX.into()))?;
         Ok(ClientId::new(*load, client.unwrap_or(0)))

@@ -23,7 +23,7 @@ pub fn transaction(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     };
     let named = reader.transaction(fields, name)?;
     if std::mem::replace(&mut named.is_described, true) {
-        return Err(name.error("a transaction of this name has a line already"));
+        return Err(name.error("a transaction with this name is already declared"));
     }
     let transaction = &mut named.item;
     transaction.load = client.load;
@@ -55,7 +55,7 @@ pub fn offset(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         found: found.transpose()?,
     };
     match reader.transaction(fields, fields.need("transaction")?)?.item.bookmark.replace(bookmark) {
-        Some(_) => Err(fields.error("this transaction has a line `transaction_offset` already")),
+        Some(_) => Err(fields.error("this transaction already has a `transaction_offset` line")),
         None => Ok(()),
     }
 }

@@ -4,7 +4,7 @@ use protocol::ErrorCode;
 
 check::rules! {
     /// Applies to the rarely used admin requests. Released fingerprints have this name for it.
-    pub RARE_ERROR = "api-conduct/unnamed", "a rare request does not get its error";
+    pub RARE_ERROR = "api-conduct/unnamed", "a rarely used admin request did not return the expected error code";
 }
 
 /// The error code of a response, and the permitted ones. `None` if there is nothing more to check.

@@ -21,8 +21,9 @@ use crate::topics::{TIMEOUT_MS, Topic};
 use crate::verdict::{COMMITTED, Unless, default, demand, same};
 
 check::rules! {
-    SESSION_NAME = "api-conduct/session-name", "a session keeps a name that no topic can have";
-    DELETE_ALL_RECORDS = "api-conduct/delete-all-records", "a deletion of all records leaves one";
+    SESSION_NAME = "api-conduct/session-name", "a broker created a fetch session for an invalid topic name";
+    DELETE_ALL_RECORDS = "api-conduct/delete-all-records",
+        "DeleteRecords up to the high watermark left a record in the log";
 }
 
 /// A batch of one record with so many zeros.
@@ -122,7 +123,7 @@ pub async fn delete_all(caller: &mut Caller, topic: &Topic) -> Outcome {
     caller.expect(deleted.error_code, &[E::None], RARE_ERROR)?;
     let start = deleted.low_watermark;
     let offset = written.base_offset;
-    let verdict = demand(start > offset, DELETE_ALL_RECORDS, format_args!("a start above {offset}"));
+    let verdict = demand(start > offset, DELETE_ALL_RECORDS, format_args!("a log start offset above {offset}"));
     caller.judge(verdict.unless(COMMITTED, since).or_after(&[Excuse::NewLeader]));
     None
 }

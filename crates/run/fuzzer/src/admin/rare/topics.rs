@@ -22,7 +22,7 @@ use crate::topics::{TIMEOUT_MS, Topic, creatable, placed, replicas};
 use crate::verdict::{default, same};
 
 check::rules! {
-    PAGE_SIZE = "api-conduct/page-size", "a page that is not the last one is not full";
+    PAGE_SIZE = "api-conduct/page-size", "a DescribeTopicPartitions page is not full although more pages follow";
 }
 
 /// The most records of one request to the controller.

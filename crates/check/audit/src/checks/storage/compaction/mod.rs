@@ -44,18 +44,23 @@ use crate::model::Model;
 use crate::run_end::{HostDisk, RunEnd};
 
 check::rules! {
-    ABOVE_HIGH_WATERMARK = "compaction-keeps-last/above-high-watermark", "a log was compacted above the high watermark", tags: [DataLoss];
-    MARKER_EXPIRES = "tombstones/marker-expires", "compaction has begun to expire the marker of a transaction whose records are left", tags: [Transaction];
-    OLD_VALUE_LEFT = "tombstones/old-value-left", "compaction has left the old value of a deleted key", tags: [DataLoss];
-    REPLACED_RECORD_LEFT = "compaction-keeps-last/replaced-record-left", "compaction has left a record that a later one replaces";
+    ABOVE_HIGH_WATERMARK = "compaction-keeps-last/above-high-watermark",
+        "a log was compacted above the high watermark", tags: [DataLoss];
+    MARKER_EXPIRES = "tombstones/marker-expires",
+        "compaction set a delete horizon on a transaction marker whose records still exist", tags: [Transaction];
+    OLD_VALUE_LEFT = "tombstones/old-value-left",
+        "compaction left an old value of a deleted key in the log", tags: [DataLoss];
+    REPLACED_RECORD_LEFT = "compaction-keeps-last/replaced-record-left",
+        "compaction kept a record although a later record has the same key";
 }
 
 check::reasons! {
-    /// Used by C-CMP-TOMB. Covers one marker that has a delete horizon and stands behind records of its transaction.
-    /// This replica must have copied the marker after a cleaning had passed it, to its present disk or to the disk of
-    /// its duplicate broker. A cleaning by a superseded process counts once that process leads or is the node again.
-    /// Tested by `cleaner_forgets_between_segments`.
-    COPIED_LATE: ByDesign = "marker-copied-late", "a replica copied the marker when it may have been compacted";
+    /// Used by `tombstones`. Covers one marker that has a delete horizon and follows records of its transaction. This
+    /// replica must have copied the marker after a cleaner pass had passed it, to its current disk or to the disk of
+    /// its duplicate broker. A cleaner pass by a superseded process counts once that process leads or is the node
+    /// again. Tested by `cleaner_forgets_between_segments`.
+    COPIED_LATE: ByDesign = "marker-copied-late",
+        "the transaction marker may have been compacted before the replica fetched it";
 }
 
 /// The file in which a broker says up to where its logs are clean.

@@ -31,12 +31,16 @@ use crate::known;
 use crate::run_end::HostDisk;
 
 check::rules! {
-    EPOCH_OF_BATCH = "epoch-cache-sound/epoch-of-batch", "a batch was appended with an epoch that its log does not allow";
-    START_OF_EPOCH = "epoch-cache-sound/start-of-epoch", "a leader's epoch does not begin at the end of its log, or is not the highest";
-    END_OF_EPOCH = "epoch-cache-sound/end-of-epoch", "a leader reports a wrong end of an epoch";
-    ENDLESS_TRUNCATION = "epoch-cache-sound/endless-truncation", "a follower truncates again and again, and cuts nothing";
-    FILE_UNREADABLE = "epoch-cache-sound/file-unreadable", "a file of leader epochs is no such file";
-    FILE_DIFFERS = "epoch-cache-sound/file-differs", "a file of leader epochs does not match its log, and recovery would not correct it";
+    EPOCH_OF_BATCH = "epoch-cache-sound/epoch-of-batch",
+        "a batch was appended with a leader epoch that is invalid at that point in the log";
+    START_OF_EPOCH = "epoch-cache-sound/start-of-epoch",
+        "a new leader epoch does not start at the log end offset, or is not the highest epoch";
+    END_OF_EPOCH = "epoch-cache-sound/end-of-epoch", "a leader reported the wrong end offset for a leader epoch";
+    ENDLESS_TRUNCATION = "epoch-cache-sound/endless-truncation",
+        "a follower is stuck in a truncation loop that removes no records";
+    FILE_UNREADABLE = "epoch-cache-sound/file-unreadable", "cannot parse leader-epoch-checkpoint";
+    FILE_DIFFERS = "epoch-cache-sound/file-differs",
+        "leader-epoch-checkpoint does not match the log, and log recovery would not fix it";
 }
 
 const POINTS: &str = "recovery-point-offset-checkpoint";
@@ -44,15 +48,15 @@ const POINTS: &str = "recovery-point-offset-checkpoint";
 /// Why a file is no list of leader epochs.
 #[derive(Debug, thiserror::Error)]
 enum EpochFileError {
-    #[error("it is not a text")]
+    #[error("the file is not text")]
     NotText,
-    #[error("it has another version")]
+    #[error("the file has an unknown version")]
     OtherVersion,
-    #[error("it does not say how many epochs it has")]
+    #[error("the entry count is missing")]
     NoCount,
-    #[error("line `{line}`")]
+    #[error("invalid line `{line}`")]
     BadLine { line: String },
-    #[error("it has {found} epochs and says {stated}")]
+    #[error("expected {stated} entries, found {found}")]
     WrongCount { found: usize, stated: usize },
     #[error("epoch {epoch} at {start} is followed by {next_epoch} at {next_start}")]
     OutOfOrder { epoch: LeaderEpoch, start: Offset, next_epoch: LeaderEpoch, next_start: Offset },
@@ -161,7 +165,7 @@ impl Epochs {
             self.tally.judged += 1;
         }
         let contradiction = if epoch < before {
-            format!("the batch before it is of epoch {before}")
+            format!("the previous batch has epoch {before}")
         } else if epoch > role && !role.is_none() {
             format!("the replica's epoch is {role}")
         } else {
@@ -391,7 +395,7 @@ fn contradiction(entries: &Entries, log: &ReplicaLog) -> Option<String> {
         let said = entries.get(place).filter(|(_, start)| *start <= batch.base).map(|(epoch, _)| *epoch);
         if said != Some(batch.epoch) {
             let said = said.map_or("none".to_owned(), |epoch| epoch.to_string());
-            return Some(format!("offset {} is of epoch {}, the file says {said}", batch.base.0, batch.epoch));
+            return Some(format!("offset {} has epoch {}, but the file says {said}", batch.base.0, batch.epoch));
         }
     }
     if log.compacted {
@@ -403,7 +407,7 @@ fn contradiction(entries: &Entries, log: &ReplicaLog) -> Option<String> {
     };
     let stray = entries.iter().find(|(epoch, start)| *start > log.first && !begins(*epoch, *start));
     stray.map(|(epoch, start)| {
-        format!("the file says that epoch {epoch} begins at {}, but no batch of it does", start.0)
+        format!("the file says that epoch {epoch} starts at {}, but no batch with that epoch starts there", start.0)
     })
 }
 

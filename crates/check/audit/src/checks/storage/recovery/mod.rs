@@ -41,27 +41,34 @@ use crate::model::Model;
 use crate::run_end::{HostDisk, RunEnd};
 
 check::rules! {
-    GAP = "recovery-sound/gap", "a log has a gap that compaction has not passed", tags: [DataLoss];
-    LOG_START = "recovery-sound/log-start", "a log does not begin where its disk says";
-    LONGEST_PREFIX = "recovery-sound/longest-prefix", "a recovered log is not the longest valid prefix of what its disk held", tags: [DataLoss];
-    FSYNCED_BYTES = "recovery-sound/fsynced-bytes", "a recovered log lacks bytes that were fsynced", tags: [DataLoss];
-    PRODUCERS = "recovery-sound/producers", "a broker's producers are not those of its log";
-    LAST_BATCH_OF_PRODUCER = "recovery-sound/last-batch-of-producer", "a compacted log lacks the last batch of a producer";
-    TRAILING_BYTES = "recovery-sound/trailing-bytes", "a log holds bytes behind its last valid batch at the end";
-    SEQUENCE_IN_LOG = "recovery-sound/sequence-in-log", "a log holds a batch of a producer that does not follow the one before", tags: [DataLoss];
-    PRODUCER_SNAPSHOT = "recovery-sound/producer-snapshot", "a snapshot of producers is not what its log says";
-    INDEX = "recovery-sound/index", "an index gives another result than a scan of its segment";
-    REPLICAS_DIFFER = "recovery-sound/replicas-differ", "two replicas differ before a batch that both hold", tags: [DataLoss];
+    GAP = "recovery-sound/gap", "a log has an offset gap in a range that was never compacted", tags: [DataLoss];
+    LOG_START = "recovery-sound/log-start", "a recovered log start offset does not match the files on disk";
+    LONGEST_PREFIX = "recovery-sound/longest-prefix",
+        "log recovery did not keep exactly the longest valid prefix of the log on disk", tags: [DataLoss];
+    FSYNCED_BYTES = "recovery-sound/fsynced-bytes", "log recovery lost data that had been fsynced", tags: [DataLoss];
+    PRODUCERS = "recovery-sound/producers", "a broker's producer state does not match its log";
+    LAST_BATCH_OF_PRODUCER = "recovery-sound/last-batch-of-producer",
+        "compaction removed the last batch of an active producer";
+    TRAILING_BYTES = "recovery-sound/trailing-bytes",
+        "a log has trailing bytes after its last valid batch at the end of the run";
+    SEQUENCE_IN_LOG = "recovery-sound/sequence-in-log",
+        "a log contains a batch whose sequence number does not follow the producer's last batch", tags: [DataLoss];
+    PRODUCER_SNAPSHOT = "recovery-sound/producer-snapshot", "a producer state snapshot does not match the log";
+    INDEX = "recovery-sound/index", "an index file does not match its log segment";
+    REPLICAS_DIFFER = "recovery-sound/replicas-differ",
+        "two replicas share a batch, but their logs differ before that batch", tags: [DataLoss];
 }
 
 check::reasons! {
-    /// Used by C-DISK. Covers one gap in the offsets of a topic that the scenario does not declare. A gap that reaches
-    /// above the cleaned offset of its partition fails the check, and so do sequence numbers of a producer that skip
-    /// there.
-    CLEANED: ByDesign = "gap-in-program-topic", "compaction had passed the gap in a topic that a program created";
-    /// Used by C-DISK. Covers a producer's state, sequence or last batch that is missing. The producer must have
-    /// expired behind that batch. Tested by `producers_expire_at_start`.
-    PRODUCER_EXPIRED_ON_REPLICA: ByDesign = "producer-expired-on-replica", "the producer had expired on a replica";
+    /// Used by `recovery-sound`. Covers one gap in the offsets of a topic that the scenario does not declare. A gap
+    /// that reaches above the cleaned offset of its partition fails the check, and so do sequence numbers of a producer
+    /// that skip there.
+    CLEANED: ByDesign = "gap-in-program-topic",
+        "the offset gap is in a compacted range of a topic that a program under test created";
+    /// Used by `recovery-sound`. Covers a producer's state, sequence or last batch that is missing. The producer must
+    /// have expired after that batch. Tested by `producers_expire_at_start`.
+    PRODUCER_EXPIRED_ON_REPLICA: ByDesign = "producer-expired-on-replica",
+        "the producer's state had expired on a replica";
 }
 
 /// What is known about one partition's log on one node.
@@ -191,7 +198,7 @@ impl RecoverySound {
                 Violation::of(LONGEST_PREFIX)
                     .with("log", format!("{partition} on {}", event.host))
                     .with("on disk", format!("offsets {} to {}", first.0, found.0))
-                    .with("behind them", stray.unwrap_or_else(|| "nothing".to_owned()))
+                    .with("followed by", stray.unwrap_or_else(|| "nothing".to_owned()))
                     .with("recovered", format!("up to {}", end.0))
                     .at(event)
             });
