@@ -5,9 +5,11 @@ use std::cell::RefCell;
 use std::fmt;
 use std::ops::RangeInclusive;
 
+use collections::SortedMap;
 use protocol::Offset;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::error::{ReadError, quoted, suggestion};
@@ -80,6 +82,20 @@ impl<'a> Fields<'a> {
 
     pub fn error(&self, problem: impl Into<String>) -> ReadError {
         self.line.error(problem)
+    }
+
+    /// The values by field name, without `null` values and custom fields.
+    pub fn values(&self) -> Read<SortedMap<String, Value>> {
+        let mut values = SortedMap::new();
+        for (key, json) in self.fields.iter().filter(|(key, _)| !key.0.starts_with('_')) {
+            let field = Field { json: json.get(), ..self.line };
+            let value: Value =
+                serde_json::from_str(json.get()).map_err(|_| field.error("this value is out of range"))?;
+            if !value.is_null() && values.insert(key.0.to_string(), value).is_some() {
+                return Err(field.error(format!("duplicate field {}", quoted(&key.0))));
+            }
+        }
+        Ok(values)
     }
 
     /// A field that may be `null`.

@@ -77,6 +77,28 @@ fn the_files_of_several_clients_are_put_in_the_order_of_time() {
 }
 
 #[test]
+fn concatenated_files_may_repeat_their_declarations() {
+    let reordered = r#"{"partitions":2,"name":"orders","type":"topic","replicas":null,"_pid":7}"#;
+    let repeated = read(file(&[HEAD, SEND, HEAD, reordered]).as_bytes()).unwrap();
+    assert_eq!(written(&repeated), written(&read(file(&[SEND]).as_bytes()).unwrap()));
+}
+
+#[test]
+fn a_conflicting_declaration_is_reported_with_both_lines() {
+    let with = |from: &str, to: &str| refusal(file(&[&HEAD.replace(from, to)]));
+    assert_eq!(
+        with("2}", "3}"),
+        "line 5, column 1: this `topic` line conflicts with line 2: `partitions` is `3` here and `2` there; \
+         repeated declarations must match"
+    );
+    assert!(with("1}", r#"1, "elr": true}"#).contains("line 1: `elr` is `true` here and not set there"));
+    assert!(with(r#", "partitions": 2"#, "").contains("line 2: `partitions` is not set here"));
+    assert!(with(r#""app""#, r#""app", "idempotent": true"#).contains("`load` line conflicts with line 3"));
+    assert!(with("2}", r#"3, "partitions": 2}"#).ends_with("duplicate field `partitions`"));
+    assert!(refusal(file(&[]).repeat(2)).contains("a history has one `end` line"));
+}
+
+#[test]
 fn other_spellings_give_the_same_history() {
     let clean = file(&[SEND]);
     let same =
@@ -153,20 +175,20 @@ fn a_mistake_is_named_with_its_place_and_a_suggestion() {
     );
     assert!(
         with("6}", r#"6, "ofset": 1}"#)
-            .ends_with("unknown field `ofset` (your own begin with `_`); did you mean `offset`?")
+            .ends_with("unknown field `ofset` (custom fields must start with `_`); did you mean `offset`?")
     );
-    assert!(with("6}", r#"6, "value": 8}"#).ends_with("`value` is there twice"));
-    assert!(with("orders", "order").starts_with("line 4, column 42: the topic `order` has no line `topic`"));
+    assert!(with("6}", r#"6, "value": 8}"#).ends_with("duplicate field `value`"));
+    assert!(with("orders", "order").starts_with("line 4, column 42: the topic `order` is not declared"));
     assert!(with("6}", r#"6, "partition": 2}"#).ends_with("`partition` must be a whole number from 0 to 1, not `2`"));
     assert!(with("5,", r#""soon","#).contains("`sent_ns` must be a number of nanoseconds"));
     assert!(with("5,", r#""NaN","#).contains("`sent_ns` must be a number of nanoseconds"));
     assert!(with("6}", "-1}").ends_with("`done_ns` is -1; if there is no such time, write `null`"));
-    assert!(with(r#"5, "done_ns": 6"#, r#"-4e18, "done_ns": 4e18"#).contains("those of one clock"));
+    assert!(with(r#"5, "done_ns": 6"#, r#"-4e18, "done_ns": 4e18"#).contains("the same clock"));
     assert!(with(r#""unknown""#, r#""ok", "offset": 0, "partition": -1"#).ends_with("from 0 to 1, not `-1`"));
     assert!(with("unknown", "ok").ends_with("this line needs `offset`"));
-    assert!(with("6}", r#"6, "transaction": "t"}"#).ends_with(r#"the transaction "t" has no line `transaction`"#));
+    assert!(with("6}", r#"6, "transaction": "t"}"#).ends_with(r#"the transaction "t" has no `transaction` line"#));
     assert!(with("6}", "6,}").starts_with("line 4, column 113: trailing comma"));
-    assert!(refusal(file(&[SEND, SEND])).contains("line 4 has sent this value already"));
+    assert!(refusal(file(&[SEND, SEND])).contains("line 4 already sent this value"));
 }
 
 #[test]
@@ -176,10 +198,10 @@ fn a_file_that_is_cut_or_in_another_encoding_is_refused() {
         refusal(&clean[..end]);
     }
     assert!(refusal(format!("{HEAD}{SEND}\n")).contains("may be cut off"));
-    assert!(refusal(format!("{clean}{SEND}")).contains("behind the line `end`"));
+    assert!(refusal(format!("{clean}{SEND}")).contains("follows the `end` line"));
     assert!(refusal(SEND).contains("a history begins with"));
     assert!(refusal(clean.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).contains("UTF-16"));
-    assert!(refusal(b"{\"type\": \"caf\xe9\"}").starts_with("line 1, column 14: this is not UTF-8"));
+    assert!(refusal(b"{\"type\": \"caf\xe9\"}").starts_with("line 1, column 14: invalid UTF-8"));
     assert!(refusal([0x1f, 0x8b, 8]).contains("compressed"));
     assert!(refusal(vec![b' '; 17 << 20]).contains("longer than 16 MiB"));
 }
@@ -204,5 +226,5 @@ fn a_read_back_that_contradicts_itself_is_refused() {
     let record = line(r#""type": "record", "offset": 2, "value": 7"#);
     assert!(refusal(file(&[&range(3, 2)])).contains("`end` must be at least `start`"));
     assert!(refusal(file(&[&range(0, 2), &record])).contains("at offset 2, outside"));
-    assert!(refusal(file(&[&record])).contains("orders/0 has no line `read_back`"));
+    assert!(refusal(file(&[&record])).contains("orders/0 has no `read_back` line"));
 }

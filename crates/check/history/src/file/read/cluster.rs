@@ -6,7 +6,6 @@ use protocol::{NodeId, TopicPartition};
 use super::state::{End, Reader, any_partition};
 use crate::clients::{GroupInfo, LoadInfo};
 use crate::ending::{Loss, Stuck, StuckClass};
-use crate::file::error::quoted;
 use crate::file::fields::{Field, Fields, Read};
 use crate::file::words::{CLASSES, KEEPS, PROTOCOLS, VERSION};
 use crate::run::Recovery;
@@ -37,17 +36,14 @@ pub fn header(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 }
 
 pub fn topic(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
-    let field = fields.need("name")?;
-    let name = field.text()?;
+    let name = fields.need("name")?.text()?;
     let first = u32::try_from(reader.history.partitions.len()).expect("the limit");
     let count: u32 = fields.need("partitions")?.within(1..=PARTITIONS_MAX.into())?;
     if first + count > PARTITIONS_MAX {
         return Err(fields.error(format!("a history may have at most {PARTITIONS_MAX} partitions in total")));
     }
     let topic = protocol::Str::from(&*name);
-    if reader.topics.insert(topic.clone(), (first, count)).is_some() {
-        return Err(field.error(format!("the topic {} has a line already", quoted(&name))));
-    }
+    reader.topics.insert(topic.clone(), (first, count));
     let partitions = count.cast_signed();
     let is_deleted = fields.flag("deleted")?;
     reader.history.partitions.extend((0..partitions).map(|partition| TopicPartition::new(topic.clone(), partition)));
@@ -71,12 +67,10 @@ pub fn topic(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 }
 
 pub fn load(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
-    let field = fields.need("name")?;
-    let name = field.text()?.into_owned();
-    let index = u16::try_from(reader.history.loads.len()).map_err(|_| fields.error("a history may declare at most 65536 workloads"))?;
-    if reader.loads.insert(name.clone(), index).is_some() {
-        return Err(field.error(format!("the load {} has a line already", quoted(&name))));
-    }
+    let name = fields.need("name")?.text()?.into_owned();
+    let index = u16::try_from(reader.history.loads.len())
+        .map_err(|_| fields.error("a history may declare at most 65536 workloads"))?;
+    reader.loads.insert(name.clone(), index);
     let topic = fields.maybe("topic", |field| reader.topic(field).and(field.text()))?;
     let is_modern = fields.maybe("group_protocol", |field| field.word(&PROTOCOLS))?.unwrap_or(false);
     let session_ms: Option<u64> = fields.maybe("session_ms", |field| field.within(0..=i32::MAX.into()))?;

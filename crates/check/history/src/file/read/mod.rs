@@ -2,6 +2,7 @@
 
 mod cluster;
 mod coordinators;
+mod declarations;
 mod groups;
 mod logs;
 mod order;
@@ -95,7 +96,6 @@ fn lines(input: &mut dyn BufRead) -> Read<Run<'static>> {
         if !line.is_empty() {
             let fields = Fields::parse(number, line)?;
             take(&mut reader, &fields)?;
-            fields.finish()?;
         }
         bytes.clear();
     }
@@ -118,9 +118,7 @@ fn text(number: u64, bytes: &[u8]) -> Read<&str> {
             refuse("the file is UTF-16 or UTF-32; save it as UTF-8")
         }
         [0x1f, 0x8b, ..] | [0x28, 0xb5, 0x2f, 0xfd, ..] => refuse("the file is compressed; decompress it first"),
-        _ if bytes.len() as u64 > LINE_MAX => {
-            refuse("the line is longer than 16 MiB; write one JSON object per line")
-        }
+        _ if bytes.len() as u64 > LINE_MAX => refuse("the line is longer than 16 MiB; write one JSON object per line"),
         _ => match str::from_utf8(bytes) {
             Ok(text) => Ok(text.trim_start_matches('\u{feff}').trim_end()),
             Err(error) => {
@@ -136,11 +134,18 @@ fn text(number: u64, bytes: &[u8]) -> Read<&str> {
 }
 
 fn take(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
-    let is_header = fields.maybe("type", |kind| kind.label())?.is_some_and(|kind| kind == "history");
-    match (reader.has_begun, is_header) {
-        (false, false) => Err(fields.error(FIRST_LINE)),
-        (true, true) => Err(fields.error("a second history begins here; a file has one")),
-        _ if reader.end.is_some() => Err(fields.error("this line follows the `end` line; a history must have exactly one `end` line, as its last line")),
-        _ => fields.need("type")?.word(TYPES)?(reader, fields),
+    let kind = fields.maybe("type", |kind| kind.label())?.unwrap_or_default();
+    if !reader.has_begun && kind != "history" {
+        return Err(fields.error(FIRST_LINE));
     }
+    if reader.end.is_some() {
+        return Err(fields.error("this line follows the `end` line; a history has one `end` line, which must be last"));
+    }
+
+    let is_repeated = reader.declarations.record(&kind, fields)?;
+    if is_repeated {
+        return Ok(());
+    }
+    fields.need("type")?.word(TYPES)?(reader, fields)?;
+    fields.finish()
 }

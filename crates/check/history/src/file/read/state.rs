@@ -3,6 +3,7 @@
 use collections::SortedMap;
 use protocol::{Str, TopicPartition};
 
+use super::declarations::Declarations;
 use crate::clients::{History, Transaction};
 use crate::file::error::{quoted, suggestion};
 use crate::file::fields::{Field, Fields, Read, ZERO_NS};
@@ -20,6 +21,7 @@ pub struct Reader {
     pub sends: Vec<Send>,
     pub reads: Vec<crate::reads::Read>,
     pub has_begun: bool,
+    pub declarations: Declarations,
     pub end: Option<End>,
     /// The index of each topic's first partition, and the number of its partitions.
     pub topics: SortedMap<Str, (u32, u32)>,
