@@ -51,6 +51,8 @@ fn gone(run: &Run<'_>, send: SendRef<'_>, offset: Offset, found: Option<Value>) 
         (None, None) => "together with its topic, which the scenario did not delete".to_owned(),
     };
     let mut violation = Violation::of(GONE)
+        .about_offsets([offset])
+        .about_times([send.done_ns])
         .with(
             "record",
             format!(
@@ -72,6 +74,8 @@ fn deleted_early(run: &Run<'_>, send: SendRef<'_>, offset: Offset, at: Time) -> 
     let limits = [("retention.ms", kept.ms), ("retention.bytes", kept.bytes)].into_iter();
     let limits: Vec<String> = limits.filter_map(|(name, limit)| Some(format!("{name}={}", limit?))).collect();
     let mut violation = Violation::of(DELETED_EARLY)
+        .about_offsets([offset])
+        .about_times([send.sent_ns])
         .with("record", format!("{} offset {}, sent at {}", send.partition, offset.0, Seconds(send.sent_ns)))
         .with("deleted", format!("by {}", Seconds(at.0)))
         .with("kept", if limits.is_empty() { "for the whole run".to_owned() } else { limits.join(", ") });

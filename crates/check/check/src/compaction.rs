@@ -132,6 +132,8 @@ impl<'a> Judge<'a> {
                     |(at, other)| format!("only {} at offset {}", run.show(Value::Of(other)), at.0),
                 );
                 let mut violation = Violation::of(rule)
+                    .about_offsets([offset])
+                    .about_offsets(there.map(|(at, _)| at))
                     .with(
                         "record",
                         format!(

@@ -96,6 +96,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 fn twice(run: &Run<'_>, send: SendRef<'_>, partition: &TopicPartition, first: Offset, second: Offset) -> Violation {
     let whose = if send.acks == 0 { "sent with acks=0" } else { "from an idempotent producer" };
     let mut violation = Violation::of(WRITTEN_TWICE)
+        .about_times([send.sent_ns])
         .naming(whose)
         .with(
             "record",

@@ -89,7 +89,7 @@ fn the_loss_of_a_copy_exempts_only_where_elections_are_unknown() {
     fixture.run.losses.push(Loss { node: NodeId(1), partition: orders(), from: Offset(0), to: Offset(1), at_ns: 5 });
     assert_eq!(fixture.outcome("C-ACK"), None);
     fixture.run.log_facts.to_mut().are_complete = false;
-    assert_eq!(fixture.judge("C-ACK"), Judgement::NothingToJudge { why: "every item was excused".to_owned() });
+    assert_eq!(fixture.judge("C-ACK"), Judgement::NothingToJudge { why: "every item was exempt".to_owned() });
 }
 
 #[test]

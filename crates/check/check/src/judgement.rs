@@ -7,6 +7,7 @@ use std::sync::Arc;
 use collections::StableSort;
 use protocol::{Offset, TopicPartition};
 
+use crate::clue::is_shown;
 use crate::rule::Rule;
 
 /// The label of the evidence line that holds the name of the violated [`Rule`]. Users construct [`Violation`] and the
@@ -91,10 +92,10 @@ impl Violation {
         self.evidence.iter().find(|(label, _)| *label == RULE_LABEL).map_or("", |(_, name)| name)
     }
 
-    /// The evidence without the rule's name.
+    /// The evidence without the rule's name and the clues.
     #[doc(hidden)]
     pub fn details(&self) -> impl Iterator<Item = &(&'static str, String)> {
-        self.evidence.iter().filter(|(label, _)| *label != RULE_LABEL)
+        self.evidence.iter().filter(|(label, _)| is_shown(label))
     }
 
     /// A violation that has only its claim yet.
@@ -120,13 +121,20 @@ impl Violation {
         self.at_ns = Some(line.at_ns);
         self.partition = self.partition.or_else(|| event.partition());
         self.story.push(line);
-        self
+        match event.written_record() {
+            Some((partition, offset)) => self.about_record(&partition, offset),
+            None => self,
+        }
     }
 
     /// Adds a line with the place of a record, whose partition the failure timeline is then about.
     #[must_use]
     pub fn with_place(mut self, label: &'static str, (partition, offset): (&TopicPartition, Offset)) -> Self {
         self.partition = Some(partition.clone());
+        // A user's violation keeps exactly the lines that the user gave it.
+        if !self.rule_name().is_empty() {
+            self = self.about_record(partition, offset);
+        }
         self.with(label, format!("{partition} offset {}", offset.0))
     }
 
@@ -134,8 +142,8 @@ impl Violation {
     #[must_use]
     pub fn with(mut self, label: &'static str, text: impl Into<String>) -> Self {
         self.evidence.push((label, text.into()));
-        // The rule's name stays last, so that it does not shift the other lines.
-        self.evidence.stable_sort_by_key(|(label, _)| *label == RULE_LABEL);
+        // The clues and the rule's name stay last, so that they do not shift the other lines.
+        self.evidence.stable_sort_by_key(|(label, _)| (!is_shown(label), *label == RULE_LABEL));
         self
     }
 }
@@ -162,6 +170,12 @@ pub trait Event {
 
     /// The partition that it is about.
     fn partition(&self) -> Option<TopicPartition>;
+
+    /// The first record that the event wrote.
+    #[doc(hidden)]
+    fn written_record(&self) -> Option<(TopicPartition, Offset)> {
+        None
+    }
 }
 
 impl<T: Deref<Target: Event>> Event for T {
@@ -171,5 +185,9 @@ impl<T: Deref<Target: Event>> Event for T {
 
     fn partition(&self) -> Option<TopicPartition> {
         (**self).partition()
+    }
+
+    fn written_record(&self) -> Option<(TopicPartition, Offset)> {
+        (**self).written_record()
     }
 }

@@ -56,6 +56,7 @@ pub fn judge_with<'a>(
         let Some(ShownEnd { epoch, at, end }) = higher else { continue };
         tally.violation_unless(exemption, || {
             let mut violation = Violation::of(FOR_CLIENTS)
+                .about_times([at.0, response.at_ns, response.asked_ns])
                 .with("shown", format!("{} at {} in epoch {epoch}", end.0, Seconds(at.0)))
                 .with(
                     "then",

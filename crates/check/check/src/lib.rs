@@ -20,6 +20,7 @@
 pub mod acknowledged;
 pub mod age;
 pub mod catalog;
+pub mod clue;
 pub mod compaction;
 pub mod duplicates;
 pub mod fate;

@@ -45,6 +45,13 @@ enum Sighting {
 }
 
 impl Sighting {
+    const fn read_ns(self) -> Option<u64> {
+        match self {
+            Self::Read { at } => Some(at.0),
+            Self::Acknowledged | Self::ReadBack => None,
+        }
+    }
+
     fn shown(self) -> String {
         match self {
             Self::Acknowledged => "an acknowledgement".to_owned(),
@@ -113,6 +120,8 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             }
             tally.violation_unless(lost(known).or_else(|| lost(value)), || {
                 let mut violation = Violation::of(TWO_RECORDS)
+                    .about_offsets([offset])
+                    .about_times([where_from, source].into_iter().filter_map(Sighting::read_ns))
                     .with("offset", format!("{partition} offset {}", offset.0))
                     .with("first", format!("{} by {}", run.show(known), where_from.shown()))
                     .with("then", format!("{} by {}", run.show(value), source.shown()));
@@ -177,6 +186,7 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         tally.violation_unless(exemption, || {
             let rule = if read.offset <= before { STEP_BACK } else { GAP };
             let mut violation = Violation::of(rule)
+                .about_gap(before.plus(1)..read.offset)
                 .with("reader", run.history.client(read.load, read.client))
                 .with("offsets", format!("{partition}: {} after {}", read.offset.0, before.0));
             violation.partition = Some(partition.clone());
@@ -231,6 +241,7 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             let is_of_program = value == Value::Foreign && run.log_facts.of(partition).is_of_program(offset);
             tally.violation_unless(is_of_program.then_some(SENT_BY_PROGRAM), || {
                 let mut violation = Violation::of(FORBIDDEN_RECORD)
+                    .about_offsets([offset])
                     .with("record", format!("{partition} offset {}: {}", offset.0, run.show(value)))
                     .with("why", why);
                 violation.partition = Some(partition.clone());

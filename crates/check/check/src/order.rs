@@ -104,6 +104,8 @@ fn out_of_order(run: &Run<'_>, first: (SendRef<'_>, Offset), then: (SendRef<'_>,
         format!("at {}, {seen} at offset {}", Seconds(send.sent_ns), offset.0)
     };
     let mut violation = Violation::of(OTHER_ORDER)
+        .about_offsets([first.1, then.1])
+        .about_times([first.0.sent_ns, then.0.sent_ns])
         .with("producer", format!("{} to {}", run.history.client(first.0.load, first.0.client), first.0.partition))
         .with("first sent", line(first))
         .with("then sent", line(then));

@@ -147,9 +147,10 @@ fn not_recovered(
 ) -> Violation {
     let healed = Seconds(recovery.healed_ns);
     let bound = Seconds(recovery.bound_ns);
-    let mut violation = Violation::of(NO_RECOVERY)
-        .with("stuck", format!("{partition} {problem}"))
-        .with("bound", format!("faults ended at {healed}, recovery limit {bound:.1}, run ended at {}", Seconds(run.ended_ns)));
+    let mut violation = Violation::of(NO_RECOVERY).with("stuck", format!("{partition} {problem}")).with(
+        "bound",
+        format!("faults ended at {healed}, recovery limit {bound:.1}, run ended at {}", Seconds(run.ended_ns)),
+    );
     violation.evidence.extend(stuck.map(|stuck| ("class", format!("{}: {}", stuck.class, stuck.why))));
     violation.partition = Some(partition.clone());
     violation
@@ -183,6 +184,8 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload
                 outcome => outcome.to_string(),
             };
             let mut violation = Violation::of(LATE_ACKNOWLEDGEMENT)
+                .about_times([send.intended_ns])
+                .about_times(matches!(send.outcome, SendOutcome::Ok(_)).then_some(send.done_ns))
                 .with("record", format!("{}, scheduled at {}: {became}", send.partition, Seconds(send.intended_ns)))
                 .with("bound", format!("{:.1}", Seconds(nanos(bound))));
             violation.partition = Some(send.partition.clone());
@@ -200,7 +203,14 @@ fn check_core(core: &CoreEnd, tally: &mut Tally, overload: Overload<'_>) {
             let mut violation = Violation::of(CORE)
                 .with("stuck", stuck.partition.as_ref().map_or("the cluster".to_owned(), ToString::to_string))
                 .with("class", format!("{}: {}", stuck.class, stuck.why))
-                .with("bound", format!("faults ended at {}, recovery limit {:.1}", Seconds(core.healed_ns), Seconds(core.bound_ns)));
+                .with(
+                    "bound",
+                    format!(
+                        "faults ended at {}, recovery limit {:.1}",
+                        Seconds(core.healed_ns),
+                        Seconds(core.bound_ns)
+                    ),
+                );
             violation.partition.clone_from(&stuck.partition);
             violation.at_ns = Some(core.healed_ns + core.bound_ns);
             violation

@@ -73,6 +73,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 let exemption = exemption.or_else(|| missing(run, partition, Premise::TimestampType));
                 tally.violation_unless(exemption, || {
                     let mut violation = Violation::of(CHANGED)
+                        .about_offsets([*offset])
                         .with("record", format!("{partition} offset {}: {}", offset.0, run.show(*value)))
                         .with("given", format!("{} ms", stamped.0))
                         .with("read", format!("{} ms", time.0));
@@ -166,8 +167,10 @@ fn right_lookup(read: &PartitionRead, asked: Option<Timestamp>) -> (Offset, Time
 
 fn wrong_lookup(partition: &TopicPartition, lookup: &Lookup, right: (Offset, Timestamp)) -> Violation {
     let shown = |(offset, time): (Offset, Timestamp)| format!("offset {} with timestamp {} ms", offset.0, time.0);
-    let asked = lookup.asked.map_or_else(|| "the maximum timestamp".to_owned(), |time| format!("{} ms or later", time.0));
+    let asked =
+        lookup.asked.map_or_else(|| "the maximum timestamp".to_owned(), |time| format!("{} ms or later", time.0));
     let mut violation = Violation::of(LOOKUP)
+        .about_offsets([lookup.offset, right.0])
         .with("request", format!("{partition}: {asked}"))
         .with("returned", shown((lookup.offset, lookup.timestamp)))
         .with("right", shown(right));

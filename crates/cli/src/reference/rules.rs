@@ -8,16 +8,23 @@ use sim::catalog::{NamedRule, reasons};
 
 use super::markdown::{inline, paragraph, table};
 
-const RULES_INTRODUCTION: &str = "Each [check](docs/internals/checks.md) consists of rules. Search this page for the name or the \
-    message that a report prints. Names stay the same from release to release; messages may change. `!` marks a rule \
-    that finds a lost, changed or invented record. The message of a [program rule](docs/reference/program-checks.md) is its advice. \
-    [Protocol checks](docs/internals/checks.md) defines the terms in the details.";
+const RULES_INTRODUCTION: &str = "Each [check](docs/internals/checks.md) consists of rules. Search this page for the \
+    rule name or the message that a report prints. Rule names are stable across releases; messages may change. `!` \
+    marks a rule that detects a lost, changed or phantom record. For a \
+    [program rule](docs/reference/program-checks.md), the message is advice on how to fix the program.";
 
-const REASONS_INTRODUCTION: &str = "Use this page to look up a sentence that a report prints after `exempted`, \
-    `design` or `unjudged`. [Exemptions](docs/internals/checks.md) explains these kinds. Each heading is a stable id; in \
-    `result.json`, `reasons` maps the ids of a run to their sentences. *Tested by* names \
-    [injected bugs](docs/internals/checks.md#injected-bugs) that act only under the entry's condition. The checks find these bugs, \
-    which shows that the reason does not switch its check off.";
+const DEADLINE_TERMS: &str = "Deadlines are measured on a fault-adjusted clock, which stops while a fault holds up the \
+    node. The *reconnect time* ends 1.2 s after both brokers were unfenced, or `request.timeout.ms` plus 1.2 s after \
+    their network link was last disturbed, whichever is later. A *fetch cycle* is twice `replica.fetch.wait.max.ms`, \
+    plus the fetch backoff, plus 10 ms for each replica on the follower. A *cleaner pass* is the time needed to \
+    process the node's compacted logs three times, at the log cleaner's configured rate or at 5 MB/s.";
+
+const REASONS_INTRODUCTION: &str = "This page lists the reasons that a report prints after `exempted`, `design` or \
+    `unjudged` (not checked). [Checks](docs/internals/checks.md) explains the three kinds. Each heading is a stable \
+    id; `reasons` in `result.json` maps the ids to their sentences. The *read-back* is the final read of all \
+    partitions at the end of a run. *Tested by* lists [injected bugs](docs/internals/checks.md#injected-bugs) that \
+    are active only when the reason applies. The checks still find these bugs, which shows that the reason does not \
+    disable its check.";
 
 /// The id and the slug of each check.
 fn checks() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -25,7 +32,7 @@ fn checks() -> impl Iterator<Item = (&'static str, &'static str)> {
 }
 
 pub fn rules_page() -> String {
-    let mut page = format!("# Rules\n\n{}", paragraph(RULES_INTRODUCTION));
+    let mut page = format!("# Rules\n\n{}{}", paragraph(RULES_INTRODUCTION), paragraph(DEADLINE_TERMS));
     for (id, slug) in checks() {
         page += &format!("## {id}: `{slug}`\n\n{}", rule_table(|rule| rule.check() == slug));
     }

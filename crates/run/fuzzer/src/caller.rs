@@ -392,7 +392,11 @@ impl Caller {
         self.node = entry.node;
         self.with(|state| state.exchanges.add(entry));
         if let Some(RpcError::Decode(error)) = error {
-            self.judge(demand(false, UNDECODABLE_RESPONSE, format_args!("a valid response, but decoding failed: {error}")));
+            self.judge(demand(
+                false,
+                UNDECODABLE_RESPONSE,
+                format_args!("a valid response, but decoding failed: {error}"),
+            ));
         }
     }
 

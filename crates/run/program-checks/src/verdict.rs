@@ -17,8 +17,8 @@ use crate::{activity, links, warnings};
 /// Where a program of `simctl test` finds the brokers.
 const BOOTSTRAP: &str = "$KAFKA_BOOTSTRAP_SERVERS";
 
-const NONE_CHECKED: &str = "nothing could be checked: a program must get a record acknowledged, make progress in a group, or exit with \
-     `once = true`; reading alone is not checked";
+const NONE_CHECKED: &str = "nothing could be checked: a program must get a record acknowledged, make progress in a \
+    group, or exit with `once = true`; reading alone is not checked";
 
 /// What the checker says of the programs of a run.
 #[derive(Default)]

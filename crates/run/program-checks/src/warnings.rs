@@ -30,7 +30,10 @@ pub(crate) fn busy_machine(instances: &Instances) -> Option<String> {
     if most < Duration::from_secs(1) {
         return None;
     }
-    Some(format!("the machine was busy, and responses came {} late: run fewer tests in parallel (--jobs)", duration(most)))
+    Some(format!(
+        "the machine was busy, and responses came {} late: run fewer tests in parallel (--jobs)",
+        duration(most)
+    ))
 }
 
 fn troubles(view: ProgramView<'_>, findings: &mut Findings) {

@@ -30,7 +30,7 @@ pub(crate) fn last_words(last_lines: &str) -> String {
 
 /// `11 of 1 200 inputs`.
 pub(crate) fn share(part: usize, whole: usize, noun: &str) -> String {
-    format!("{} begun at {}", grouped(part as i64), counted(whole, noun))
+    format!("{} of {}", grouped(part as i64), counted(whole, noun))
 }
 
 /// `offset 4`, `offsets 4 to 7`.

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+pub use check::clue::Clue;
 use check::rule::name_in_check;
 use check::{CHECKS, Check, DocumentedReason, Input, Rule};
 pub use check::{ReasonKind, Tag};

@@ -184,8 +184,12 @@ impl Producers {
         }
         let whole = whole && !self.compacted;
         let stranger = known.iter().find(|known| whole && !self.last.contains_key(&known.id));
-        stranger
-            .map(|stranger| format!("the broker has producer {} in epoch {}, but the log has no batch from it", stranger.id, stranger.epoch))
+        stranger.map(|stranger| {
+            format!(
+                "the broker has producer {} in epoch {}, but the log has no batch from it",
+                stranger.id, stranger.epoch
+            )
+        })
     }
 
     /// What is wrong with a snapshot of the log up to here. A snapshot that is not whole does not count.

@@ -186,6 +186,8 @@ fn judge(run: &Run<'_>, group: &str, partition: &TopicPartition, register: Regis
             let committed = last.map(|last| format!("{} at {}", last.offset.0, Seconds(last.done_at.0)));
             let returned = response.offset.map_or("no offset".to_owned(), |offset| offset.0.to_string());
             violation
+                .about_times(last.map(|last| last.done_at.0))
+                .about_times([response.asked_at.0])
                 .with("partition", format!("{partition} of group {group}"))
                 .with("committed", committed.unwrap_or("nothing".to_owned()))
                 .with("returned", format!("{returned}, requested at {}", Seconds(response.asked_at.0)))

@@ -133,6 +133,7 @@ impl Commit<'_> {
         let by = history.host(self.step.client_id());
         let other = history.host(newer.client_id());
         let mut violation = Violation::of(OLD_GENERATION)
+            .about_times([self.sent_at.0, newer.at_ns])
             .with("group", group)
             .with("commit", format!("by {by} in generation {}, sent at {}", self.step.epoch, Seconds(self.sent_at.0)))
             .with(

@@ -49,8 +49,10 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         };
         let has_left = (step.what == GroupAct::Left).then_some(MEMBER_LEFT);
         tally.count_violation(has_left.or_else(|| obstacle_of(run, &group.name)), || {
-            let mut violation =
-                Violation::of(CLIENT_WITHOUT_PLACE).with("member", history.host(client)).with("last", why);
+            let mut violation = Violation::of(CLIENT_WITHOUT_PLACE)
+                .about_times([step.heard_ns])
+                .with("member", history.host(client))
+                .with("last", why);
             violation.at_ns = Some(step.heard_ns);
             violation
         });

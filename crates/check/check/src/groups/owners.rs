@@ -161,6 +161,7 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             tally.record_violation(|| {
                 let partition = run.history.partitions[*partition as usize].clone();
                 let mut violation = Violation::of(TWO_OWNERS)
+                    .about_times([one.from.0, two.from.0])
                     .with("partition", format!("{partition} of group {group}"))
                     .with("first", shown(&run.history, one))
                     .with("second", shown(&run.history, two));

@@ -196,6 +196,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 tally.count_violation(exemption, || {
                     let end = progress.end.0;
                     let mut violation = Violation::of(PASSED_OVER)
+                        .about_offsets([*offset, progress.end])
                         .with("record", format!("{partition} offset {}, group {group}", offset.0))
                         .with("group", format!("the group is at offset {end}, and no member received the record"));
                     violation.partition = Some(partition.clone());
@@ -219,6 +220,7 @@ fn within_logs(run: &Run<'_>, group: &str, steps: &[&GroupStep], tally: &mut Tal
         }
         tally.count_violation(legally_lost(run, partition, offset.plus(-1), 0).then_some(REPLACED), || {
             let violation = Violation::of(COMMIT_BEYOND_END)
+                .about_times([sent_at.0])
                 .with_place("committed", (partition, offset))
                 .with("group", format!("{group}, at {}", Seconds(sent_at.0)))
                 .with("end", back.end.0.to_string());

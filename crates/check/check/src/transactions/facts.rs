@@ -118,8 +118,7 @@ impl<'a> Facts<'a> {
         let upset = self.upsets[by];
         let violation = described(&self.run.history.transactions[by], violation);
         if upset == Some(UpsetBy::LateRequest) {
-            let cause =
-                "allows this with transaction.version 1: a delayed request reached this transaction. Version 2 \
+            let cause = "allows this with transaction.version 1: a delayed request reached this transaction. Version 2 \
                  prevents it (KIP-890)";
             tallies.of(Check::Hole).record_violation(|| violation.clone().with("the protocol", cause));
         }
@@ -179,5 +178,9 @@ fn described(by: &Transaction, mut violation: Violation) -> Violation {
         (id, epoch) => format!("{id} in epoch {epoch} {outcome}"),
     };
     violation.at_ns = violation.at_ns.or(by.asked_ns).or(Some(by.began_ns));
-    violation.with("transaction", format!("of {}, begun at {}", by.id, Seconds(by.began_ns))).with("producer", producer)
+    violation
+        .about_times([by.began_ns])
+        .about_times(by.committed_ns.or(by.asked_ns))
+        .with("transaction", format!("of {}, begun at {}", by.id, Seconds(by.began_ns)))
+        .with("producer", producer)
 }

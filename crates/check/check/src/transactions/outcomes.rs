@@ -128,7 +128,10 @@ fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> O
     (found != right).then(|| {
         let overwritten = shown(bookmark.overwritten);
         let violation = Violation::of(GROUP_OFFSET)
-            .with("written", format!("{} in the transaction, then {overwritten} by a non-transactional commit", bookmark.written))
+            .with(
+                "written",
+                format!("{} in the transaction, then {overwritten} by a non-transactional commit", bookmark.written),
+            )
             .with("found", format!("got {}, expected {}", shown(found), shown(right)));
         let mut partitions = history.partitions.iter().zip(&history.gone);
         let is_deleted = found.is_none() && partitions.any(|(it, gone)| *gone && *it == bookmark.partition);
@@ -159,5 +162,6 @@ fn fence(
         None => return None,
     };
     let epoch = next.producer.1;
+    let violation = violation.about_times([next.at_ns]);
     Some((violation.with("fenced", format!("by epoch {epoch} at {}", Seconds(next.at_ns))), epoch))
 }

@@ -122,6 +122,7 @@ impl Pipeline<'_> {
             return tallies.of(Check::Once).exempt(1, why);
         }
         let violation = Violation::of(COPIED_TWICE)
+            .about_times([again.began_ns])
             .with_place("record", place)
             .with("again", format!("by {} at {}", again.id, Seconds(again.began_ns)));
         let by = if self.facts.upsets[second].is_some() { second } else { first };
@@ -145,7 +146,7 @@ impl Pipeline<'_> {
                 tallies.of(Check::Once).exempt(1, why);
             } else {
                 let violation = Violation::of(COPY_WITHOUT_OFFSET).with_place("record", (partition, offset));
-                facts.record_violation(tallies, Check::Once, by, violation.with("group", &place));
+                facts.record_violation(tallies, Check::Once, by, violation.with("group", &place).about_offsets([end]));
             }
         }
         let views =
@@ -158,7 +159,10 @@ impl Pipeline<'_> {
                 .or_else(|| facts.upsets[facts.writer(*value)?.0].map(upset_reason))
                 .or_else(|| deleted_first(*offset));
             tallies.of(Check::Once).count_violation(exemption, || {
-                Violation::of(OFFSET_WITHOUT_COPY).with_place("record", (partition, *offset)).with("group", &place)
+                Violation::of(OFFSET_WITHOUT_COPY)
+                    .with_place("record", (partition, *offset))
+                    .with("group", &place)
+                    .about_offsets([end])
             });
         }
     }

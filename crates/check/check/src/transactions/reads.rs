@@ -44,8 +44,10 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
             continue;
         };
         let reader = format!("{} at {}", history.client(read.load, read.client), Seconds(read.at_ns));
-        let mut violation =
-            violation.with_place("read", (history.partition_of(read), read.offset)).with("reader", reader);
+        let mut violation = violation
+            .with_place("read", (history.partition_of(read), read.offset))
+            .with("reader", reader)
+            .about_times([read.at_ns]);
         violation.at_ns = Some(read.at_ns);
         match blame {
             Blame::Transaction(writer) => facts.record_violation(tallies, Check::Isolation, writer, violation),

@@ -187,7 +187,11 @@ impl GroupModel {
         let replaced = self.members.iter().find(|(other, old)| is_replaced(other, old)).map(|(other, _)| other.clone());
         if let Some((other, old)) = replaced.and_then(|other| self.members.remove_entry(&other)) {
             let is_held = !old.is_classic && !membership.is_classic && old.is_certain_at(membership.admitted.heard);
-            let verdict = demand(!is_held, INSTANCE_ID_TAKEN, format_args!("UNRELEASED_INSTANCE_ID, because {other} holds the instance id"));
+            let verdict = demand(
+                !is_held,
+                INSTANCE_ID_TAKEN,
+                format_args!("UNRELEASED_INSTANCE_ID, because {other} holds the instance id"),
+            );
             old.unless_moved(membership.admitted.heard, verdict)?;
             self.gone.insert(other, (membership.admitted, membership.is_durable));
         }

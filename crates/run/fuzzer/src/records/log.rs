@@ -105,7 +105,8 @@ impl Log {
         let (least, sent) = self.start;
         let most = self.deleted_below;
         demand(start <= most, RECORDS_MISSING, format_args!("a log start offset of at most {most}"))?;
-        let verdict = demand(start >= least, DELETED_RECORDS_BACK, format_args!("a log start offset of at least {least}"));
+        let verdict =
+            demand(start >= least, DELETED_RECORDS_BACK, format_args!("a log start offset of at least {least}"));
         verdict.unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::Failover], sent)
     }
 

@@ -93,8 +93,7 @@ fn taken_for_retries(view: ProgramView<'_>, findings: &mut Findings) {
         view.logs[send.log].name(),
         view.records[id].key_words()
     );
-    let story =
-        view.with_incidents(vec![view.by(send.at, send.by, "sends the record with a reused sequence number")]);
+    let story = view.with_incidents(vec![view.by(send.at, send.by, "sends the record with a reused sequence number")]);
     findings.report(SLUG, Evidence { claim, count: lost.len(), at, story }.fix(SEQUENCE_REUSED));
 }
 

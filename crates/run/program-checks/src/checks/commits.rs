@@ -71,7 +71,9 @@ pub(crate) fn foreign(view: ProgramView<'_>, findings: &mut Findings) {
     else {
         if harmless > 0 {
             let commits = counted(harmless, "commit");
-            findings.warn(format!("the program made {commits} for partitions assigned to other members; none moved an offset back"));
+            findings.warn(format!(
+                "the program made {commits} for partitions assigned to other members; none moved an offset back"
+            ));
         }
         return;
     };

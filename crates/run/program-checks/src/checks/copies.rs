@@ -59,8 +59,10 @@ impl<'a> Copies<'a> {
     pub fn of(view: ProgramView<'a>, findings: &mut Findings) -> Option<Self> {
         let Some(pipeline) = &view.subject().pipeline else {
             if view.own_sends().next().is_some() && view.is_reader() {
-                findings
-                    .unchecked("input-lost", "whether each input record has an output; set `copies` to match inputs with outputs");
+                findings.unchecked(
+                    "input-lost",
+                    "whether each input record has an output; set `copies` to match inputs with outputs",
+                );
             }
             return None;
         };

@@ -29,9 +29,10 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
             (Exit::Code(0), false) => findings.count_checked(SLUG, 1),
             // An instance without a command, whose clients come and go.
             (Exit::Code(0), true) if last_lines.is_empty() => {}
-            (_, true) => {
-                findings.mark_inconclusive(SLUG, format!("{host} did not exit in time and was stopped; raise `patience` to wait longer"))
-            }
+            (_, true) => findings.mark_inconclusive(
+                SLUG,
+                format!("{host} did not exit in time and was stopped; raise `patience` to wait longer"),
+            ),
             (_, false) => {
                 let lines: Vec<&str> = last_lines.lines().filter(|text| !text.trim().is_empty()).collect();
                 let story = lines[lines.len().saturating_sub(LINES)..].iter().map(|text| line(*at, host, shown(text)));

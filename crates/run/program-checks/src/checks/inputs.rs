@@ -78,10 +78,7 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
     let by = &pipeline.by;
     copies.note_unclear_inputs(findings, nameless, alike);
     if under_way > 0 {
-        findings.unchecked(
-            SLUG,
-            format!("{} that may still be in an intermediate topic", counted(under_way, "input")),
-        );
+        findings.unchecked(SLUG, format!("{} that may still be in an intermediate topic", counted(under_way, "input")));
     }
     assert!(under_way + alike + lost.len() + early.len() <= checked, "an input is counted at most once");
     checked -= under_way;

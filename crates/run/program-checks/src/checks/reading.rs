@@ -76,7 +76,10 @@ pub(crate) fn readings<'a>(view: ProgramView<'a>, findings: &mut Findings) -> Ve
                 continue;
             }
             if group.has_others {
-                findings.unchecked("skipped", format!("the group {} has members other than the programs under test", shown(name)));
+                findings.unchecked(
+                    "skipped",
+                    format!("the group {} has members other than the programs under test", shown(name)),
+                );
             } else if view.has_lost(*log) {
                 findings.unchecked("skipped", format!("{} has lost committed records", view.logs[*log].name()));
             } else if let Some(lossy_partition) = view.lossy_partition(&[]) {

@@ -128,8 +128,11 @@ fn names(view: ProgramView<'_>, log: LogId, id: RecordId, offset: Option<i64>) -
 pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
     let Some(pattern) = &view.subject().says.accepted else {
         if view.own_sends().next().is_some() && !view.is_reader() {
-            findings.unchecked(SLUG, "records lost in the producer's buffer; set `says.accepted` to identify the records that the \
-                 program considers stored");
+            findings.unchecked(
+                SLUG,
+                "records lost in the producer's buffer; set `says.accepted` to identify the records that the \
+                 program considers stored",
+            );
         }
         return;
     };
@@ -185,7 +188,8 @@ pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
         }
         return;
     };
-    let claim = format!("{} lost {} that it had reported as accepted", view.name(), share(lost.len(), claims.len(), "record"));
+    let claim =
+        format!("{} lost {} that it had reported as accepted", view.name(), share(lost.len(), claims.len(), "record"));
     let written = sent.and_then(|send| view.write_of(send));
     let never = if sent.is_none() { "; the record is never sent" } else { "" };
     let mut story = vec![view.by(said.at, said.by, format!("prints `{}`{never}", shown(&said.text)))];
@@ -231,9 +235,11 @@ pub(crate) fn done(
     let subject = view.subject();
     let Some(pattern) = &subject.says.done else {
         if subject.pipeline.is_none() && view.is_reader() {
-            findings
-                .unchecked(SLUG, "whether the program processed every record that it committed; set `says.done` to identify \
-                     processed records");
+            findings.unchecked(
+                SLUG,
+                "whether the program processed every record that it committed; set `says.done` to identify \
+                     processed records",
+            );
         }
         return;
     };
@@ -309,12 +315,17 @@ pub(crate) fn done(
     let violation = match first.settled {
         Settled::Commit(reading) => {
             let commit = reading.passing(record.offset);
-            let mut story =
-                vec![view.commit_line(commit, record.log, &format!("; no printed line mentions offset {}", record.offset))];
+            let mut story = vec![view.commit_line(
+                commit,
+                record.log,
+                &format!("; no printed line mentions offset {}", record.offset),
+            )];
             story.extend(reading.what_followed(view, commit, record.offset));
             evidence("committed", story).fix(EARLY_COMMIT)
         }
-        Settled::Accept(accepted) => evidence("accepted", accepted.story(view, "no printed line mentions the record")).fix(EARLY_ACCEPT),
+        Settled::Accept(accepted) => {
+            evidence("accepted", accepted.story(view, "no printed line mentions the record")).fix(EARLY_ACCEPT)
+        }
     };
     findings.report(SLUG, violation);
 }

@@ -280,7 +280,9 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     let (request_at, has_left) = group.last_request;
     let was_calm = view.ending.faults.iter().all(|fault| Time(fault.start_ns) > request_at);
     if has_left && !has_guarantee && (was_calm || is_in_another_group(view, group)) {
-        return Some(State::Unclear(format!("the program left the group {name} with {left} remaining; it may have finished")));
+        return Some(State::Unclear(format!(
+            "the program left the group {name} with {left} remaining; it may have finished"
+        )));
     }
     let times = &backlog.commit_times;
     let interval = backlog.commit_interval();
@@ -322,7 +324,9 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
         || !has_left && quiet < time_for_fetched(view, group, &backlog);
     let has_exemption = is_occupied && crash.is_none() && circle.is_none();
     if quiet < half.max(2 * interval) || has_exemption {
-        return Some(State::Unclear(format!("the group {name} was still {left} behind and making progress; raise `patience` to wait longer")));
+        return Some(State::Unclear(format!(
+            "the group {name} was still {left} behind and making progress; raise `patience` to wait longer"
+        )));
     }
     Some(State::Stalled(Box::new(violation(watched, (&name, group), &backlog, circle)?)))
 }

@@ -125,12 +125,16 @@ fn backoff(ending: Ending<'_>, wait: Wait) -> Duration {
 
 fn check_standstill(view: ProgramView<'_>, findings: &mut Findings, Standstill { since, until, story }: &Standstill) {
     let length = duration(*until - *since);
-    let claim = format!("{} made no progress for {length} while one broker was down and the others were available", view.name());
+    let claim = format!(
+        "{} made no progress for {length} while one broker was down and the others were available",
+        view.name()
+    );
     if !has_kept_pace(view, Wait { since: *since, now: *until }, *since) {
         findings.was_machine_busy = true;
         return findings.mark_inconclusive(SLUG, format!("{claim}, but the machine was busy"));
     }
-    let mut lines = view.with_incidents(vec![line(*since, "", "the other brokers have taken over as leaders and coordinators")]);
+    let mut lines =
+        view.with_incidents(vec![line(*since, "", "the other brokers have taken over as leaders and coordinators")]);
     lines.extend_from_slice(story);
     lines.push(line(*until, "", "the broker restarts, and later the program catches up"));
     lines.stable_sort_by_key(|line| line.at_ns);

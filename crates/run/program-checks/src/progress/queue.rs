@@ -57,7 +57,10 @@ pub(super) fn state(watched: Watched<'_>, name: &str, queue: &Queue) -> Option<S
     let quiet = wait.now - membership.acknowledged_at.unwrap_or(Time::ZERO).max(wait.since);
     let crash = watched.crash_loop();
     if crash.is_none() && (quiet < wait.length() / 2 || is_blocked) {
-        return Some(State::Unclear(format!("the share group {} was still making progress; raise `patience` to wait longer", shown(name))));
+        return Some(State::Unclear(format!(
+            "the share group {} was still making progress; raise `patience` to wait longer",
+            shown(name)
+        )));
     }
     let claim = format!(
         "{} has acknowledged nothing for {}, and the share group {} is {} behind, starting at {} offset {offset}",

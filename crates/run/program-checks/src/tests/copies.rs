@@ -170,7 +170,7 @@ fn an_input_may_still_be_between_the_stages_of_a_program() {
     lab.commit(1);
     lab.send("stage", "b", Acked);
     lab.commit(2);
-    lab.assert_clean("1 input that may still be in a topic between its stages");
+    lab.assert_clean("1 input that may still be in an intermediate topic");
     let mut lab = fetched("key", "", "a b c");
     lab.commit(1);
     lab.send("stage", "b", Acked);

@@ -88,7 +88,7 @@ fn other_crashes_are_only_warnings() {
 
 #[test]
 fn a_crash_after_sigterm_is_a_warning() {
-    for (signal, warnings) in [(11, vec!["after SIGTERM it crashed with signal 11"]), (15, Vec::new())] {
+    for (signal, warnings) in [(11, vec!["after SIGTERM the program crashed with signal 11"]), (15, Vec::new())] {
         let mut lab = Lab::new("");
         lab.note(&BridgeEvent::Exited { exit: Exit::Signal(signal), was_asked: true, last_lines: String::new() });
         assert_eq!(lab.row().warnings, warnings);

@@ -118,7 +118,7 @@ fn what_retention_took_before_the_commit_is_not_skipped() {
     let mut lab = begun("");
     trim(&mut lab);
     lab.commit(6);
-    lab.assert_clean("never got 4 records of orders/0");
+    lab.assert_clean("never received 4 records of orders/0");
     let mut lab = begun("");
     lab.commit(6);
     trim(&mut lab);
@@ -166,7 +166,7 @@ fn what_is_committed_must_be_called_done_by_key_or_by_place() {
         lab.say("done invoices/0@1");
         lab.assert_broken(
             "said-lost/early-commit",
-            "1 of 2 records that it never called done, the first is orders/0 offset 1",
+            "1 of 2 records that it never reported as done, the first is orders/0 offset 1",
         );
         lab.say(lines[1]);
         lab.assert_clean("(said-lost, 2)");

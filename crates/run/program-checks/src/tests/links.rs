@@ -49,5 +49,5 @@ fn without_commits_an_input_is_lost_if_a_later_one_has_its_output() {
     ended(0, 0).assert_clean("(input-lost, 8)");
     ended(507, 0).assert_clean("(input-lost, 7)");
     ended(506, 0).assert_broken("input-lost/early-position", "lost 1 of 8 inputs");
-    ended(0, 2).assert_broken("stalled/no-position", "2 records behind from orders/0 offset 8");
+    ended(0, 2).assert_broken("stalled/no-position", "2 records behind, starting at orders/0 offset 8");
 }

@@ -77,7 +77,7 @@ fn a_writer_that_one_partition_keeps_refusing_has_not_caught_up() {
         }
         lab.write_steadily(1);
     });
-    lab.assert_clean("invoices/0 has refused its last 10 sends");
+    lab.assert_clean("invoices/0 rejected the program's last 10 sends");
 }
 
 #[test]
@@ -96,9 +96,9 @@ fn a_group_whose_lag_does_not_fall_has_stalled_unless_the_machine_was_busy() {
         assert_eq!(lab.wait(meanwhile), 66);
         lab
     };
-    stall(false, |_| {}).assert_broken("stalled/no-fetch", "3 records behind from orders/0 offset 5");
+    stall(false, |_| {}).assert_broken("stalled/no-fetch", "3 records behind, starting at orders/0 offset 5");
     stall(true, |_| {}).assert_broken("stalled/no-commit", "3 records behind");
-    stall(true, |lab| lab.send("invoices", "a", Acked)).assert_clean("and at work");
+    stall(true, |lab| lab.send("invoices", "a", Acked)).assert_clean("and making progress");
     stall(true, |lab| lab.note(&BridgeEvent::Behind(SECOND))).assert_clean("the machine was busy");
     let once = |lab: &mut Lab| {
         if lab.now / SECOND == 30 {
@@ -230,7 +230,7 @@ fn a_group_that_has_jumped_past_its_committed_offset_does_not_pass() {
         lab.verdict().obstacles.join("")
     };
     assert_eq!(obstacles(5), "");
-    assert!(obstacles(6).contains("has committed orders/0 offset 5, and goes on at 7"), "{}", obstacles(6));
+    assert!(obstacles(6).contains("committed orders/0 offset 5 but resumed at 7"), "{}", obstacles(6));
 }
 
 #[test]
@@ -249,7 +249,7 @@ fn a_group_gets_the_time_that_its_records_take_at_its_own_pace() {
         lab.wait(|_| {});
         lab
     };
-    with_backlog(35).assert_clean("and at work");
+    with_backlog(35).assert_clean("and making progress");
     with_backlog(31).assert_broken("stalled/no-commit", "31 records behind");
 }
 

@@ -82,7 +82,7 @@ fn an_input_is_lost_once_its_accept_is_stored_without_an_output() {
     lab.assert_broken("input-lost/early-accept", "app lost 1 of 2 inputs, the first is orders/0 offset 1");
     lab.acks = 1;
     lab.send("invoices", "b", AckedAlone);
-    lab.assert_clean("it accepted 1 input up to");
+    lab.assert_clean("the program accepted 1 input up to");
     lab.elect("invoices", 1, true);
     lab.assert_broken("input-lost/acks", "1 of 2");
 }
@@ -93,7 +93,7 @@ fn rejected_records_are_counted_and_those_at_the_limit_are_a_warning() {
     acknowledge(&mut lab, 0, REJECT, ErrorCode::None);
     acknowledge(&mut lab, 1, RELEASE, ErrorCode::None);
     lab.assert_clean("(rejected records, 1)");
-    lab.assert_clean("gave up 1 record at share.delivery.count.limit, the first is orders/0 offset 1");
+    lab.assert_clean("discarded 1 record at share.delivery.count.limit, the first is orders/0 offset 1");
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn an_accepted_record_needs_its_line() {
     acknowledge(&mut lab, 1, REJECT, ErrorCode::None);
     lab.assert_clean("(said-lost, 1)");
     acknowledge(&mut lab, 2, ACCEPT, ErrorCode::None);
-    lab.assert_broken("said-lost/early-accept", "app accepted 1 of 2 records that it never called done");
+    lab.assert_broken("said-lost/early-accept", "app accepted 1 of 2 records that it never reported as done");
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn a_share_group_that_leaves_records_is_stalled_after_its_locks() {
     acknowledge(&mut lab, 0, ACCEPT, ErrorCode::None);
     acknowledge(&mut lab, 2, REJECT, ErrorCode::None);
     assert_eq!(lab.wait(|_| {}), 35);
-    lab.assert_broken("stalled/no-position", "is 1 record behind from orders/0 offset 1 on");
+    lab.assert_broken("stalled/no-position", "is 1 record behind, starting at orders/0 offset 1");
     acknowledge(&mut lab, 1, ACCEPT, ErrorCode::None);
     assert_eq!(lab.wait(|_| {}), 0);
     lab.assert_clean("(stalled, 1)");

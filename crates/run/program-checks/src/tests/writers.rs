@@ -21,7 +21,7 @@ fn alone(keys: &str) -> Lab {
 #[test]
 fn what_only_a_failed_leader_has_acknowledged_is_lost() {
     let mut lab = alone("");
-    lab.assert_clean("acks=1, so a leader that fails");
+    lab.assert_clean("acks=1, so a leader failure");
     lab.elect("orders", 1, true);
     lab.load("x y");
     let claim = "app lost 2 of 3 acknowledged records, the first is orders/0 offset 1 (key b)";
@@ -61,7 +61,7 @@ fn a_response_that_was_never_read_and_acks_zero_guarantee_nothing() {
         lab.acks = acks;
         lab.send("orders", "a", Unanswered);
         lab.elect("orders", 0, true);
-        lab.assert_clean("1 record that never got into a log");
+        lab.assert_clean("1 record that no broker stored");
     }
 }
 
@@ -156,7 +156,7 @@ fn a_retry_behind_a_later_record_of_its_connection_is_reordered() {
         lab.send("orders", "a", Acked);
         lab
     };
-    overtake(1).assert_broken("reordered/retry", "stored 1 of 2 records behind later ones");
+    overtake(1).assert_broken("reordered/retry", "stored 1 of 2 records out of order");
     overtake(2).assert_clean("(reordered, 2)");
 }
 
@@ -176,10 +176,10 @@ fn what_was_called_accepted_must_be_stored() {
     lab.say("accepted a");
     lab.send("orders", "a", Unanswered);
     lab.send("orders", "unsaid", Refused);
-    lab.assert_clean("1 record accepted before they were stored");
+    lab.assert_clean("1 record as accepted before they were stored");
     lab.load("b");
     lab.say("accepted b");
-    lab.assert_broken("said-lost/before-report", "app lost 1 of 2 records that it called accepted");
+    lab.assert_broken("said-lost/before-report", "app lost 1 of 2 records that it had reported as accepted");
     lab.send("orders", "b", Refused);
     lab.assert_broken("said-lost/failed-send", "1 of 2");
     lab.producer = Some((7, true));
@@ -209,7 +209,7 @@ fn the_exit_code_of_a_suite_counts_and_that_of_a_service_is_a_warning() {
     let story = end("once = true", 1, false).assert_broken("exit-code/failed", "app-1 exited with code 1").story;
     assert_eq!(story[0].text, "boom \u{fffd}[2J");
     end("once = true", 0, false).assert_clean("(exit-code, 1)");
-    end("once = true", 1, true).assert_clean("had to be stopped");
+    end("once = true", 1, true).assert_clean("did not exit in time");
     end("", 1, false).assert_clean("app-1 exited with code 1 at");
 }
 
@@ -239,7 +239,7 @@ fn reading_alone_is_not_checked() {
     let mut lab = Lab::new("");
     lab.load("a b");
     lab.fetch(0..2, true);
-    lab.assert_clean("reading alone is not judged");
+    lab.assert_clean("reading alone is not checked");
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! The stored form of a violation's evidence: the rule's name is not a line of it, but has the key `rule`.
+//! Clues are not stored, since failure timelines are only built from a run in memory.
 
 use check::RULE_LABEL;
+use check::clue::is_shown;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 #[derive(Serialize, Deserialize)]
@@ -11,8 +13,9 @@ struct StoredEvidence {
 }
 
 pub fn serialize<S: Serializer>(lines: &[(String, String)], serializer: S) -> Result<S::Ok, S::Error> {
-    let (mut names, evidence): (Vec<_>, _) = lines.iter().cloned().partition(|(label, _)| label == RULE_LABEL);
-    StoredEvidence { rule: names.pop().map(|(_, name)| name), evidence }.serialize(serializer)
+    let rule = lines.iter().rfind(|(label, _)| label == RULE_LABEL).map(|(_, name)| name.clone());
+    let evidence = lines.iter().filter(|(label, _)| is_shown(label)).cloned().collect();
+    StoredEvidence { rule, evidence }.serialize(serializer)
 }
 
 pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<(String, String)>, D::Error> {

@@ -26,8 +26,8 @@ impl ViolationRow {
         self.evidence.iter().find(|(label, _)| label == RULE_LABEL).map(|(_, name)| name.as_str())
     }
 
-    /// The evidence without the rule's name.
+    /// The evidence without the rule's name and the clues.
     pub fn details(&self) -> impl Iterator<Item = &(String, String)> {
-        self.evidence.iter().filter(|(label, _)| label != RULE_LABEL)
+        self.evidence.iter().filter(|(label, _)| check::clue::is_shown(label))
     }
 }

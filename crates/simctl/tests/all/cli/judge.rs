@@ -1,7 +1,7 @@
 //! `judge`, `run --history`, and the checks of real brokers in `bench`.
 
 use crate::cli::support::{PLANT, Workdir};
-use crate::messages::headline;
+use crate::messages::{headline, message};
 
 /// The example of the manual.
 fn example() -> &'static str {
@@ -71,7 +71,7 @@ fn the_history_of_a_run_gets_the_judgement_of_the_run() {
 fn an_injected_bug_is_found_in_the_history_alone() {
     let workdir = Workdir::new();
     workdir.run(&format!("run canary --seed 1 --plant {PLANT} --history history.jsonl"), 1, "acked-durable");
-    workdir.run("judge history.jsonl", 1, "an acknowledged record is gone");
+    workdir.run("judge history.jsonl", 1, message("acked-durable/gone"));
     workdir.run("run canary --seed 1..3 --history history.jsonl", 2, "needs exactly one file and one seed");
 }
 

@@ -1,4 +1,7 @@
-//! Finds what a failure is about: from the tags of its rule, and from the names of the run in its evidence.
+//! Finds what a failure is about: from its rule's tags, its clues, its evidence labels, and the names in its evidence.
+//!
+//! A rule's own sentences are only searched for names, such as `b2`, `broker 2` or `orders/0`, so they can be reworded.
+//! Text from elsewhere has no clues and is also searched for keywords: panics, users' checkers, and quoted evidence.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -12,7 +15,7 @@ use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{NodeId, Offset, TopicPartition};
 use report::ViolationRow;
 use runtime::Observation;
-use sim::catalog::{NamedRule, Tag};
+use sim::catalog::{Clue, NamedRule, Tag};
 use transcript::{Content, words};
 
 use super::run_index::{END, RunIndex};
@@ -20,6 +23,9 @@ use crate::focus::{GROUP, TRANSACTION, log_of, metadata_log, names, parse_partit
 
 /// The times in evidence are rounded to this.
 pub const ROUNDING: Duration = Duration::from_millis(1);
+
+/// The labels of evidence that a rule only quotes: from the protocol fuzzer, or from the analysis of a stall.
+const QUOTED: &[&str] = &["request", "expected", "response", "stuck", "class"];
 
 /// What kind of failure it is.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -59,21 +65,31 @@ impl Subject {
         // A crash has no rule, and its message may contain names. The message of a rule is never searched.
         let rule = failure.rule_name().and_then(NamedRule::find);
         let mut text = if rule.is_some() { String::new() } else { format!("{} ; ", failure.claim) };
-        for (label, evidence) in failure.details().filter(|(label, _)| label != "bound") {
+        let mut quoted = String::new();
+        for (label, evidence) in failure.details() {
             text += &format!("{label} {evidence} ; ");
+            if QUOTED.contains(&label.as_str()) {
+                quoted += &format!("{evidence} ; ");
+            }
         }
         for line in lines.iter().filter(|line| rule.is_none() || line.text != failure.claim) {
             text += &format!("{} ; ", line.text);
         }
+        let free_words: Vec<&str> = words(if rule.is_some() { &quoted } else { &text }).collect();
         let words: Vec<&str> = words(&text).collect();
         let mut subject =
             Self { kind, partition: failure.partition.as_deref().and_then(parse_partition), ..Self::default() };
         subject.hosts = lines.iter().map(|line| line.host.clone()).filter(|host| host != "client").collect();
-        subject.read(run, &words);
+        subject.read_names(run, &words);
+        subject.read_clues(run, failure);
+        subject.read_free_text(run, &free_words);
 
-        let says = |any: &[&str]| words.iter().any(|word| any.contains(word));
+        let labels = failure.details().map(|(label, _)| label.as_str());
+        let keywords: Vec<&str> = labels.chain(free_words).collect();
+        let says = |any: &[&str]| keywords.iter().any(|word| any.contains(word));
         let is_about = |tag, in_evidence: &[&str]| rule.is_some_and(|rule| rule.has_tag(tag)) || says(in_evidence);
-        subject.is_of_offsets = id == "C-EOS" || is_about(Tag::Offsets, &["offset", "offsets", "commit"]);
+        subject.is_of_offsets =
+            id == "C-EOS" || !subject.places.is_empty() || is_about(Tag::Offsets, &["offset", "offsets", "commit"]);
         let names_coordinator = says(&["coordinator"]);
         let crashed_in = |subject: &Self, topic: &str| {
             kind == Kind::Crash && names_coordinator && subject.partition.as_ref().is_some_and(|it| it.topic == topic)
@@ -81,7 +97,7 @@ impl Subject {
         let in_request = |label| if names_coordinator { request?.name(label).map(str::to_owned) } else { None };
         if id.contains("TXN")
             || id == "C-EOS"
-            || is_about(Tag::Transaction, &["transaction", "marker"])
+            || is_about(Tag::Transaction, &["transaction", "transactional id", "marker"])
             || subject.is_disputed(run)
             || crashed_in(&subject, TRANSACTIONS_TOPIC)
         {
@@ -135,35 +151,56 @@ impl Subject {
         self.hosts.iter().all(|it| node_id(it).is_none()) || self.hosts.iter().any(|it| it == host)
     }
 
-    /// Takes hosts, partitions, times and offsets from a text: `offset 7`, or those of a gap, `orders/0: 9 after 5`.
-    fn read(&mut self, run: &RunIndex<'_>, words: &[&str]) {
-        let mut partition = self.partition.clone();
+    /// Takes the hosts and the first partition that a text names.
+    fn read_names(&mut self, run: &RunIndex<'_>, words: &[&str]) {
         for (index, word) in words.iter().enumerate() {
             let client = word.rsplit_once('-').filter(|(_, number)| number.parse::<u16>().is_ok());
             let is_client = client.is_some_and(|(load, _)| run.history.loads.iter().any(|it| it.name == load));
-            let of_directory = || word.split('/').find_map(history::hosts::partition_of);
-            let named = parse_partition(word).or_else(of_directory).or_else(|| of_topic_id(run, &words[index..]));
             if is_client || !node_id(original_of(word).unwrap_or(word)).is_none() {
                 self.hosts.push((*word).to_owned());
-            } else if let Some(named) = named.filter(|it| !run.events_of(it).is_empty()) {
-                self.partition.get_or_insert_with(|| named.clone());
-                if let Some(gap) = gap(&words[index..])
-                    && let Some(offset) = missed(run, &named, gap)
-                {
-                    self.places.push((named.clone(), offset));
-                }
-                partition = Some(named);
+            } else if let Some(named) = partition_named(run, &words[index..]) {
+                self.partition.get_or_insert(named);
             } else if ["node", "broker"].contains(word) {
                 self.hosts.extend(words.get(index + 1).and_then(|id| Some(host_of(NodeId(id.parse().ok()?)))));
-            } else if *word == "offset" {
-                if let Some(partition) = &partition
-                    && let Some(offset) = number(&words[index + 1..])
-                {
-                    let place = (partition.clone(), offset);
-                    if !self.places.contains(&place) {
-                        self.places.push(place);
+            }
+        }
+    }
+
+    /// Takes the times and records that the rule has attached to the violation.
+    fn read_clues(&mut self, run: &RunIndex<'_>, failure: &ViolationRow) {
+        for (label, text) in &failure.evidence {
+            match Clue::decode(label, text) {
+                Some(Clue::Time(at_ns)) => self.times.push(Time(at_ns)),
+                Some(Clue::Record { partition, offset }) => self.add_place(partition.and_then(parse_partition), offset),
+                Some(Clue::Gap(gap)) => {
+                    if let Some(offset) = self.partition.as_ref().and_then(|partition| missed(run, partition, gap)) {
+                        self.add_place(None, offset);
                     }
                 }
+                _ => {}
+            }
+        }
+    }
+
+    /// Adds a record of `partition`, or else of the subject's partition.
+    fn add_place(&mut self, partition: Option<TopicPartition>, offset: i64) {
+        let Some(partition) = partition.or_else(|| self.partition.clone()) else { return };
+        let place = (partition, offset);
+        if !self.places.contains(&place) {
+            self.places.push(place);
+        }
+    }
+
+    /// Guesses records and times from text that has no clues: `orders/0 offset 7`, `at 20.114s`.
+    fn read_free_text(&mut self, run: &RunIndex<'_>, words: &[&str]) {
+        let mut partition = None;
+        for (index, word) in words.iter().enumerate() {
+            if let Some(named) = partition_named(run, &words[index..]) {
+                partition = Some(named);
+            } else if *word == "offset"
+                && let Some(offset) = number(&words[index + 1..])
+            {
+                self.add_place(partition.clone(), offset);
             } else if ["at", "since", "from", "until"].contains(word) {
                 self.times.extend(words.get(index + 1).and_then(|word| time(word)));
             }
@@ -309,10 +346,12 @@ fn writer_of<'a>(run: &RunIndex<'a>, partition: &TopicPartition, offset: i64) ->
     Some((transactional_id(run, producer)?, at))
 }
 
-/// The offsets between the two with which these words begin: `orders/0: 9 after 5`.
-fn gap(words: &[&str]) -> Option<Range<i64>> {
-    let after = words.iter().take(6).position(|word| *word == "after")?;
-    Some(number(&words[after + 1..])? + 1..number(&words[1..])?)
+/// The partition of the run with whose name, directory or topic id these words begin.
+fn partition_named(run: &RunIndex<'_>, words: &[&str]) -> Option<TopicPartition> {
+    let word = words.first()?;
+    let of_directory = || word.split('/').find_map(history::hosts::partition_of);
+    let named = parse_partition(word).or_else(of_directory).or_else(|| of_topic_id(run, words));
+    named.filter(|it| !run.events_of(it).is_empty())
 }
 
 /// The record of a gap whose key was written again last or never, so that compaction is least likely to explain it.

@@ -300,6 +300,7 @@ impl<'a> Worker<'a> {
                 "due",
                 format!("on {} at {}; still pending at {}", self.host, Seconds((since + period).0), Seconds(now.0)),
             )
+            .about_times([(since + period).0, now.0])
             .at(&Undone { worker: self, detail });
         let has_failed = self
             .tried_once_in

@@ -78,7 +78,7 @@ impl Acknowledged {
                 violation.first_wrong = Some(event.id);
                 violation.story.push(StoryLine::of(event));
                 let cut = format!("{} truncated to {} at {}", event.host, to.0, Seconds(event.at_ns));
-                return violation.with("cut", cut);
+                return violation.with("cut", cut).about_times([event.at_ns]);
             }
         }
         violation

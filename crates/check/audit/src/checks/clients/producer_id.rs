@@ -32,6 +32,7 @@ impl Checker for ProducerIdUnique {
         let Some(first) = self.given.insert(id, event.clone()) else { return };
         self.tally.record_violation(|| {
             let mut violation = Violation::of(GIVEN_TWICE)
+                .about_times([first.at_ns])
                 .with("id", id.to_string())
                 .with("first", format!("by {} at {}", first.host, Seconds(first.at_ns)))
                 .at(event);

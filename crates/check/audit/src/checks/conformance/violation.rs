@@ -14,5 +14,9 @@ pub fn violation(client: &str, at_ns: u64, surprise: &Surprise) -> Violation {
     violation.evidence.extend(subject.group.iter().map(|group| ("group", group.to_string())));
     violation.evidence.extend(subject.transactional_id.iter().map(|id| ("transaction", id.to_string())));
     violation.evidence.extend(partitions);
-    violation.with("request", request).with("expected", &breach.expected).with("response", response)
+    violation
+        .with("request", request)
+        .with("expected", &breach.expected)
+        .with("response", response)
+        .about_times([at_ns])
 }

@@ -314,6 +314,7 @@ impl IsrSound {
                 {
                     self.tally.record_violation(|| {
                         let mut violation = Violation::of(COMMITTED_ISR)
+                            .about_offsets([offset])
                             .with("partition", format!("{}/{number} at offset {}", topic.name, offset.0))
                             .with(
                                 "state",
@@ -344,7 +345,9 @@ impl IsrSound {
             let marker = self.proofs.get(&(*id, *epoch))?;
             (partition.elr.contains(id) && *marker != Some(*former)).then(|| match marker {
                 None => format!("broker {id} is still in the ELR after it restarted without a clean-shutdown marker"),
-                Some(other) => format!("broker {id} (epoch {former}) is in the ELR, but its clean-shutdown marker has epoch {other}"),
+                Some(other) => format!(
+                    "broker {id} (epoch {former}) is in the ELR, but its clean-shutdown marker has epoch {other}"
+                ),
             })
         })
     }
@@ -375,6 +378,7 @@ impl IsrSound {
                     if asked_at < *since {
                         self.tally.record_violation(|| {
                             let mut violation = Violation::of(FORMER_PROCESS)
+                                .about_times([asked_at.0, since.0])
                                 .with("partition", format!("{partition}, leader epoch {}", after.leader_epoch))
                                 .with("asked for", format!("at {}", Seconds(asked_at.0)))
                                 .with(
@@ -503,7 +507,8 @@ fn unsound(
             return Some(format!("broker {member} is shutting down"));
         }
         let epoch = broker.epoch;
-        let joined = || format!("broker {member} joined the ISR with epoch {since}, then registered again with epoch {epoch}");
+        let joined =
+            || format!("broker {member} joined the ISR with epoch {since}, then registered again with epoch {epoch}");
         (epoch != *since).then(joined)
     })
 }

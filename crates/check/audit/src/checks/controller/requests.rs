@@ -130,7 +130,10 @@ impl Controller {
         x.require(
             self.given.contains(&(broker, epoch)) && known.is_none_or(|known| known.epoch <= epoch),
             BROKER_EPOCH,
-            format_args!("accepted epoch {epoch} for broker {broker}; registered epoch: {}", Or(known, "not registered")),
+            format_args!(
+                "accepted epoch {epoch} for broker {broker}; registered epoch: {}",
+                Or(known, "not registered")
+            ),
         );
     }
 

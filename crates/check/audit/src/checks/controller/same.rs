@@ -95,7 +95,9 @@ impl SameMetadata {
             for (offset, record) in &batch.records {
                 if let Err(why) = state.apply(record) {
                     tally.record_violation(|| {
-                        Violation::of(CONTRADICTION).with("record", format!("offset {}: {why}", offset.0))
+                        Violation::of(CONTRADICTION)
+                            .with("record", format!("offset {}: {why}", offset.0))
+                            .about_offsets([*offset])
                     });
                     return tally.verdict(nothing);
                 }

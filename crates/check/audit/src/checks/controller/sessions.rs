@@ -234,7 +234,10 @@ impl Term {
                 !all.iter().all(|session| session.is_some_and(|it| it.offset.always(x.read_at, is_enough))),
                 all.iter().flatten().any(|it| !it.has_shown(x.read_at, is_enough)).then_some(UNANSWERED),
                 LATE_SHUTDOWN,
-                format_args!("the leader changes for {} are all below metadata offset {moved_below}", HostOf(leaving.0)),
+                format_args!(
+                    "the leader changes for {} are all below metadata offset {moved_below}",
+                    HostOf(leaving.0)
+                ),
             );
         }
         Ok(())

@@ -344,7 +344,7 @@ impl Classic {
                     .filter(|it| claim.instance.is_none() || claim.instance == it.instance.as_ref())
                     .or_no_item()?;
                 // The member may have been admitted after this request had been handled.
-                x.require(
+                x.about_time(member.renewed_at).require(
                     member.may_be_removed(x) || known.began_at >= x.read_at,
                     CLASSIC_MEMBER_REMOVED,
                     format_args!("{detail}; the session was renewed at {}", Seconds(member.renewed_at.0)),
@@ -365,7 +365,7 @@ impl Classic {
         let generation = request.generation_id;
         let claim = Claim { group: &request.group_id, member: &request.member_id, instance, generation, error };
         let known = self.check_claim(&x, (group, &led), &claim, true)?;
-        x.require(
+        x.about_time(known.phase.since()).require(
             !error.is_ok() || !known.always(x.read_at, |phase, _| phase == Phase::Preparing),
             HEARTBEAT_IN_REBALANCE,
             format_args!("the group has waited for its members since {}", Seconds(known.phase.since().0)),

@@ -24,7 +24,7 @@ check::rules! {
         "a coordinator did not complete a transaction after all its markers were written", tags: [Transaction];
     /// Not checked: transactional offset commits.
     OFFSET_OF_DELETED_TOPIC = "work-done/offset-of-deleted-topic",
-        "a group coordinator kept a committed offset for a deleted topic", tags: [Offsets];
+        "a group coordinator kept a committed offset for a deleted topic", tags: [Offsets, Group];
 }
 
 /// The pause before a coordinator repeats a marker or a record.
@@ -47,7 +47,10 @@ pub fn coordinate<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>) {
         loading => {
             let reads = loading.map_or(0, |coordinator| coordinator.reads);
             let worker = log.worker.in_state(&[log.epoch.0.into(), reads]).unless(log.is_damaged, DAMAGED);
-            let detail = format_args!("the broker leads epoch {}, but is neither loading the log nor serving requests", log.epoch);
+            let detail = format_args!(
+                "the broker leads epoch {}, but is neither loading the log nor serving requests",
+                log.epoch
+            );
             worker.must_finish(Duration::ZERO, COORDINATOR_LOAD, detail);
         }
     }
@@ -65,7 +68,8 @@ fn end_transaction<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>, id: &S
             && let Some(leader) = nodes.get(&NodeId(target.state.leader))
             && let Some(reached_from) = node.reaches_from(leader)
         {
-            let detail = format_args!("{partition} has not acknowledged the marker for {id}, which was sent {sent} times");
+            let detail =
+                format_args!("{partition} has not acknowledged the marker for {id}, which was sent {sent} times");
             if leader.name() == node.name() && node.model.disturbed_at(node.name(), node.name()) == Some(worker.now()) {
                 instrument::sometimes!("marker_waits_for_own_broker");
             }

@@ -90,7 +90,12 @@ impl Groups {
                     && let Some((_, old)) = judge.count(stored(Guarantee::Step, group.epoch.newest(view)))
                 {
                     let exemption = if new <= *old { group.epoch.why_gone(view, |_| true) } else { None };
-                    judge.require_unless(new == old + 1, exemption, GROUP_EPOCH, format_args!("changed from {old} to {new}"));
+                    judge.require_unless(
+                        new == old + 1,
+                        exemption,
+                        GROUP_EPOCH,
+                        format_args!("changed from {old} to {new}"),
+                    );
                 }
                 group.epoch.push(stamp, new);
             }
@@ -221,7 +226,7 @@ impl Group {
                 owner.is_none(),
                 exemption,
                 PARTITION_STILL_OWNED,
-                format_args!("{} begun at {}", key(*partition), Or(owner, "nobody")),
+                format_args!("{} of {}", key(*partition), Or(owner, "nobody")),
             );
             // A static member that returns takes over what it had, in the epoch 0.
             let topic = if !has_regex && new.epoch > 0 { judge.model.topics.get(&partition.0) } else { None };
@@ -269,7 +274,7 @@ impl Group {
         let is_too_slow =
             !old.revoking.is_empty() && judge.has_passed(stamp.at, millis(subscription.rebalance_timeout_ms));
         let session_timeout = judge.limits(Guarantee::Valid)?.consumer_session;
-        judge.require_unless(
+        judge.about_time(renewed_at).require_unless(
             is_too_slow || judge.has_passed(renewed_at, session_timeout),
             gone,
             CONSUMER_MEMBER_REMOVED,

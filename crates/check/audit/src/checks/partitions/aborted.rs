@@ -112,10 +112,11 @@ fn check_transaction(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader, i
         replica.damage.at(batch.base_offset, x.read_at).or(replica.damage.at(marker_at, x.read_at))
     };
     let detail = format_args!("offset {} of producer {producer}, whose marker is at {marker_at}", batch.base_offset);
+    let judge = x.about_offset(batch.base_offset);
     if marker.commits {
-        x.require_unless(holds, exemption, COMMITTED_LISTED_ABORTED, detail);
+        judge.require_unless(holds, exemption, COMMITTED_LISTED_ABORTED, detail);
     } else {
-        x.require_unless(holds, exemption, ABORTED_NOT_LISTED, detail);
+        judge.require_unless(holds, exemption, ABORTED_NOT_LISTED, detail);
     }
     Ok(marker)
 }

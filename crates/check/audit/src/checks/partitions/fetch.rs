@@ -155,7 +155,11 @@ impl Part<'_> {
     fn check_range(&self, error: ErrorCode) {
         let Self { x, replica, asked, .. } = self;
         let offset = asked.offset;
-        let detail = format_args!("{error} for offset {offset}; the log range is {}..{}", replica.start.now(), replica.end.now());
+        let detail = format_args!(
+            "{error} for offset {offset}; the log range is {}..{}",
+            replica.start.now(),
+            replica.end.now()
+        );
         let above_start = |start: &Offset| *start <= offset;
         let below_end = |end: &Offset| offset <= *end;
         if is_plain(self.data) {
@@ -187,7 +191,11 @@ impl Part<'_> {
             x.require(
                 replica.isr.ever(x.read_at, |isr| isr.contains(&NodeId(data.preferred_read_replica))),
                 READ_REPLICA,
-                format_args!("redirected to {}; the ISR is {}", HostOf(data.preferred_read_replica), hosts(replica.isr.now())),
+                format_args!(
+                    "redirected to {}; the ISR is {}",
+                    HostOf(data.preferred_read_replica),
+                    hosts(replica.isr.now())
+                ),
             );
         }
     }

@@ -194,7 +194,12 @@ fn check_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_commit
     let committed = *replica.high_watermark.now();
     let end = open.map_or(committed, |open| open.min(committed));
     let exemption = (found < committed && log.is_removed(end.plus(-1))).then_some(REMOVED);
-    x.require_unless(found < end, exemption, LOOKUP_BY_TIME, format_args!("got offset {found}; the consumer may only read below {end}"));
+    x.require_unless(
+        found < end,
+        exemption,
+        LOOKUP_BY_TIME,
+        format_args!("got offset {found}; the consumer may only read below {end}"),
+    );
     Ok(())
 }
 
@@ -205,7 +210,8 @@ fn check_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) -> Rul
         return Err(Skip::Unchecked(Guarantee::Early, Unknown::Change));
     }
     let start = led.view.epoch.start;
-    let detail = format_args!("{error} with high watermark {}; the leader epoch starts at {start}", led.view.epoch.committed);
+    let detail =
+        format_args!("{error} with high watermark {}; the leader epoch starts at {start}", led.view.epoch.committed);
     if error.is_ok() {
         x.require(led.view.epoch.committed >= start, END_OF_NEW_LEADER, detail);
     } else if error == ErrorCode::OffsetNotAvailable {

@@ -39,15 +39,16 @@ rules! {
         "Produce returned INVALID_PRODUCER_EPOCH although the leader knew no newer epoch";
     /// Applies to Produce.
     NEXT_BATCH = "valid-accepted/next-batch",
-        "a leader rejected a batch as out of order although it had the next sequence number";
+        "a leader rejected a batch as out of order although it had the next sequence number", tags: [Transaction];
     /// Applies to Produce, TxnOffsetCommit, WriteTxnMarkers. Checks the producer's epoch.
-    PRODUCER_EPOCH = "stale-refused/producer-epoch", "a leader appended a batch with a stale producer epoch";
+    PRODUCER_EPOCH = "stale-refused/producer-epoch",
+        "a leader appended a batch with a stale producer epoch", tags: [Transaction];
     /// Applies to WriteTxnMarkers. Checks the coordinator epoch.
     COORDINATOR_EPOCH = "stale-refused/coordinator-epoch",
         "a leader appended a transaction marker with a stale coordinator epoch", tags: [Transaction];
     /// Applies to Produce. Checks the sequence number, including after a marker of the same epoch.
     SEQUENCE = "stale-refused/sequence",
-        "a leader appended a batch with an out-of-order sequence number", tags: [DataLoss];
+        "a leader appended a batch with an out-of-order sequence number", tags: [DataLoss, Transaction];
 }
 
 const ALL: i16 = -1;
@@ -161,7 +162,7 @@ pub fn out_of_order(judge: &Judge<'_>, partition: &TopicPartition, batch: Produc
     let (stamp, last) = stored(Guarantee::Valid, log.last_of(view, batch.id, next))?;
     let expected = log.next_sequence(view, (batch.id, batch.epoch), next);
     let (sequence, told_at) = expected.or_unchecked(Guarantee::Valid, Unknown::Log)?;
-    judge.on(partition).require_unless(
+    judge.on(partition).about_offset(stamp.offset).require_unless(
         batch.epoch < last.epoch || batch.base_sequence != sequence,
         log.why_forgotten(batch.id, told_at),
         NEXT_BATCH,
@@ -186,6 +187,7 @@ pub fn submitted(
         "producer {producer}: appended {new}, base sequence {}, after {last} at offset {}",
         batch.base_sequence, stamp.offset
     );
+    let judge = judge.about_offset(stamp.offset);
     if new.epoch < last.epoch {
         judge.require_unless(false, exemption, PRODUCER_EPOCH, detail);
     } else if let Kind::Marker { coordinator_epoch, .. } = new.kind {

@@ -116,7 +116,8 @@ impl Roles {
         let is_of_topic = |role: &Role| topic.is_none_or(|topic| *topic == role.topic);
         let ever = |holds: &dyn Fn(&Role) -> bool| replica.is_some_and(|replica| replica.role.ever(x.read_at, holds));
         let role = replica.map(|replica| replica.role.now());
-        let detail = format_args!("{error} for epoch {}, while the broker is {}", demand.epoch, Or(role, "not a replica"));
+        let detail =
+            format_args!("{error} for epoch {}, while the broker is {}", demand.epoch, Or(role, "not a replica"));
         if !error.is_ok() {
             let is_right = |role: &Role| role.leads() && demand.is_met_by(role) && is_of_topic(role);
             if let Some(replica) = replica

@@ -92,7 +92,7 @@ impl Ballots {
             return Some(
                 violation
                     .with("election", election)
-                    .with("durable", format!("{} begun at {}", votes().count(), voters.len())),
+                    .with("durable", format!("{} of {}", votes().count(), voters.len())),
             );
         }
         let own = log_below(model, leader, base)?;

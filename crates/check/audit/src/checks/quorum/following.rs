@@ -19,7 +19,7 @@ rules! {
     /// Each successful response from the leader restarts the follower's `controller.quorum.fetch.timeout.ms`, unless an
     /// EndQuorumEpoch arrives for that epoch or a later one.
     LEADER_GIVEN_UP = "valid-accepted/leader-given-up",
-        "a voter abandoned the quorum leader before controller.quorum.fetch.timeout.ms";
+        "a voter abandoned the quorum leader before controller.quorum.fetch.timeout.ms", tags: [Quorum];
     /// Applies to responses to a quorum follower.
     REFUSED_AND_SERVED = "valid-accepted/refused-and-served",
         "a quorum response has a top-level error but reports success for its partition", tags: [Quorum];

@@ -102,6 +102,7 @@ impl PreVotes {
         let attached: Vec<NodeId> = voting.filter(|it| it.is_attached && it.since < lost_at).map(|it| it.id).collect();
         (2 * attached.len() >= asked.len()).then(|| {
             let violation = Violation::of(NEEDLESS_ELECTION)
+                .about_times([lost_at.0])
                 .with("voter", format!("{} lost contact at {}", event.host, Seconds(lost_at.0)))
                 .with("others", format!("{} never lost contact", hosts(&attached)))
                 .at(event);

@@ -82,6 +82,8 @@ impl Replication {
             };
             self.acks_one.record_violation(|| {
                 let mut violation = Violation::of(GONE_WITHOUT_REASON)
+                    .about_offsets([offset])
+                    .about_times([acked.at.0])
                     .with("record", format!("{} offset {}", send.partition, offset.0))
                     .with(
                         "acknowledged",

@@ -128,7 +128,10 @@ pub fn commit<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
         period += node.settings.time("replica.lag.time.max.ms", 30_000) * 3 / 2;
     }
     if log.high_watermark < copied {
-        let detail = format_args!("the high watermark is {}, but all in-sync replicas have reached {copied}", log.high_watermark);
+        let detail = format_args!(
+            "the high watermark is {}, but all in-sync replicas have reached {copied}",
+            log.high_watermark
+        );
         worker.with_peers(&peers).must_finish(period, COMMIT, detail);
     }
 }

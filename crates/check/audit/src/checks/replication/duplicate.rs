@@ -120,6 +120,7 @@ impl Replication {
         let other = records.is_some_and(ends_elsewhere).then_some(DIFFERENT_LAST_SEQUENCE);
         self.no_duplicate.violation_unless(exemption.or(other), || {
             Violation::of(REPEAT_REFUSED)
+                .about_offsets([at])
                 .with(
                     "batch",
                     format!("of producer {} epoch {}, sequence {}", batch.id, batch.epoch, batch.base_sequence),
@@ -168,9 +169,13 @@ impl Replication {
                 self.no_duplicate.record_violation(|| Violation {
                     at_ns: Some(at.0),
                     ..Violation::of(PRODUCER_FORGOTTEN)
+                        .about_times([send.intended_ns, at.0])
                         .with_place("batch", (send.partition, offset))
                         .with("sent", format!("at {}", Seconds(send.intended_ns)))
-                        .with("expired", format!("on {} at {}, before {limit_ms} ms had passed", host_of(*node), Seconds(at.0)))
+                        .with(
+                            "expired",
+                            format!("on {} at {}, before {limit_ms} ms had passed", host_of(*node), Seconds(at.0)),
+                        )
                 });
             }
         }

@@ -330,7 +330,11 @@ pub fn check_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fe
         x.require(
             x.clock().is_in_time(x.read_at, since, Duration::ZERO),
             FOLLOWER_BROKER_EPOCH,
-            format_args!("broker epoch {epoch} from {}; a newer epoch has been known since {}", HostOf(replica.0), Seconds(since.0)),
+            format_args!(
+                "broker epoch {epoch} from {}; a newer epoch has been known since {}",
+                HostOf(replica.0),
+                Seconds(since.0)
+            ),
         );
     }
 }

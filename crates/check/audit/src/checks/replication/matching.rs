@@ -35,6 +35,7 @@ impl Replication {
         if (last, crc) != (mark.last, mark.crc) {
             self.matching.record_violation(|| {
                 Violation::of(OTHER_BYTES)
+                    .about_offsets([base])
                     .with("batch", format!("{partition} offset {} epoch {}", base.0, mark.epoch))
                     .with("first", format!("on {}: up to {}, crc {crc:08x}", HostOf(node.0), last.0))
                     .with("then", format!("on {}: up to {}, crc {:08x}", event.host, mark.last.0, mark.crc))
@@ -70,6 +71,7 @@ impl Replication {
                 .or(replica.stored.is_damaged().then_some(DAMAGED));
             self.matching.violation_unless(exemption, || {
                 Violation::of(REPLICAS_DIFFER)
+                    .about_offsets([base])
                     .with("batch", format!("{partition} offset {}", base.0))
                     .with("committed", format!("up to {}, epoch {}, crc {:08x}", mark.last.0, mark.epoch, mark.crc))
                     .with("held", format!("{}: {}", event.host, shown(held)))

@@ -70,7 +70,9 @@ impl Confirmed<'_> {
     fn about(&self, mut violation: Violation) -> Violation {
         let Deletion { partition, below, .. } = self.deletion;
         violation.partition = Some(partition.clone());
-        violation.with("deleted", format!("{partition} below {}, answered at {}", below.0, Seconds(self.answered_at.0)))
+        violation
+            .with("deleted", format!("{partition} below {}, answered at {}", below.0, Seconds(self.answered_at.0)))
+            .about_times([self.answered_at.0])
     }
 }
 
@@ -167,6 +169,8 @@ impl Replication {
                     ..confirmed
                         .about(Violation::of(DELETED_RECORDS_BACK))
                         .with("then", format!("{what} {} at {}", offset.0, Seconds(at.0)))
+                        .about_offsets([offset])
+                        .about_times([at.0])
                 });
             }
         };
@@ -243,6 +247,7 @@ impl Replication {
                 ..confirmed
                     .about(Violation::of(DELETION_FORGOTTEN))
                     .with("then", format!("{} opens the log from {} at {}", host_of(leader), to.0, Seconds(at.0)))
+                    .about_times([at.0])
             });
         }
     }

@@ -62,7 +62,11 @@ const CHECKS: [RuleCheck; 19] = [
     RuleCheck { guarantee: Guarantee::Prompt, id: "C-PROMPT", nothing: "no request or timer had to wait" },
     RuleCheck { guarantee: Guarantee::Session, id: "C-SESSION", nothing: "no broker created a fetch session" },
     RuleCheck { guarantee: Guarantee::State, id: "C-STATE", nothing: "no replica or coordinator answered a request" },
-    RuleCheck { guarantee: Guarantee::Acl, id: "C-ACL", nothing: "no request from a non-superuser reached an authorizer" },
+    RuleCheck {
+        guarantee: Guarantee::Acl,
+        id: "C-ACL",
+        nothing: "no request from a non-superuser reached an authorizer",
+    },
     RuleCheck { guarantee: Guarantee::Login, id: "C-LOGIN", nothing: "no listener has SASL" },
     RuleCheck { guarantee: Guarantee::Quota, id: "C-QUOTA", nothing: "no client had a quota" },
     RuleCheck { guarantee: Guarantee::ShareDone, id: "C-SHR-DONE", nothing: "no share group received a record" },

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use check::{Event, Reason, Rule, StoryLine, Tally, Violation};
 use history::Seconds;
-use protocol::TopicPartition;
 use protocol::run_time::Time;
+use protocol::{Offset, TopicPartition};
 use runtime::{Fact, ShareStep, WireMessage};
 
 use crate::event::{MessageTimes, StampedFact, nodes};
@@ -125,11 +125,27 @@ pub struct Judge<'a> {
     names: [Option<(&'static str, &'a str)>; 2],
     /// The last event at which this wait alone has begun again.
     restart: Option<Restart>,
+    /// An earlier time that the failure timeline should show.
+    earlier: Option<Time>,
+    /// A record that the failure timeline should follow.
+    offset: Option<Offset>,
 }
 
 impl<'a> Judge<'a> {
     pub fn new(model: &'a Model, node: &'a Node, now: Time, tallies: &'a Tallies, step: &'a dyn Event) -> Self {
-        Self { model, node, now, tallies, step, request: None, partition: None, names: [None; 2], restart: None }
+        Self {
+            model,
+            node,
+            now,
+            tallies,
+            step,
+            request: None,
+            partition: None,
+            names: [None; 2],
+            restart: None,
+            earlier: None,
+            offset: None,
+        }
     }
 
     pub const fn answering(self, request: &'a WireMessage) -> Self {
@@ -145,6 +161,16 @@ impl<'a> Judge<'a> {
         let place = if self.names[0].is_none() { &mut self.names[0] } else { &mut self.names[1] };
         *place = Some((label, name));
         self
+    }
+
+    /// Makes the failure timeline of a violation show what happened around an earlier time.
+    pub const fn about_time(self, at: Time) -> Self {
+        Self { earlier: Some(at), ..self }
+    }
+
+    /// Makes the failure timeline of a violation follow a record of the partition.
+    pub const fn about_offset(self, offset: Offset) -> Self {
+        Self { offset: Some(offset), ..self }
     }
 
     /// Lets the waits begin again at an event, unless a later one does so.
@@ -225,8 +251,9 @@ impl<'a> Judge<'a> {
             return self.require(true, rule, detail);
         }
         let deadline = self.deadline(since, bound);
-        let detail = format_args!("{detail}; due at {}; the fault-adjusted timer {deadline}", Seconds((since + bound).0));
-        self.require_unless(false, exemption, rule, detail);
+        let detail =
+            format_args!("{detail}; due at {}; the fault-adjusted timer {deadline}", Seconds((since + bound).0));
+        self.about_time(self.earlier.unwrap_or(since)).require_unless(false, exemption, rule, detail);
     }
 
     /// Whether the node may act as late as `at` on a wait that began at `since` and may take `bound`.
@@ -264,6 +291,7 @@ impl<'a> Judge<'a> {
             let text = format!("reads {}", described(request, "from", &request.route.from));
             violation.story.push(StoryLine { id: 0, at_ns: read_at.0, host: Arc::clone(&self.node.host), text });
         }
+        let violation = violation.about_times(self.earlier.map(|at| at.0)).about_offsets(self.offset);
         let mut violation = violation.with("wrong", detail.to_string()).at(&self.step);
         if let Some(line) = violation.story.last_mut() {
             line.text = format!("{}: {detail}", line.text);
@@ -311,6 +339,11 @@ impl Event for StampedFact {
 
     fn partition(&self) -> Option<TopicPartition> {
         self.what.clone().partition_mut().map(|partition| partition.clone())
+    }
+
+    fn written_record(&self) -> Option<(TopicPartition, Offset)> {
+        let Fact::BatchWritten { partition, base, .. } = &self.what else { return None };
+        Some((partition.clone(), *base))
     }
 }
 

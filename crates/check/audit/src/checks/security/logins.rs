@@ -109,7 +109,11 @@ impl Login {
             (_, Some((user, since))) => x.about("user", user).require(
                 client.limits.login.is_zero() || x.shown(x.read_at) <= x.shown(*since) + client.limits.login + SLACK,
                 AFTER_SESSION,
-                format_args!("last authenticated at {}, with a session lifetime of {}", Seconds(since.0), Seconds(nanos(client.limits.login))),
+                format_args!(
+                    "last authenticated at {}, with a session lifetime of {}",
+                    Seconds(since.0),
+                    Seconds(nanos(client.limits.login))
+                ),
             ),
         }
         Ok(())
@@ -124,7 +128,10 @@ impl Login {
         x.about("user", &user).require(
             known.any(|known| known.map(|it| &it[..]) == salt.as_deref()),
             CREDENTIAL,
-            format_args!("{}", if salt.is_some() { "the SCRAM challenge has a different salt" } else { "the node rejected the user" }),
+            format_args!(
+                "{}",
+                if salt.is_some() { "the SCRAM challenge has a different salt" } else { "the node rejected the user" }
+            ),
         );
         Ok(())
     }

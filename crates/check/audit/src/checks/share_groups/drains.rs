@@ -102,6 +102,7 @@ fn check_lags(end: End<'_>, drain: &QueueDrain, shares: &SortedMap<TopicPartitio
         let lags = Vec::from_iter(drain.lags.iter().map(|(partition, lag)| format!("{lag} in {partition}")));
         violation(drain, NOT_DRAINED)
             .with("lag", Listed(lags.iter()).to_string())
+            .about_times([drain.began_ns])
             .with("waited", format!("from {} to {}", Seconds(drain.began_ns), Seconds(drain.ended_ns)))
     };
     let mut lagging = Vec::new();

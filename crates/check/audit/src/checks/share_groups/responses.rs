@@ -32,7 +32,8 @@ rules! {
     UNSTABLE = "share-true/unstable",
         "a read_committed share group received a record beyond the last stable offset", tags: [Group, Offsets];
     /// Only acquired batches count.
-    ABORTED = "share-true/aborted", "a read_committed share group received an aborted record", tags: [DataLoss, Group];
+    ABORTED = "share-true/aborted",
+        "a read_committed share group received an aborted record", tags: [DataLoss, Group, Transaction];
 }
 
 /// A later delivery may have taken the records before the response leaves.

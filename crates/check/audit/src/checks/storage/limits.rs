@@ -48,7 +48,11 @@ pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
     log.maintenance.acts.set(acts);
 
     if acts.has_compacted && !settings.is_compacted {
-        worker.must_finish(Duration::ZERO, COMPACTION_WITHOUT_POLICY, format_args!("cleanup.policy does not include `compact`"));
+        worker.must_finish(
+            Duration::ZERO,
+            COMPACTION_WITHOUT_POLICY,
+            format_args!("cleanup.policy does not include `compact`"),
+        );
     }
     // Short limits are left to C-ACK, which knows the age of each record.
     let may_expire = settings.retention_ms >= 0
@@ -68,8 +72,7 @@ pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
     if let Some(used) = acts.least_min_isr
         && used < settings.min_isr.min(replicas)
     {
-        let detail =
-            format_args!("the leader used {used}, but min.insync.replicas is {}", settings.min_isr);
+        let detail = format_args!("the leader used {used}, but min.insync.replicas is {}", settings.min_isr);
         worker.must_finish(Duration::ZERO, MINIMUM_ISR, detail);
     }
 }

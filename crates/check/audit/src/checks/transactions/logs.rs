@@ -176,7 +176,12 @@ impl LogOnDisk<'_> {
             let check = if self.log.compacted { Check::Compaction } else { Check::Markers };
             let says = format!("{} at offset {at}", if commits { "COMMIT" } else { "ABORT" });
             let violation = Violation::of(WRONG_OUTCOME);
-            facts.record_violation(tallies, check, index, self.at(violation, base).with("marker", says));
+            facts.record_violation(
+                tallies,
+                check,
+                index,
+                self.at(violation, base).with("marker", says).about_offsets([at]),
+            );
         } else {
             tallies.of(Check::Compaction).judged += u64::from(self.log.compacted);
         }

@@ -135,6 +135,7 @@ fn check_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
         .about::<EndTxnRequest>(name)
         .any(|request| request.committed == commits && old.is_of((request.producer_id, request.producer_epoch)));
     let detail = format_args!("{new} after {old}, which began at {}", Seconds(old.began.at.0));
+    let judge = &judge.about_time(old.began.at);
     judge.require(is_asked || !commits && new.epoch != old.epoch, UNASKED_END, detail);
     if is_asked || commits || waiting.about::<InitProducerIdRequest>(name).next().is_some() {
         return;
@@ -177,6 +178,11 @@ fn check_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Ruling {
     let check = judge.limits(Guarantee::Prompt)?.transaction_check;
     // With a wrong wall clock the timeout counts from the first check that finds the transaction.
     let bound = if why_wrong_age(judge, open).is_some() { open.timeout + 2 * check } else { check };
-    judge.within(settled_at, bound, TRANSACTION_TIMEOUT, format_args!("{open} began at {}", Seconds(open.began.at.0)));
+    judge.about_time(open.began.at).within(
+        settled_at,
+        bound,
+        TRANSACTION_TIMEOUT,
+        format_args!("{open} began at {}", Seconds(open.began.at.0)),
+    );
     Ok(())
 }

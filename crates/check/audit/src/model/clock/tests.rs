@@ -140,12 +140,12 @@ fn a_step_was_decided_earlier_by_what_has_held_it_up() {
 
 #[test]
 fn a_deadline_says_how_long_it_stood_and_why() {
-    assert_eq!(Host::default().deadline(0).to_string(), "did not stand, and ran out at 1.050s");
+    assert_eq!(Host::default().deadline(0).to_string(), "was never suspended, and expired at 1.050s");
     let host = Host::default().disk_fails(100).disk_works(1_110, 1_121).hindered(Hindrance::Standstill, 1_130, 1_330);
     assert_eq!(
         host.deadline(0).to_string(),
-        "started again at 1.100s after an error of the disk, then stood for 0.211s because of a pause and work of the \
-         disk, and ran out at 1.361s"
+        "restarted at 1.100s after a disk error, then was suspended for 0.211s because of a process pause and \
+         disk I/O, and expired at 1.361s"
     );
 }
 

@@ -248,9 +248,8 @@ impl Coordinator {
         let due = due(&self.table, &self.group(&key.name, step.fact.at()), key, self.lifetime_ms)?;
         let now_ms = step.now.wall.0.max(self.woke_ms);
         Some(match due {
-            Due::At(due_ms) => {
-                (now_ms < due_ms).then(|| format!("expiration was due {} ms later by the coordinator's clock", due_ms - now_ms))
-            }
+            Due::At(due_ms) => (now_ms < due_ms)
+                .then(|| format!("expiration was due {} ms later by the coordinator's clock", due_ms - now_ms)),
             Due::Stays(why) => Some(why.to_owned()),
         })
     }
@@ -311,7 +310,9 @@ impl Coordinator {
             Item::Offset(partition) => violation.with("offset", format!("{partition} of group {}", key.name)),
             _ => violation.with("group", &*key.name),
         };
-        let violation = violation.with("coordinator", format!("{} at {}", step.fact.host, Seconds(step.fact.at_ns)));
+        let violation = violation
+            .with("coordinator", format!("{} at {}", step.fact.host, Seconds(step.fact.at_ns)))
+            .about_times([step.fact.at_ns]);
         Violation { at_ns: Some(step.fact.at_ns), partition: Some(self.partition.clone()), ..violation }
     }
 }

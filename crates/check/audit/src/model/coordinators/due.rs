@@ -92,7 +92,9 @@ pub fn due(table: &Table, group: &Group, key: &Key, lifetime_ms: i64) -> Option<
             }
         }
         Item::Offset(_) | Item::Classic | Item::Epoch if group.is_rebalancing => Due::Stays("the group is rebalancing"),
-        Item::Offset(_) if table.undecided(key).next().is_some() => Due::Stays("an open transaction has a pending commit for it"),
+        Item::Offset(_) if table.undecided(key).next().is_some() => {
+            Due::Stays("an open transaction has a pending commit for it")
+        }
         Item::Offset(partition) if group.may_read_all || group.subscribed.contains(&partition.topic) => {
             Due::Stays("a member is subscribed to its topic")
         }

@@ -1,4 +1,4 @@
-//! The steps at which rules of `audit` were broken for the group or the transactional id of a failure.
+//! The steps at which rules of `audit` were violated for the group or the transactional id of a failure.
 
 use report::{CheckOutcome, ViolationRow};
 use transcript::Moment;

@@ -329,7 +329,10 @@ fn an_early_tombstone_is_the_first_violation_of_its_failure_timeline() {
         Some(line.text.clone())
     };
     assert_eq!(step(150), None);
-    assert_eq!(step(149).unwrap(), "writes the tombstone of an offset, but it was due 1 ms later by this clock");
+    assert_eq!(
+        step(149).unwrap(),
+        "writes the tombstone of a committed offset, but expiration was due 1 ms later by the coordinator's clock"
+    );
 }
 
 #[test]

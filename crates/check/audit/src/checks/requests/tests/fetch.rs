@@ -255,7 +255,7 @@ fn work_of_the_disk_explains_only_its_own_length() {
     let mut lab = Lab::new();
     answer(&mut lab, 49);
     let violation = lab.dispatcher.tallies.take().iter().find_map(|tally| tally.first()).unwrap();
-    let stood = "the host's stopwatch stood for 0.011s because of work of the disk, and ran out at 10.061s";
+    let stood = "timer was suspended for 0.011s because of disk I/O, and expired at 10.061s";
     assert!(violation.evidence.iter().any(|(_, text)| text.ends_with(stood)), "{:?}", violation.evidence);
 }
 

@@ -185,6 +185,7 @@ impl Compaction {
                 self.tombstones.count_violation(is_copied.then_some(COPIED_LATE), || Violation {
                     partition: Some(log.partition.clone()),
                     ..Violation::of(MARKER_EXPIRES)
+                        .about_offsets([offset])
                         .with("marker", format!("{} offset {offset} on the disk of {}", log.partition, disk.host))
                 });
             }
@@ -199,6 +200,7 @@ impl Compaction {
                     partition: Some(log.partition.clone()),
                     ..violation
                         .with("record", format!("{} offset {}", log.partition, offset))
+                        .about_offsets([Offset(offset), Offset(later)])
                         .with("later", format!("offset {}, committed, with the same key", later))
                         .with("clean", format!("below {} on the disk of {}", end.0, disk.host))
                 });

@@ -173,6 +173,7 @@ impl Epochs {
         };
         self.tally.record_violation(|| {
             Violation::of(EPOCH_OF_BATCH)
+                .about_offsets([base])
                 .with("batch", format!("{partition} offset {} epoch {epoch} on {}", base.0, event.host))
                 .with("but", contradiction)
                 .at(event)

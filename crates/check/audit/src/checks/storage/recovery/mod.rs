@@ -259,6 +259,7 @@ impl RecoverySound {
         if let Some((id, at)) = gone.first() {
             self.tally.record_violation(|| {
                 Violation::of(LAST_BATCH_OF_PRODUCER)
+                    .about_offsets([**at])
                     .with("log", format!("{} on {host}", log.partition))
                     .with("batch", format!("of producer {id}, up to offset {}", at.0))
             });

@@ -64,7 +64,7 @@ fn claim_when_opened(mut checker: Rig<RecoverySound>, end: i64) -> Option<String
     claim(checker.finish(&RunEnd::default()))
 }
 
-const EXEMPTED: Option<&str> = Some("every item was excused");
+const EXEMPTED: Option<&str> = Some("every item was exempt");
 
 #[test]
 fn a_recovered_log_must_match_its_disk() {

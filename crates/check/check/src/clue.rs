@@ -1,0 +1,95 @@
+//! The times and offsets that a violation is about, as data. They select the lines of its failure timeline.
+//!
+//! [`Violation`] cannot gain a field, so a clue travels as an evidence line that reports neither print nor store.
+
+use std::ops::Range;
+
+use protocol::{Offset, TopicPartition};
+
+use crate::judgement::{RULE_LABEL, Violation};
+
+/// The label of an evidence line that holds a [`Clue`].
+pub const CLUE_LABEL: &str = "clue";
+
+/// Whether an evidence line with this label is text for the reader.
+pub fn is_shown(label: &str) -> bool {
+    label != RULE_LABEL && label != CLUE_LABEL
+}
+
+/// A time or a log position that a violation is about.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Clue<'a> {
+    /// Nanoseconds since the start of the run.
+    Time(u64),
+    /// A record. Without a `partition`, it is in the violation's partition.
+    Record { partition: Option<&'a str>, offset: i64 },
+    /// Skipped offsets of the violation's partition.
+    Gap(Range<i64>),
+}
+
+impl<'a> Clue<'a> {
+    /// Decodes an evidence line. Returns `None` if the line is not a clue.
+    pub fn decode(label: &str, text: &'a str) -> Option<Self> {
+        if label != CLUE_LABEL {
+            return None;
+        }
+        let mut parts = text.splitn(3, ' ');
+        let kind = parts.next()?;
+        let number = parts.next()?;
+        match kind {
+            "time" => Some(Self::Time(number.parse().ok()?)),
+            "record" => Some(Self::Record { partition: parts.next(), offset: number.parse().ok()? }),
+            "gap" => Some(Self::Gap(number.parse().ok()?..parts.next()?.parse().ok()?)),
+            _ => None,
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Violation {
+    /// Makes the failure timeline show what happened around these times.
+    #[must_use]
+    pub fn about_times(mut self, times_ns: impl IntoIterator<Item = u64>) -> Self {
+        for at_ns in times_ns {
+            self = self.with(CLUE_LABEL, format!("time {at_ns}"));
+        }
+        self
+    }
+
+    /// Makes the failure timeline follow these records of the violation's partition.
+    #[must_use]
+    pub fn about_offsets(mut self, offsets: impl IntoIterator<Item = Offset>) -> Self {
+        for offset in offsets {
+            self = self.with(CLUE_LABEL, format!("record {}", offset.0));
+        }
+        self
+    }
+
+    /// Makes the failure timeline follow a record of any partition.
+    #[must_use]
+    pub fn about_record(self, partition: &TopicPartition, offset: Offset) -> Self {
+        self.with(CLUE_LABEL, format!("record {} {partition}", offset.0))
+    }
+
+    /// Makes the failure timeline follow one of these skipped records of the violation's partition.
+    #[must_use]
+    pub fn about_gap(self, gap: Range<Offset>) -> Self {
+        self.with(CLUE_LABEL, format!("gap {} {}", gap.start.0, gap.end.0))
+    }
+}
+
+#[test]
+fn clues_are_decoded_in_order_and_do_not_shift_the_shown_evidence() {
+    let violation = Violation::new("lost")
+        .about_times([7])
+        .about_offsets([Offset(3)])
+        .about_record(&TopicPartition::new("orders", 1), Offset(4))
+        .about_gap(Offset(5)..Offset(9))
+        .with("note", "time 8");
+
+    let clues: Vec<_> = violation.evidence.iter().filter_map(|(label, text)| Clue::decode(label, text)).collect();
+    let record = |partition, offset| Clue::Record { partition, offset };
+    assert_eq!(clues, [Clue::Time(7), record(None, 3), record(Some("orders/1"), 4), Clue::Gap(5..9)]);
+    assert_eq!(Vec::from_iter(violation.details()), [&violation.evidence[0]]);
+}
